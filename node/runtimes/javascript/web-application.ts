@@ -24,7 +24,7 @@ export function exportsWebApplication(text: string): boolean {
   const value = values.at(-1) ?? '';
   const name = NAME.exec(value)?.[1]?.replaceAll('$', '\\$');
   if (isServer(value)) return true;
-  if (name === undefined || name === 'async' || name === 'function') return false;
+  if (name === undefined) return false;
   const own = String.raw`(?<![\w$.])${name}`;
   const definition = new RegExp(
     String.raw`${own}(?: ?: ?[\w.]{1,64})? ?= ?(?=(.{1,255}))|\b(?=(function ${name} ?\(.{1,255}))`,

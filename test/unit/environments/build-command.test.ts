@@ -170,3 +170,11 @@ test("variables that relocate a toolchain's settings are followed, and the local
   );
   assert.deepEqual(Object.keys(settingsOf({}, false).files), ['.cargo/config.toml']);
 });
+
+test('a toolchain is found in any directory of the search path', (t) => {
+  const searchPath = [directoryWith(t), directoryWith(t, { go: '' })].join(':');
+  assert.deepEqual(
+    [missingToolchain('go build', searchPath), missingToolchain('make', searchPath)],
+    [null, 'make'],
+  );
+});

@@ -20,6 +20,8 @@ const APPLICATIONS = [
 
 const HANDLERS = [
   'export default async (event) => 1;',
+  "const async = require('async');\nexport default async event => async.all(event, check);",
+  'export default function main(event) {}',
   'export default (request, context) => request.body;',
   'module.exports = function (input) { return input; };',
   'export default app => app.get("name");',

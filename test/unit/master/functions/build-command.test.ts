@@ -236,3 +236,31 @@ test('code that one platform has built is not built again when a node of another
     [],
   );
 });
+
+test("every stage runs as the function's tenant, and the default tenant is not stored", async (t) => {
+  const { deploy, script, runs, live } = setUpStages(t);
+  script.built = PYTHON;
+  const tenants = () => runs.splice(0).map(({ tenant }) => tenant);
+  await deploy(PYTHON, { build: 'x', release: 'r' }, { tenant: 'acme' });
+  assert.deepEqual(tenants(), Array(4).fill('acme'));
+  await deploy(PYTHON, { build: 'x', release: 'r' });
+  assert.deepEqual([...tenants(), live().tenant], Array(5).fill(undefined));
+});
+
+test('code is built on a platform that has its dependencies, even if another is more common', async (t) => {
+  const { deploy, script, platforms, runs } = setUpStages(t);
+  script.built = PYTHON;
+  await deploy(PYTHON, { build: 'x' });
+  for (const node of 'bc') platforms[node] = 'cpython-312-x86_64-glibc2.36';
+  assert.deepEqual(await deploy(PYTHON, { build: 'y' }), [2, 'build']);
+  assert.equal(runs.at(-1)?.build?.platform, platforms.a);
+});
+
+test('code with layers needs feature level 5, and other code does not', async (t) => {
+  const { deploy, apply } = setUp(t);
+  const files = { '.fsched-layers/python/shared.py': '' };
+  apply({ type: 'feature-level', level: 4, members: [] });
+  assert.deepEqual([await deploy('', { files }), await deploy('')], ['CONFLICT', '1 none']);
+  apply({ type: 'feature-level', level: 5, members: [] });
+  assert.equal(await deploy('', { files }), '2 none');
+});

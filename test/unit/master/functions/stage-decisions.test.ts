@@ -191,6 +191,12 @@ test('built code runs on its own system, and on a glibc of the same architecture
     assert.equal(runsOn(built, own), expected, `${built} on ${own}`);
 });
 
+function inspect(files: Readonly<Record<string, string>>, config: object = {}) {
+  const read = async (path: string) => (files[path] === undefined ? null : Buffer.from(files[path]));
+  const options = { revision: 3 } as never;
+  return inspectSource({ paths: Object.keys(files), read }, 'f.zip', { build: 'make', ...config }, options);
+}
+
 test('a build gets the named runtime, or else Python if the source has its handler or its dependencies', async () => {
   const [python, needs] = [{ 'app.py': 'def handler(event): pass' }, { 'requirements.txt': 'flask' }];
   for (const [files, config, expected] of [
@@ -207,13 +213,7 @@ test('a build gets the named runtime, or else Python if the source has its handl
     ],
     [{ 'pyproject.toml': '[project' }, { handler: 'later.handler' }, /pyproject.toml/],
   ] as const) {
-    const read = async (path: string) => (path in files ? Buffer.from(Object(files)[path]) : null);
-    const found = await inspectSource(
-      { paths: Object.keys(files), read },
-      'f.zip',
-      { build: 'make', ...config },
-      { revision: 3 } as never,
-    );
+    const found = await inspect(files, config);
     assert.match(
       found.ok
         ? `${found.value.runtime} ${found.value.declared !== null} ${found.value.fields.name}`
@@ -221,4 +221,34 @@ test('a build gets the named runtime, or else Python if the source has its handl
       expected,
     );
   }
+});
+
+test("a build gets the interpreter version and the dependencies that lie beside the source's handler", async () => {
+  const app = { 'api/app.py': 'def handler(event): pass' };
+  const pinned = { 'api/.python-version': '3.12', 'api/requirements.txt': 'flask' };
+  for (const [files, config, expected] of [
+    [{ Makefile: '' }, {}, ['f.zip', 'node', '', undefined]],
+    [{ Makefile: '' }, { runtime: 'provided.al2023' }, ['f.zip', 'node', '', undefined]],
+    [{ Makefile: '' }, { runtime: 'nodejs22.x' }, ['f.zip', 'node', '==22.*', undefined]],
+    [{ 'requirements.txt': 'flask' }, { handler: 'later.handler' }, ['f.zip', 'python', '', 'python']],
+    [{ ...app, ...pinned }, { handler: 'api/app.handler' }, ['api/app.py', 'python', '==3.12.*', 'python']],
+    [{ ...app, 'fsched.json': '{' }, { handler: 'api/app.handler' }, ['api/app.py', 'python', '', undefined]],
+  ] as const) {
+    const found = await inspect(files, config);
+    assert.ok(found.ok, JSON.stringify(found));
+    const { fields, runtimeChoice, declared } = found.value;
+    const { runtime, versions } = runtimeChoice?.requirement ?? {};
+    assert.deepEqual([fields.entry, runtime, versions, declared?.runtime], expected);
+  }
+  assert.match(
+    JSON.stringify(await inspect(app, { min_instances: 3, max_instances: 2 })),
+    /"error":.*instances/,
+  );
+});
+
+test('a Procfile is said to replace a web application only if it has a web command', () => {
+  const own = { handler: 'index.default', isWebApplication: true };
+  const read = (text: string) => withProcfile({}, Buffer.from(text), { own, revision: 3 });
+  assert.deepEqual(read('release: a'), succeed({ config: { release: 'a' }, warnings: [] }));
+  assert.match(JSON.stringify(read('web: a')), /"serve":"a".*--handler index.default/);
 });
