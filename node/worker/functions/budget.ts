@@ -47,7 +47,7 @@ export function budgetOf(records: readonly Instance[], rules: BudgetRules): Budg
  * Returns the instance records in `wantedBack` that are no longer in use. The other records are retained for processes
  * that still run beyond the budget, so the master never counts fewer processes than the node runs.
  */
-export function returnable(wantedBack: readonly Instance[], _budget: Budget, excess: Excess): Instance[] {
+export function returnable(wantedBack: readonly Instance[], excess: Excess): Instance[] {
   let { processes, busy } = excess;
   return wantedBack.filter((record) => {
     const isDraining = record.state === 'draining';

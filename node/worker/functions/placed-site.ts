@@ -112,7 +112,7 @@ export class PlacedSite {
       (each) =>
         (each.state === 'releasing' || each.state === 'draining') && !this.#confirmed.has(keyOf(each)),
     );
-    for (const record of returnable(wantedBack, this.#budget, site.excess)) void this.#confirm(record);
+    for (const record of returnable(wantedBack, site.excess)) void this.#confirm(record);
   }
 
   async #confirm(record: Instance): Promise<void> {

@@ -100,11 +100,11 @@ test('under a way limit, only the budget that takes calls allows exclusive ways'
 test('a node gives a process budget back to the master only if its other budgets cover the running calls', () => {
   const back = [record('a', 'releasing', 1), record('b', 'draining', 2), record('c', 'draining', 2)];
   const returned = (processes: number, busy: number) =>
-    returnable(back, budgetOf(back, FREE), { processes, busy })
+    returnable(back, { processes, busy })
       .map(({ spec }) => spec.id)
       .join('');
   assert.deepEqual(
-    [returned(0, 0), returned(0, 1), returned(1, 0), returned(0, 2), returned(3, 4)],
-    ['abc', 'bc', 'ac', 'c', ''],
+    [returned(0, 0), returned(0, 1), returned(1, 0), returned(0, 2), returned(3, 4), returned(1, 1)],
+    ['abc', 'bc', 'ac', 'c', '', 'c'],
   );
 });

@@ -17,9 +17,10 @@ const ORDER = dispatchOf({ domain: 0, timeLimitMs: 600_000 });
 const BUDGET = { processes: 2, busy: 2, loaded: 2, concurrency: 1, mostWays: 9 };
 const ignore = () => {};
 
-/** A site with two loaded processes. */
-async function setUp() {
-  const [clock, topology] = [new FakeClock(), { domains: [{ id: 0, cpus: [0, 1], ways: 12, wayBytes: 1 }] }];
+/** A site that has no dispatch yet. */
+function create(domainIds?: readonly number[]) {
+  const clock = new FakeClock();
+  const topology = { domains: [0, 2].map((id) => ({ id, cpus: [id, id + 1], ways: 12, wayBytes: 1 })) };
   const seen = { launched: 0, shrunk: 0, closed: 0, recalled: 0 };
   const finishers: (() => void)[] = [];
   const launchResident: Executor['launchResident'] = async (...request) => {
@@ -33,7 +34,7 @@ async function setUp() {
   const random = { next: () => 0, id: () => `${++ids}` };
   const site = new FunctionSite(
     { onLog: ignore, onUnfit: ignore, onShrunk: () => void seen.shrunk++, sizeOf: () => null },
-    undefined,
+    domainIds,
     {
       ...{ clock, topology, coRunners: new CoRunnerTracker(clock), onClosed: () => void seen.closed++ },
       pool: new ProcessPool({
@@ -53,8 +54,6 @@ async function setUp() {
       .sort()
       .join(' ');
   };
-  site.setBudget(BUDGET);
-  assert.equal(await after(site.setOrder(ORDER)), 'idle idle');
   const call = () => site.call({ requestId: random.id(), event: Buffer.from('1') });
   const lend = () =>
     site.lend({
@@ -65,6 +64,14 @@ async function setUp() {
       onRecall: () => void seen.recalled++,
     });
   return { site, clock, seen, after, call, lend, finish: () => finishers.shift()?.() };
+}
+
+/** A site with two loaded processes. */
+async function setUp() {
+  const rig = create();
+  rig.site.setBudget(BUDGET);
+  assert.equal(await rig.after(rig.site.setOrder(ORDER)), 'idle idle');
+  return rig;
 }
 
 test('a loan is recalled exactly when its terms change or it exceeds the budget', async () => {
@@ -124,4 +131,39 @@ test('a stopped process of the minimum is replaced, and a closed site starts non
   await after([site.close(), site.close()]);
   site.setBudget(BUDGET);
   assert.deepEqual([await after(site.setOrder(ORDER)), seen.launched, seen.closed], ['', 3, 1]);
+});
+
+test('a site does nothing until it has a dispatch, and then covers all its domains', async () => {
+  const { site, seen, after } = create([0, 2]);
+  site.setBudget(BUDGET);
+  assert.deepEqual([await after(site.review()), seen.launched, site.takeSamples()], ['', 0, []]);
+  assert.deepEqual([site.hasDomain(0), site.usefulProcesses(), site.order], [false, 1, null]);
+  await after(site.setOrder(ORDER));
+  assert.deepEqual(
+    [0, 1, 2].map((id) => site.hasDomain(id)),
+    [true, false, true],
+  );
+});
+
+test('the end of a call is reported only while either part of the budget is exceeded', async () => {
+  for (const [budget, expected] of [
+    [{}, false],
+    [{ processes: 1, loaded: 1 }, true],
+    [{ busy: 1 }, true],
+  ] as const) {
+    const { site, seen, after, call, finish } = await setUp();
+    await after([call(), call()]);
+    site.setBudget({ ...BUDGET, ...budget });
+    await after(finish());
+    assert.equal(seen.shrunk > 0, expected, JSON.stringify(budget));
+  }
+});
+
+test('a site that closes while it shrinks reports only that, once its processes are gone', async () => {
+  const { site, seen, after, call } = await setUp();
+  await after([call(), call()]);
+  site.setBudget({ ...BUDGET, busy: 1 });
+  const left = site.close().then(() => site.excess.processes);
+  await after(left);
+  assert.deepEqual([await left, seen.shrunk, seen.closed], [0, 0, 1]);
 });

@@ -21,7 +21,7 @@ async function setUp() {
   ledger.start();
   const block = record('i1');
   const seen = () => [ledger.blocksOn(block.assignment), ...ledger.ofTask('f').map(({ state }) => state)];
-  return { ledger, log, block, record, seen };
+  return { ledger, log, block, record, seen, apply };
 }
 
 test('a proposed block counts at once, and is forgotten if it is not committed', async () => {
@@ -50,4 +50,14 @@ test('a block has one change at a time, from its latest generation, and counts u
   const removed = ledger.remove(record('i1'));
   assert.deepEqual([seen(), ledger.returning().length], [[1, 'draining'], 1]);
   assert.deepEqual([await removed, seen(), ledger.isChanging(block)], [true, [0], false]);
+});
+
+test('a block that commits does not hide another that is still proposed, and an empty block is not counted', async () => {
+  const { ledger, block, seen, apply } = await setUp();
+  const [x, y] = ['x', 'y'].map((id) => ({ ...block, spec: { ...block.spec, id } }));
+  assert.ok(x && y);
+  const created = [ledger.create(x), ledger.create({ ...y, state: 'idle', processes: 0 })];
+  apply({ type: 'instance-put', instance: x, atMs: 0 });
+  assert.deepEqual(seen(), [2, 'active', 'active', 'idle']);
+  await Promise.all(created);
 });

@@ -1,9 +1,11 @@
 /** Tests the master's decisions about blocks (budgets of processes on one node) that reserve no CPU. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { BATCH_MS } from '../../../node/master/instances/call-evidence.ts';
 import { fenceOf } from '../../../protocols/schema/instance.ts';
 import { handlerTask } from '../../builders/handler-task.ts';
 import { settled } from '../../support/fake-clock.ts';
+import { notice } from '../master/runs/scheduling-fixture.ts';
 import { masterRig } from './master-rig.ts';
 
 const f = handlerTask('f', { idleTimeoutMs: 2000, maxInstances: 100 });
@@ -198,4 +200,94 @@ test("a loading version gets process budgets like the old version's, but inactiv
       [false, true],
     );
   }
+});
+
+test("the call times in a node's reports are committed for a benchmarked function", async () => {
+  const { report, benchmark, world, clock } = masterRig([f]);
+  world.status = { notice: notice('a', 16, 4) };
+  benchmark('f', 2);
+  const cache = { class: 'shared', ways: 16, mask: null, enforcement: 'unenforced' };
+  const samples = Array(3).fill({ inputSize: 4, cpuMs: 500, cache });
+  clock.advance(BATCH_MS);
+  await report({}, { uses: use(1).uses.map((each) => ({ ...each, samples })) });
+  assert.partialDeepStrictEqual(world.commits, [
+    { type: 'call-times', series: [{ taskId: 'f', inputSize: 4 }] },
+  ]);
+});
+
+test('a function gets its block at once if its load was reported before the master knew it', async () => {
+  const { report, apply, blocks } = masterRig([]);
+  await report({ f: 1 });
+  apply({ type: 'task-create', task: f });
+  await report({ f: 1 });
+  assert.deepEqual(blocks(), ['f a active 2']);
+});
+
+test('no shortage is reported if only the margin above the calls is missing', async () => {
+  const { report, world, blocks } = masterRig([f]);
+  await report({ f: 1 });
+  world.build = 'building';
+  assert.deepEqual([await report({ f: 2 }), blocks()], [[], ['f a active 2']]);
+  assert.deepEqual(await report({ f: 3 }), ['busy: building']);
+});
+
+test('a master that has stepped down does not replace a released block', async () => {
+  const { report, tell, blocks, master } = masterRig([f], { nodes: ['a', 'b'] });
+  await report({ f: 1 });
+  await tell('instance-unfit', 'i1');
+  master().stop();
+  assert.deepEqual([await tell('instance-released', 'i1'), blocks()], ['ok', []]);
+});
+
+test('an unfit node stays avoided when the function has neither calls nor blocks in between', async () => {
+  const { report, tell, pass } = masterRig([f]);
+  await report({ f: 1 });
+  await tell('instance-unfit', 'i1');
+  await tell('instance-released', 'i1');
+  await report({});
+  await pass(1000);
+  assert.deepEqual(await report({ f: 1 }), ['no-node: broken']);
+});
+
+test('the minimum retains the preloaded instance, and not an older block', async () => {
+  const { report, pass, blocks } = masterRig([handlerTask('f', { minInstances: 1, idleTimeoutMs: 1000 })]);
+  await report({ f: 1 });
+  await report({});
+  await pass(2000);
+  assert.deepEqual(blocks(), ['f a draining 2', 'f a active pre']);
+});
+
+test('of two functions that need another CPU, the one that got one longer ago goes first', async () => {
+  for (const [early, late] of ['fg', 'gf']) {
+    assert.ok(early && late);
+    const tasks = ['f', 'g'].map((name) => ({ ...handlerTask(name), needs: { cpus: 1 } }));
+    const { report, pass, blocks, world } = masterRig(tasks);
+    await pass(250);
+    await report({ [early]: 1 });
+    await pass(250);
+    await report({ [early]: 1, [late]: 1 });
+    world.free = 1;
+    await report({ f: 2, g: 2 });
+    assert.deepEqual(blocks().slice(2), [`${early} a active cpu`]);
+  }
+});
+
+test('the removal of a reserved block frees its CPU, also if an earlier master proposed it', async () => {
+  const { report, apply, record, world } = masterRig([{ ...f, needs: { cpus: 1 } }]);
+  await report({ f: 1 });
+  assert.equal(world.held.size, 1);
+  apply({ type: 'instance-remove', ...fenceOf(record('i1')), atMs: 0 });
+  assert.equal(world.held.size, 0);
+});
+
+test('a limited function activates its idle instances at once, and never holds more than its calls', async () => {
+  const task = { ...handlerTask('f', { minInstances: 2 }), maxRunning: 9 };
+  const { report, pass, blocks, world } = masterRig([task]);
+  world.order = 1;
+  await pass(500);
+  await report({ f: 2 }, use(1));
+  assert.deepEqual(blocks(), ['f a active pre', 'f a active pre']);
+  world.offers.push({ ...(world.offers[0] ?? assert.fail()), node: 'b' });
+  await pass(500);
+  assert.equal(blocks().length, 2);
 });

@@ -46,6 +46,8 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     held: new Map<string, string>(),
     /** A log of all other calls to the scheduler. */
     events: [] as string[],
+    /** What every node has gossiped. */
+    status: undefined as object | undefined,
     commits: [] as Command[],
     beforeRuns: () => {},
   };
@@ -95,7 +97,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
       ...{ stateStore, clock, logger, demands, term: () => 1, random: { id: () => `i${++ids}` } },
       ...{ domains: () => world.offers, awaitsBuild: () => world.build },
       planner: { guaranteedWays: () => world.neededWays },
-      statusCache: { get: () => undefined },
+      statusCache: { get: () => world.status },
       async propose(command: Command) {
         await Promise.resolve();
         world.commits.push(command);

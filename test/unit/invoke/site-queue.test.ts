@@ -13,6 +13,8 @@ function setUp({
   loading = 0,
   free = undefined as object | undefined,
   isShortOfMemory = false,
+  lent = 0,
+  restarts = { initFault: null } as object,
 } = {}) {
   const clock = new FakeClock();
   const ends: ((result: CallResult) => void)[] = [];
@@ -24,12 +26,13 @@ function setUp({
   };
   const processes = {
     all: { length: ready + loading },
-    restarts: { initFault: null },
+    restarts,
     count: () => ({ ready, loading }),
     choose: () => free,
   };
   const scaler = { isShortOfMemory, grow: mock.fn(), noteWait: mock.fn(), forgetWaits: mock.fn() };
-  const running = { runner, processes, scaler, loans: { slots: 0, grant() {}, recallFor() {} } };
+  const loans = { slots: lent, grant() {}, recallFor: mock.fn() };
+  const running = { runner, processes, scaler, loans };
   const listener = { onUnfit: mock.fn(), onCallEnd: mock.fn() };
   const budget = { ...NO_BUDGET, busy: 2, concurrency: 3 };
   const queue = new SiteQueue({ running: running as never, budget }, { clock, ...listener });
@@ -42,7 +45,7 @@ function setUp({
     ends.shift()?.(result);
     return settled();
   };
-  return { clock, queue, scaler, results, call, end, ...listener };
+  return { clock, queue, scaler, loans, results, call, end, ...listener };
 }
 
 test('a site runs as many calls as its budget has slots, queues a bounded number, and reports each end', async () => {
@@ -98,4 +101,68 @@ test('waits count from the moment that a process became ready, and scaling resum
   queue.noteReady();
   queue.pump();
   assert.deepEqual([demand(), scaler.forgetWaits.mock.callCount(), clock.pending()], [[2, 0], 1, [10]]);
+});
+
+test('a backlog is reviewed on a timer, which is slower while only the first process loads', () => {
+  for (const [site, decisions, periodMs] of [
+    [{ ready: 1, free: {} }, 1, 10],
+    [{ ready: 1, loading: 1, free: {} }, 1, 10],
+    [{}, 8, 10],
+    [{ loading: 1 }, 8, 250],
+  ] as const) {
+    const { clock, scaler, call } = setUp(site);
+    call(8);
+    assert.deepEqual([scaler.grow.mock.callCount(), clock.pending()], [decisions, [periodMs]]);
+  }
+});
+
+test('loans are recalled after a short wait, or at once if they hold every slot', () => {
+  for (const [lent, expected] of [
+    [5, [10]],
+    [6, [0, 10]],
+  ] as const) {
+    const { clock, loans, call } = setUp({ ready: 2, free: {}, lent });
+    clock.advance(100);
+    call(7);
+    clock.advance(10);
+    assert.deepEqual(
+      loans.recallFor.mock.calls.map(({ arguments: [, waitedMs] }) => waitedMs),
+      expected,
+    );
+  }
+});
+
+test('the scaler learns how long each call waited, whether it starts or returns to its router', async () => {
+  const { clock, queue, scaler, results, call, end } = setUp({ ready: 6, free: {} });
+  const waitedMs = () => scaler.noteWait.mock.calls.at(-1)?.arguments[0];
+  clock.advance(100);
+  call(8);
+  clock.advance(20);
+  queue.noteReady();
+  clock.advance(30);
+  await end();
+  assert.equal(waitedMs(), 30);
+  await clock.block(950);
+  assert.partialDeepStrictEqual([waitedMs(), results[1]], [980, { waitedFor: 'process' }]);
+});
+
+test('calls get the error of a failed start during its backoff, unless a process exists', async () => {
+  const initFault = { kind: 'init' };
+  for (const [delayMs, loading, expected] of [
+    [1, 0, [{ type: 'error', kind: 'init', durationMs: 0 }]],
+    [0, 0, []],
+    [1, 1, []],
+  ] as const) {
+    const { results, call } = setUp({ loading, restarts: { initFault, delayMs: () => delayMs } });
+    call();
+    await settled();
+    assert.deepEqual(results, expected);
+  }
+  const { queue } = setUp();
+  const [result, output] = [
+    queue.call({ event: Buffer.from('1'), wantsLogTail: true } as never),
+    Buffer.from('x'),
+  ];
+  queue.failStart({ fault: initFault as never, output });
+  assert.partialDeepStrictEqual(await result, { logTail: output });
 });

@@ -46,7 +46,7 @@ test('the scaler limits new processes by queue length, process budget, CPU count
     );
 });
 
-function setUp(changes = {}) {
+function setUp(changes = {}, domains = {}) {
   const clock = new FakeClock();
   const site = {
     ready: 1,
@@ -61,7 +61,14 @@ function setUp(changes = {}) {
   const estimate = { ...WAITING, cpuShare: 0.25 as number | null, callMs: 0 };
   const meter = { estimate, uncontended: estimate, sample: () => site.samples++ };
   const scaler = new SiteScaler({
-    domains: { cpus: 2, all: [DOMAIN], latest: DOMAIN, forStart: () => DOMAIN, measured: () => {} },
+    domains: {
+      cpus: 2,
+      all: [DOMAIN],
+      latest: DOMAIN,
+      forStart: () => DOMAIN,
+      measured: () => {},
+      ...domains,
+    },
     ...{
       clock,
       pool: { healthWarning: site.warning, meterOf: () => meter, makeRoom: () => site.room-- > 0 },
@@ -78,7 +85,7 @@ function setUp(changes = {}) {
     scaler.grow(order, { busy: 20, concurrency: 1, ...budget } as Budget, queued, oldestMs);
     return [site.ready, site.loading];
   };
-  return { clock, site, estimate, scaler, grow };
+  return { clock, site, estimate, meter, scaler, grow };
 }
 
 test('the scaler reuses idle processes before starting new ones, and takes no more than it needs and may use', () => {
@@ -159,5 +166,35 @@ test('a function spreads to another domain one process at a time, within its bud
     const { scaler, site } = setUp(changes);
     scaler.spread(DOMAIN as never, { busy } as Budget);
     assert.deepEqual([site.ready, site.loading], expected);
+  }
+});
+
+test('an estimate outlasts a missing measurement only while the function has processes', () => {
+  const { scaler, site, meter } = setUp();
+  const usefulWith = (cpuShare: number | null, ready: number, loading = 0) => {
+    Object.assign(site, { ready, loading });
+    meter.uncontended = { ...WAITING, cpuShare };
+    scaler.review(ORDER);
+    return scaler.useful;
+  };
+  assert.deepEqual(
+    [usefulWith(0.25, 1), usefulWith(null, 1, 1), usefulWith(0.5, 1), usefulWith(null, 0)],
+    [8, 8, 4, 2],
+  );
+});
+
+test('a function that only other functions hold back is sampled less often', () => {
+  for (const [ready, expected] of [
+    [3, 3],
+    [4, 1],
+    [8, 3],
+  ] as const) {
+    const { scaler, clock, site, grow } = setUp({ ready }, { cpusLeft: 1 });
+    scaler.review(ORDER);
+    for (const _ of [1, 2, 3]) {
+      grow(1, 0);
+      clock.advance(100);
+    }
+    assert.equal(site.samples, expected);
   }
 });

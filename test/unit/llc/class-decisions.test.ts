@@ -204,3 +204,22 @@ test('only the curves of best-effort functions divide the shared ways', () => {
     calls.active.add(new Member(request, setUp().classes));
   assert.deepEqual(calls.curves, [SENSITIVE]);
 });
+
+test('a call loses its guarantee if its function changes class, and reports its weakest isolation', async () => {
+  const own = { class: 'guaranteed', ways: 2, mask: 3, enforcement: 'enforced' };
+  let cache = own;
+  const claim = { start() {}, end() {} };
+  const host = {
+    ...{ wake: () => null, claim: () => ({ claim, written: null }), onStart() {}, apply() {} },
+    cacheOf: () => cache,
+  };
+  const member = new Member(guaranteed(2), host as never);
+  const unclaimed = { ...own, class: 'shared', enforcement: 'shared' };
+  const claimed = await member.beginCall();
+  await member.update(asking());
+  assert.deepEqual([claimed.end(), member.current], [unclaimed, unclaimed]);
+  const later = await member.beginCall();
+  cache = { ...unclaimed, enforcement: 'unenforced' };
+  member.refresh();
+  assert.deepEqual(later.end(), cache);
+});

@@ -65,7 +65,7 @@ test('a handler is found in the result of the build, and a wrong name does not c
     'build',
   ]);
   assert.deepEqual(await deploy(source, { build: 'x' }), [1]);
-  assert.equal(live().deployment?.handler?.file, 'dist/index.js');
+  assert.deepEqual([live().entry, live().deployment?.handler?.file], ['dist/index.js', 'dist/index.js']);
 });
 
 test('a built Node server gets the commands of its packages, and nothing is installed beside them', async (t) => {

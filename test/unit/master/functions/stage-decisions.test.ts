@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runsOn, systemOf } from '../../../../node/lib/system-platform.ts';
 import { findProduct, retainProduct } from '../../../../node/master/functions/build-products.ts';
+import { buildCode } from '../../../../node/master/functions/deploy-code-build.ts';
 import { inspectSource } from '../../../../node/master/functions/inspect-source.ts';
 import { MAX_PROCFILE_BYTES, withProcfile } from '../../../../node/master/functions/procfile.ts';
 import { ReleaseService } from '../../../../node/master/functions/release-service.ts';
@@ -251,4 +252,23 @@ test('a Procfile is said to replace a web application only if it has a web comma
   const read = (text: string) => withProcfile({}, Buffer.from(text), { own, revision: 3 });
   assert.deepEqual(read('release: a'), succeed({ config: { release: 'a' }, warnings: [] }));
   assert.match(JSON.stringify(read('web: a')), /"serve":"a".*--handler index.default/);
+});
+
+test('no build starts without a node, sealed secrets and a committed task', async () => {
+  const draft = { pendingBuild: { runtime: 'node' }, task: { deployment: {} }, declared: null, secrets: [] };
+  for (const [fault, expected] of [
+    [{ nodes: () => [] }, /no node with node accepts runs/],
+    [{ secretService: { seal: () => fail({ message: 'no key' }) } }, /no key/],
+    [{ propose: () => fail({ code: 'BUSY' }) }, /waiting for a quorum/],
+    [{ propose: () => succeed({ ok: false }) }, /key/],
+  ] as const) {
+    const deps = {
+      nodes: () => [{ platforms: { node: 'node-24-x86_64-musl' } }],
+      builds: { findCode() {}, buildCode: assert.fail },
+      secretService: { seal: () => succeed([]) },
+      ...fault,
+    };
+    const options = { secretKey: null } as never;
+    assert.match(JSON.stringify(await buildCode(draft as never, options, deps as never)), expected);
+  }
 });
