@@ -10,11 +10,11 @@ import { after, before, describe, test } from 'node:test';
 import fc from 'fast-check';
 import { stringify } from 'yaml';
 import { serviceVerdicts } from '../../cli/projects/serverless/verdicts.ts';
+import { scratch } from '../builders/directories.ts';
 import { keysWithoutVerdict } from '../support/schema-verdicts.ts';
 import { CASES, type Case, COMBINATIONS } from '../support/serverless/cases.ts';
 import { Framework, type Json } from '../support/serverless/framework.ts';
 import { packagedView, plannedView } from '../support/serverless/views.ts';
-import { directoryWith } from '../unit/projects/on-disk.ts';
 
 const TABLE = serviceVerdicts({ uses: () => true, installsRequirements: true, generatedIds: new Map() });
 
@@ -103,7 +103,7 @@ test('every key that version 4 adds has a verdict', () => {
 async function compare(given: Case): Promise<void> {
   const { service, files, directory: home = '.', flags = {}, environment = {}, fails } = given;
   const text = stringify(service, { aliasDuplicateObjects: false });
-  using top = directoryWith({ ...files, [join(home, 'serverless.yml')]: text });
+  using top = scratch({ ...files, [join(home, 'serverless.yml')]: text });
   const directory = join(top.path, home);
   const planned = await plannedView(directory, flags, environment);
   const packaging = framework.package(directory, flags, environment);

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { directoryWith } from '../../unit/projects/on-disk.ts';
+import { scratch } from '../../builders/directories.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: the framework's schema and templates have no types here.
 export type Json = any;
@@ -92,7 +92,7 @@ export class Framework {
   async schema(): Promise<Json> {
     const plugins = ['./schema.js', 'serverless-python-requirements', 'serverless-esbuild'];
     const service = { service: 'a', provider: { name: 'aws', runtime: 'nodejs20.x' }, plugins };
-    using directory = directoryWith({
+    using directory = scratch({
       'schema.js': SCHEMA_PLUGIN,
       'serverless.yml': JSON.stringify(service),
     });

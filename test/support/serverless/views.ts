@@ -9,7 +9,8 @@ import { MANIFEST } from '../../../cli/projects/patterns.ts';
 import { projectTree } from '../../../cli/projects/project-tree.ts';
 import { readProject } from '../../../cli/projects/read-project.ts';
 import { LAYERS_DIRECTORY } from '../../../protocols/schema/function.ts';
-import { contentsOf, directoryWith, type Files } from '../../unit/projects/on-disk.ts';
+import { scratch } from '../../builders/directories.ts';
+import { contentsOf, type Files } from '../../unit/projects/on-disk.ts';
 import type { Flags, Json } from './framework.ts';
 
 const sorted = (items: readonly unknown[]): string[] => items.map((item) => JSON.stringify(item)).sort();
@@ -46,8 +47,8 @@ export async function plannedView(
   const functions: Json = {};
   for (const { name, config, code } of plan.functions) {
     assert.ok(code.type === 'path');
-    using scratch = directoryWith({});
-    const bundle = await bundleCode(code, project, scratch.path);
+    using output = scratch({});
+    const bundle = await bundleCode(code, project, output.path);
     const files = { ...(bundle.endsWith('.zip') ? await unzipped(bundle) : contentsOf(bundle)) };
     // Unless a pattern includes it, fsched lists the .env file that the framework would pack.
     if (findings.some(({ path }) => path === '.env')) files['.env'] = String(read('.env'));

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { readdirSync, readlinkSync, symlinkSync } from 'node:fs';
 import { test } from 'node:test';
 import { stepFor, UidSharing } from '../../../node/worker/isolation/uid-sharing.ts';
+import { scratch } from '../../builders/directories.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { scratch } from '../../support/scratch.ts';
 
 const UNLIMITED = Number.POSITIVE_INFINITY;
 

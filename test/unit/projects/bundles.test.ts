@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { bundleCode } from '../../../cli/projects/bundles.ts';
 import { projectFileOf } from '../../../cli/projects/detect.ts';
-import { directoryWith } from './on-disk.ts';
+import { scratch } from '../../builders/directories.ts';
 
 /** Bundles a project and returns the bundle's files. Also checks that packing twice gives the same bytes. */
 async function bundled(files: Record<string, string>, path: string) {
-  using project = directoryWith(files);
-  using scratch = directoryWith({});
+  using project = scratch(files);
+  using output = scratch({});
   const code = {
     type: 'path',
     path,
@@ -18,7 +18,7 @@ async function bundled(files: Record<string, string>, path: string) {
     patterns: [],
   } as const;
   const pack = (name: string) =>
-    bundleCode(code, { root: realpathSync(project.path), file: 'template.yaml' }, join(scratch.path, name));
+    bundleCode(code, { root: realpathSync(project.path), file: 'template.yaml' }, join(output.path, name));
   const archive = await pack('one');
   assert.deepEqual(readFileSync(await pack('two')), readFileSync(archive));
   const tar = (...words: string[]) => execFileSync('tar', words, { encoding: 'utf8' });
@@ -40,7 +40,7 @@ test("a bundle omits the project's template, configuration, build output and .en
 });
 
 test('a directory is a project only if its fsched.json has functions', () => {
-  using root = directoryWith({
+  using root = scratch({
     'one/template.yaml': '',
     'one/fsched.json': '{}',
     'many/fsched.json': '{"functions": {}}',

@@ -4,8 +4,8 @@ import { test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { EXIT } from '../../../cli/exit-codes.ts';
 import { answersOf, flagFor } from '../../../cli/projects/questions.ts';
+import { scratch } from '../../builders/directories.ts';
 import { deployed } from './fake-cluster.ts';
-import { directoryWith } from './on-disk.ts';
 import { planOf, sam, samWith } from './read.ts';
 
 const SHOP = {
@@ -215,7 +215,7 @@ test('below feature level 5, layers are copied into the code and nothing is buil
 });
 
 test('answers come from flags, and a secret from a file without its final line break', async () => {
-  using directory = directoryWith({ secret: 'a b\r\n', empty: '\n' });
+  using directory = scratch({ secret: 'a b\r\n', empty: '\n' });
   const secretParam = (name: string) => ({ secretParam: [`S=${join(directory.path, name)}`] });
   assert.deepEqual(Object.fromEntries(await answersOf({ param: ['P='], ...secretParam('secret') })), {
     P: { value: '', secret: false },

@@ -10,7 +10,8 @@ import type { DeployFields } from '../../../cli/deploy/deploy-code.ts';
 import type { CliError } from '../../../cli/exit-codes.ts';
 import { deployProject, type ProjectFlags } from '../../../cli/projects/deploy-project.ts';
 import type { ProjectRequest } from '../../../client/index.ts';
-import { directoryWith, type Files } from './on-disk.ts';
+import { scratch } from '../../builders/directories.ts';
+import type { Files } from './on-disk.ts';
 
 interface Options {
   readonly fields?: DeployFields;
@@ -59,8 +60,8 @@ export async function deployed(
     response.end(JSON.stringify(body));
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  using directory = directoryWith(files);
-  using home = directoryWith({});
+  using directory = scratch(files);
+  using home = scratch({});
   const apiTokenFile = join(home.path, 'token');
   writeFileSync(apiTokenFile, 'token', { mode: 0o600 });
   const api = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;

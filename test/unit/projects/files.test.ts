@@ -15,14 +15,14 @@ import { projectFileOf } from '../../../cli/projects/detect.ts';
 import { copyOutsideFiles, reachesOutside } from '../../../cli/projects/outside-files.ts';
 import { projectTree } from '../../../cli/projects/project-tree.ts';
 import { copyFile, copyInto, unpack, writeGenerated } from '../../../cli/projects/staging.ts';
-import { directoryWith } from './on-disk.ts';
+import { scratch } from '../../builders/directories.ts';
 
 const GENERATED_MS = Date.UTC(2000, 0);
 const namesIn = (path: string) => readdirSync(path, { recursive: true }).sort();
 
 test('a file is a project by its extension, and a directory by a readable fsched.json of limited size', () => {
   const padded = (bytes: number) => '{"functions":{}}'.padEnd(bytes);
-  using directory = directoryWith({
+  using directory = scratch({
     ...{ 'fits/fsched.json': padded(1024 ** 2), 'large/fsched.json': padded(1024 ** 2 + 1) },
     ...{ 'broken/fsched.json': '{', 'nested/fsched.json/a': '' },
   });
@@ -34,7 +34,7 @@ test('a file is a project by its extension, and a directory by a readable fsched
 });
 
 test('only a regular file has a text, or is a program', () => {
-  using directory = directoryWith({ 'd/program': '\x7fELF', 'd/script': '#!' });
+  using directory = scratch({ 'd/program': '\x7fELF', 'd/script': '#!' });
   const { has, isElf, text } = projectTree(directory.path);
   assert.deepEqual(
     ['d/program', 'd/script', 'd', 'absent'].map((path) => [has(path), isElf(path), text(path)]),
@@ -48,7 +48,7 @@ test('only a regular file has a text, or is a program', () => {
 });
 
 test('generated files have a fixed time and replace a link, and copies keep whole seconds', async () => {
-  using directory = directoryWith({ source: 'kept', 'broken.zip': 'PK' });
+  using directory = scratch({ source: 'kept', 'broken.zip': 'PK' });
   const at = (path: string) => join(directory.path, path);
   symlinkSync('source', at('link'));
   for (const path of ['link', 'a/b/new']) writeGenerated(at(path), 'generated');
@@ -66,8 +66,8 @@ test('generated files have a fixed time and replace a link, and copies keep whol
 
 test('a merge replaces or keeps what exists, and refuses a dangling link unless it is excluded', () => {
   for (const keepsExisting of [false, true]) {
-    using source = directoryWith({ a: 'new', 'b/x': '', 'c/y': '' });
-    using target = directoryWith({ 'a/old': '', b: 'old', 'c/old': '' });
+    using source = scratch({ a: 'new', 'b/x': '', 'c/y': '' });
+    using target = scratch({ 'a/old': '', b: 'old', 'c/old': '' });
     symlinkSync('a', join(source.path, 'inner'));
     symlinkSync('../absent-file', join(source.path, 'dangling'));
     const excludes = (path: string, isDirectory: boolean) => path === 'dangling' && !isDirectory;
@@ -83,11 +83,11 @@ test('a merge replaces or keeps what exists, and refuses a dangling link unless 
 });
 
 test('patterns above the project copy what they select, without caches, cycles or replaced files', () => {
-  using top = directoryWith({
+  using top = scratch({
     ...{ 'app/a': '', 'lib/a.py': '', 'lib/b.py': 'new', 'lib/skip.py': '', 'lib/__pycache__/a.pyc': '' },
     ...{ 'lib/deep/c.py': '', 'one/a.txt': '', 'one/deep/b.txt': '', 'other/a': '' },
   });
-  using target = directoryWith({ 'lib/b.py': 'old' });
+  using target = scratch({ 'lib/b.py': 'old' });
   symlinkSync('..', join(top.path, 'lib/deep/up'));
   symlinkSync('absent', join(top.path, 'lib/dangling'));
   copyOutsideFiles(

@@ -5,11 +5,9 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { bundleCode } from '../../../cli/projects/bundles.ts';
 import { type LoadOptions, loadProject } from '../../../cli/projects/load.ts';
-import { scratch } from '../../support/scratch.ts';
+import { scratch } from '../../builders/directories.ts';
 
 export type Files = Readonly<Record<string, string>>;
-
-export const directoryWith = scratch;
 
 export const loadService = (directory: string, options: Partial<LoadOptions> = {}) =>
   loadProject(join(directory, 'serverless.yml'), {
@@ -21,7 +19,7 @@ export const loadService = (directory: string, options: Partial<LoadOptions> = {
 
 /** Returns the texts of an archive's files by their paths. */
 export function contentsOf(archive: string): Files {
-  using directory = directoryWith({});
+  using directory = scratch({});
   execFileSync('tar', ['xzf', archive, '-C', directory.path]);
   const entries = readdirSync(directory.path, { recursive: true, withFileTypes: true });
   const paths = entries.filter((entry) => entry.isFile()).map((entry) => join(entry.parentPath, entry.name));
@@ -32,10 +30,10 @@ export function contentsOf(archive: string): Files {
 
 /** Returns the bundled files of the first function of the serverless.yml among `files`. */
 export async function bundledFiles(files: Files): Promise<string[]> {
-  using directory = directoryWith(files);
+  using directory = scratch(files);
   const project = await loadService(directory.path);
   const [planned] = project.plan?.functions ?? [];
   assert.ok(planned?.code.type === 'path');
-  using output = directoryWith({});
+  using output = scratch({});
   return Object.keys(contentsOf(await bundleCode(planned.code, project, output.path))).sort();
 }

@@ -3,8 +3,9 @@ import assert from 'node:assert/strict';
 import { PassThrough } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { answersOf, flagFor, prompt } from '../../../cli/projects/questions.ts';
+import { scratch } from '../../builders/directories.ts';
 import { settled } from '../../support/fake-clock.ts';
-import { directoryWith, loadService } from './on-disk.ts';
+import { loadService } from './on-disk.ts';
 import { serverless } from './read.ts';
 
 /** Types the lines while `ask` runs. Returns its result, and what the terminal has shown. */
@@ -42,7 +43,7 @@ test('a prompt repeats until it has a value, and shows and trims it unless it is
 });
 
 test('a project is read again with each answer', async (t) => {
-  using directory = directoryWith({ 'serverless.yml': serverless(['environment:', `  A: \${ssm:/a}`]) });
+  using directory = scratch({ 'serverless.yml': serverless(['environment:', `  A: \${ssm:/a}`]) });
   const { result } = await typing(t, ['typed\r'], () => loadService(directory.path, { asks: true }));
   assert.partialDeepStrictEqual(result, { plan: { functions: [{ secretEnvironment: { A: 'typed' } }] } });
 });

@@ -1,7 +1,8 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the variables of serverless.yml look like templates
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { directoryWith, loadService } from './on-disk.ts';
+import { scratch } from '../../builders/directories.ts';
+import { loadService } from './on-disk.ts';
 import { planOf, read, refusal, serverless, variablesOf } from './read.ts';
 
 const withVariables = (rest: string, provider: string[] = []): string =>
@@ -63,7 +64,7 @@ test('version 4 settles the stage before it loads .env, which may be a directory
   const provider = ["stage: ${env:STAGE, 'dev'}", 'environment: {S: "${self:provider.stage}"}'];
   const plan = planOf(withVariables('frameworkVersion: 4', provider), { files: { '.env': 'STAGE=live' } });
   assert.deepEqual([plan.name, plan.functions[0]?.config.environment?.S], ['shop-dev', 'dev']);
-  using directory = directoryWith({
+  using directory = scratch({
     'serverless.yml': withVariables('frameworkVersion: 4'),
     '.env/pyvenv.cfg': '',
   });

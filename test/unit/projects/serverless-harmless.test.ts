@@ -5,7 +5,8 @@ import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { bundleCode } from '../../../cli/projects/bundles.ts';
-import { contentsOf, directoryWith, type Files, loadService } from './on-disk.ts';
+import { scratch } from '../../builders/directories.ts';
+import { contentsOf, type Files, loadService } from './on-disk.ts';
 import { planOf, read, refusal, serverless } from './read.ts';
 
 /** Returns 'refused', or the listed paths other than those of plugins. */
@@ -180,7 +181,7 @@ test('a pattern that starts with ../ packs the files without those parts', async
   const paths =
     'a/api/app.js a/api/lib/own.js a/lib/own.js a/lib/x.js a/lib/test/t.js a/lib/.git/c a/top.js a/node_modules/m.js far/f.js';
   const packed = async (...patterns: string[]) => {
-    using directory = directoryWith({
+    using directory = scratch({
       ...Object.fromEntries(paths.split(' ').map((path) => [path, path])),
       'a/api/serverless.yml': serverless([], [], `package: ${JSON.stringify({ patterns })}`),
     });

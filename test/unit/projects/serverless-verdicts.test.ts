@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { projectFileOf } from '../../../cli/projects/detect.ts';
 import { refuseServiceDirectory } from '../../../cli/projects/serverless/script.ts';
-import { directoryWith } from './on-disk.ts';
+import { scratch } from '../../builders/directories.ts';
 import { planOf, read, refusal, serverless, variablesOf } from './read.ts';
 
 const PACKAGE_FIRST = '.*serverless package.*fsched deploy \\.serverless';
@@ -165,7 +165,7 @@ test('a handler that a plugin generates is refused unless its file exists', () =
 
 test('a configuration script is refused, and a handler with the same file name is a function', () => {
   const detect = (name: string, text: string) => {
-    using directory = directoryWith({ [name]: text });
+    using directory = scratch({ [name]: text });
     return projectFileOf(join(directory.path, name));
   };
   for (const [name, text] of [
@@ -213,7 +213,7 @@ test('an image is asked for if the framework would build it, or if fsched lacks 
 
 test('a directory with a configuration script is refused, unless a file says what to run', () => {
   const check = (files: Record<string, string>) => {
-    using directory = directoryWith(files);
+    using directory = scratch(files);
     refuseServiceDirectory(directory.path);
   };
   const script = { 'serverless.ts': "export default { service: 'a', functions };" };
