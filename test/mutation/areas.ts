@@ -212,7 +212,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/worker/functions/{site-loans,process-loan,server-call,server-log}.ts',
       'node/worker/exec/resident/{server-port,server-connection,response-parser}.ts',
     ],
-    tests: ['gateway/{borrowed-process,lent-*,pool}', 'invoke/loans', 'worker/server-{call,connection,log}'],
+    tests: ['gateway/{borrowed-process,lent-*,pool}', 'invoke/loans', 'worker/server-{call*,connection,log}'],
   },
   classes: {
     sources: ['node/llc/classes/*.ts', 'node/llc/partitions/unowned-ways.ts'],

@@ -298,3 +298,14 @@ test('short calls may queue in a gateway for longer than calls that another proc
   assert.deepEqual([mayQueue(50, 2, 2), mayQueue(51, 2, 2)], [true, false]);
   assert.deepEqual([mayQueue(4, 2.5, 2), mayQueue(5, 2.5, 2)], [true, false]);
 });
+
+test('a recalled process with one slot is not handed over during its call', () => {
+  const { clock, process, call, notices } = borrow();
+  void call('a');
+  process.receive(RECALL);
+  clock.advance(HANDOVER_MS);
+  assert.deepEqual(
+    notices.filter(({ type }) => type !== 'report'),
+    [],
+  );
+});

@@ -27,7 +27,7 @@ function setUp(nodes: string, processes: number, room = 99) {
     budget as never,
     { ...cluster, loads, ledger, clock, logger } as never,
   );
-  return { spreader, blocks, need, changes, clock, relieve: () => spreader.relieve(at('a', 6), 6) };
+  return { spreader, budget, blocks, need, changes, clock, relieve: () => spreader.relieve(at('a', 6), 6) };
 }
 
 test('a function gets budget on a calmer node until that covers its calls, or else moves its newest block', () => {
@@ -72,4 +72,12 @@ test('an extra node keeps only the blocks that the calls need, and is forgotten 
   assert.equal(usedBy(3), 0);
   blocks.push(...extra);
   assert.equal(usedBy(3), 0);
+});
+
+test('a move adds no block if its destination has left', () => {
+  const { spreader, relieve, budget, need, changes } = setUp('aaa', 9, 0);
+  relieve();
+  need.room = 3;
+  budget.places = () => [];
+  assert.deepEqual([spreader.completeMove(), changes], [false, ['drain 2']]);
 });

@@ -281,13 +281,13 @@ test('the removal of a reserved block frees its CPU, also if an earlier master p
 });
 
 test('a limited function activates its idle instances at once, and never holds more than its calls', async () => {
-  const task = { ...handlerTask('f', { minInstances: 2 }), maxRunning: 9 };
+  const task = { ...handlerTask('f', { minInstances: 3 }), maxRunning: 9 };
   const { report, pass, blocks, world } = masterRig([task]);
   world.order = 1;
-  await pass(500);
+  await pass(750);
   await report({ f: 2 }, use(1));
-  assert.deepEqual(blocks(), ['f a active pre', 'f a active pre']);
+  assert.deepEqual(blocks(), ['f a active pre', 'f a active pre', 'f a idle pre']);
   world.offers.push({ ...(world.offers[0] ?? assert.fail()), node: 'b' });
   await pass(500);
-  assert.equal(blocks().length, 2);
+  assert.equal(blocks().length, 3);
 });

@@ -134,22 +134,27 @@ test('no block moves if it has reserved CPUs, serves all of several calls, or an
   }
 });
 
-test('functions without calls take turns in the review, except when their node leaves', async () => {
+test('functions without calls take turns in the review, except when their node leaves or runs wait', async () => {
   const tasks = Array.from({ length: 2 * IDLE_PER_REVIEW }, (_, index) =>
     handlerTask(`f${index}`, { idleTimeoutMs: 400 }),
   );
-  for (const isLeaving of [false, true]) {
+  for (const [isLeaving, hasQueuedRuns, expected] of [
+    [false, false, [0, 1, 2]],
+    [true, false, [2, 2, 2]],
+    [false, true, [0, 2, 2]],
+  ] as const) {
     const { report, pass, blocks, world } = masterRig(tasks);
     await report(Object.fromEntries(tasks.map(({ id }) => [id, 1])));
     await pass(250);
     await report({});
     Object.assign(world.offers[0] ?? {}, { takesRuns: !isLeaving });
+    world.hasQueuedRuns = hasQueuedRuns;
     const draining: number[] = [];
     for (let review = 0; review < 3; review++) {
       await pass(250);
       draining.push(blocks().filter((block) => block.includes('draining')).length / IDLE_PER_REVIEW);
     }
-    assert.deepEqual(draining, isLeaving ? [2, 2, 2] : [0, 1, 2]);
+    assert.deepEqual(draining, expected);
   }
 });
 

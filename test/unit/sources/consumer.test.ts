@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BACKLOG_MS, Consumer, RETRY, SLOW_FETCH_MS } from '../../../node/sources/consumer.ts';
-import type { CallOutcome, Source } from '../../../node/sources/types.ts';
+import type { Batch, CallOutcome, Source } from '../../../node/sources/types.ts';
 import { CallWindow, FIRST_WINDOW } from '../../../node/sources/window.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { aMessage, returns, SQS, settingsOf } from './fixtures.ts';
@@ -52,7 +52,7 @@ async function start(waiting: number, concurrency = 64, fields = {}) {
     for (const resolve of calls.splice(0)) resolve(outcome);
     await settled();
   };
-  return { clock, world, calls, consumer, answer };
+  return { clock, world, calls, consumer, answer, source };
 }
 
 test('the window grows only while it is in use, shrinks on a delay, and halves on a failure', () => {
@@ -168,4 +168,35 @@ test('an idle source is asked for its backlog rarely, and filters come from the 
   const { world, calls, consumer, clock } = await start(2, 1, { filters: [{ body: ['other'] }] });
   for (let tick = 0; tick < 10; tick++) await clock.pass(BACKLOG_MS.active);
   assert.deepEqual([world.polls, calls.length, consumer.report().counts.filtered], [3, 0, 2]);
+});
+
+test('a partial batch adds a lane only if no other is fetching, and empty polls end all lanes but one', async () => {
+  const { source, answer } = await start(FIRST_WINDOW, FIRST_WINDOW);
+  const polls: ((batch: Batch | null) => void)[] = [];
+  source.next = () => new Promise((resolve) => polls.push(resolve));
+  await answer(returns(null));
+  const pollsAfter = async (batch: Batch | null) => {
+    polls.shift()?.(batch);
+    await settled();
+    return polls.length;
+  };
+  const partial = { messages: [aMessage('a')], isFull: false, settle: async () => 0 };
+  const counts: number[] = [];
+  for (const batch of [null, null, null, { ...partial, isFull: true }, partial, null, partial])
+    counts.push(await pollsAfter(batch));
+  assert.deepEqual(counts, [4, 3, 2, 2, 1, 1, 1]);
+});
+
+test('the delay before a new connection starts over only after a connection has lasted', async () => {
+  const { world, answer, clock } = await start(9, 1);
+  const delays: number[] = [];
+  for (const lastsMs of [70_000, 0, 60_000, 60_001]) {
+    await clock.block(lastsMs);
+    world.fault = new Error('reset');
+    await answer(returns(null));
+    world.fault = null;
+    delays.push(...clock.pending());
+    await clock.block(delays.at(-1) ?? 0);
+  }
+  assert.deepEqual(delays, [250, 500, 1000, 250]);
 });

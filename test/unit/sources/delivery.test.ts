@@ -106,12 +106,13 @@ test('a message that no filter matches is dropped without a call, but one that t
 });
 
 test('failures that the source does not take are reported as ignored', async () => {
-  const problems: string[] = [];
-  for (const [outcome, reportsFailures] of [
-    [listing('a'), true],
-    [listing(), false],
-    [listing('a'), false],
-  ] as const)
+  for (const [outcome, reportsFailures, expected] of [
+    [listing('a'), true, /^$/],
+    [listing(), false, /^$/],
+    [listing('a'), false, /^the function returned batchItemFailures[^|]*$/],
+  ] as const) {
+    const problems: string[] = [];
     await run(plain('a'), () => outcome, { reportsFailures, onProblem: (text) => problems.push(text) });
-  assert.match(problems.join('|'), /^the function returned batchItemFailures[^|]*$/);
+    assert.match(problems.join('|'), expected);
+  }
 });

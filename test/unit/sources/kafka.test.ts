@@ -237,3 +237,10 @@ test('a committed offset at either end of its partition is kept, and a start nev
   );
   assert.deepEqual([...(await offsets.startsOf([0, 1, 2])).values()], [0n, 20n, 20n]);
 });
+
+test('a partition that is full by size fetches again once its records are handled', () => {
+  const partition = partitionOf(2, null, MAX_BATCH_BYTES / 2);
+  assert.equal(partition.wantsRecords, false);
+  partition.advance(1, 0);
+  assert.equal(partition.wantsRecords, true);
+});

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { sourceConflictOf } from '../../../node/master/projects/project-sources.ts';
 import { SILENCE_MS, SourceCoordinator } from '../../../node/master/sources/coordinator.ts';
 import { PLACEMENT_MS } from '../../../node/master/sources/placement.ts';
 import { type SourceRequest, SourceService } from '../../../node/master/sources/service.ts';
-import type { ConsumerReport } from '../../../protocols/schema/event-source.ts';
+import { type ConsumerReport, MAX_EVENT_SOURCES } from '../../../protocols/schema/event-source.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { domainState } from '../state/domain-fixtures.ts';
@@ -237,4 +238,21 @@ test('the status sums the consumers across restarts, and shows the worst of them
   assert.match(after({}), /^stalled: there is no handler function .*; deploy it first$/);
   await service.pause(JOBS, true);
   assert.equal(after({}), 'paused: null');
+});
+
+test("a source is refused before its broker is tried if a trigger has its name, or at the cluster's limit", async (t) => {
+  const { put, world, stateStore } = setUp();
+  const named = t.mock.method(stateStore.triggers, 'named', () => ({}));
+  assert.deepEqual([await put(), world.checked], ['CONFLICT', []]);
+  named.mock.restore();
+  assert.equal(await put(), 'OK');
+  t.mock.method(stateStore.eventSources, 'all', () => Array(MAX_EVENT_SOURCES).fill(aSource()));
+  const another = settingsOf({ sqs: SQS }, { name: 'more' });
+  assert.deepEqual([await put({ settings: another }), world.checked.length], ['CONFLICT', 1]);
+  assert.equal(await put(), 'OK', 'an existing source can still change');
+  t.mock.method(stateStore.eventSources, 'ofProject', () => [aSource()]);
+  const conflictOf = (count: number) =>
+    sourceConflictOf({ eventSources: Array(count).fill({ settings: another }) } as never, stateStore);
+  assert.equal(conflictOf(1), null);
+  assert.match(conflictOf(2) ?? '', /would exceed the limit/);
 });

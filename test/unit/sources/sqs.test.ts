@@ -5,22 +5,26 @@ import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { toMessage } from '../../../node/sources/sqs/records.ts';
 import { connectSqs, SqsSource } from '../../../node/sources/sqs/source.ts';
+import { MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { SQS, settingsOf } from './fixtures.ts';
 
 const DENIED = { name: 'AccessDenied', $metadata: { httpStatusCode: 403 } };
 const NEVER = new AbortController().signal;
 
-async function open(count: number, fields = {}) {
+async function open(count: number, fields = {}, Body = 'x') {
   const [clock, settings] = [new FakeClock(), settingsOf({ sqs: SQS, ...fields })];
+  const openedAtMs = clock.monotonicMs();
   const waiting = Array.from({ length: count }, (_, at) => ({
     MessageId: `m${at}`,
     ReceiptHandle: `${at}`,
-    Body: 'x',
+    Body,
   }));
   const world = {
     log: [] as string[],
     problems: [] as string[],
+    /** The time and the wait in seconds of each receive. */
+    polls: [] as string[],
     denied: '',
     error: DENIED as object,
     Failed: [] as object[],
@@ -30,7 +34,10 @@ async function open(count: number, fields = {}) {
     if (world.denied && name.startsWith(world.denied)) throw world.error;
     if (name.startsWith('Get'))
       return { Attributes: { VisibilityTimeout: '30', ApproximateNumberOfMessages: `${waiting.length}` } };
-    if (name.startsWith('Receive')) return { Messages: waiting.splice(0, input.MaxNumberOfMessages) };
+    if (name.startsWith('Receive')) {
+      world.polls.push(`${clock.monotonicMs() - openedAtMs}:${input.WaitTimeSeconds}`);
+      return { Messages: waiting.splice(0, input.MaxNumberOfMessages) };
+    }
     const handles = input.Entries.map(({ ReceiptHandle }: { ReceiptHandle: string }) => ReceiptHandle);
     world.log.push(
       `${name.startsWith('Delete') ? 'delete' : `hide ${input.Entries[0].VisibilityTimeout}`}: ${handles}`,
@@ -172,4 +179,43 @@ test("a request is signed for the queue's region, with the given key and session
   const source = connectSqs({ queueUrl, region: 'eu-north-1', unwrap: null }, { credentials } as never);
   await source.backlog().finally(() => source.close());
   assert.match(seen, /^session AWS4-HMAC-SHA256 Credential=id\/\d+\/eu-north-1\/sqs\//);
+});
+
+test('no poll outlasts the window, and its last second is polled once', async () => {
+  const { clock, world, source } = await open(1, { batch_window_seconds: 1 });
+  const batch = source.next(NEVER);
+  await settled();
+  await clock.block(50);
+  await clock.pass(950);
+  assert.deepEqual([(await batch)?.messages.length, world.polls], [1, ['0:20', '0:1', '50:0']]);
+});
+
+test('a window ends early once its messages fill an event, or a receive fails', async () => {
+  const window = { batch_size: 30, batch_window_seconds: 9 };
+  const large = await open(30, window, 'x'.repeat(Math.ceil(MAX_EVENT_BYTES / 20)));
+  assert.equal((await large.source.next(NEVER))?.messages.length, 20);
+  const { world, source } = await open(30, window);
+  const batch = source.next(NEVER);
+  world.denied = 'Receive';
+  assert.equal((await batch)?.messages.length, 10);
+});
+
+test('an unwrapped message is the whole event of a call of its own', async () => {
+  const event = '{"detail-type": "a"}';
+  const { source } = await open(1, { sqs: { ...SQS, unwrap: 'eventbridge' } }, event);
+  const { messages } = (await source.next(NEVER)) ?? assert.fail();
+  assert.deepEqual([source.maxPerCall, source.eventOf(messages)], [1, event]);
+  assert.equal((await open(0)).source.maxPerCall, Number.POSITIVE_INFINITY);
+});
+
+test('a binary attribute is passed as base64, and a text one as it is', () => {
+  const MessageAttributes = {
+    b: { DataType: 'Binary', BinaryValue: Uint8Array.of(255) },
+    s: { DataType: 'String', StringValue: 'é' },
+  };
+  const { json } = toMessage({ MessageAttributes }, { queueUrl: 'q', region: 'r', unwrap: null }, 'arn');
+  assert.partialDeepStrictEqual(JSON.parse(json ?? '').messageAttributes, {
+    b: { dataType: 'Binary', binaryValue: '/w==' },
+    s: { dataType: 'String', stringValue: 'é' },
+  });
 });

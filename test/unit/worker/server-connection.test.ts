@@ -145,7 +145,7 @@ test('each way in which a response fails is reported once, with its cause', asyn
   for (const [end, expected] of [
     ['HTTP/1.1 099 Low\r\n\r\n', /^it sent (the status 99|invalid HTTP.*)$/],
     ['HTTP/1.1 101 Go\r\n\r\n', /^it sent the status 101$/],
-    ['SSH-2.0\r\n', /^it sent invalid HTTP: [^|]+$/],
+    ['SSH-2.0\r\n', /^it sent invalid HTTP: Expected HTTP\/[^|]*$/],
     [`${EMPTY}${OK}Content-Length: 1\r\n\r\nb`, /^200 content-length\|end\|it sent data without a request$/],
     [(socket: Duplex) => socket.push(null), /^it closed the connection$/],
     [(socket: Duplex) => socket.destroy(new Error('reset')), /^reset$/],
@@ -223,4 +223,12 @@ test('idle connections close in the order of their last use, and the warmest is 
   } finally {
     for (const connection of connections) (connection as HttpConnection).destroy();
   }
+});
+
+test('an upload writes nothing more to a socket that has been ended', async (t) => {
+  const { connection, socket } = open({ input: 'body' });
+  const write = t.mock.method(socket.end(), 'write');
+  connection.pipe(new PassThrough().end('late'));
+  await settled();
+  assert.deepEqual([write.mock.callCount(), connection.isRequestSent], [0, true]);
 });
