@@ -202,16 +202,20 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
   /** Gives a complete temporary file its name. Renaming over an existing copy would hide damage to that copy. */
   async #install(temporary: string, { sha256, size }: BlobRef, marks: Marks | null): Promise<void> {
     const path = join(this.#directory, sha256);
-    if (await this.#intact.verify(sha256, path)) {
-      this.#askedAtMs.set(sha256, this.#clock.nowMs());
-      await unlink(temporary);
-      // The writer of the existing copy may have failed before it synced the directory.
-      await syncDirectory(this.#directory);
-      return;
-    }
-    await renameDurably(temporary, path);
-    if (marks !== null) this.#intact.remember(sha256, marks);
-    if (this.#bytes !== null) this.#bytes += size;
+    const isDuplicate = await this.#locks.take(sha256, async () => {
+      if (await this.#intact.verify(sha256, path)) {
+        this.#askedAtMs.set(sha256, this.#clock.nowMs());
+        return true;
+      }
+      await renameDurably(temporary, path);
+      if (marks !== null) this.#intact.remember(sha256, marks);
+      if (this.#bytes !== null) this.#bytes += size;
+      return false;
+    });
+    if (!isDuplicate) return;
+    // The writer of the existing copy may have failed before it synced the directory.
+    await syncDirectory(this.#directory);
+    await unlink(temporary);
   }
 
   async #store(
@@ -227,7 +231,7 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
       const found = written.sha256 === null ? await this.#pool.hashFile(temporary) : written;
       const refusal = refuse(found);
       if (refusal !== null) throw new BlobWriteError('INTERRUPTED', refusal);
-      await this.#locks.take(found.sha256, () => this.#install(temporary, found, marks));
+      await this.#install(temporary, found, marks);
       return succeed(found);
     } catch (error) {
       await rm(temporary, { force: true }).catch(() => undefined);
