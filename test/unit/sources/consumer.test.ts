@@ -152,6 +152,7 @@ test('a broken connection is replaced, and its error stays until the new one has
   assert.partialDeepStrictEqual(consumer.report(), {
     state: 'disconnected',
     error: 'denied',
+    lastFailure: { message: 'denied' },
     counts: { succeeded: 0 },
   });
   world.fault = null;
@@ -199,4 +200,12 @@ test('the delay before a new connection starts over only after a connection has 
     await clock.block(delays.at(-1) ?? 0);
   }
   assert.deepEqual(delays, [250, 500, 1000, 250]);
+});
+
+test('a report has the id of its consumer, the backlog and the blocked partitions', async () => {
+  const { consumer, source } = await start(0, 1);
+  const blocked = [{ partition: 1 }];
+  assert.deepEqual(consumer.report().blocked, []);
+  Object.assign(source, { blocked });
+  assert.partialDeepStrictEqual(consumer.report(), { consumer: 'id', backlog: { messages: 0 }, blocked });
 });

@@ -133,3 +133,10 @@ test("a topic's mapping has an access configuration only with TLS or a login", (
     toMapping(settingsOf({ kafka: { ...KAFKA, tls } })).SourceAccessConfigurations;
   assert.deepEqual([accessOf(false), accessOf(true)], [undefined, [{ Type: 'SERVER_ROOT_CA_CERTIFICATE' }]]);
 });
+
+test("a queue in AWS's China partition has that partition's domain", () => {
+  assert.equal(
+    queueOfArn('arn:aws-cn:sqs:cn-north-1:1:q', {})?.queue_url,
+    'https://sqs.cn-north-1.amazonaws.com.cn/1/q',
+  );
+});

@@ -27,7 +27,13 @@ function setUp(level = 5) {
     {},
     { environment, secrets: [sealed('env:AWS_SECRET_ACCESS_KEY'), sealed('env:PRIVATE')] },
   );
-  const world = { problem: null as string | null, hasKey: true, drained: '', checked: [] as object[] };
+  const world = {
+    problem: null as string | null,
+    hasKey: true,
+    drained: '',
+    removed: '',
+    checked: [] as object[],
+  };
   const { stateStore } = state;
   let ids = 0;
   const dependencies = {
@@ -58,7 +64,7 @@ function setUp(level = 5) {
   };
   const elect = () => {
     const members = {
-      member: (id: string) => ({ name: id.toUpperCase() }),
+      member: (id: string) => (id === world.removed ? undefined : { name: id.toUpperCase() }),
       isDrained: (id: string) => id === world.drained,
     };
     const store = {
@@ -80,7 +86,7 @@ function setUp(level = 5) {
     };
     return { sync, status: () => coordinator.statusOf(stateStore.eventSources.get('jobs') ?? assert.fail()) };
   };
-  return { ...state, ...dependencies, world, service, put, elect };
+  return { ...state, ...dependencies, dependencies, world, service, put, elect };
 }
 
 test("a source uses its own credentials, keeps them unless they are replaced, and otherwise gets only its function's", async () => {
@@ -255,4 +261,62 @@ test("a source is refused before its broker is tried if a trigger has its name, 
     sourceConflictOf({ eventSources: Array(count).fill({ settings: another }) } as never, stateStore);
   assert.equal(conflictOf(1), null);
   assert.match(conflictOf(2) ?? '', /would exceed the limit/);
+});
+
+test('a status names only consuming members, and blames missing nodes only once the master knows them', async () => {
+  const { put, elect, clock, world } = setUp();
+  await put();
+  const { sync, status } = elect();
+  const shown = () => [status().error, ...status().nodes];
+  assert.deepEqual([sync('a'), shown()], ['', [null]]);
+  assert.equal(sync('c', { state: 'stopping' }), '');
+  clock.advance(SILENCE_MS);
+  assert.deepEqual([sync('a', {}), sync('b'), shown()], ['jobs:64', '', [null, 'A']]);
+  world.hasKey = false;
+  assert.deepEqual(shown(), [null, 'A']);
+  world.hasKey = true;
+  world.removed = 'a';
+  clock.advance(499);
+  assert.deepEqual([sync('b'), shown()], ['', [null, 'a']]);
+  clock.advance(1);
+  assert.deepEqual([sync('b'), shown()], ['jobs:64', [null]]);
+});
+
+test('a status has the newest backlog and every count, and forgets the counts of a removed source', async () => {
+  const { put, elect, run, service } = setUp();
+  await put();
+  const { sync, status } = elect();
+  assert.equal(status().backlog, null);
+  const counts = { succeeded: 1, failed: 2, filtered: 3, deadLettered: 4 };
+  sync('a', { counts, backlog: { messages: 9, partitions: null } });
+  sync('b', { state: 'connecting', backlog: { messages: 5, partitions: null } });
+  assert.partialDeepStrictEqual(status(), { ...counts, state: 'consuming', backlog: 5 });
+  sync('b', { state: 'stalled', error: 'throttled' });
+  assert.partialDeepStrictEqual(status(), { state: 'stalled', error: 'throttled' });
+  await service.remove(JOBS);
+  sync('a');
+  run({ type: 'event-source-put', source: aSource(), replaces: null });
+  assert.equal(status().succeeded, 0);
+});
+
+test('a new source is tried even if it is paused, and a repeated pause commits nothing', async () => {
+  const { put, world, service, stateStore } = setUp();
+  world.problem = 'down';
+  assert.equal(await put({ paused: true }), 'UNPROCESSABLE');
+  world.problem = null;
+  for (const name of ['jobs', 'more']) await put({ settings: settingsOf({ sqs: SQS }, { name }) });
+  assert.ok((await service.pause(JOBS, false)).ok);
+  assert.equal(stateStore.eventSources.named(JOBS)?.revision, 1);
+  world.hasKey = false;
+  assert.equal(await put(), 'UNPROCESSABLE');
+  assert.match(service.healthWarning ?? '', /^2 event sources are /);
+});
+
+test('a change that cannot be sealed or committed fails with its cause', async () => {
+  const { put, dependencies, service } = setUp();
+  await put();
+  Object.assign(dependencies.secretService, { seal: () => fail({ code: 'NO_KEY' }) });
+  Object.assign(dependencies, { propose: () => fail({ code: 'BUSY' }) });
+  assert.deepEqual([await put({ credentials: {} }), await put()], ['NO_KEY', 'UNAVAILABLE']);
+  assert.partialDeepStrictEqual(await service.remove(JOBS), fail({ code: 'UNAVAILABLE' }));
 });

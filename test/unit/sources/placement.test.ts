@@ -82,3 +82,23 @@ test('a source keeps as many nodes as its concurrency or its partitions can use'
     ['ab', 'ab', 'ab'],
   );
 });
+
+test('a source moves or grows only if all its consumers agree, and only to a spare node', () => {
+  const nodesAfter = (candidates: string, a: object | undefined, b: object) => {
+    const reportOf = (node: string) => (node === 'a' ? a && aReport(a) : aReport(b));
+    const settings = { batchSize: 10, maxConcurrency: 9 };
+    return place(placedOn([...'ab'], 0), { settings, candidates: [...candidates], reportOf, nowMs: move })
+      .nodes;
+  };
+  const [lost, busy] = [{ state: 'disconnected' }, { backlog: { messages: 21, partitions: 9 } }];
+  assert.deepEqual([nodesAfter('abc', {}, busy), nodesAfter('', {}, {})], [[...'abc'], []]);
+  for (const [candidates, a, b] of [
+    ['ab', lost, lost],
+    ['ab', busy, busy],
+    ['abc', lost, busy],
+    ['abc', undefined, busy],
+    ['abc', { blocked: [{}] }, busy],
+    ['abc', { messagesPerSecond: 1 }, busy],
+  ] as const)
+    assert.deepEqual(nodesAfter(candidates, a, b), [...'ab'], JSON.stringify([candidates, a]));
+});

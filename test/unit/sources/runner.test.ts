@@ -123,6 +123,7 @@ test('a drain waits for the batch in progress, and a crashed thread is reported 
   await settled();
   await clock.pass(CHECK_MS);
   assert.deepEqual(await Promise.all(checks), [null, 'refused', 'no response within 20 s']);
+  assert.equal(await pass(0), 'open a,closed,closed');
 });
 
 test('only a call that reached the handler counts against its messages, and a long wait is a delay', async () => {
@@ -162,19 +163,18 @@ test('only a call that reached the handler counts against its messages, and a lo
 });
 
 test("a handler's error becomes one line, which keeps the end of a long traceback", async () => {
-  const error = {
-    type: 'BatchError',
-    message: `all failed\n\n${'  File "x"\n'.repeat(100)}ValueError: the cause\n`,
-  };
-  const outcome = await callWithBatch(settingsOf(), new Uint8Array(), {
-    ...{ clock: new FakeClock(), random: { id: () => 'r1', next: () => 0 } },
-    invoker: {
-      resolve: async () => succeed({}),
-      invoke: async () => succeed({ type: 'error', error }),
-    } as never,
-  });
-  assert.match(
-    Object(outcome).message,
-    /^request r1 failed: BatchError: all failed File .{1,150} … .{1,250} ValueError: the cause$/,
-  );
+  for (const [lines, expected] of [
+    [1, /^request r1 failed: BatchError: all failed File "x" ValueError: the cause$/],
+    [100, /^request r1 failed: BatchError: all failed File .{1,150} … .{1,250} ValueError: the cause$/],
+  ] as const) {
+    const message = `all failed\n\n${'  File "x"\n'.repeat(lines)}ValueError: the cause\n`;
+    const outcome = await callWithBatch(settingsOf(), new Uint8Array(), {
+      ...{ clock: new FakeClock(), random: { id: () => 'r1', next: () => 0 } },
+      invoker: {
+        resolve: async () => succeed({}),
+        invoke: async () => succeed({ type: 'error', error: { type: 'BatchError', message } }),
+      } as never,
+    });
+    assert.match(Object(outcome).message, expected);
+  }
 });

@@ -156,7 +156,13 @@ test("a notification is unwrapped into its service's event, and anything else fa
     { EventSource: 'aws:sns', EventVersion: '1.0', EventSubscriptionArn: 's', Sns },
   ]);
   for (const kind of ['s3', 'sns', 'eventbridge'] as const)
-    for (const body of ['text', { Records: [{}] }]) assert.equal(unwrapped(kind, body), 'failed');
+    for (const body of [
+      'text',
+      { Records: [{}] },
+      { Type: 'Notification' },
+      { ...sns, Type: 'SubscriptionConfirmation' },
+    ])
+      assert.equal(unwrapped(kind, body), 'failed');
 });
 
 test('only the messages of a FIFO queue have an order', () => {
