@@ -19,6 +19,7 @@ export interface Area {
 export const AREAS: Readonly<Record<string, Area>> = {
   sigv4: {
     sources: ['node/{rest,calls,http}/lambda/**/*.ts', 'node/master/lambda/conditions.ts'],
+    partly: { sources: ['node/master/cluster/feature-level.ts'], mentioning: /conditionalChanges/ },
     tests: ['rest/{sigv4,lambda*,stream-framing,http-routes}'],
   },
   authorizers: {
