@@ -43,6 +43,14 @@ export interface HistoryDependencies {
 /** A read returns partial results after this time, which is safely below the requesting node's timeout. */
 const READ_MS = { logs: 750, stats: 5_000 };
 
+/** Returns how much of `text` goes into one entry: whole lines if one fits, and otherwise whole characters. */
+function entryLength(text: string): number {
+  if (text.length <= MAX_LOG_TEXT) return text.length;
+  const last = MAX_LOG_TEXT - 1;
+  const splitsPair = text.codePointAt(last) !== text.charCodeAt(last);
+  return text.lastIndexOf('\n', last) + 1 || (splitsPair ? last : MAX_LOG_TEXT);
+}
+
 export class FunctionHistory implements CallHistory {
   readonly recent = new CallStats();
   readonly #directory: string;
@@ -117,14 +125,10 @@ export class FunctionHistory implements CallHistory {
       if (files === undefined || files.isDeleted) files = this.#catalog.open(task.id);
       if (files === undefined) return;
       const atMs = clock.nowMs();
-      for (let at = 0; at < text.length; at += MAX_LOG_TEXT) {
-        const entry = {
-          atMs,
-          version,
-          requestId,
-          stream,
-          text: text.slice(at, at + MAX_LOG_TEXT).toWellFormed(),
-        };
+      for (let rest = text; rest !== ''; ) {
+        const length = entryLength(rest);
+        const entry = { atMs, version, requestId, stream, text: rest.slice(0, length).toWellFormed() };
+        rest = rest.slice(length);
         this.#writer.append(files, files.logs, atMs, fieldsOf(entry));
         exporter?.addEntry(files, entry);
       }

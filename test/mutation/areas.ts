@@ -207,13 +207,25 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: ['node/worker/functions/{domain-choice,domain-loads,site-domains}.ts'],
     tests: ['worker/{domain-choice,site-domains,site-weights}'],
   },
+  'log-lines': {
+    sources: ['node/worker/functions/{call-log,line-buffer}.ts'],
+    partly: {
+      sources: ['node/worker/functions/{direct-call,site-processes}.ts', 'node/logs/history.ts'],
+      mentioning: /endLines|resetLimits|MAX_LOG_TEXT|splitsPair|\brest\b/,
+    },
+    tests: ['logs/{call-log,site-output,history}'],
+  },
   loans: {
     sources: [
       'node/gateway/loans/*.ts',
       'node/worker/functions/{site-loans,process-loan,server-call,server-log}.ts',
       'node/worker/exec/resident/{server-port,server-connection,response-parser}.ts',
     ],
-    tests: ['gateway/{borrowed-process,lent-*,pool}', 'invoke/loans', 'worker/server-{call*,connection,log}'],
+    tests: [
+      'gateway/{borrowed-process,local-route,lent-*,pool}',
+      'invoke/loans',
+      'worker/server-{call*,connection,log}',
+    ],
   },
   classes: {
     sources: ['node/llc/classes/*.ts', 'node/llc/partitions/unowned-ways.ts'],

@@ -43,6 +43,10 @@ export class FakeResident implements ResidentProcess {
       this.#listener.onResponse(Buffer.from(`${id} ${kind} ${Buffer.byteLength(body)}\n${body}`));
   }
 
+  print(text: string): void {
+    this.#listener.onOutput('stdout', Buffer.from(text));
+  }
+
   exit(end: Partial<ProcessEnd> = {}): void {
     this.state = 'ended';
     this.#end.resolve({

@@ -47,7 +47,7 @@ export class BorrowedProcess extends Borrowed implements CallProcess {
 
   private constructor(loan: number, terms: PipeTerms, dependencies: BorrowedDependencies) {
     super(terms, dependencies);
-    const { send, ports } = dependencies;
+    const { send, ports, clock } = dependencies;
     this.loan = loan;
     this.session = new Session(
       {
@@ -58,7 +58,7 @@ export class BorrowedProcess extends Borrowed implements CallProcess {
           this.retire();
         },
         onOutput: (stream, bytes) => {
-          this.#background ??= new CallLog(null, this.onLog);
+          this.#background ??= new CallLog(null, { onLog: this.onLog, clock });
           if (this.state === 'usable' && !this.#background.write(stream, bytes)) this.retire();
         },
       },
@@ -94,7 +94,8 @@ export class BorrowedProcess extends Borrowed implements CallProcess {
   }
 
   protected start(call: Call, context: CallContext): Promise<CallResult> {
-    this.#background = null;
+    this.#background?.resetLimits();
+    if (this.uses.call === 0) this.#background?.endLines();
     return new DirectCall(call, this, context).start();
   }
 
@@ -110,6 +111,7 @@ export class BorrowedProcess extends Borrowed implements CallProcess {
     this.#cancelHandover?.();
     // The daemon can reuse the process only at a frame boundary and with no call left in the pipe.
     if (this.#closePipes() > 0 || this.session.isInsideFrame) this.state = 'unusable';
+    this.#background?.endLines();
     this.finish();
     this.giveBack(this.loan);
   }

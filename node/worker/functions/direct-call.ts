@@ -130,7 +130,7 @@ export class DirectCall implements Exchange {
     if (!isOwn) return;
     if (this.#tail !== null)
       this.#tail = Buffer.concat([this.#tail, bytes.subarray(-LOG_TAIL_BYTES)]).subarray(-LOG_TAIL_BYTES);
-    this.#log ??= new CallLog(this.#requestId, this.#context.onLog);
+    this.#log ??= new CallLog(this.#requestId, this.#context);
     if (!this.#log.write(stream, bytes)) this.#abandon(logFlood(MAX_LOG_BYTES));
   }
 
@@ -174,6 +174,7 @@ export class DirectCall implements Exchange {
 
   #finish(result: CallResult): void {
     this.#cancelLimit?.();
+    this.#log?.endLines();
     this.#stream?.close();
     this.#endPriority?.();
     this.#process.release('call');

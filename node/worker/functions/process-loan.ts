@@ -61,8 +61,8 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     this.#options = options;
     this.#deps = dependencies;
     this.slots = 'pipes' in access ? concurrency : 1;
-    process.acquire('call');
     processes.beginCall(process);
+    process.acquire('call');
     const domain = domains.at(process.order.domain);
     this.#member = domain.member;
     this.#vacate = runner.occupy(this.slots, domain.id);

@@ -115,13 +115,17 @@ export class SiteProcesses implements Owner {
   }
 
   /**
-   * Call this when a process gets a call. For the first call, it returns the output that the process has written so
-   * far.
+   * Call this before a call reserves a process. For the first call, it returns the output that the process has written
+   * so far.
    */
   beginCall(process: HandlerProcess): Uint8Array {
     const held = this.#held.get(process);
-    const output = held?.initOutput ?? NO_OUTPUT;
-    if (held !== undefined) Object.assign(held, { initOutput: null, background: null });
+    if (held === undefined) return NO_OUTPUT;
+    const output = held.initOutput ?? NO_OUTPUT;
+    held.initOutput = null;
+    held.background?.resetLimits();
+    // A handler's only call gets all further output. In any other case, an unfinished line continues in this log.
+    if (held.serverLog === null && process.uses.call === 0) held.background?.endLines();
     return output;
   }
 
@@ -200,7 +204,8 @@ export class SiteProcesses implements Owner {
       held.initOutput = Buffer.concat([held.initOutput, bytes.subarray(-LOG_TAIL_BYTES)]).subarray(
         -LOG_TAIL_BYTES,
       );
-    held.background ??= new CallLog(null, held.serverLog?.write ?? this.#deps.onLog);
+    const { onLog, clock } = this.#deps;
+    held.background ??= new CallLog(null, { onLog: held.serverLog?.write ?? onLog, clock });
     if (held.background.write(stream, bytes)) return;
     if (process.startupMs === null) process.kill(logFlood(MAX_LOG_BYTES));
     else process.retire();
@@ -242,6 +247,7 @@ export class SiteProcesses implements Owner {
   #drop(process: HandlerProcess): void {
     this.#endLoading(process);
     const held = this.#held.get(process);
+    held?.background?.endLines();
     for (const pid of held?.pids ?? []) held?.domain.member.leave(pid);
     this.#held.delete(process);
   }

@@ -1,62 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MAX_LOG_CHARS, REPORT_MS } from '../../../node/gateway/loans/borrowed.ts';
-import { BorrowedProcess, HANDOVER_MS } from '../../../node/gateway/loans/borrowed-process.ts';
-import { Borrower, BUSY } from '../../../node/gateway/loans/borrower.ts';
-import { BORROW_BACKOFF_MS, LocalRoute, mayQueue, WAIT_MS } from '../../../node/gateway/loans/local-route.ts';
-import type { ToLender } from '../../../node/gateway/loans/messages.ts';
+import { HANDOVER_MS } from '../../../node/gateway/loans/borrowed-process.ts';
 import { orderPipes } from '../../../node/gateway/loans/ordered-pipes.ts';
-import type { ProcessEnd } from '../../../node/worker/exec/executor.ts';
 import type { ProcessListener } from '../../../node/worker/handlers/process-port.ts';
-import { FakeClock, settled } from '../../support/fake-clock.ts';
-
-const cache = { class: 'shared', ways: 16, mask: null, enforcement: 'unenforced' } as const;
-const EXITED = { exitStatus: 3, signal: null, outOfMemoryAtBytes: null, overDisk: null } as ProcessEnd;
-const RECALL = { type: 'recalled', loan: 7 } as const;
-const callOf = (requestId: string) => ({ requestId, event: Buffer.from('1') });
-
-function borrow({ clock = new FakeClock(), slots = 1, onChange = () => {} } = {}) {
-  const notices: ToLender[] = [];
-  const pipes = {
-    listener: null as ProcessListener | null,
-    sent: [] as string[],
-    unread: 0,
-    backlog: 0,
-    isFull: false,
-  };
-  const process = BorrowedProcess.open(
-    7,
-    { pipes: [], slots, timeLimitMs: 1000, cache },
-    {
-      ...{ clock, onChange, onReturned() {}, unsentBatches: () => pipes.backlog },
-      send: (notice) => notices.push(notice),
-      ports: {
-        ...{ openServer: () => assert.fail(), cpuMsOf: () => null },
-        openPipes(_references, listener) {
-          pipes.listener = listener;
-          const send = (frame: Buffer) => void pipes.sent.push(frame.toString().split(' ')[0] ?? '');
-          return {
-            send,
-            drainOutput() {},
-            flush() {},
-            detach() {},
-            hasUnwritten: () => pipes.isFull,
-            close: () => pipes.unread,
-          };
-        },
-      },
-    },
-  ) as BorrowedProcess;
-  const write = (text: string) => pipes.listener?.onResponse(Buffer.from(text));
-  const reports = () => notices.flatMap((notice) => (notice.type === 'report' ? notice.report : []));
-  return {
-    ...{ clock, process, pipes, notices, write, reports },
-    call: (id: string) => process.execute(callOf(id), clock.monotonicMs()),
-    respond: (id: string) => write(`${id} value 1\n2`),
-    returned: () => notices.flatMap((notice) => (notice.type === 'returned' ? notice.state : [])),
-    logs: () => reports().flatMap(({ use }) => use.logs.map(({ requestId, stream }) => [requestId, stream])),
-  };
-}
+import { settled } from '../../support/fake-clock.ts';
+import { borrow, cache, EXITED, RECALL } from './borrowed-fixture.ts';
 
 test('a gateway reports calls, their times and their logs, and returns an unused process to the daemon', async () => {
   const { clock, call, respond, pipes, reports, logs, returned } = borrow();
@@ -78,6 +27,19 @@ test('a gateway reports calls, their times and their logs, and returns an unused
     [null, 'stderr'],
   ]);
   assert.deepEqual(returned(), ['usable']);
+});
+
+test("a gateway ends a line and resets its limit before a process's only call, and keeps other lines whole", () => {
+  const { clock, call, pipes, reports } = borrow({ slots: 3 });
+  const print = (text: string) => pipes.listener?.onOutput('stdout', Buffer.from(text));
+  print(`${'\n'.repeat(256 * 1024 - 4)}idle`);
+  for (const id of ['a', 'b']) void call(id);
+  print('one ');
+  void call('c');
+  print('line\n');
+  clock.advance(REPORT_MS);
+  const texts = reports().flatMap(({ use }) => use.logs.map(({ text }) => text));
+  assert.deepEqual(texts.slice(1), ['idle', 'one line\n']);
 });
 
 test('a borrowed process that the daemon recalls finishes its current call and takes no new call', async () => {
@@ -194,109 +156,6 @@ test("a gateway delays a response until the handler's log output is read or its 
   assert.deepEqual(events, ['log', 'one']);
   pipes.close();
   assert.deepEqual(events, ['log', 'one', 'two']);
-});
-
-test('a gateway borrows only for a version that is called often', async () => {
-  const [clock, asked] = [new FakeClock(), [] as string[]];
-  const borrower: Borrower = new Borrower({
-    ...{ clock, ports: {} as never, unsentBatches: () => 0 },
-    send(message) {
-      if (message.type === 'borrow') asked.push(message.taskId);
-      borrower.receive({ type: 'lent', loan: message.loan, terms: null });
-    },
-  });
-  const call = async (id: string, count: number) => {
-    for (let each = 0; each < count; each++) assert.equal(await borrower.invoke({ id }, callOf('r')), null);
-  };
-  await call('a', BUSY.calls - 1);
-  await call('b', 1);
-  assert.deepEqual(asked, []);
-  await call('a', 1);
-  clock.advance(BORROW_BACKOFF_MS + 2 * BUSY.periodMs);
-  await call('a', 1);
-  assert.deepEqual(asked, ['a']);
-});
-
-function route() {
-  const clock = new FakeClock();
-  const requests: ((isGranted: boolean) => ReturnType<typeof borrow> | null)[] = [];
-  const [state, outcomes] = [{ isUnused: false }, new Map<string, string>()];
-  const local = new LocalRoute({
-    clock,
-    onUnused: () => Object.assign(state, { isUnused: true }),
-    borrow: (onChange) =>
-      new Promise((resolve) => {
-        requests.push((isGranted) => {
-          const lent = isGranted ? borrow({ clock, onChange }) : null;
-          resolve(lent?.process ?? null);
-          return lent;
-        });
-      }),
-  });
-  const call = async (...ids: string[]) => {
-    for (const id of ids)
-      void local.invoke(callOf(id)).then((result) => outcomes.set(id, result?.type ?? 'forward'));
-    await settled();
-  };
-  const grant = async () => {
-    const lent = requests.shift()?.(true) ?? assert.fail();
-    await settled();
-    return lent;
-  };
-  return { clock, requests, state, call, grant, outcomes: () => Object.fromEntries(outcomes) };
-}
-
-test('calls in a gateway wait for the first borrowed process, and then take turns on that process', async () => {
-  const { call, grant, outcomes } = route();
-  await call('a', 'b');
-  const lent = await grant();
-  assert.deepEqual(lent.pipes.sent, ['a']);
-  lent.respond('a');
-  await settled();
-  assert.deepEqual([lent.pipes.sent, outcomes()], [['a', 'b'], { a: 'value' }]);
-});
-
-test('after the daemon refuses to lend a process, a gateway forwards calls until the backoff ends', async () => {
-  const { clock, call, requests, outcomes, state } = route();
-  await call('a');
-  requests.shift()?.(false);
-  await settled();
-  await call('b');
-  assert.deepEqual([outcomes(), requests.length], [{ a: 'forward', b: 'forward' }, 0]);
-  clock.advance(BORROW_BACKOFF_MS + WAIT_MS.longest);
-  assert.equal(state.isUnused, true);
-});
-
-test('a gateway forwards a call that waits behind a stuck call, so the daemon can start a process', async () => {
-  const { clock, call, grant, outcomes, state } = route();
-  await call('stuck', 'nested');
-  await grant();
-  await clock.pass(2 * WAIT_MS.longest);
-  assert.deepEqual([outcomes(), state.isUnused], [{ nested: 'forward' }, false]);
-});
-
-test('calls of a slow function do not queue in the gateway', async () => {
-  const { clock, call, grant, outcomes } = route();
-  await call('a');
-  const lent = await grant();
-  clock.advance(200);
-  lent.respond('a');
-  await settled();
-  await call('b', 'c');
-  assert.deepEqual([lent.pipes.sent, outcomes().c], [['a', 'b'], 'forward']);
-});
-
-test('a gateway forwards its queued calls when the daemon takes back the last borrowed process', async () => {
-  const { call, grant, outcomes } = route();
-  await call('a', 'b');
-  (await grant()).process.receive(RECALL);
-  await settled();
-  assert.deepEqual(outcomes(), { b: 'forward' });
-});
-
-test('short calls may queue in a gateway for longer than calls that another process or node would serve sooner', () => {
-  assert.deepEqual([mayQueue(50, 2, 2), mayQueue(51, 2, 2)], [true, false]);
-  assert.deepEqual([mayQueue(4, 2.5, 2), mayQueue(5, 2.5, 2)], [true, false]);
 });
 
 test('a recalled process with one slot is not handed over during its call', () => {

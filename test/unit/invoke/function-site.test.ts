@@ -1,70 +1,7 @@
 /** How a site follows the master's dispatch and budget, with fake processes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
-import { CoRunnerTracker } from '../../../node/worker/co-runners.ts';
-import type { Executor } from '../../../node/worker/exec/executor.ts';
-import { DomainLoads } from '../../../node/worker/functions/domain-loads.ts';
-import { FunctionSite } from '../../../node/worker/functions/function-site.ts';
-import { ProcessPool } from '../../../node/worker/handlers/process-pool.ts';
-import { succeed } from '../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../builders/entities.ts';
-import { FakeClock } from '../../support/fake-clock.ts';
-import { FakeResident } from '../../support/fake-resident.ts';
-import { FakeExecutor } from '../worker/fakes.ts';
-
-const ORDER = dispatchOf({ domain: 0, timeLimitMs: 600_000 });
-const BUDGET = { processes: 2, busy: 2, loaded: 2, concurrency: 1, mostWays: 9 };
-const ignore = () => {};
-
-/** A site that has no dispatch yet. */
-function create(domainIds?: readonly number[]) {
-  const clock = new FakeClock();
-  const topology = { domains: [0, 2].map((id) => ({ id, cpus: [id, id + 1], ways: 12, wayBytes: 1 })) };
-  const seen = { launched: 0, shrunk: 0, closed: 0, recalled: 0 };
-  const finishers: (() => void)[] = [];
-  const launchResident: Executor['launchResident'] = async (...request) => {
-    const process = new FakeResident(...request);
-    process.onCall = (id) => void finishers.push(() => process.write(id, 'value', '1'));
-    process.write('-', 'ready');
-    seen.launched++;
-    return succeed(process);
-  };
-  let ids = 0;
-  const random = { next: () => 0, id: () => `${++ids}` };
-  const site = new FunctionSite(
-    { onLog: ignore, onUnfit: ignore, onShrunk: () => void seen.shrunk++, sizeOf: () => null },
-    domainIds,
-    {
-      ...{ clock, topology, coRunners: new CoRunnerTracker(clock), onClosed: () => void seen.closed++ },
-      pool: new ProcessPool({
-        executor: Object.assign(new FakeExecutor(), { launchResident }),
-        clock,
-        random,
-      }),
-      partitions: new UnenforcedPartitions({ reason: 'a test' }, { topology }),
-      loads: new DomainLoads({ clock, runTraffic: () => new Map() }),
-    },
-  );
-  const after = async (_started: unknown) => {
-    await clock.pass(50);
-    return site
-      .processes()
-      .map(({ state }) => state)
-      .sort()
-      .join(' ');
-  };
-  const call = () => site.call({ requestId: random.id(), event: Buffer.from('1') });
-  const lend = () =>
-    site.lend({
-      kind: 'pipes',
-      onCache: ignore,
-      onSampleDue: ignore,
-      onEnd: ignore,
-      onRecall: () => void seen.recalled++,
-    });
-  return { site, clock, seen, after, call, lend, finish: () => finishers.shift()?.() };
-}
+import { BUDGET, create, ORDER } from './site-fixture.ts';
 
 /** A site with two loaded processes. */
 async function setUp() {

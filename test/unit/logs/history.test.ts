@@ -8,7 +8,7 @@ import { summarize } from '../../../node/invoke/call-stats.ts';
 import { FunctionHistory } from '../../../node/logs/history.ts';
 import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
 import { keyOfFunction } from '../../../node/state/task-versions.ts';
-import type { LogSelection } from '../../../protocols/schema/function-activity.ts';
+import { type LogSelection, MAX_LOG_TEXT } from '../../../protocols/schema/function-activity.ts';
 import { NODE_LOST } from '../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -122,6 +122,21 @@ test("a function that floods the log displaces its own oldest entries, within it
   const slow = await rig.read(f, { search: '299 ', isForward: true });
   assert.deepEqual([slow.entries, slow.stoppedAt], [[], slow.position]);
   assert.deepEqual(await rig.reasons(f), [['unread', null]]);
+});
+
+test('long output is divided into entries between lines, or else between characters', async (t) => {
+  const rig = await setUp(t);
+  const short = (by: number) => 'x'.repeat(MAX_LOG_TEXT - by);
+  const outputs = [
+    [`a\n${short(2)}`],
+    ['a\nb\n', `${short(4)}\n`],
+    [`a\n${short(3)}\n`, 'b'],
+    [short(0), short(0), 'x'],
+    [short(1), '🙂'],
+    [`${short(2)}🙂`, '🙂'],
+  ];
+  for (const entries of outputs) rig.print(f, entries.join(''));
+  assert.deepEqual(await rig.texts(f), outputs.flat());
 });
 
 test('old log entries expire', async (t) => {
