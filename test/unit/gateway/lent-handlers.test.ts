@@ -51,11 +51,11 @@ test('long calls in a gateway keep only their own slots of a recalled process, a
 test('after a handover, output belongs to a call only if the process has no other', async () => {
   using rig = await handedOver();
   rig.resident.write('slow', 'value', '1');
-  rig.print('unknown');
+  rig.print('unknown\n');
   rig.resident.write('own', 'value', '1');
-  rig.print('known');
+  rig.print('known\n');
   await rig.clock.pass(REPORT_MS);
-  assert.deepEqual([rig.logOf(null), rig.logOf('own'), rig.logOf('stream')], ['unknown', '', 'known']);
+  assert.deepEqual([rig.logOf(null), rig.logOf('own'), rig.logOf('stream')], ['unknown\n', '', 'known\n']);
 });
 
 test('calls that were handed over fail with their process, and retire it at their time limit', async () => {
