@@ -23,17 +23,20 @@ const SLOW: readonly string[] = [
   'unit/rest/{access,callers,connection*,domain*,events,execution,failover,forward,lambda-errors,openapi}',
   'unit/rest/{probes,rate-limits,resources,slow-clients,tls,tokens,unknown-keys,upload}',
   'unit/rest/{authorizer-functions,dashboard,http-routes,lambda,lambda-functions,older-release,secrets,submit}',
+  'unit/rest/{alias-deletion,lambda-aliases,lambda-mappings,predictor,schedules}',
+  'unit/{logs/otlp-logs,source-watcher,store/s3-client}',
   'unit/{gateway/same-path,ports/small-file,service/{event-loop-monitor,invitation}}',
   // Large files, archives and databases.
   'unit/images/{keeper,registry,store,transfer}',
   'unit/store/{blob-hash,blob-migration,blob-store,damaged-log,patient-log-store,s3-queue}',
   'unit/store/{history/{archive,expiry},log-store}',
-  'unit/{bundle/cache,llc/topology,master/functions/{build-command,deployments},recovery/backup-file}',
+  'unit/{bundle/cache,projects/layers,llc/topology,master/functions/{build-command,deployments},recovery/backup-file}',
   // Training, simulations and many generated cases.
   'unit/predictor/{dataset,eval-report,explain-svg,hierarchy}',
   'unit/predictor/{model/{model-predictor,neural-model,prior},sharing/{policies,shared-cache,simulated-cache}}',
   'unit/llc/{allocation,classes-property,many-cores,partitions-contract,partitions-leaks,spare-ways,yielding}',
-  'unit/master/{accounting,triggers/schedule-service}',
+  'unit/master/{accounting,runs/scheduling-reconciliation,triggers/{cron-runner,schedule-service}}',
+  'unit/{invoke/local-scaling,state/{active-runs,image}}',
   'unit/{{consensus,protocols}/codec,invoke/scaling,scheduler/golden-placements,service/event-log}',
   'simulation/*',
 ];
