@@ -210,8 +210,12 @@ export const AREAS: Readonly<Record<string, Area>> = {
   'log-lines': {
     sources: ['node/worker/functions/{call-log,line-buffer}.ts'],
     partly: {
-      sources: ['node/worker/functions/{direct-call,site-processes}.ts', 'node/logs/history.ts'],
-      mentioning: /endLines|resetLimits|MAX_LOG_TEXT|splitsPair|\brest\b/,
+      sources: [
+        'node/worker/functions/{direct-call,site-processes}.ts',
+        'node/worker/handlers/session.ts',
+        'node/logs/history.ts',
+      ],
+      mentioning: /endLines|lineOwner|lineEnd|#deliver|resetLimits|MAX_LOG_TEXT|splitsPair|\brest\b/,
     },
     tests: ['logs/{call-log,site-output,history}'],
   },

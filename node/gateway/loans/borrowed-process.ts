@@ -95,7 +95,10 @@ export class BorrowedProcess extends Borrowed implements CallProcess {
 
   protected start(call: Call, context: CallContext): Promise<CallResult> {
     this.#background?.resetLimits();
-    if (this.uses.call === 0) this.#background?.endLines();
+    if (this.uses.call === 0) {
+      this.#background?.endLines();
+      this.session.endLines();
+    }
     return new DirectCall(call, this, context).start();
   }
 

@@ -125,7 +125,10 @@ export class SiteProcesses implements Owner {
     held.initOutput = null;
     held.background?.resetLimits();
     // A handler's only call gets all further output. In any other case, an unfinished line continues in this log.
-    if (held.serverLog === null && process.uses.call === 0) held.background?.endLines();
+    if (held.serverLog === null && process.uses.call === 0) {
+      held.background?.endLines();
+      process.session.endLines();
+    }
     return output;
   }
 

@@ -50,6 +50,7 @@ interface SessionEvents {
 type Connection = Pick<ResidentProcess, 'send' | 'drainOutput' | 'unreadBytes'>;
 
 const OK = succeed(undefined);
+const NEWLINE = 0x0a;
 
 export const protocolError = (message: string): HandlerException => ({
   type: 'Runtime.ProtocolError',
@@ -72,6 +73,11 @@ export class Session implements ProcessListener {
   readonly #offsets = new Map<string, number>();
   /** The calls that a gateway sent before it gave the pipes back, each with the receiver of its frames. */
   readonly #adopted = new Map<string, (frame: Frame) => void>();
+  /**
+   * For each pipe with an unfinished line: the call that got its start, or null if no call did. The rest goes to the
+   * same log, even if other calls have begun or ended since.
+   */
+  #lineOwners: Partial<Record<OutputStream, string | null | undefined>> = {};
   #process: Connection | null = null;
   #state: 'loading' | 'ready' | 'broken';
   #isClosed = false;
@@ -140,12 +146,17 @@ export class Session implements ProcessListener {
 
   onOutput(stream: OutputStream, bytes: Buffer): void {
     if (stream === 'stderr' && bytes.includes('JavaScript heap out of memory')) this.hasFullHeap = true;
-    const isOnly = this.#offsets.size + this.#adopted.size === 1 && !this.#events.hasOtherWork?.();
-    if (isOnly)
-      for (const [id, onFrame] of this.#adopted) return void onFrame({ id, kind: stream, body: bytes });
-    const isOwn = isOnly && this.#calls.size === 1;
-    if (!isOwn) this.#events.onOutput(stream, bytes);
-    for (const call of this.#calls.values()) call.onOutput(stream, bytes, isOwn);
+    const [owner, lineOwner] = [this.#onlyCallId(), this.#lineOwners[stream]];
+    const continuesLine = lineOwner !== undefined && (lineOwner === null || this.has(lineOwner));
+    if (!continuesLine || lineOwner === owner) return void this.#deliver(owner, stream, bytes);
+    const lineEnd = bytes.indexOf(NEWLINE) + 1 || bytes.length;
+    this.#deliver(lineOwner, stream, bytes.subarray(0, lineEnd));
+    if (lineEnd < bytes.length) this.#deliver(owner, stream, bytes.subarray(lineEnd));
+  }
+
+  /** Treats the next output as the start of a line. */
+  endLines(): void {
+    this.#lineOwners = {};
   }
 
   onResponse(bytes: Buffer): void {
@@ -157,6 +168,19 @@ export class Session implements ProcessListener {
   onFrame(frame: Frame): void {
     const handled = this.#state === 'ready' ? this.#handle(frame) : OK;
     if (!handled.ok) this.#break('protocol', protocolError(handled.error));
+  }
+
+  /** Returns the id of the call that output belongs to, or null if the process has other work or none. */
+  #onlyCallId(): string | null {
+    if (this.#offsets.size + this.#adopted.size !== 1 || this.#events.hasOtherWork?.()) return null;
+    return this.#adopted.keys().next().value ?? this.#calls.keys().next().value ?? null;
+  }
+
+  #deliver(id: string | null, stream: OutputStream, bytes: Buffer): void {
+    this.#lineOwners[stream] = bytes.at(-1) === NEWLINE ? undefined : id;
+    if (id === null) this.#events.onOutput(stream, bytes);
+    else this.#adopted.get(id)?.({ id, kind: stream, body: bytes });
+    for (const call of this.#calls.values()) call.onOutput(stream, bytes, call.id === id);
   }
 
   #handleAll(bytes: Buffer): Outcome<void, string> {

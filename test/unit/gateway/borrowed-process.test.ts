@@ -33,13 +33,17 @@ test("a gateway ends a line and resets its limit before a process's only call, a
   const { clock, call, pipes, reports } = borrow({ slots: 3 });
   const print = (text: string) => pipes.listener?.onOutput('stdout', Buffer.from(text));
   print(`${'\n'.repeat(256 * 1024 - 4)}idle`);
-  for (const id of ['a', 'b']) void call(id);
+  void call('a');
+  print('own\n');
+  void call('b');
   print('one ');
   void call('c');
   print('line\n');
   clock.advance(REPORT_MS);
-  const texts = reports().flatMap(({ use }) => use.logs.map(({ text }) => text));
-  assert.deepEqual(texts.slice(1), ['idle', 'one line\n']);
+  const texts = reports().flatMap(({ use }) =>
+    use.logs.map(({ requestId, text }) => `${requestId}: ${text}`),
+  );
+  assert.deepEqual(texts.slice(1), ['null: idle', 'a: own\n', 'null: one line\n']);
 });
 
 test('a borrowed process that the daemon recalls finishes its current call and takes no new call', async () => {

@@ -45,6 +45,7 @@ test('each stream has its own unfinished line, and an incomplete last character 
   assert.deepEqual(print('put\n', Buffer.from('café', 'latin1')), ['error\n', 'output\n']);
   log.endLines();
   assert.deepEqual(print(), ['caf\ufffd', 'more']);
+  assert.deepEqual(print(Buffer.of(0xe9), '\n'), ['\ufffd\n']);
 });
 
 test('an unfinished line is logged a fixed time after its start, without splitting a character', () => {

@@ -44,7 +44,7 @@ for (const [runtime, calls] of [
     await after(Array.from({ length: calls }, call));
     process.print('one ');
     await after(call());
-    process.write('-', 'stdout', 'line\n');
+    process.print('line\n');
     assert.deepEqual(entries(), ['-: one line\n']);
   });
 
@@ -55,4 +55,25 @@ test('each call resets the limit on the output between calls', async () => {
   finish();
   process.print('again\n');
   assert.equal(entries().at(-1), '-: again\n');
+});
+
+test('the rest of a line follows its start when calls begin or cease to overlap', async () => {
+  const { process, entries, after, call, finish } = await setUp();
+  await after(call());
+  process.print('a');
+  await after(call());
+  for (const piece of ['b', 'c\nd\ne']) process.print(piece);
+  finish();
+  for (const piece of ['f', 'g\n', 'h\n']) process.print(piece);
+  assert.deepEqual(entries(), ['call: abc\n', '-: d\n', '-: efg\n', 'call: h\n']);
+});
+
+test("a call's unfinished line does not claim the output of the next call", async () => {
+  const { process, entries, after, call, finish } = await setUp();
+  await after(call());
+  process.print('a');
+  await after(call());
+  finish();
+  process.print('b\n');
+  assert.deepEqual(entries(), ['call: a', 'call: b\n']);
 });
