@@ -121,3 +121,20 @@ describe('after a crash', () => {
     assert.equal(await rig.mask(''), 0xfff);
   });
 });
+
+test("a run's cache ways are freed even if the shared pool cannot be resized", async (t) => {
+  await using rig = new Rig();
+  const node = await rig.node();
+  const remaining = await take(rig, node, { sensitive: false });
+  const before = [freeWaysOf(node, 0), remaining.mask];
+  const others = [];
+  while (others.length < 12) others.push(await take(rig, node, { sensitive: false }));
+  const write = rig.fs.write.bind(rig.fs);
+  const refuse = t.mock.fn(() => Promise.reject(new Error('refused')));
+  rig.fs.write = (path, text) => (path.endsWith('/schemata') ? refuse() : write(path, text));
+  for (const lease of others) await node.release(lease);
+  assert.notEqual(refuse.mock.callCount(), 0);
+  rig.fs.write = write;
+  await node.maintain();
+  assert.deepEqual([freeWaysOf(node, 0), remaining.mask], before);
+});
