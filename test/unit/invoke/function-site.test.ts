@@ -1,11 +1,11 @@
 /** How a site follows the master's dispatch and budget, with fake processes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BUDGET, create, ORDER } from './site-fixture.ts';
+import { BUDGET, createSite, ORDER } from './site-fixture.ts';
 
 /** A site with two loaded processes. */
 async function setUp() {
-  const rig = create();
+  const rig = createSite();
   rig.site.setBudget(BUDGET);
   assert.equal(await rig.after(rig.site.setOrder(ORDER)), 'idle idle');
   return rig;
@@ -59,21 +59,21 @@ test('a process beyond a smaller budget finishes its call, and the site reports 
 });
 
 test('a stopped process of the minimum is replaced, and a closed site starts none', async () => {
-  const { site, seen, after } = await setUp();
+  const { site, seen, launched, after } = await setUp();
   assert.deepEqual(
     [site.stopProcess('unknown'), site.stopProcess(site.processes()[0]?.id ?? '')],
     [false, true],
   );
-  assert.deepEqual([await after(site.review()), seen.launched], ['idle idle', 3]);
+  assert.deepEqual([await after(site.review()), launched.length], ['idle idle', 3]);
   await after([site.close(), site.close()]);
   site.setBudget(BUDGET);
-  assert.deepEqual([await after(site.setOrder(ORDER)), seen.launched, seen.closed], ['', 3, 1]);
+  assert.deepEqual([await after(site.setOrder(ORDER)), launched.length, seen.closed], ['', 3, 1]);
 });
 
 test('a site does nothing until it has a dispatch, and then covers all its domains', async () => {
-  const { site, seen, after } = create([0, 2]);
+  const { site, launched, after } = createSite([0, 2]);
   site.setBudget(BUDGET);
-  assert.deepEqual([await after(site.review()), seen.launched, site.takeSamples()], ['', 0, []]);
+  assert.deepEqual([await after(site.review()), launched.length, site.takeSamples()], ['', 0, []]);
   assert.deepEqual([site.hasDomain(0), site.usefulProcesses(), site.order], [false, 1, null]);
   await after(site.setOrder(ORDER));
   assert.deepEqual(

@@ -17,10 +17,10 @@ export const BUDGET = { processes: 2, busy: 2, loaded: 2, concurrency: 1, mostWa
 const ignore = () => {};
 
 /** A site that has no dispatch yet. */
-export function create(domainIds?: readonly number[]) {
+export function createSite(domainIds?: readonly number[]) {
   const clock = new FakeClock();
   const topology = { domains: [0, 2].map((id) => ({ id, cpus: [id, id + 1], ways: 12, wayBytes: 1 })) };
-  const seen = { launched: 0, shrunk: 0, closed: 0, recalled: 0 };
+  const seen = { shrunk: 0, closed: 0, recalled: 0 };
   const launched: FakeResident[] = [];
   const logs: LogChunk[] = [];
   const finishers: (() => void)[] = [];
@@ -28,7 +28,7 @@ export function create(domainIds?: readonly number[]) {
     const process = new FakeResident(...request);
     process.onCall = (id) => void finishers.push(() => process.write(id, 'value', '1'));
     process.write('-', 'ready');
-    seen.launched = launched.push(process);
+    launched.push(process);
     return succeed(process);
   };
   let ids = 0;

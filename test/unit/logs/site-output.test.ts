@@ -1,10 +1,10 @@
 /** Where a site ends the lines of its processes' output. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BUDGET, create, ORDER } from '../invoke/site-fixture.ts';
+import { BUDGET, createSite, ORDER } from '../invoke/site-fixture.ts';
 
 async function setUp(runtime: 'node' | 'http' = 'node') {
-  const rig = create([0]);
+  const rig = createSite([0]);
   const deployment = { handler: { runtime, file: 'a', name: 'a' }, dependencies: null };
   rig.site.setBudget({ ...BUDGET, processes: 1, loaded: 1, concurrency: 3 });
   await rig.after(rig.site.setOrder({ ...ORDER, deployment }));
