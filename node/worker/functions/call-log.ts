@@ -10,7 +10,7 @@ const RETAINED_BYTES = 256 * 1024;
 export const MAX_LOG_BYTES = 8 * 1024 ** 2;
 /**
  * How long an unfinished line, such as a progress bar, waits for its end. `background` is below `LATE_OUTPUT_MS`, so
- * that the line is still linked to a server's failed request.
+ * that a line that a server began before its response is still linked to the failed request.
  */
 export const PARTIAL_LINE_MS = { call: 3000, background: 400 };
 
