@@ -18,6 +18,7 @@ import {
   MAX_OUTPUT_BYTES,
   MAX_PARAMETERS_BYTES,
   MAX_WAYS,
+  MaxSlowdown,
   moment,
   Needs,
   nullable,
@@ -119,6 +120,18 @@ export const Dispatch = Type.Object({
   slowdowns: Type.Optional(listOf(amount(), MAX_WAYS)),
   /** For a function with a slowdown limit: the cache ways that each process needs while it serves a direct call. */
   guaranteedWays: Type.Optional(Ways),
+  /** The slowdown target of the function's direct calls. Absent if they are best effort, and for durable runs. */
+  maxSlowdown: Type.Optional(MaxSlowdown),
+  /**
+   * The predicted slowdown beside the heaviest user of cache and memory on another CPU, relative to a neighbour that
+   * only computes. Absent if unknown.
+   */
+  sensitivity: Type.Optional(amount()),
+  /**
+   * The predicted pressure of one busy process on the cache and memory of others: 0 if it only computes, and 1 if it
+   * is as heavy as a program that streams through memory. Absent if unknown.
+   */
+  pressure: Type.Optional(amount()),
   /** The run needs its own cache partition. The node refuses the run rather than putting it in the shared pool. */
   exclusive: Type.Optional(Type.Boolean()),
   /**

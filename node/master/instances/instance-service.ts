@@ -117,10 +117,15 @@ export class InstanceService {
     const typical = supports(stateStore.featureLevel, 'budgets') && budget?.typicalCall();
     const order = dispatcher.buildDispatch(typical ? { ...typical, id: spec.id } : spec, assignment);
     const guaranteedWays = budget?.guaranteedWays(assignment) ?? null;
+    const maxSlowdown = stateStore.task(spec.taskId)?.settings?.maxSlowdown;
     if (order.ok)
       return {
         type: 'instance-order',
-        dispatch: { ...order.value, ...(guaranteedWays && { guaranteedWays }) },
+        dispatch: {
+          ...order.value,
+          ...(guaranteedWays && { guaranteedWays }),
+          ...(maxSlowdown && { maxSlowdown }),
+        },
       };
     void this.#replace(instance, order.error.message);
     return { type: 'refused', ...order.error };
