@@ -1606,6 +1606,10 @@ export type Health = {
     processes: "cgroup" | "prlimit" | "none";
     /** How best-effort runs yield the CPU to direct calls. With `sched-idle-permanent`, a lowered process cannot be raised again. */
     priority?: "cgroup" | "sched-idle" | "sched-idle-permanent" | "none" | undefined;
+    /** How tenants get their CPU shares, and calls with a slowdown target their priority. */
+    shares?: "cgroup" | "nice" | "pause" | undefined;
+    /** Whether heavy neighbours are paused while a sensitive call with a target computes. */
+    cache_time_sharing?: boolean | undefined;
     /** Which limits are not enforced, why, and what to do. */
     warning?: string | undefined;
   } | undefined;

@@ -12,7 +12,7 @@ const SLOW: readonly string[] = [
   'unit/worker/{interpreters,kill,lanes,launch,like-a-shell,resident,resident-lifecycle,run-*,secret-files}',
   'unit/worker/{disk-usage,freezer,profilers,server-sandbox,slices,unpacked-run}',
   'unit/worker/{virtual-environment,warm,warm-imports,work-directory}',
-  'unit/isolation/{closed-programs,cpu-priorities,isolation,latch,memory,no-home,own-users,priority}',
+  'unit/isolation/{call-protection,closed-programs,cpu-priorities,isolation,latch,memory,no-home,own-users,priority}',
   'unit/isolation/{run-users,sandbox,shared-directories,stopped-killers,uid-claims,uid-sharing,view}',
   'unit/runtimes/{like-lambda,node,provided,python,revisions,server-bridge,transports,typescript}',
   'unit/{commands/exec,environments/build-steps}',

@@ -9,7 +9,8 @@ export function cacheHeader({ cache }: ExecutedCall): Readonly<Record<string, st
   if (cache === undefined) return {};
   const mask = cache.mask === null ? '' : `, mask="${cache.mask.toString(16)}"`;
   const sharers = cache.sharers === undefined ? '' : `, sharers=${cache.sharers}`;
+  const timeShared = cache.timeShared ? ', time-shared' : '';
   return {
-    'fsched-cache': `class=${cache.class}, ways=${cache.ways}${mask}, enforcement=${cache.enforcement}${sharers}`,
+    'fsched-cache': `class=${cache.class}, ways=${cache.ways}${mask}, enforcement=${cache.enforcement}${sharers}${timeShared}`,
   };
 }

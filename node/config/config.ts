@@ -74,6 +74,7 @@ export interface NodeConfig {
   readonly poolBandwidth: number | null;
   /** Whether runs in cache partitions are limited to their estimated memory bandwidth. @default false */
   readonly runBandwidth: boolean;
+  readonly cacheTimeSharing: boolean;
   /** Whether this node, as master, benchmarks observed input sizes while the cluster is idle. @default off */
   readonly backgroundProfiling: 'off' | 'idle';
   /** The maximum number of voters. It must be odd. @default 5 */
@@ -244,6 +245,7 @@ export const FIXED_DEFAULTS = {
   llcGeometry: null,
   poolBandwidth: null,
   runBandwidth: false,
+  cacheTimeSharing: true,
   backgroundProfiling: 'off',
   voters: 5,
   replaceVoterAfter: 300_000,

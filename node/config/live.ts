@@ -24,6 +24,7 @@ export const LIVE_OPTIONS = [
   'cpuLimit',
   'processLimit',
   'openFileLimit',
+  'cacheTimeSharing',
   'logLevel',
 ] as const satisfies readonly (keyof NodeConfig)[];
 

@@ -5,7 +5,6 @@ import { FunctionHistory } from '../logs/history.ts';
 import type { OtlpLogs } from '../logs/otlp-logs.ts';
 import { QUEUE_BYTES } from '../logs/writer.ts';
 import { sampleSize } from '../master/functions/input-size.ts';
-import { DaemonWeight } from '../worker/isolation/priority/daemon-weight.ts';
 import { type ClusterParts, otlpResource } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { MasterParts } from './master.ts';
@@ -45,7 +44,6 @@ export async function openInvocations(
     history,
     sites: worker.sites,
     cpus: parts.topology.domains.reduce((sum, { cpus }) => sum + cpus.length, 0),
-    daemonWeight: DaemonWeight.ofThisProcess(),
     random: ports.random,
     sizeOf: sampleSize,
     logger: log('invoke'),

@@ -39,14 +39,19 @@ export async function openStorage(
     ? null
     : `programs take longer to start without the native launcher: ${native.error}`;
   if (slowness !== null) log('launcher').warn({}, slowness);
-  const executor = new ProcessExecutor(executorOptions(config, options), {
-    clock,
-    logger: log('worker'),
-    disk: disk.watch,
-    shortage: () => reserve.shortage,
-    functions: () => functions.services,
-    native: native.ok ? stack.use(native.value) : null,
-  });
+  // The partitions are opened by a later stage, which replaces this function.
+  const cache = { isPartitioned: (): boolean => false };
+  const executor = new ProcessExecutor(
+    executorOptions(config, options, () => config.cacheTimeSharing && !cache.isPartitioned()),
+    {
+      clock,
+      logger: log('worker'),
+      disk: disk.watch,
+      shortage: () => reserve.shortage,
+      functions: () => functions.services,
+      native: native.ok ? stack.use(native.value) : null,
+    },
+  );
   const makeRoom = async (): Promise<boolean> => (await ballast.release()) || executor.sweep();
   const { store, token, apiToken, blobStore } = await openDataDirectory(
     config,
@@ -78,12 +83,13 @@ export async function openStorage(
     buildNetworkWarning(config, { predatesProxy: predatesProxy(), sandboxed: executor.sandboxed }),
   );
   health.add(() => disk.watch?.healthWarning);
-  return { reserve, executor, store, token, apiToken, blobStore, loopback, functions, keys };
+  return { reserve, executor, cache, store, token, apiToken, blobStore, loopback, functions, keys };
 }
 
 function executorOptions(
   config: NodeConfig,
   { searchPath, lang }: Pick<StartOptions, 'searchPath' | 'lang'>,
+  sharesCacheInTime: () => boolean,
 ): ProcessExecutorOptions {
   const { dataDir, diskLimit, sandbox, sandboxNetwork, allowNetwork } = config;
   const directory = join(dataDir, 'work');
@@ -98,6 +104,7 @@ function executorOptions(
       sandbox,
       sandboxNetwork,
       allowNetwork,
+      sharesCacheInTime,
       // These are getters because a configuration reload can change the limits between two programs.
       limits: {
         get memoryBytes() {

@@ -35,6 +35,7 @@ export async function openWorker(
 
   const llc = await openPartitions(config, options, { nodeId: mesh.id, onChange, logger: log('llc') });
   const { partitions, topology } = llc;
+  parts.cache.isPartitioned = () => enforcementOf(llc) !== 'unenforced';
   const profilers = new ProfilerSet(
     [
       resctrlProfiler({ enforces: () => enforcementOf(llc) === 'enforced' }),

@@ -8,6 +8,7 @@ import { findOwnCgroup } from '../os/own-cgroup.ts';
 import { readCgroupMembers } from '../worker/isolation/cgroup-members.ts';
 import { NO_CGROUP_V2 } from '../worker/isolation/cgroup-tree.ts';
 import { statusWithCgroups, statusWithoutCgroups } from '../worker/isolation/limit-status.ts';
+import { sharesMechanism } from '../worker/isolation/priority/node-priority.ts';
 import { type Finding, finding, succeeds } from './finding.ts';
 import { nodeIn } from './listeners.ts';
 
@@ -21,10 +22,20 @@ export async function checkLimits(
 ): Promise<Finding> {
   if (reported !== undefined) return describe('the running node', reported);
   const pid = await nodeIn(dataDir);
-  if (pid === null) return describe('a node started from this shell', await predictLimits(findOwnCgroup()));
+  if (pid === null) {
+    const status = await predictLimits(findOwnCgroup());
+    const shares = sharesMechanism(status.cpus === 'cgroup');
+    return describe('a node started from this shell', { ...status, shares });
+  }
   const message = `the running node (process ${pid}) does not report its limits: restart it if fsched was upgraded`;
   return finding('cgroups', 'missing', message);
 }
+
+const SHARES: Record<NonNullable<LimitStatus['shares']>, string> = {
+  cgroup: 'cgroup weights',
+  nice: 'nice values',
+  pause: 'pauses, because raising a priority needs cgroups or CAP_SYS_NICE',
+};
 
 const PRIORITIES: Record<NonNullable<LimitStatus['priority']>, string> = {
   cgroup: 'yield the CPU to calls through cgroups',
@@ -33,11 +44,17 @@ const PRIORITIES: Record<NonNullable<LimitStatus['priority']>, string> = {
   none: 'do not yield the CPU to calls: install chrt (util-linux)',
 };
 
-function describe(subject: string, { warning, priority }: LimitStatus): Finding {
-  const runs = priority === undefined ? '' : `; best-effort runs ${PRIORITIES[priority]}`;
-  return warning === undefined
-    ? finding('cgroups', 'ok', `${subject} limits the memory, CPU time and processes of each run${runs}`)
-    : finding('cgroups', 'missing', `on ${subject}, ${warning}${runs}`);
+function describe(subject: string, status: LimitStatus): Finding {
+  const { warning, priority, shares, cache_time_sharing: sharesCache } = status;
+  const clauses = [
+    warning === undefined
+      ? `${subject} limits the memory, CPU time and processes of each run`
+      : `on ${subject}, ${warning}`,
+    shares && `tenants' CPU shares and slowdown targets are kept with ${SHARES[shares]}`,
+    priority && `best-effort runs ${PRIORITIES[priority]}`,
+    sharesCache !== undefined && `cache time sharing is ${sharesCache ? 'on' : 'off'}`,
+  ];
+  return finding('cgroups', warning === undefined ? 'ok' : 'missing', clauses.filter(Boolean).join('; '));
 }
 
 /** Predicts the status of a node that starts in this cgroup, without changing the cgroup. */

@@ -1,6 +1,7 @@
 /**
  * Everything that one node does for direct invocations: it routes calls, hosts instances and records their activity.
  */
+
 import { supports } from '../../protocols/schema/features.ts';
 import type { Instance } from '../../protocols/schema/instance.ts';
 import type { Call, CallResult, ExecutedCall, HostLoad } from '../../protocols/schema/invocation.ts';
@@ -8,7 +9,7 @@ import type { ControlResponse } from '../../protocols/schema/messages.ts';
 import { type Answer, type ApiFailure, fail } from '../../protocols/schema/outcome.ts';
 import type { PreloadRequest } from '../../protocols/schema/preload.ts';
 import type { Task } from '../../protocols/schema/task.ts';
-import { tenantOf } from '../../protocols/schema/tenant.ts';
+import { lineageOf, tenantOf } from '../../protocols/schema/tenant.ts';
 import type { NodeId } from '../consensus/types.ts';
 import { MAX_QUEUED_CALLS } from '../lib/call-queue.ts';
 import { pause } from '../lib/pause.ts';
@@ -20,7 +21,6 @@ import { type Tracing, tracedCall } from '../tracing/tracing.ts';
 import { FunctionHost } from '../worker/functions/host.ts';
 import type { CallMaster } from '../worker/functions/placed-site.ts';
 import type { Borrower, HostedProcesses, Loan, Sites } from '../worker/functions/types.ts';
-import type { DaemonWeight } from '../worker/isolation/priority/daemon-weight.ts';
 import { ClusterActivity } from './activity.ts';
 import { CallStats } from './call-stats.ts';
 import { HostedWork } from './hosted-work.ts';
@@ -64,7 +64,6 @@ export interface InvocationsDependencies extends Pick<RouterDependencies, 'sizeO
   readonly sites: Sites;
   /** The number of CPUs on which this node runs handlers. */
   readonly cpus: number;
-  readonly daemonWeight?: Pick<DaemonWeight, 'follow'> | null;
   /** The stored logs and statistics of calls. Absent in simulations, which keep no logs. */
   readonly history?: CallHistory;
   readonly tracing?: Tracing | undefined;
@@ -115,7 +114,9 @@ export class Invocations implements DirectInvocations {
       describe: (taskId) => {
         const task = stateStore.task(taskId);
         const measured = stateStore.profiles(taskId).map(({ measuredAtMs }) => measuredAtMs);
-        return task && { task, rules: policyOf(stateStore, task), revision: [task, measured.join()] };
+        if (task === undefined) return undefined;
+        const weights = lineageOf(tenantOf(task)).map((name) => stateStore.tenants.get(name)?.weight);
+        return { task, rules: policyOf(stateStore, task), revision: [task, measured.join(), weights.join()] };
       },
       logWriterFor: (task) => dependencies.history?.writerFor(task) ?? (() => {}),
     });
@@ -148,7 +149,7 @@ export class Invocations implements DirectInvocations {
   }
 
   start(): void {
-    const { stateStore, sites, daemonWeight, clock } = this.#deps;
+    const { stateStore, sites, clock } = this.#deps;
     this.#stops = [
       stateStore.onApplied((command) => {
         if (changesFunctions(command.type)) this.#resolver.clear();
@@ -165,7 +166,6 @@ export class Invocations implements DirectInvocations {
         this.#host.follow();
         const uses = sites.takeUses();
         this.#work.tick(uses, this.#host.processes());
-        daemonWeight?.follow(this.#work.mean / this.#work.cpus);
         this.#router.tick(uses);
       }),
     ];

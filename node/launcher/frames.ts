@@ -128,7 +128,7 @@ export type LauncherMessage =
   | { readonly kind: 'ended'; readonly id: number; readonly ending: ProgramExit };
 
 /** The protocol version. It must equal VERSION in `launcher.c`. */
-export const VERSION = 11;
+export const VERSION = 12;
 
 const STEPS = {
   f: 'fork',
@@ -230,9 +230,26 @@ export const resumeFrames = (id: number, request: string, input: string | null):
 export const terminateFrame = (id: number): Buffer => frame(id, 't');
 export const closeFrame = (descriptors: readonly number[]): Buffer =>
   frame(0, 'c', new Uint8Array(Int32Array.from(descriptors).buffer));
-export const policyFrame = (tids: readonly number[], policy: number, uid: number | null): Buffer =>
-  frame(0, 'P', new Uint8Array(Int32Array.from([policy, uid ?? -1, ...tids]).buffer));
 export const killFrame = (id: number): Buffer => frame(id, 'k');
+
+/** See sched_setattr(2). A slice of 0 is the kernel's default. */
+export interface ThreadAttributes {
+  readonly policy: number;
+  readonly nice: number;
+  readonly sliceNs: number;
+  /** Whether new threads and processes get the attributes too. */
+  readonly isInherited: boolean;
+}
+
+export function attributesFrame(
+  tids: readonly number[],
+  attributes: ThreadAttributes,
+  uid: number | null,
+): Buffer {
+  const { policy, nice, sliceNs, isInherited } = attributes;
+  const words = Int32Array.from([policy, Number(!isInherited), nice, sliceNs, uid ?? -1, ...tids]);
+  return frame(0, 'P', new Uint8Array(words.buffer));
+}
 
 /** Parses the launcher's byte stream into messages. A chunk may end anywhere in a frame. */
 export class MessageReader {

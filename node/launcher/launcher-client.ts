@@ -7,6 +7,7 @@ import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { Logger } from '../lib/ports.ts';
 import { startProcess } from '../os/start-process.ts';
 import {
+  attributesFrame,
   closeFrame,
   goFrame,
   killFrame,
@@ -14,10 +15,10 @@ import {
   MessageReader,
   type ProgramExit,
   type ProgramSpec,
-  policyFrame,
   resumeFrames,
   type StartFailure,
   startFrames,
+  type ThreadAttributes,
   terminateFrame,
   VERSION,
 } from './frames.ts';
@@ -191,12 +192,12 @@ export class LauncherClient implements AsyncDisposable {
   }
 
   /**
-   * Sets the scheduling policy of threads (sched_setscheduler(2)), which Node cannot do. Failures are not reported.
+   * Sets the scheduling attributes of threads, which Node cannot do. Failures are not reported.
    * @param uid the effective user for the system call, or null for the daemon's user
    */
-  setPolicy(tids: readonly number[], policy: number, uid: number | null): void {
+  setAttributes(tids: readonly number[], attributes: ThreadAttributes, uid: number | null): void {
     const channel = this.#child?.stdio[CHANNEL] as Duplex | undefined;
-    if (channel?.writable) channel.write(policyFrame(tids, policy, uid));
+    if (channel?.writable) channel.write(attributesFrame(tids, attributes, uid));
   }
 
   /** Stops the launcher and all its programs. */

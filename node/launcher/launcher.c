@@ -19,7 +19,6 @@
 #include "runs.h"
 
 #include <fcntl.h>
-#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -31,7 +30,7 @@
 #include <unistd.h>
 
 /* The protocol version. It must equal VERSION in frames.ts. */
-#define VERSION 11
+#define VERSION 12
 #define MAX_FRAME (4 << 20)
 /* How often to poll for init processes that are about to exit. */
 #define REAP_POLL_MS 20
@@ -65,22 +64,30 @@ void close_source(struct source *source) {
 }
 
 /*
- * Handles a `P` frame: a scheduling policy, the effective uid to set it with (-1 for the launcher's), and thread ids,
- * 4 bytes each. A forked child switches to that uid. If the launcher itself switched, the daemon would lose access to
- * the launcher's descriptors in /proc. The user with that uid cannot signal the child.
+ * Handles a `P` frame: a policy, flags, a nice value and a time slice as in sched_setattr(2), the effective uid to set
+ * them with (-1 for the launcher's), and thread ids, 4 bytes each. A forked child switches to that uid. If the launcher
+ * itself switched, the daemon would lose access to the launcher's descriptors in /proc. The user with that uid cannot
+ * signal the child.
  */
-static void set_policy(const char *body, const char *end) {
-  int32_t policy, uid, thread;
-  if (end - body < 8) return;
-  memcpy(&policy, body, 4);
-  memcpy(&uid, body + 4, 4);
+static void set_attributes(const char *body, const char *end) {
+  int32_t head[5], thread;
+  if ((size_t)(end - body) < sizeof head) return;
+  memcpy(head, body, sizeof head);
+  /* Older C libraries do not declare struct sched_attr. */
+  struct {
+    int32_t size, policy;
+    int64_t flags;
+    int32_t nice, priority;
+    int64_t runtime, deadline, period;
+  } attributes = {.size = sizeof attributes, .policy = head[0], .flags = head[1], .nice = head[2], .runtime = head[3]};
+  int32_t uid = head[4];
   pid_t helper = uid == -1 ? 0 : fork();
   if (helper > 0) waitpid(helper, NULL, 0);
   if (helper != 0) return;
   if (uid != -1 && syscall(SYS_setresuid, -1, uid, -1) < 0) _exit(1);
-  for (body += 8; body + 4 <= end; body += 4) {
+  for (body += sizeof head; body + 4 <= end; body += 4) {
     memcpy(&thread, body, 4);
-    if (thread > 0) syscall(SYS_sched_setscheduler, thread, policy, &(struct sched_param){0});
+    if (thread > 0) syscall(SYS_sched_setattr, thread, &attributes, 0);
   }
   if (uid != -1) _exit(0);
 }
@@ -96,7 +103,7 @@ static void handle_frame(void) {
   switch (frame[4]) {
   case 'i': set_input(body, end); break;
   case 's': start_run(id, body, end); break;
-  case 'P': set_policy(body, end); break;
+  case 'P': set_attributes(body, end); break;
   case 'c':
     for (int32_t fd; body + sizeof fd <= end; body += sizeof fd) {
       memcpy(&fd, body, sizeof fd);

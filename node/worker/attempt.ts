@@ -9,6 +9,7 @@ import { DEFAULT_GRACE_MS } from '../../protocols/schema/function.ts';
 import { type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { CacheUse } from '../../protocols/schema/run.ts';
 import type { Measure } from '../../protocols/schema/task.ts';
+import { afterUnpaused } from '../lib/paused-time.ts';
 import type { Cancel } from '../lib/ports.ts';
 import type { LlcDomain, Topology } from '../llc/types.ts';
 import type { Allocation } from './allocation.ts';
@@ -50,8 +51,6 @@ export interface AttemptDependencies extends AttemptTraceDependencies {
  * program ends first. Each message costs a Raft commit, and the final report includes the start time anyway.
  */
 export const START_NOTICE_DELAY_MS = 50;
-/** The longest delay that Node's timers support, about 24 days. A longer time limit is not enforced. */
-const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 export class Attempt {
   readonly dispatch: Dispatch;
@@ -168,10 +167,11 @@ export class Attempt {
     this.#process = launched.value;
     const { startedAtMs } = launched.value;
     const cancelStartNotice = clock.after(START_NOTICE_DELAY_MS, () => onStarted(startedAtMs));
-    const cancelLimit =
-      dispatch.timeLimitMs > LONGEST_TIMER_MS
-        ? () => undefined
-        : clock.after(dispatch.timeLimitMs, () => this.stop('timed_out'));
+    const timeOut = (): void => this.stop('timed_out');
+    const cancelLimit = afterUnpaused(clock, launched.value.priority, dispatch.timeLimitMs, timeOut);
+    const { finishWithinMs } = dispatch;
+    const cancelDeadline =
+      finishWithinMs === undefined ? null : afterUnpaused(clock, undefined, finishWithinMs, timeOut);
     const leave = this.#deps.coRunners.enter(this.domain.id);
     try {
       await (launched.value.exited ?? launched.value.ended);
@@ -180,6 +180,7 @@ export class Attempt {
     }
     // Collecting the outputs does not count against the time limit.
     cancelLimit();
+    cancelDeadline?.();
     this.#cancelGrace?.();
     this.#end = await launched.value.ended;
     cancelStartNotice();

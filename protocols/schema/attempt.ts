@@ -88,6 +88,8 @@ export const Dispatch = Type.Object({
    */
   secrets: listOf(Secret, 2 * MAX_SECRETS + MAX_SECRET_VARIABLES),
   timeLimitMs: TimeLimitMs,
+  /** The time until the run's finish deadline. Unlike the time limit, it is not extended by pauses. */
+  finishWithinMs: Type.Optional(whole()),
   domain: DomainId,
   ways: Ways,
   /** How to profile the attempt. Null if it is not profiled. */

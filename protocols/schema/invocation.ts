@@ -68,6 +68,8 @@ export const FinishedCache = Type.Object({
   ...CallCache.properties,
   /** For a guaranteed call: the most other processes with calls in its class at once. Absent if there were none. */
   sharers: Type.Optional(whole({ minimum: 1 })),
+  /** Present if the call had heavy neighbours, and they were paused while it computed. */
+  timeShared: Type.Optional(Type.Literal(true)),
 });
 export type FinishedCache = Value<typeof FinishedCache>;
 

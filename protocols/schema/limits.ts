@@ -12,6 +12,16 @@ export const LimitStatus = Type.Object(
           'How best-effort runs yield the CPU to direct calls. With `sched-idle-permanent`, a lowered process cannot be raised again.',
       }),
     ),
+    shares: Type.Optional(
+      oneOf(['cgroup', 'nice', 'pause'], {
+        description: 'How tenants get their CPU shares, and calls with a slowdown target their priority.',
+      }),
+    ),
+    cache_time_sharing: Type.Optional(
+      Type.Boolean({
+        description: 'Whether heavy neighbours are paused while a sensitive call with a target computes.',
+      }),
+    ),
     warning: Type.Optional(sentence({ description: 'Which limits are not enforced, why, and what to do.' })),
   },
   { description: 'How this node enforces the limits of a run.' },

@@ -230,8 +230,16 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
   },
   invocation: {
-    sources: ['node/invoke/*.ts', 'node/worker/isolation/priority/daemon-weight.ts'],
-    tests: ['invoke/*', 'isolation/daemon-weight', 'activity/*', 'logs/{history,pages}'],
+    sources: ['node/invoke/*.ts'],
+    tests: ['invoke/*', 'activity/*', 'logs/{history,pages}'],
+  },
+  priority: {
+    sources: [
+      'node/worker/isolation/priority/{call-protection,cpu-domain,cpu-shares,load-meter,managed-process}.ts',
+      'node/worker/isolation/priority/{pause-choice,share-levels,turns}.ts',
+      'node/lib/paused-time.ts',
+    ],
+    tests: ['isolation/{call-protection,cpu-priorities}'],
   },
   domains: {
     sources: ['node/worker/functions/{domain-choice,domain-loads,site-domains}.ts'],

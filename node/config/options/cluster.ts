@@ -36,6 +36,16 @@ export const CLUSTER_OPTIONS: readonly NodeOption[] = [
     parseOrNone(parsePercent),
     { default: 'none' },
   ),
+  option(
+    'cacheTimeSharing',
+    'on|off',
+    'without resctrl, pause heavy neighbours during sensitive calls',
+    parseSwitch,
+    {
+      default: 'on',
+      bare: 'on',
+    },
+  ),
   option('runBandwidth', 'on|off', "limit each run's memory bandwidth based on its benchmark", parseSwitch, {
     default: 'off',
     bare: 'on',

@@ -1,8 +1,10 @@
 /** The entry point of a gateway process. The process exits when its IPC channel to the daemon closes. */
+
 import type { Socket } from 'node:net';
 import type { Logger } from '../../lib/ports.ts';
 import { VERSION } from '../../lib/version.ts';
 import { systemClock as clock, systemRandom as random } from '../../os/adapters.ts';
+import { GATEWAY_TITLE } from '../../worker/isolation/priority/daemon-priority.ts';
 import { systemLoanPorts } from '../loans/ports.ts';
 import { MessageBatch } from '../message-batch.ts';
 import type { FromGateway, GatewaySettings, ToGateway } from '../messages.ts';
@@ -61,7 +63,7 @@ async function start(settings: GatewaySettings): Promise<void> {
   await gateway.start();
 }
 
-process.title = 'fsched gateway';
+process.title = GATEWAY_TITLE;
 // Ignore these signals. A terminal signals the whole process group, but the daemon must drain its gateways first.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'])
   process.on(signal, () => undefined);

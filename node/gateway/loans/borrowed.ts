@@ -4,6 +4,7 @@
  * process and reports its exit.
  */
 import type { Call, CallResult, ExecutedCall, FinishedCache } from '../../../protocols/schema/invocation.ts';
+import { PausedTime } from '../../lib/paused-time.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import { isSameCache, least, withSharers } from '../../llc/classes/member.ts';
 import { errorChunk } from '../../worker/functions/call-log.ts';
@@ -66,12 +67,14 @@ export abstract class Borrowed {
   protected pending = 0;
   protected state: 'usable' | 'unusable' = 'usable';
   protected ended: LoanEnd | null = null;
+  readonly #pauses: PausedTime;
   #cache: CachePeriod;
   #sampledPid: number | null = null;
   #cancelReports: Cancel | undefined;
 
   constructor(terms: LoanTerms, dependencies: BorrowedDependencies) {
     this.terms = terms;
+    this.#pauses = new PausedTime(dependencies.clock);
     this.deps = dependencies;
     this.usedAtMs = dependencies.clock.monotonicMs();
     this.tally = new LoanTally(this.usedAtMs);
@@ -103,7 +106,14 @@ export abstract class Borrowed {
     this.#sampledPid = null;
     this.pending += 1;
     const beforeMs = pid === null ? null : ports.cpuMsOf(pid);
-    const context = { clock, timeLimitMs, queuedAtMs, onLog: this.onLog, initOutput: NO_OUTPUT };
+    const context = {
+      clock,
+      timeLimitMs,
+      pauses: this.#pauses,
+      queuedAtMs,
+      onLog: this.onLog,
+      initOutput: NO_OUTPUT,
+    };
     const result = await this.start(call, context);
     const executed =
       result.type === 'not-started' ? null : Object.assign(result, { cache: leastSince(period) });
@@ -120,7 +130,8 @@ export abstract class Borrowed {
   }
 
   receive(event: LoanEvent): void {
-    if (event.type === 'cache') this.setCache(event.cache);
+    if (event.type === 'paused') this.#pauses.record(event.isPaused);
+    else if (event.type === 'cache') this.setCache(event.cache);
     else if (event.type === 'sample') this.#sampledPid = event.pid;
   }
 

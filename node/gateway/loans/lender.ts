@@ -87,6 +87,7 @@ export class Lender {
     const lent = await invocations
       .lend(taskId, {
         kind,
+        onPause: (isPaused) => post({ type: 'paused', loan, isPaused }),
         onCache: (cache) => post({ type: 'cache', loan, cache }),
         onSampleDue: (pid) => post({ type: 'sample', loan, pid }),
         onRecall: () => post({ type: 'recalled', loan }),

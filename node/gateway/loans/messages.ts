@@ -41,6 +41,7 @@ export type ToLender = { readonly loan: number } & (
 /** The messages about a process that the gateway has borrowed. */
 export type LoanEvent = { readonly loan: number } & (
   | { readonly type: 'recalled' }
+  | { readonly type: 'paused'; readonly isPaused: boolean }
   | { readonly type: 'ended'; readonly end: LoanEnd }
   | { readonly type: 'cache'; readonly cache: FinishedCache }
   /** Asks for the CPU time of the next call. */

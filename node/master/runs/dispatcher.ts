@@ -156,7 +156,7 @@ export class Dispatcher {
       parameters: spec.parameters,
       secrets: secrets.value,
       ...(login.ok && login.value !== null && { registryCredentials: login.value }),
-      timeLimitMs: this.#timeLimitMs(spec),
+      ...this.#timeLimits(spec),
       domain: assignment.domain,
       ways: assignment.ways,
       ...(assignment.lane !== undefined && { lane: assignment.lane }),
@@ -222,8 +222,10 @@ export class Dispatcher {
   }
 
   /** The run's time limit, shortened to meet its finish deadline. */
-  #timeLimitMs({ timeLimitMs, finishByMs = Number.POSITIVE_INFINITY }: RunSpec): number {
-    return Math.max(1, Math.min(timeLimitMs, finishByMs - this.#deps.clock.nowMs()));
+  #timeLimits({ timeLimitMs, finishByMs }: RunSpec): Pick<Dispatch, 'timeLimitMs' | 'finishWithinMs'> {
+    if (finishByMs === undefined) return { timeLimitMs };
+    const finishWithinMs = Math.max(1, finishByMs - this.#deps.clock.nowMs());
+    return { timeLimitMs: Math.min(timeLimitMs, finishWithinMs), finishWithinMs };
   }
 
   #cpuSettings(spec: RunSpec): Pick<Dispatch, 'lowPriority' | 'tenant'> {

@@ -3,6 +3,7 @@ import type { AttemptResult, CapturedOutput, Dispatch } from '../../../protocols
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Isolation, ProgramUsage } from '../../../protocols/schema/run.ts';
 import type { NodeMemory, ProcessListener, ResidentProcess } from '../handlers/process-port.ts';
+import type { ManagedOrder } from '../isolation/priority/managed-process.ts';
 import type { ProcessPriority } from '../isolation/priority/types.ts';
 import type { RunCgroup } from '../isolation/run-cgroup.ts';
 import type { UidLease } from '../isolation/types.ts';
@@ -11,38 +12,38 @@ import type { Instrument } from '../profilers/types.ts';
 /** A program to start. The task's file is copied into the working directory as `fileName`, or unpacked there. */
 export interface LaunchSpec
   extends Pick<
-    Dispatch,
-    | 'runId'
-    | 'attempt'
-    | 'taskId'
-    | 'fileName'
-    | 'entry'
-    | 'environment'
-    | 'command'
-    | 'inputSize'
-    | 'parameters'
-    | 'qualifier'
-    | 'secrets'
-    | 'warm'
-    | 'memoryBytes'
-    | 'cpuLimit'
-    | 'traceparent'
-    | 'deployment'
-    | 'registryCredentials'
-    | 'function'
-    | 'args'
-    | 'inputs'
-    | 'outputs'
-    | 'network'
-    | 'graceMs'
-    | 'build'
-    | 'argv'
-    | 'sha256'
-    | 'timeLimitMs'
-    | 'scaling'
-    | 'lowPriority'
-    | 'tenant'
-  > {
+      Dispatch,
+      | 'runId'
+      | 'attempt'
+      | 'taskId'
+      | 'fileName'
+      | 'entry'
+      | 'environment'
+      | 'command'
+      | 'inputSize'
+      | 'parameters'
+      | 'qualifier'
+      | 'secrets'
+      | 'warm'
+      | 'memoryBytes'
+      | 'cpuLimit'
+      | 'traceparent'
+      | 'deployment'
+      | 'registryCredentials'
+      | 'function'
+      | 'args'
+      | 'inputs'
+      | 'outputs'
+      | 'network'
+      | 'graceMs'
+      | 'build'
+      | 'argv'
+      | 'sha256'
+      | 'timeLimitMs'
+      | 'scaling'
+      | 'lowPriority'
+    >,
+    ManagedOrder {
   /** The path of the task's file on this node, which is copied for the run. Null if the run uses the bundle cache. */
   readonly filePath: string | null;
   /** The user that was allocated for this attempt. */
@@ -58,8 +59,6 @@ export interface LaunchSpec
    * If this rejects, the program is not started.
    */
   readonly enter?: ((pid: number) => Promise<void>) | null;
-  /** Whether the process is started for direct calls. @default false */
-  readonly forCalls?: boolean;
   /** Present for a resident process. */
   readonly resident?: ResidentHooks;
 }
@@ -70,8 +69,6 @@ export interface ResidentHooks {
   connect(paths: readonly string[]): void;
   /** Called when the process exists. */
   attach(group: Pick<RunCgroup, 'members' | 'setFrozen'> | null): void;
-  /** Suspends the process even though it has work, or resumes it. */
-  readonly setPaused: (isPaused: boolean) => void;
   /** Whether the process has been frozen for so long that its memory and disk use need no regular checks. */
   readonly isIdle: () => boolean;
 }

@@ -200,7 +200,10 @@ async function supervise(
   if (ending?.isContained !== true) await supervisor.sweep(null);
   const { outOfMemoryAtBytes, overDisk } = supervisor;
   const wasStopped = killed || terminated || ending === null;
-  const isRemoved = await supervisor.end({ isRemoved: ending?.isRemoved === true, wasStopped });
+  const isRemoved = await supervisor.end(
+    { isRemoved: ending?.isRemoved === true, wasStopped },
+    ending?.usage,
+  );
   if (ending === null) return null;
   const { exitStatus, executionTimeNs, usage, isTruncated, isContained } = ending;
   const captured = (stream: 'stdout' | 'stderr') => ({

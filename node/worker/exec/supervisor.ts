@@ -1,8 +1,10 @@
 /** Supervises a program for either driver: sets its CPU priority, enforces memory and disk limits, and cleans up. */
+import type { ProgramUsage } from '../../../protocols/schema/run.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
 import type { Isolator } from '../isolation/isolator.ts';
 import { layersOf } from '../isolation/layer-view.ts';
 import { type ManagedProcess, workOf } from '../isolation/priority/managed-process.ts';
+import type { PrioritizedProgram } from '../isolation/priority/node-priority.ts';
 import type { RunCgroup } from '../isolation/run-cgroup.ts';
 import type { DiskWatch } from '../quota/disk-watch.ts';
 import type { ProcessExit, ProcessSpec } from './driver.ts';
@@ -29,6 +31,7 @@ export class ProcessSupervisor {
   /** Aborts when the program is to end, on request or because it exceeds a disk or memory limit. */
   readonly kills: AbortSignal;
   readonly priority: ManagedProcess;
+  readonly #prioritized: PrioritizedProgram;
   readonly #program: SupervisedProgram;
   readonly #deps: SupervisorDependencies;
   readonly #unwatch: (() => void) | undefined;
@@ -42,12 +45,8 @@ export class ProcessSupervisor {
     this.#deps = dependencies;
     const { order, directory, bytes, allowance, pid, group } = program;
     const { disk, isolator, kill } = dependencies;
-    this.priority = isolator.priority.add(order, {
-      pid,
-      group,
-      owner: isolator.ownerOf(order.user),
-      setPaused: order.resident?.setPaused,
-    });
+    this.#prioritized = isolator.priority.add(order, { pid, group, owner: isolator.ownerOf(order.user) });
+    this.priority = this.#prioritized.priority;
     // Resident and pre-warmed processes have no run or call yet. Their work is registered when it arrives.
     if (order.resident === undefined && !program.isWarm) this.priority.begin(workOf(order));
     order.resident?.attach(group);
@@ -121,10 +120,10 @@ export class ProcessSupervisor {
    * Releases the program's resources once its processes are dead. Returns whether its directory is gone or moved
    * aside.
    */
-  async end(exit: ProcessExit): Promise<boolean> {
+  async end(exit: ProcessExit, usage?: ProgramUsage): Promise<boolean> {
     const { group, onExit } = this.#program;
     this.#unwatchMemory?.();
-    this.#deps.isolator.priority.remove(this.priority);
+    this.#prioritized.remove(usage === undefined ? 0 : (usage.userNs + usage.systemNs) / 1e6);
     const [isCleared] = await Promise.all([onExit(exit), group?.remove()]);
     this.#unwatch?.();
     return isCleared;

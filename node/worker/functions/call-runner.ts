@@ -4,7 +4,7 @@
  */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { type CallSample, MAX_CALL_SAMPLES } from '../../../protocols/schema/instance.ts';
-import type { CallResult } from '../../../protocols/schema/invocation.ts';
+import type { CallResult, FinishedCache } from '../../../protocols/schema/invocation.ts';
 import type { QueuedCall } from '../../lib/call-queue.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import type { CoRunnerTracker } from '../co-runners.ts';
@@ -51,7 +51,11 @@ export class CallRunner {
     const { domains, processes, onLog, clock } = this.#deps;
     const [{ timeLimitMs }, { domain }] = [order, process.order];
     const vacate = this.occupy(1, domain);
+    const priority = process.resident?.priority;
+    priority?.follow(order);
+    const wasTimeShared = order.maxSlowdown === undefined ? undefined : priority?.watchTimeSharing();
     const context = {
+      pauses: priority,
       clock,
       timeLimitMs,
       queuedAtMs: sinceMs,
@@ -70,7 +74,7 @@ export class CallRunner {
     const span = begun instanceof Promise ? await begun : begun;
     const before = this.claimSample(process, order, budget.concurrency) ? process.resident?.sample() : null;
     const result = await direct.start();
-    const cache = span.end();
+    const cache: FinishedCache = wasTimeShared?.() ? { ...span.end(), timeShared: true } : span.end();
     leave();
     endLog?.(result.type === 'error' ? call.requestId : null);
     const after = before && result.type === 'value' ? process.resident?.sample() : null;

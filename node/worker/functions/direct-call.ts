@@ -7,6 +7,7 @@ import {
   notStarted,
   STREAMED_VALUE,
 } from '../../../protocols/schema/invocation.ts';
+import { afterUnpaused, type PausedTime } from '../../lib/paused-time.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import {
   type HandlerResponse,
@@ -29,10 +30,10 @@ import { CallLog, MAX_LOG_BYTES } from './call-log.ts';
 import { HandlerStream } from './handler-stream.ts';
 import type { LogChunk } from './types.ts';
 
-export const LONGEST_TIMER_MS = 2 ** 31 - 1;
-
 export interface CallContext {
   readonly timeLimitMs: number;
+  /** The pauses of the process, which do not count against the time limit. */
+  readonly pauses?: Pick<PausedTime, 'pausedMs'> | undefined;
   readonly queuedAtMs: number;
   /** The output that the process wrote while loading the handler, if this is the first call of the process. */
   readonly initOutput: Uint8Array;
@@ -118,11 +119,9 @@ export class DirectCall implements Exchange {
   }
 
   onSend(): number {
-    const { clock, timeLimitMs } = this.#context;
+    const { clock, pauses, timeLimitMs } = this.#context;
     this.#sentAtMs = clock.monotonicMs();
-    this.#cancelLimit = clock.after(Math.min(timeLimitMs, LONGEST_TIMER_MS), () =>
-      this.#abandon(timedOut(timeLimitMs)),
-    );
+    this.#cancelLimit = afterUnpaused(clock, pauses, timeLimitMs, () => this.#abandon(timedOut(timeLimitMs)));
     return clock.nowMs() + timeLimitMs;
   }
 

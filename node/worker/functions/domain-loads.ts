@@ -1,10 +1,14 @@
 /** What the calls of all functions, and the runs, currently ask of each LLC domain of this node. */
+import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
+import { claimPath, divideCpus } from '../isolation/priority/cpu-shares.ts';
 
 /** The memory traffic of one CPU that only streams, in bytes per second. */
 const STREAMING_BYTES_PER_SECOND = 4e9;
 /** Runs last seconds, so their traffic is read at most this often. */
 const RUNS_MS = 100;
+/** Hundreds of sites may ask for their share many times a second, so the shares are computed at most this often. */
+const SHARES_MS = 100;
 
 /** What one call is expected to use. */
 export interface CallWeight {
@@ -40,7 +44,7 @@ export interface DomainLoadsDependencies {
 
 export class DomainLoads {
   /** The sites that have a call in progress or a process that loads. */
-  readonly busySites = new Set<object>();
+  readonly busySites = new Map<object, Dispatch>();
   readonly #deps: DomainLoadsDependencies;
   readonly #loads = new Map<number, DomainLoad>();
   readonly #starting = new Set<{
@@ -48,6 +52,7 @@ export class DomainLoads {
     readonly cpus: number;
     readonly untilMs: number;
   }>();
+  #shares = { bySite: new Map<object, number>(), atMs: Number.NEGATIVE_INFINITY };
   #runsAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(dependencies: DomainLoadsDependencies) {
@@ -62,6 +67,21 @@ export class DomainLoads {
       this.#loads.set(domain, load);
     }
     return load;
+  }
+
+  /** The fraction of the CPUs that is due to a site beside the busy ones, by the weights of their tenants. */
+  shareOf(site: object): number {
+    const atMs = this.#deps.clock.monotonicMs();
+    if (atMs - this.#shares.atMs >= SHARES_MS) {
+      const claims = Array.from(this.busySites, ([each, order], index) => ({
+        site: each,
+        path: claimPath(order, String(index), order.maxSlowdown !== undefined),
+        wantedCpus: 1,
+      }));
+      const shares = Array.from(divideCpus(1, claims), ([claim, share]) => [claim.site, share] as const);
+      this.#shares = { bySite: new Map(shares), atMs };
+    }
+    return this.#shares.bySite.get(site) ?? 1 / (this.busySites.size + Number(!this.busySites.has(site)));
   }
 
   /** Brings `startingCpus` and `runPressure` up to date. */

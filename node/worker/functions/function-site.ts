@@ -123,6 +123,7 @@ export class FunctionSite implements Site {
         (order.slowdowns === undefined) !== (running.order.slowdowns === undefined);
       if (hasNewTerms) running.loans.recallAll();
       running.order = order;
+      for (const { resident } of running.processes.all) resident?.priority?.follow(order);
       running.domains.update(order);
     }
     this.review();

@@ -22,7 +22,7 @@ export interface Situation {
    * the processes.
    */
   readonly cpus: number | null;
-  /** The part of `cpus` that the function may fill: see `cpusLeft`. @default cpus */
+  /** The part of `cpus` that the function may fill. @default cpus */
   readonly cpusLeft?: number;
   readonly estimate: Omit<Estimate, 'memoryBytes'>;
 }
@@ -33,14 +33,6 @@ export interface Situation {
  */
 export const usefulProcesses = (cpus: number, cpuShare: number | null): number =>
   Math.max(1, Math.round(cpus / Math.min(1, cpuShare ?? 1)));
-
-/**
- * Returns the CPUs that other functions leave free, but at least an equal share. While the CPUs are full, another
- * process serves no more calls, and loading it takes CPU time from those that wait.
- * @param others the number of other functions with calls in progress
- */
-export const cpusLeft = (cpus: number, othersCpus: number, others: number): number =>
-  Math.max(cpus - othersCpus, cpus / (others + 1));
 
 export function processesToStart(now: Situation): number {
   const { queued, ready, loading, budget, concurrency, cpus, estimate } = now;

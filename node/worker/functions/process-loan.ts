@@ -56,7 +56,7 @@ export class ProcessLoan implements Loan, ProcessBorrower {
   #isRecalled = false;
 
   constructor(options: LoanOptions, dependencies: LoanDependencies & LoanEvents) {
-    const { process, access, concurrency } = options;
+    const { process, access, concurrency, order, borrower } = options;
     const { domains, processes, runner } = dependencies;
     this.#options = options;
     this.#deps = dependencies;
@@ -68,10 +68,14 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     this.#vacate = runner.occupy(this.slots, domain.id);
     this.#serverLog = processes.serverLogOf(process);
     const endLog = this.#serverLog?.begin();
-    const endPriority = process.resident?.priority?.begin('call');
+    const priority = process.resident?.priority;
+    priority?.follow(order);
+    const endPriority = priority?.begin('call');
+    const unwatch = priority?.watchPauses((isPaused) => borrower.onPause(isPaused));
     const { span, leave } = domains.enter(domain, process);
     this.#cleanups.push(process.addBorrower(this), leave, () => {
       endLog?.(null);
+      unwatch?.();
       endPriority?.();
     });
     this.ready = Promise.resolve(span).then((begun) => {
@@ -118,6 +122,7 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     for (const failure of failures) this.#serverLog?.link(failure);
     if (sample !== null) runner.addSample(sample);
     onReport();
+    if (process.resident?.priority?.pausesNeighbours) this.onRecall();
     if (activity.calls === 0) return;
     processes.beginCall(process);
     const pid = process.resident?.pid;

@@ -6,11 +6,12 @@ import type {
   StreamProducer,
 } from '../../../protocols/schema/call-stream.ts';
 import { type CallResult, notStarted, STREAMED_VALUE } from '../../../protocols/schema/invocation.ts';
+import { afterUnpaused } from '../../lib/paused-time.ts';
 import type { Cancel } from '../../lib/ports.ts';
 import { type Fault, faultOf, serverDisconnected, serverFailed, timedOut } from '../handlers/faults.ts';
 import type { HandlerProcess } from '../handlers/handler-process.ts';
 import type { ResponseListener, ServerConnection, ServerPort } from '../handlers/process-port.ts';
-import { type CallContext, type CallProcess, isColdStart, LONGEST_TIMER_MS } from './direct-call.ts';
+import { type CallContext, type CallProcess, isColdStart } from './direct-call.ts';
 import { CANCEL_GRACE_MS } from './handler-stream.ts';
 
 /**
@@ -74,7 +75,7 @@ export class ServerCall implements StreamProducer, ResponseListener {
     }
     this.#sentAtMs = clock.monotonicMs();
     this.#cleanups.push(this.#process.beginRequest());
-    this.#after(Math.min(timeLimitMs, LONGEST_TIMER_MS), () => this.#onTimeLimit());
+    this.#after(timeLimitMs, () => this.#onTimeLimit());
     this.#request.stream.attach(this);
     if (this.#state === 'open') this.#send(server);
     return this.#result.promise;
@@ -179,7 +180,7 @@ export class ServerCall implements StreamProducer, ResponseListener {
   }
 
   #after(delayMs: number, task: () => void): void {
-    this.#cleanups.push(this.#context.clock.after(delayMs, task));
+    this.#cleanups.push(afterUnpaused(this.#context.clock, this.#context.pauses, delayMs, task));
   }
 
   #finish(fault: Fault | null): void {

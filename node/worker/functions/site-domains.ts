@@ -13,7 +13,6 @@ import type { LlcDomain } from '../../llc/types.ts';
 import type { Estimate } from '../handlers/use-meter.ts';
 import { type CallProfile, cheapest, type DomainOption, Spreader } from './domain-choice.ts';
 import { type DomainLoad, type DomainLoads, pressureOf } from './domain-loads.ts';
-import { cpusLeft } from './local-scaling.ts';
 
 export interface SiteDomainsDependencies {
   readonly partitions: Pick<Partitions, 'joinClass' | 'sharedWays'>;
@@ -29,6 +28,8 @@ export interface Stay {
 
 /** A call with a slowdown limit that nothing enforces weighs as much as this many best-effort calls. */
 const UNENFORCED_LIMIT_WEIGHT = 30;
+/** A function without a benchmark may be heavy, so it avoids the domains on which it would be paused. */
+const UNKNOWN_PRESSURE = 0.25;
 
 type Measured = Pick<Estimate, 'cpuShare' | 'callMs' | 'startMs'>;
 
@@ -133,12 +134,13 @@ export class SiteDomains {
     this.#profile = this.#profileOf(estimate);
   }
 
-  /** The CPUs that the site may fill with processes at this moment. */
+  /**
+   * The CPUs that the site may fill with processes: those that others leave free, but at least its fair share. While the
+   * CPUs are full, another process serves no more calls, and loading it takes CPU time from those that wait.
+   */
   get cpusLeft(): number {
-    const { busySites } = this.#deps.loads;
-    const allCpus = this.all.reduce((sum, { load }) => sum + load.cpus, 0);
-    const others = busySites.size - Number(busySites.has(this));
-    return cpusLeft(this.cpus, Math.max(0, allCpus - this.#own.cpus), others);
+    const othersCpus = this.all.reduce((sum, { load }) => sum + load.cpus, -this.#own.cpus);
+    return Math.max(this.cpus - Math.max(0, othersCpus), this.cpus * this.#deps.loads.shareOf(this));
   }
 
   /** The best domain for a new process. */
@@ -190,7 +192,7 @@ export class SiteDomains {
     const [{ loads }, own] = [this.#deps, this.#own];
     const leave = loads.enter(domain.id, weight);
     own.cpus += weight.cpus;
-    if (own.stays++ === 0) loads.busySites.add(this);
+    if (own.stays++ === 0) loads.busySites.set(this, this.#order);
     return () => {
       leave();
       own.cpus = --own.stays === 0 ? 0 : own.cpus - weight.cpus;
@@ -214,14 +216,17 @@ export class SiteDomains {
   /** A function that has not been measured is assumed to only compute. */
   #profileOf({ cpuShare, callMs, startMs }: Measured): CallProfile {
     const { slowdowns, yields, bandwidthBytesPerSecond: traffic, guaranteedWays = 0 } = this.#order;
+    const { maxSlowdown, sensitivity = 1, pressure } = this.#order;
     const slowdown = Math.max(1, slowdowns?.[0] ?? 1);
     const stalled = ((yields?.waiting ?? 0) + slowdown - 1) / slowdown;
-    // A guaranteed class is safe from its neighbours. Without resctrl, only the choice of domains protects its calls.
-    const weight = guaranteedWays === 0 ? 1 : this.latest.room === null ? UNENFORCED_LIMIT_WEIGHT : 0;
+    const predicted = slowdowns === undefined ? UNKNOWN_PRESSURE : stalled;
+    // A guaranteed class is safe from its neighbours. Without resctrl, a neighbour on the same domain must be paused.
+    const hasTarget = guaranteedWays > 0 || maxSlowdown !== undefined;
+    const weight = !hasTarget ? 1 : this.latest.room === null ? UNENFORCED_LIMIT_WEIGHT : 0;
     return {
       ...{ cpus: cpuShare ?? 1, callMs, startMs, neededWays: guaranteedWays },
-      sensitivity: weight * (slowdown - 1),
-      pressure: Math.min(1, traffic === undefined ? stalled : pressureOf(traffic)),
+      sensitivity: weight * (Math.max(slowdown, sensitivity) - 1),
+      pressure: Math.min(1, pressure ?? (traffic === undefined ? predicted : pressureOf(traffic))),
     };
   }
 }

@@ -38,7 +38,8 @@ interface Request {
 }
 
 function accessTo(process: HandlerProcess, kind: LoanKind): LoanAccess | null {
-  const { server } = process;
+  const { server, resident } = process;
+  if (resident?.priority?.pausesNeighbours) return null;
   if (kind === 'slot') {
     server?.keepIdle(0);
     return server && { server: server.address };

@@ -6,6 +6,7 @@
 import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import { isServer } from '../../../protocols/schema/function.ts';
 import { LOG_TAIL_BYTES } from '../../../protocols/schema/invocation.ts';
+import { afterUnpaused } from '../../lib/paused-time.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import {
   EVICTED,
@@ -282,7 +283,9 @@ export class SiteProcesses implements Owner {
     held.cancelInitLimit =
       limitMs === null || process.startupMs !== null
         ? null
-        : this.#deps.clock.after(limitMs, () => process.kill(timedOut(limitMs)));
+        : afterUnpaused(this.#deps.clock, process.resident?.priority, limitMs, () =>
+            process.kill(timedOut(limitMs)),
+          );
   }
 }
 

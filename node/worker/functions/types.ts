@@ -36,6 +36,7 @@ export type LoanAccess = { readonly pipes: readonly PipeReference[] } | { readon
 
 export interface Borrower extends ProcessBorrower {
   readonly kind: LoanKind;
+  onPause(isPaused: boolean): void;
   /** Called when the cache allocation of the borrower's calls has changed. */
   onCache(cache: FinishedCache): void;
   /** Asks the borrower to measure the CPU time of its next call. */

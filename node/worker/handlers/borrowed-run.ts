@@ -115,7 +115,8 @@ export class BorrowedRun {
     const started = await this.#process.started;
     if (!started.ok) return started.error.code === 'KILLED' && !kill.aborted ? fail(INTERRUPTED) : started;
     const process = started.value;
-    this.#endWork = process.priority?.begin(workOf(order), order.tenant);
+    process.priority?.follow(order);
+    this.#endWork = process.priority?.begin(workOf(order));
     const problem = this.#isNew ? null : await this.#process.place(this.#placement);
     if (problem !== null) {
       this.#process.retire();
@@ -129,6 +130,7 @@ export class BorrowedRun {
     process.countRun(this.#isWarm);
     return succeed({
       ...{ pid: process.pid, isolation: process.isolation, isWarm: this.#isWarm, startedAtMs, ended },
+      ...(process.priority && { priority: process.priority }),
       cpus: process.cpus.length === 0 ? [] : this.#process.cpus,
       preparedAtMs: this.#isNew ? process.preparedAtMs : startedAtMs,
       exited: this.#ending.promise,

@@ -5,6 +5,7 @@
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../../../protocols/schema/function.ts';
 import { DEFAULT_TENANT, lineageOf } from '../../../protocols/schema/tenant.ts';
+import { TARGET_WEIGHT } from '../isolation/priority/cpu-shares.ts';
 
 /** A function's place in the hierarchy: its tenants from the outermost, and then the function itself. */
 export type Path = readonly { readonly name: string; readonly weight: number }[];
@@ -30,11 +31,15 @@ const OWN_IDLE_MS = 250;
 /** A function's only process counts as this many times less idle than the others, because its loss costs more. */
 const ONLY_PROCESS_FACTOR = 10;
 
-export function pathOf({ taskId, tenant }: Pick<Dispatch, 'taskId' | 'tenant'>): Path {
+export function pathOf({
+  taskId,
+  tenant,
+  maxSlowdown,
+}: Pick<Dispatch, 'taskId' | 'tenant' | 'maxSlowdown'>): Path {
   const tenants = lineageOf(tenant?.name ?? DEFAULT_TENANT);
   const levels = tenants.map((name, index) => ({ name, weight: tenant?.weights[index] ?? 1 }));
   // The slash keeps a function apart from a tenant of the same name.
-  return [...levels, { name: `/${taskId}`, weight: 1 }];
+  return [...levels, { name: `/${taskId}`, weight: maxSlowdown === undefined ? 1 : TARGET_WEIGHT }];
 }
 
 const functionOf = (path: Path): string => path.at(-1)?.name ?? '';

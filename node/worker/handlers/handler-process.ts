@@ -103,6 +103,7 @@ export class HandlerProcess {
   #overlaps = 0;
   #isInterrupted = false;
   #resident: ResidentProcess | null = null;
+  #endLoading: Cancel | undefined;
   #cancelFreeze: Cancel | null = null;
   #cancelGrace: Cancel | null = null;
 
@@ -119,6 +120,7 @@ export class HandlerProcess {
       onReady: () => {
         this.#usedAtMs = clock.monotonicMs();
         this.#apply({ type: 'ready', startupMs: clock.monotonicMs() - createdAtMs });
+        this.#endLoading?.();
         gate.leave(this);
         onReady(this);
         this.#owner?.onReady(this);
@@ -133,7 +135,7 @@ export class HandlerProcess {
     this.user = dependencies.admit(this.#kill.signal);
     this.#kill.signal.addEventListener('abort', () => gate.leave(this), { once: true });
     this.started = this.#start(placement, dependencies);
-    this.gone = this.#supervise(gate);
+    this.gone = this.#supervise(gate, placement);
   }
 
   get state(): ProcessState['phase'] {
@@ -389,11 +391,12 @@ export class HandlerProcess {
     );
   }
 
-  async #supervise(gate: ProcessDependencies['gate']): Promise<void> {
+  async #supervise(gate: ProcessDependencies['gate'], { forCalls }: Placement): Promise<void> {
     const started = await this.started;
     if (started.ok) {
       this.#resident = started.value;
       this.#launchedAtMs = this.#clock.monotonicMs();
+      if (forCalls && this.startupMs === null) this.#endLoading = started.value.priority?.begin('reserved');
       this.session.connect(started.value);
       this.#settle();
       // Retire the process as soon as it exits, so that it gets no call during the cleanup.

@@ -25,7 +25,9 @@ interface Queue {
   readonly loading: Map<Loading, Cancel>;
 }
 
-const keyOf = ({ order }: Loading): string => `${order.tenant?.name} ${order.domain}`;
+/** Functions with a slowdown target have a queue of their own, so they never wait behind the tenant's others. */
+const keyOf = ({ order }: Loading): string =>
+  `${order.tenant?.name} ${order.domain} ${order.maxSlowdown !== undefined}`;
 
 export class LoadGate {
   readonly #clock: Clock;
@@ -80,7 +82,8 @@ export class LoadGate {
       if (this.#clock.monotonicMs() - sinceMs >= MAX_TURN_MS) return this.leave(process);
       if (process.resident === null) return;
       const [before, sample] = [runnableMs, process.resident.sample()];
-      runnableMs = sample === null ? 0 : sample.cpuMs + sample.queuedMs;
+      runnableMs =
+        sample === null ? 0 : sample.cpuMs + sample.queuedMs + (process.resident.priority?.pausedMs ?? 0);
       if (sample === null || (!sample.isRunnable && runnableMs - before < CHECK_MS / 2)) this.leave(process);
     });
   }

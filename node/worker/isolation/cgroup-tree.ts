@@ -11,6 +11,7 @@ import { pause } from '../../lib/pause.ts';
 import type { Clock } from '../../lib/ports.ts';
 import { findOwnCgroup } from '../../os/own-cgroup.ts';
 import { readCgroupMembers } from './cgroup-members.ts';
+import type { KernelPriority } from './priority/types.ts';
 import { RunCgroup } from './run-cgroup.ts';
 import type { RunLimits } from './types.ts';
 
@@ -82,6 +83,14 @@ export class CgroupTree {
 
   get limitsCpu(): boolean {
     return this.#controllers.includes('cpu');
+  }
+
+  /**
+   * Sets the daemon's CPU weight beside all runs together. It is limited, because heavy work such as training is in the
+   * same cgroup, and would take the CPUs of urgent calls.
+   */
+  setDaemonPriority({ nice, policy }: KernelPriority): void {
+    new RunCgroup(this.#leaf, this.#clock).setPriority({ nice: nice / 2, policy });
   }
 
   /** Creates an empty cgroup with these limits, or throws. */

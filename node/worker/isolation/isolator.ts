@@ -79,7 +79,13 @@ export class Isolator implements AsyncDisposable {
     this.root = own.root;
     const { launcher, chain, cgroups, clock } = parts;
     this.priority = new NodePriority(
-      { launcher, chrt: chain.chrt, hasCgroups: cgroups?.limitsCpu === true },
+      {
+        launcher,
+        chrt: chain.chrt,
+        cgroups: cgroups?.limitsCpu ? cgroups : null,
+        isSandboxed: this.sandboxed,
+        sharesCacheInTime: options.sharesCacheInTime ?? (() => false),
+      },
       { clock },
     );
     const { warning } = this.limitStatus;
@@ -267,7 +273,7 @@ export class Isolator implements AsyncDisposable {
             hasRlimits: (launcher ?? chain.prlimit) !== null,
             runsAsRoot: identity.kind !== 'own' && identity.user.uid === 0,
           });
-    return { ...status, priority: this.priority.mechanism };
+    return { ...status, ...this.priority.status };
   }
 
   /** Whether a program can connect to loopback services as the daemon's own user. */
@@ -310,6 +316,7 @@ export class Isolator implements AsyncDisposable {
 
   /** Releases the isolator's resources. Call this only when no program is left. */
   async [Symbol.asyncDispose](): Promise<void> {
+    this.priority.stop();
     this.#parts.users.stop();
     this.#parts.sandbox?.close();
     await this.#parts.cgroups?.close();

@@ -1,12 +1,15 @@
 /** The cgroup of one run (cgroup-v2.rst). */
-import { existsSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { orNull } from '../../lib/or-null.ts';
 import { pause } from '../../lib/pause.ts';
 import type { Clock } from '../../lib/ports.ts';
+import { WEIGHT_PER_LEVEL } from './priority/share-levels.ts';
+import type { KernelPriority } from './priority/types.ts';
 import type { RunLimits } from './types.ts';
 
 const PERIOD_US = 100_000;
+const DEFAULT_WEIGHT = 100;
 const POLL_MS = 1;
 const TIMEOUT_MS = 5000;
 
@@ -61,15 +64,15 @@ export class RunCgroup {
     return orNull(() => this.#write('cgroup.freeze', isFrozen ? '1' : '0')) !== null;
   }
 
-  /**
-   * Gives the cgroup a lower CPU priority than its siblings, or restores the normal priority. This needs the cpu
-   * controller, and `cpu.idle` needs Linux 5.15.
-   */
-  setLow(isLow: boolean): void {
-    const hasIdle = existsSync(join(this.#directory, 'cpu.idle'));
-    orNull(() =>
-      hasIdle ? this.#write('cpu.idle', isLow ? '1' : '0') : this.#write('cpu.weight', isLow ? '1' : '100'),
-    );
+  get freezeFile(): string {
+    return join(this.#directory, 'cgroup.freeze');
+  }
+
+  /** Sets the CPU weight beside the cgroup's siblings. This needs the cpu controller, and `cpu.idle` Linux 5.15. */
+  setPriority({ nice, policy }: KernelPriority): void {
+    // The kernel refuses a weight for an idle cgroup, and resets the weight when the cgroup stops being idle.
+    orNull(() => this.#write('cpu.idle', policy === 'idle' ? '1' : '0'));
+    orNull(() => this.#write('cpu.weight', String(Math.round(DEFAULT_WEIGHT * WEIGHT_PER_LEVEL ** -nice))));
   }
 
   /** Whether the kernel killed a process of this cgroup for reaching the memory limit. */

@@ -38,6 +38,8 @@ export interface RunLimits {
 }
 
 export interface IsolationOptions {
+  /** Whether heavy neighbours are paused during sensitive calls. It is asked for each call. @default never */
+  readonly sharesCacheInTime?: () => boolean;
   /** The name or uid of one user for all runs, a range of per-run uids, or null for the daemon's user. */
   readonly runAs: string | UidRange | null;
   readonly sandbox: 'auto' | 'on' | 'off';

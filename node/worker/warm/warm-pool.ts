@@ -91,7 +91,8 @@ export class WarmPool {
       await process.ended;
       return refused;
     }
-    process.priority?.begin(workOf(order), order.tenant);
+    process.priority?.follow(order);
+    process.priority?.begin(workOf(order));
     const request = { environment: variablesOf(order), arguments: [String(order.inputSize)] };
     process.program.resume(JSON.stringify(request), order.parameters);
     return succeed({ ...process, isWarm: true, preparedAtMs, startedAtMs: clock.nowMs() });

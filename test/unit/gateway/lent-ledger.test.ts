@@ -142,7 +142,12 @@ function siteOf(busy: number, concurrency: number) {
   /** The result's `loan` is undefined while the request waits. */
   function request(kind: Borrower['kind'], name = '') {
     const result: { loan?: Loan | null } = {};
-    const borrower = { kind, onRecall: () => world.recalled.push(name), onCache: note('cache') };
+    const borrower = {
+      kind,
+      onRecall: () => world.recalled.push(name),
+      onPause: () => {},
+      onCache: note('cache'),
+    };
     void loans
       .request({ ...borrower, onSampleDue: note('sample due'), onEnd() {} })
       .then((loan) => (result.loan = loan));

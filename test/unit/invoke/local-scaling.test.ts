@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { QUEUE_TIMEOUT_MS } from '../../../node/invoke/route.ts';
-import { cpusLeft, processesToStart, type Situation } from '../../../node/worker/functions/local-scaling.ts';
+import { processesToStart, type Situation } from '../../../node/worker/functions/local-scaling.ts';
+
 import { handlerTask } from '../../builders/handler-task.ts';
 import { NODE_A, NODE_B } from '../master/runs/scheduling-fixture.ts';
 import { cluster, MIB } from './fixture.ts';
@@ -133,13 +134,6 @@ test('a call behind a long call gets its own process, even if a start takes long
   assert.equal(await within(13_000, call(task, 120_000)), 'pending');
   assert.equal(await within(25_000, call(task)), 'value');
 });
-
-for (const [title, [cpus, othersCpus, others], expected] of [
-  ['a function that is alone may fill all CPUs', [8, 0, 0], 8],
-  ['a function may fill the CPUs that others leave free', [8, 3, 2], 5],
-  ['on full CPUs, a function still gets an equal share', [8, 12, 3], 2],
-] as const)
-  test(title, () => assert.equal(cpusLeft(cpus, othersCpus, others), expected));
 
 test('functions that together fill the CPU do not each start the processes that they could use alone', async () => {
   const tasks = ['a', 'b', 'c', 'd'].map((name) => handlerTask(`mixed-${name}`));

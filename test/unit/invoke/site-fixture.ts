@@ -65,6 +65,7 @@ export function createSite(domainIds?: readonly number[]) {
     site.lend({
       kind: 'pipes',
       onCache: ignore,
+      onPause: () => {},
       onSampleDue: ignore,
       onEnd: ignore,
       onRecall: () => void seen.recalled++,

@@ -61,16 +61,20 @@ describe('cgroup limits', () => {
       assert.equal(group.readWrittenBytes(), 8192);
     }));
 
-  test('cgroup settings include the CPU priority, as a weight on kernels without cpu.idle', () =>
+  test("cgroup settings include the CPU priority, within the kernel's range of weights", () =>
     withFiles(async (directory) => {
       const group = new RunCgroup(directory, systemClock);
-      const after = (isLow: boolean, file: string): string => {
-        group.setLow(isLow);
-        return readFileSync(join(directory, file), 'utf8');
-      };
-      assert.deepEqual([after(true, 'cpu.weight'), after(false, 'cpu.weight')], ['1', '100']);
-      await writeFile(join(directory, 'cpu.idle'), '0');
-      assert.deepEqual([after(true, 'cpu.idle'), after(false, 'cpu.idle')], ['1', '0']);
+      for (const [nice, policy, expected] of [
+        [19, 'idle', ['1', '1']],
+        [0, 'normal', ['0', '100']],
+        [-20, 'urgent', ['0', '8674']],
+      ] as const) {
+        group.setPriority({ nice, policy });
+        assert.deepEqual(
+          ['cpu.idle', 'cpu.weight'].map((file) => readFileSync(join(directory, file), 'utf8')),
+          expected,
+        );
+      }
     }));
 
   test('cgroup limits require the memory and pids controllers', () =>

@@ -10,15 +10,15 @@ import { describe, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { orNull } from '../../../node/lib/or-null.ts';
 import type { LaunchSpec } from '../../../node/worker/exec/executor.ts';
-import { canLeaveIdlePolicy } from '../../../node/worker/isolation/priority/idle-policy.ts';
-import { sampleTree } from '../../../node/worker/isolation/priority/process-tree.ts';
+import { readThreads, sampleThreads } from '../../../node/worker/isolation/priority/process-tree.ts';
+import { canRaisePriority } from '../../../node/worker/isolation/priority/thread-priority.ts';
 import type { IsolationOptions } from '../../../node/worker/isolation/types.ts';
 import { dispatchOf } from '../../builders/entities.ts';
 import { eventually } from '../../support/eventually.ts';
 import { HAS_LAUNCHER, LaunchBench, livingOf } from '../worker/launch-bench.ts';
 import { NEEDS_ROOT, NO_SANDBOX, rangeOf } from './machine.ts';
 
-const CAN_RAISE = canLeaveIdlePolicy();
+const CAN_RAISE = canRaisePriority();
 /** The file is empty in the session of init, as under some CI runners. Programs still get autogroups of their own. */
 const HAS_AUTOGROUPS = existsSync('/proc/self/autogroup');
 const NORMAL = { policies: [0], nices: [0] };
@@ -165,6 +165,7 @@ if os.fork() > 0: time.sleep(600)
 while True: pass`;
   const runId = await startRun(bench, source, {});
   const root = { pid: Number.parseInt(await bench.written(runId, 'up'), 10), isMember: true };
-  assert.ok((await sampleTree(root)).cpuMs >= 80);
-  await eventually('only the child is runnable', async () => (await sampleTree(root)).runnable === 1);
+  const sample = async () => sampleThreads(await readThreads(root));
+  assert.ok((await sample()).cpuMs >= 80);
+  await eventually('only the child is runnable', async () => (await sample()).runnable === 1);
 });

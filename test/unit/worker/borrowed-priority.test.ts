@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
-import { canLeaveIdlePolicy } from '../../../node/worker/isolation/priority/idle-policy.ts';
+import { canRaisePriority } from '../../../node/worker/isolation/priority/thread-priority.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { HANG_MS } from '../../support/eventually.ts';
 import { residentBench } from './resident-bench.ts';
@@ -25,7 +25,7 @@ test('a resident process has low CPU priority during a best-effort run, but not 
   };
   const ofCalls = await site.value('me');
   const [isLow, ofRun] = await run(SCHED_IDLE, { lowPriority: true });
-  assert.deepEqual([isLow, ofRun === ofCalls], [true, canLeaveIdlePolicy()]);
+  assert.deepEqual([isLow, ofRun === ofCalls], [true, canRaisePriority()]);
   assert.deepEqual(await run(SCHED_OTHER, {}), [true, ofCalls]);
   assert.deepEqual(await run(SCHED_IDLE, { lowPriority: true }), [true, ofRun]);
   assert.deepEqual(await site.value(awaiting(SCHED_OTHER)), [true, ofCalls]);

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ClassRequest, Occupant } from '../../../node/llc/classes/types.ts';
 import { DomainLoads } from '../../../node/worker/functions/domain-loads.ts';
-import { cpusLeft } from '../../../node/worker/functions/local-scaling.ts';
 import { SiteDomains } from '../../../node/worker/functions/site-domains.ts';
 import { dispatchOf } from '../../builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
@@ -30,7 +29,8 @@ function setUp(room: object | null = null) {
 
 test("a call's pressure and sensitivity follow from its curve, its traffic and its guarantee", () => {
   for (const [order, room, expected] of [
-    [{}, null, [0, 0]],
+    [{}, null, [0.25, 0]],
+    [{ pressure: 0.5, sensitivity: 2, maxSlowdown: 1.1, bandwidthBytesPerSecond: 1e9 }, null, [0.5, 30]],
     [{ slowdowns: [0.9] }, null, [0, 0]],
     [{ slowdowns: [4, 1] }, null, [0.75, 3]],
     [{ slowdowns: [2, 1], yields: { wanted: 1, waiting: 0.5 } }, null, [0.75, 1]],
@@ -85,17 +85,18 @@ test('a process that loads takes a whole CPU, and is not the latest call', () =>
 });
 
 test("a site's CPUs shrink by the calls of other sites, and not by its own", () => {
-  const { open, loads } = setUp();
+  const { open, loads, clock } = setUp();
   const [own, other] = [open(), open()];
   const calls = (site: SiteDomains, length: number) =>
     Array.from({ length }, (_, at) => site.enter(site.at(at % 3), {}));
   const mine = calls(own, 3);
   assert.equal(own.cpusLeft, 12);
+  clock.advance(100);
   const theirs = calls(other, 2);
   mine.pop()?.leave();
-  assert.deepEqual([own.cpusLeft, loads.busySites.size], [cpusLeft(12, 2, 1), 2]);
+  assert.deepEqual([own.cpusLeft, loads.busySites.size], [10, 2]);
   theirs.push(...calls(other, 10));
-  assert.equal(own.cpusLeft, cpusLeft(12, 12, 1));
+  assert.equal(own.cpusLeft, 6);
   for (const { leave } of [...mine, ...theirs]) leave();
   assert.deepEqual([own.cpusLeft, loads.busySites.size], [12, 0]);
 });
@@ -132,4 +133,24 @@ test('a sensitive site begins at its home domain, and avoids few shared ways and
   traffic.set(1, 8e7);
   clock.advance(100);
   assert.equal(site.choose(new Set([0, 1])).domain.id, 0);
+});
+
+test("on full CPUs, a site may fill its part of its tenant's share, and most of it with a target", () => {
+  const { open } = setUp();
+  const [a, b] = [
+    { name: 'a', weights: [3] },
+    { name: 'b', weights: [1] },
+  ];
+  const sites = [
+    { tenant: a, maxSlowdown: 1.1 },
+    { tenant: a },
+    { tenant: b },
+    { tenant: b },
+    { tenant: b },
+  ].map(open);
+  for (const site of sites) for (let calls = 0; calls < 4; calls++) site.enter(site.at(0), {});
+  assert.deepEqual(
+    [...sites, open()].map(({ cpusLeft }) => Math.round(cpusLeft)),
+    [8, 1, 1, 1, 1, 2],
+  );
 });

@@ -38,8 +38,6 @@ interface FreezerDependencies {
   readonly clock: Clock;
 }
 
-type FreezeReason = 'unused' | 'held-back';
-
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 const cpuNs = (usages: readonly ReturnType<typeof readCpuUsage>[]): number =>
   sum(usages.map((usage) => (usage ? usage.userNs + usage.systemNs : 0)));
@@ -50,24 +48,20 @@ export class Freezer {
   isIdle = false;
   readonly #deps: FreezerDependencies;
   readonly #stopped = new Set<number>();
-  readonly #reasons = new Set<FreezeReason>();
   #frozen: AbortController | null = null;
 
   constructor(dependencies: FreezerDependencies) {
     this.#deps = dependencies;
   }
 
-  /** The process stays frozen until `thaw` has been called for every reason. */
-  freeze(reason: FreezeReason = 'unused'): void {
-    this.#reasons.add(reason);
+  freeze(): void {
     if (this.#frozen !== null) return;
     this.#frozen = new AbortController();
     void this.#keepFrozen(this.#frozen.signal);
   }
 
-  thaw(reason: FreezeReason = 'unused'): void {
-    this.#reasons.delete(reason);
-    if (this.#frozen === null || this.#reasons.size > 0) return;
+  thaw(): void {
+    if (this.#frozen === null) return;
     this.#deps.setFrozen(false);
     for (const pid of this.#stopped) orNull(() => process.kill(pid, 'SIGCONT'));
     this.forget();

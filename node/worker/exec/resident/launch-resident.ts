@@ -114,7 +114,6 @@ function hooksOf(
     attach(group) {
       state.group = group;
     },
-    setPaused: (isPaused) => (isPaused ? freezer.freeze('held-back') : freezer.thaw('held-back')),
     isIdle: () => freezer.isIdle,
   };
 }

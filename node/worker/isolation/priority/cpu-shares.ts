@@ -1,4 +1,9 @@
 /** Divides CPUs among tenants by hierarchical weighted max-min fairness. Pure. */
+import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
+import type { PriorityOrder } from './types.ts';
+
+/** The weight of work with a slowdown target beside the other work of its tenant. */
+export const TARGET_WEIGHT = 8;
 
 export interface Claim {
   /**
@@ -10,9 +15,19 @@ export interface Claim {
   readonly wantedCpus: number;
 }
 
+export const tenantNameOf = ({ tenant }: PriorityOrder): string => tenant?.name ?? DEFAULT_TENANT;
+
+/** The path of a part of a tenant's own work. That work has weight 1 beside its sub-tenants, as in the queue. */
+export function claimPath(order: PriorityOrder, part: string, hasTarget: boolean): Claim['path'] {
+  const tenants = tenantNameOf(order)
+    .split('.')
+    .map((name, index) => ({ name, weight: order.tenant?.weights[index] ?? 1 }));
+  return [...tenants, { name: '', weight: 1 }, { name: part, weight: hasTarget ? TARGET_WEIGHT : 1 }];
+}
+
 /**
- * Divides `cpus` among the claims. No claim gets more than it wants, and the surplus goes to the other claims. If one
- * name appears with several weights, the last weight applies.
+ * Returns the CPUs that each claim may use. What a claim does not want of them is also offered to the claims that want
+ * more. If one name appears with several weights, the last weight applies.
  */
 export function divideCpus<C extends Claim>(cpus: number, claims: readonly C[], depth = 0): Map<C, number> {
   const [first] = claims;
@@ -31,8 +46,8 @@ export function divideCpus<C extends Claim>(cpus: number, claims: readonly C[], 
   let left = cpus;
   let weights = groups.reduce((sum, { weight }) => sum + weight, 0);
   for (const { members, weight, wanted } of groups) {
-    const share = Math.min(wanted, (left * weight) / weights);
-    left -= share;
+    const share = (left * weight) / weights;
+    left -= Math.min(wanted, share);
     weights -= weight;
     for (const [claim, part] of divideCpus(share, members, depth + 1)) shares.set(claim, part);
   }

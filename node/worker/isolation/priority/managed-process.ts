@@ -1,12 +1,26 @@
-/** Tracks the work in one process and the priority set for it in the kernel. Deterministic, given a clock. */
+/** Tracks the work in one process, and its priority and pauses in the kernel. Deterministic, given a clock. */
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
-import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
+import { PausedTime } from '../../../lib/paused-time.ts';
 import type { Cancel, Clock } from '../../../lib/ports.ts';
-import type { Load } from './fair-floor.ts';
-import type { PriorityControl, ProcessPriority, Work } from './types.ts';
+import { LoadMeter } from './load-meter.ts';
+import type { Load } from './share-levels.ts';
+import {
+  type CpuClass,
+  isSamePriority,
+  type KernelPriority,
+  NORMAL,
+  type PriorityControl,
+  type PriorityOrder,
+  type ProcessPriority,
+  type Work,
+} from './types.ts';
 
-export interface ManagedOrder extends Pick<Dispatch, 'tenant'> {
-  readonly cpus: readonly number[];
+/** A priority is checked this often, because a new session starts with the normal weight. */
+const RECHECK_MS = 1000;
+const PROTECTION_MEMORY_MS = 2000;
+
+export interface ManagedOrder extends PriorityOrder, Partial<Pick<Dispatch, 'measure'>> {
+  /** Whether the process is started for direct calls. @default false */
   readonly forCalls?: boolean;
 }
 
@@ -14,141 +28,176 @@ interface ManagedDependencies {
   readonly control: PriorityControl;
   /** Whether the priority of a process can be raised again after it was lowered. */
   readonly canRaise: boolean;
-  /** Called when work begins. */
-  readonly onWork: (process: ManagedProcess, work: Work) => void;
-  readonly clock: Clock;
+  readonly onBegin: (process: ManagedProcess, work: Work) => void;
+  /** Called when the process has no work left. */
+  readonly onIdle: (process: ManagedProcess) => void;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
 }
+
+export type PauseReason = 'share' | 'protection';
 
 export const workOf = ({ lowPriority }: Pick<Dispatch, 'lowPriority'>): Work =>
   lowPriority ? 'best-effort' : 'reserved';
 
-export class ManagedProcess implements ProcessPriority {
-  readonly #cpus: readonly number[];
-  #tenant: Load['tenant'];
+export class ManagedProcess extends PausedTime implements ProcessPriority {
+  order: PriorityOrder;
+  /** An idle process keeps the class of its last work, so that a series of calls changes nothing in the kernel. */
+  cpuClass: CpuClass = 'normal';
+  isStuckLow = false;
+  idleSinceMs = 0;
   readonly #deps: ManagedDependencies;
+  readonly #meter: LoadMeter;
   readonly #counts: Record<Work, number> = { call: 0, 'best-effort': 0, reserved: 0 };
+  readonly #pauses = new Set<PauseReason>();
+  readonly #protection = { cache: 0, cpu: 0, denied: 0, atMs: Number.NEGATIVE_INFINITY };
+  readonly #isBenchmark: boolean;
   #servesCalls: boolean;
-  /** Records short calls that begin and end between two samples. */
-  #hadCall = false;
-  #last: { readonly atMs: number; readonly cpuMs: number; readonly runnable: number };
-  #priority: 'normal' | 'low' | 'paused' = 'normal';
-  #wasLow = false;
+  #jobs = 0;
   #life: 'running' | 'ending' | 'ended' = 'running';
-  /** Whether all threads of the process were last seen with the wanted priority. */
-  #isSettled = true;
+  #priority = NORMAL;
+  #recheckAtMs = Number.POSITIVE_INFINITY;
   #applying: 'no' | 'yes' | 'outdated' = 'no';
 
   constructor(order: ManagedOrder, dependencies: ManagedDependencies) {
-    this.#cpus = order.cpus;
-    this.#tenant = order.tenant ?? { name: DEFAULT_TENANT, weights: [1] };
+    super(dependencies.clock);
+    this.order = order;
     this.#servesCalls = order.forCalls === true;
+    this.#isBenchmark = order.measure != null;
     this.#deps = dependencies;
-    this.#last = { atMs: dependencies.clock.monotonicMs(), cpuMs: 0, runnable: 0 };
-  }
-
-  get cpus(): readonly number[] {
-    return this.#cpus;
-  }
-
-  get tenant(): string {
-    return this.#tenant.name;
+    this.#meter = new LoadMeter(dependencies.clock.monotonicMs());
   }
 
   /** The most urgent kind of work in the process, or null if it is idle. */
   get work(): Work | null {
-    return (['call', 'reserved', 'best-effort'] as const).find((work) => this.#counts[work] > 0) ?? null;
-  }
-
-  get isStuckLow(): boolean {
-    return this.#wasLow && !this.#deps.canRaise;
+    const counts = this.#counts;
+    if (counts.call > 0) return 'call';
+    return counts.reserved > 0 ? 'reserved' : counts['best-effort'] > 0 ? 'best-effort' : null;
   }
 
   get mayLower(): boolean {
     return this.#deps.canRaise || !this.#servesCalls;
   }
 
-  /** Whether the process has normal priority, with nothing left to check. */
-  get isAtRest(): boolean {
-    return this.#priority === 'normal' && this.#isSettled;
+  /** An idle process belongs to the freezer, which uses the same signals. A pause would falsify a benchmark. */
+  get mayPause(): boolean {
+    return this.work !== null && this.#life === 'running' && !this.#isBenchmark;
   }
 
-  begin(work: Work, tenant = this.#tenant): Cancel {
-    this.#tenant = tenant;
+  get busyCpus(): number {
+    return this.#meter.busyCpus;
+  }
+
+  get pausesNeighbours(): boolean {
+    return this.#deps.clock.monotonicMs() - this.#protection.atMs < PROTECTION_MEMORY_MS;
+  }
+
+  follow(order: PriorityOrder): void {
+    this.order = order;
+  }
+
+  begin(work: Work): Cancel {
     this.#counts[work]++;
-    if (work === 'call') this.#servesCalls = this.#hadCall = true;
-    if (this.#life !== 'ended') this.#deps.onWork(this, work);
+    this.#jobs++;
+    this.#servesCalls ||= work === 'call';
+    this.#classify();
+    if (this.#life !== 'ended') this.#deps.onBegin(this, work);
     let isOver = false;
     return () => {
-      if (!isOver) this.#counts[work]--;
+      if (isOver) return;
       isOver = true;
+      this.#counts[work]--;
+      if (this.work === null) this.#rest();
+      else this.#classify();
     };
   }
 
-  /**
-   * Called when the process is told to stop. The process needs CPU time to exit, so its priority is never lowered
-   * again.
-   */
+  isComputing(): boolean {
+    return this.#life !== 'ended' && (this.isPaused || this.#deps.control.isRunnable());
+  }
+
+  noteProtection(outcome: 'cache' | 'cpu' | 'denied'): void {
+    this.#protection[outcome]++;
+    if (outcome !== 'denied') this.#protection.atMs = this.#deps.clock.monotonicMs();
+  }
+
+  watchTimeSharing(): () => boolean {
+    const { cache, denied } = this.#protection;
+    return () => this.#protection.cache > cache && this.#protection.denied === denied;
+  }
+
+  /** Called when the process is told to stop. It needs CPU time to exit, so it is never lowered or paused again. */
   markStopping(): void {
-    this.setYielding(false);
     if (this.#life !== 'running') return;
+    this.setPriority(NORMAL);
     this.#life = 'ending';
-    // If the priority cannot be raised, register best-effort work. Such work is guaranteed a minimum of CPU time,
-    // which lets even an idle process exit.
+    this.#resume();
+    // Best-effort work is guaranteed a minimum of CPU time, which lets even an idle process exit.
     if (this.isStuckLow) this.begin('best-effort');
   }
 
-  /** Stops managing the process, because its pids may be reused from now on. */
-  forget(): void {
-    this.#life = 'ended';
-  }
-
-  /** Returns the load since the previous measurement, or null if the process had no work. */
-  async measure(): Promise<Load | null> {
-    const work = this.work ?? (this.#hadCall ? 'call' : null);
-    this.#hadCall = false;
-    if (work === null || this.#life === 'ended') return null;
-    const before = this.#last;
-    const sample = await this.#deps.control.sample();
+  /** Stops managing the process, because its pids may be reused from now on. Returns the rest of its load. */
+  finish(cpuMs: number): (intervalMs: number) => Load {
     const atMs = this.#deps.clock.monotonicMs();
-    const runnable = this.#priority === 'paused' ? Math.max(1, before.runnable) : sample.runnable;
-    this.#last = { atMs, cpuMs: sample.cpuMs, runnable };
-    const usedCpus = Math.max(0, sample.cpuMs - before.cpuMs) / Math.max(1, atMs - before.atMs);
-    return { work, tenant: this.#tenant, usedCpus, runnable };
+    const { order, cpuClass } = this;
+    this.#life = 'ended';
+    this.#rest();
+    return (intervalMs) => ({ order, cpuClass, ...this.#meter.finish(cpuMs, atMs, intervalMs) });
   }
 
-  /**
-   * Makes the process yield the CPU, or stop yielding. If a lowered priority cannot be raised again, a process that
-   * serves calls is paused instead.
-   */
-  setYielding(isYielding: boolean): void {
-    if (this.#life === 'ended') return;
-    const yielding = this.mayLower ? 'low' : 'paused';
-    const mayYield = this.#life === 'running' && this.#counts.reserved === 0;
-    const priority = isYielding && mayYield ? yielding : 'normal';
-    const before = this.#priority;
-    if (priority === before) return;
+  /** Returns the load since the previous measurement. */
+  async measure(intervalMs: number): Promise<Load> {
+    const sample = await this.#deps.control.sample();
+    const reading = { ...sample, atMs: this.#deps.clock.monotonicMs(), pausedMs: this.pausedMs };
+    const cpus = this.#meter.measure(reading, intervalMs, this.#jobs);
+    this.#jobs = Number(this.work !== null);
+    return { order: this.order, cpuClass: this.cpuClass, ...cpus };
+  }
+
+  /** The process stays paused until every reason is withdrawn, or until it has no work. */
+  setPaused(reason: PauseReason, isPaused: boolean): void {
+    if (isPaused && this.mayPause) this.#pauses.add(reason);
+    else this.#pauses.delete(reason);
+    if (this.isPaused === this.#pauses.size > 0) return;
+    this.#deps.control.setPaused(!this.isPaused);
+    this.record(!this.isPaused);
+  }
+
+  setPriority(priority: KernelPriority): void {
+    if (this.#life !== 'running' || isSamePriority(priority, this.#priority)) return;
     this.#priority = priority;
-    this.#wasLow ||= priority === 'low';
-    if (priority === 'paused' || before === 'paused') this.#deps.control.setPaused?.(priority === 'paused');
-    if (priority === 'low' || before === 'low') void this.#apply();
+    this.isStuckLow ||= priority.policy === 'idle' && !this.#deps.canRaise;
+    void this.#apply();
   }
 
-  /**
-   * Applies the priority again, to catch children that were missed and low-priority processes that raised their own
-   * priority.
-   */
+  /** Applies the priority again, to catch children that were missed and processes that changed their own. */
   recheck(): void {
-    if (this.#applying === 'no' && (this.#priority === 'low' || !this.#isSettled)) void this.#apply();
+    if (this.#applying === 'no' && this.#deps.clock.monotonicMs() >= this.#recheckAtMs) void this.#apply();
+  }
+
+  #classify(): void {
+    if (this.work === 'call' && this.order.maxSlowdown !== undefined) this.cpuClass = 'target';
+    else this.cpuClass = this.work === 'best-effort' && this.mayLower ? 'best-effort' : 'normal';
+  }
+
+  #rest(): void {
+    this.idleSinceMs = this.#deps.clock.monotonicMs();
+    this.#resume();
+    this.#deps.onIdle(this);
+  }
+
+  #resume(): void {
+    for (const reason of this.#pauses) this.setPaused(reason, false);
   }
 
   async #apply(): Promise<void> {
-    this.#isSettled = false;
     const isBusy = this.#applying !== 'no';
     this.#applying = 'outdated';
     if (isBusy) return;
     while (this.#applying === 'outdated' && this.#life !== 'ended') {
       this.#applying = 'yes';
-      this.#isSettled = await this.#deps.control.setLow(this.#priority === 'low');
+      const isSettled = await this.#deps.control.setPriority(this.#priority);
+      const restMs = isSamePriority(this.#priority, NORMAL) ? Number.POSITIVE_INFINITY : RECHECK_MS;
+      this.#recheckAtMs = this.#deps.clock.monotonicMs() + (isSettled ? restMs : 0);
     }
     this.#applying = 'no';
   }

@@ -1,70 +1,109 @@
-/** Chooses how this node lowers the CPU priority of processes, and connects real processes to `CpuPriorities`. */
+/** Chooses how this node sets CPU priorities, and connects real processes to the `CpuDomain` of their CPUs. */
+import { getPriority } from 'node:os';
 import type { LimitStatus } from '../../../../protocols/schema/limits.ts';
 import type { Clock } from '../../../lib/ports.ts';
-import type { Ids } from '../../../os/act-as.ts';
-import { readProcess } from '../../../os/procfs.ts';
-import type { RunCgroup } from '../run-cgroup.ts';
-import { CpuPriorities } from './cpu-priorities.ts';
-import { canLeaveIdlePolicy, type PolicyTools, setIdlePolicy } from './idle-policy.ts';
+import { readProcFile } from '../../../os/procfs.ts';
+import type { CgroupTree } from '../cgroup-tree.ts';
+import { CpuDomain } from './cpu-domain.ts';
+import { DaemonPriority, daemonPriorityFor } from './daemon-priority.ts';
+import { type ControlDependencies, type ControlledProgram, KernelControl } from './kernel-control.ts';
 import type { ManagedOrder, ManagedProcess } from './managed-process.ts';
-import { sampleTree, type TreeRoot } from './process-tree.ts';
-import type { PriorityControl } from './types.ts';
+import { idleMsOf } from './process-tree.ts';
+import { ResumeGuard } from './resume-guard.ts';
+import { canRaisePriority, type ThreadTools } from './thread-priority.ts';
+import { NORMAL } from './types.ts';
 
-export interface NodePriorityOptions extends Omit<PolicyTools, 'canRaise'> {
-  /** Whether each program has a cgroup with the cpu controller. */
-  readonly hasCgroups: boolean;
+export interface NodePriorityOptions extends Pick<ThreadTools, 'launcher' | 'chrt'> {
+  /** Null unless each program has a cgroup with the cpu controller. */
+  readonly cgroups: Pick<CgroupTree, 'setDaemonPriority'> | null;
+  readonly isSandboxed: boolean;
+  readonly sharesCacheInTime: () => boolean;
 }
 
-export interface PrioritizedProgram extends Pick<PriorityControl, 'setPaused'> {
-  readonly pid: number;
-  readonly group: Pick<RunCgroup, 'setLow'> | null;
-  /** The program's user, if that is not the daemon's. */
-  readonly owner: Ids | null;
+export interface PrioritizedProgram {
+  readonly priority: ManagedProcess;
+  /** Call this when the program has ended, with its CPU time. */
+  remove(cpuMs: number): void;
 }
+
+/** How a node that is started by this process divides its CPUs. */
+export const sharesMechanism = (hasCgroups: boolean): NonNullable<LimitStatus['shares']> =>
+  hasCgroups ? 'cgroup' : canRaisePriority() ? 'nice' : 'pause';
 
 export class NodePriority {
-  readonly mechanism: NonNullable<LimitStatus['priority']>;
-  readonly #tools: PolicyTools;
-  readonly #priorities: CpuPriorities;
+  readonly #options: NodePriorityOptions;
+  readonly #tools: ControlDependencies;
+  readonly #clock: Clock;
+  readonly #daemon: DaemonPriority;
+  readonly #guard: ResumeGuard | null;
+  readonly #shares: NonNullable<LimitStatus['shares']>;
+  /** Keyed by CPU set. */
+  readonly #domains = new Map<string, CpuDomain>();
 
-  constructor({ launcher, chrt, hasCgroups }: NodePriorityOptions, dependencies: { readonly clock: Clock }) {
-    if (hasCgroups) this.mechanism = 'cgroup';
-    else if (launcher === null && chrt === null) this.mechanism = 'none';
-    else this.mechanism = canLeaveIdlePolicy() ? 'sched-idle' : 'sched-idle-permanent';
-    this.#tools = { launcher, chrt, canRaise: this.mechanism !== 'sched-idle-permanent' };
-    this.#priorities = new CpuPriorities(this.#tools, dependencies);
-  }
-
-  /** Starts managing a program's priority. The caller must call `remove` when the program has ended. */
-  add(order: ManagedOrder, { pid, group, owner, setPaused }: PrioritizedProgram): ManagedProcess {
-    let root: TreeRoot | undefined;
-    const rootOf = (): TreeRoot => {
-      root ??= this.#findRoot(pid);
-      return root;
+  constructor(options: NodePriorityOptions, { clock }: { readonly clock: Clock }) {
+    const { launcher, chrt, cgroups, isSandboxed } = options;
+    const hasCgroups = cgroups !== null;
+    this.#options = options;
+    this.#clock = clock;
+    this.#shares = sharesMechanism(hasCgroups);
+    this.#guard = isSandboxed ? null : new ResumeGuard();
+    this.#tools = {
+      launcher,
+      chrt,
+      hasCgroups,
+      isPrivileged: canRaisePriority(),
+      startNice: getPriority(),
+      guard: this.#guard,
+      clock,
     };
-    let isGroupLow = false;
-    const setLow = async (isLow: boolean): Promise<boolean> => {
-      if (this.mechanism === 'none') return true;
-      if (this.mechanism !== 'cgroup') return setIdlePolicy(rootOf(), owner, isLow, this.#tools);
-      if (isLow !== isGroupLow) group?.setLow(isLow);
-      isGroupLow = isLow;
-      return true;
+    this.#daemon = new DaemonPriority(this.#tools, cgroups);
+  }
+
+  get status(): Pick<LimitStatus, 'priority' | 'shares' | 'cache_time_sharing'> {
+    const { launcher, chrt, hasCgroups, isPrivileged } = this.#tools;
+    const byThread = isPrivileged ? 'sched-idle' : 'sched-idle-permanent';
+    return {
+      priority: hasCgroups ? 'cgroup' : launcher === null && chrt === null ? 'none' : byThread,
+      shares: this.#shares,
+      cache_time_sharing: this.#options.sharesCacheInTime(),
     };
-    return this.#priorities.add(order, { sample: () => sampleTree(rootOf()), setLow, setPaused });
   }
 
-  remove(process: ManagedProcess): void {
-    this.#priorities.remove(process);
+  add(
+    order: ManagedOrder & { readonly cpus: readonly number[] },
+    program: ControlledProgram,
+  ): PrioritizedProgram {
+    const domain = this.#domains.get(order.cpus.join()) ?? this.#openDomain(order.cpus);
+    const priority = domain.add(order, new KernelControl(program, this.#tools));
+    return {
+      priority,
+      remove: (cpuMs) => {
+        domain.remove(priority, cpuMs);
+        this.#guard?.cover(program.pid, []);
+      },
+    };
   }
 
-  /**
-   * Finds the root of the program's process tree. That is normally the launcher's init process, which adopts orphans.
-   * If init was killed, the program's new parent cannot be the root, because other runs are also below it.
-   */
-  #findRoot(pid: number): TreeRoot {
-    const parentOf = (child: number): number => readProcess(child)?.parent ?? 0;
-    const subreaper = this.#tools.launcher === null ? 0 : parentOf(pid);
-    const isSubreaper = subreaper !== 0 && parentOf(parentOf(subreaper)) === process.pid;
-    return isSubreaper ? { pid: subreaper, isMember: false } : { pid, isMember: true };
+  /** Call this only when no program is left. */
+  stop(): void {
+    for (const domain of this.#domains.values()) domain.stop();
+    this.#daemon.set(NORMAL);
+    this.#guard?.stop();
+  }
+
+  #openDomain(cpus: readonly number[]): CpuDomain {
+    const options = {
+      cpus: Math.max(1, cpus.length),
+      canRaise: this.#shares !== 'pause',
+      canRaiseDaemon: this.#daemon.canRaise,
+      sharesCacheInTime: this.#options.sharesCacheInTime,
+    };
+    const domain = new CpuDomain(options, {
+      readIdleMs: () => idleMsOf(readProcFile('/proc/stat'), cpus),
+      onChange: () => this.#daemon.set(daemonPriorityFor([...this.#domains.values()])),
+      clock: this.#clock,
+    });
+    this.#domains.set(cpus.join(), domain);
+    return domain;
   }
 }

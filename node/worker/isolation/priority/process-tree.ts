@@ -1,7 +1,7 @@
 /** The scheduler's view of processes and their descendants (proc_pid_stat(5), sched-stats.rst). */
 import { readdirSync } from 'node:fs';
 import { setImmediate as yieldToLoop } from 'node:timers/promises';
-import { readSmallFile } from '../../../os/procfs.ts';
+import { readProcFile, readSmallFile } from '../../../os/procfs.ts';
 import type { CpuSample } from './types.ts';
 
 /** USER_HZ is 100 on x86-64 and arm64. */
@@ -13,14 +13,16 @@ let threadsRead = 0;
 export interface Thread {
   readonly pid: number;
   readonly tid: number;
+  readonly processGroup: number;
   readonly isRunnable: boolean;
+  readonly nice: number;
   /** The scheduling policy, as in sched_setscheduler(2). */
   readonly policy: number;
 }
 
 /**
  * The root of a process tree: the program's main process, or the launcher's init process above it. The init process
- * does not count as part of the program.
+ * and the helpers in its session do not count as part of the program.
  */
 export interface TreeRoot {
   readonly pid: number;
@@ -41,35 +43,66 @@ function listThreads(pid: number): string[] {
   }
 }
 
-export async function readThreads(root: TreeRoot): Promise<Thread[]> {
+/** Reads one thread per step, so that the caller decides for how long the event loop is blocked. */
+export function* walkThreads(root: TreeRoot): Generator<Thread> {
   const pids = new Set([root.pid]);
-  const threads: Thread[] = [];
+  let initSession: string | undefined;
   for (const pid of pids) {
     for (const tid of listThreads(pid)) {
-      if (++threadsRead % THREADS_PER_TURN === 0) await yieldToLoop();
       const directory = `/proc/${pid}/task/${tid}`;
-      for (const child of readSmallFile(`${directory}/children`)?.match(/\d+/g) ?? [])
-        pids.add(Number(child));
-      if (pid === root.pid && !root.isMember) continue;
       const stat = readStat(`${directory}/stat`);
       if (stat(3) === undefined) continue;
-      threads.push({ pid, tid: Number(tid), isRunnable: stat(3) === 'R', policy: Number(stat(41)) });
+      if (pid === root.pid && !root.isMember) initSession = stat(6);
+      if (stat(6) !== initSession)
+        yield {
+          pid,
+          tid: Number(tid),
+          processGroup: Number(stat(5)),
+          isRunnable: stat(3) === 'R',
+          nice: Number(stat(19)),
+          policy: Number(stat(41)),
+        };
+      for (const child of readProcFile(`${directory}/children`).match(/\d+/g) ?? []) pids.add(Number(child));
     }
+  }
+}
+
+const isTurnOver = (): boolean => ++threadsRead % THREADS_PER_TURN === 0;
+
+export async function readThreads(root: TreeRoot): Promise<Thread[]> {
+  const threads: Thread[] = [];
+  for (const thread of walkThreads(root)) {
+    threads.push(thread);
+    if (isTurnOver()) await yieldToLoop();
   }
   return threads;
 }
 
-export async function sampleTree(root: TreeRoot): Promise<CpuSample> {
-  const threads = await readThreads(root);
-  let cpuMs = 0;
-  for (const pid of new Set(threads.map((thread) => thread.pid))) {
+export async function sampleThreads(threads: readonly Thread[]): Promise<CpuSample> {
+  const total = { cpuMs: 0, queuedMs: 0, runnable: threads.filter(({ isRunnable }) => isRunnable).length };
+  for (const [pid, members] of Map.groupBy(threads, (thread) => thread.pid)) {
+    let liveMs = 0;
+    for (const { tid } of members) {
+      if (isTurnOver()) await yieldToLoop();
+      const [runNs = 0, queuedNs = 0] = readProcFile(`/proc/${pid}/task/${tid}/schedstat`)
+        .split(' ')
+        .map(Number);
+      liveMs += runNs / 1e6;
+      total.queuedMs += queuedNs / 1e6;
+    }
     const stat = readStat(`/proc/${pid}/stat`);
     const timeMs = (user: number): number =>
       (Number(stat(user) ?? 0) + Number(stat(user + 1) ?? 0)) * TICK_MS;
-    // Clock ticks are too coarse for a young process, so also read the exact CPU time, which covers only the main
-    // thread.
-    const exactMs = Number(readSmallFile(`/proc/${pid}/schedstat`)?.split(' ')[0] ?? 0) / 1e6;
-    cpuMs += Math.max(timeMs(14), exactMs) + timeMs(16);
+    // Clock ticks are coarser, but they include threads and children that have ended.
+    total.cpuMs += Math.max(timeMs(14), liveMs) + timeMs(16);
   }
-  return { cpuMs, runnable: threads.filter(({ isRunnable }) => isRunnable).length };
+  return total;
+}
+
+/** The total time that these CPUs have been idle or waiting for I/O, from the text of /proc/stat. */
+export function idleMsOf(stat: string, cpus: readonly number[]): number {
+  let ticks = 0;
+  for (const [, cpu, idle, waiting] of stat.matchAll(/^cpu(\d+) \d+ \d+ \d+ (\d+) (\d+)/gm))
+    if (cpus.includes(Number(cpu))) ticks += Number(idle) + Number(waiting);
+  return ticks * TICK_MS;
 }

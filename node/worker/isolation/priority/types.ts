@@ -1,27 +1,36 @@
 /**
- * CPU priority of direct calls over best-effort runs.
+ * CPU scheduling among the processes of a node. Start reading at `cpu-domain.ts`.
  *
- * low        the process runs only on CPU time that nothing else wants
- * floor      the CPU time that a tenant's best-effort runs get even if calls want all of it
- * held back  a process with calls that is low or paused, so that runs reach their floor
+ * account  the processes of one tenant, in one CPU class, on one LLC domain
+ * level    an account's priority, on the scale of nice(1); it rises while the account exceeds its share
+ * urgent   calls with a slowdown target whose account is well within its share
  */
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
+import type { PausedTime } from '../../../lib/paused-time.ts';
 import type { Cancel } from '../../../lib/ports.ts';
 
-/**
- * A `reserved` run has guaranteed cache ways or CPUs of its own, or is a benchmark or a build. Its priority never
- * changes.
- */
+/** `reserved` is any other work than calls and best-effort runs, such as a guaranteed run, a build or a cold start. */
 export type Work = 'call' | 'best-effort' | 'reserved';
 
+export type CpuClass = 'target' | 'normal' | 'best-effort';
+
+export type PriorityOrder = Pick<
+  Dispatch,
+  'tenant' | 'maxSlowdown' | 'sensitivity' | 'pressure' | 'bandwidthBytesPerSecond'
+>;
+
 /** The CPU priority of one process and its descendants, which is derived from the work in that process. */
-export interface ProcessPriority {
-  /**
-   * Registers work until the returned function is called. The process has low priority only while all its work is
-   * best-effort.
-   * @param tenant the tenant with its current weights; by default the one last given
-   */
-  begin(work: Work, tenant?: Dispatch['tenant']): Cancel;
+export interface ProcessPriority extends Pick<PausedTime, 'pausedMs' | 'watchPauses'> {
+  /** Sets the weights, target and predictions of the work that begins from now on. */
+  follow(order: PriorityOrder): void;
+  /** Registers work until the returned function is called. A process is paused only while it has work. */
+  begin(work: Work): Cancel;
+  /** Whether the process has a runnable thread, or is paused. */
+  isComputing(): boolean;
+  /** The returned function tells whether heavy neighbours have been paused whenever the process computed since. */
+  watchTimeSharing(): () => boolean;
+  /** Whether neighbours were recently paused for this process, so that the daemon must see each call begin. */
+  readonly pausesNeighbours: boolean;
   /** Whether the priority was lowered and cannot be raised again. The process must then get only best-effort runs. */
   readonly isStuckLow: boolean;
   /**
@@ -34,18 +43,28 @@ export interface ProcessPriority {
 export interface CpuSample {
   /** The CPU time since the process started. */
   readonly cpuMs: number;
+  /** The time that its living threads have waited for a CPU. A wait counts only once it has ended. */
+  readonly queuedMs: number;
   /** The number of threads that are running or waiting for a CPU now. */
   readonly runnable: number;
 }
 
-/** Reads and sets the kernel's scheduling state of one process and its descendants. No method rejects. */
+export interface KernelPriority {
+  readonly nice: number;
+  /** An `urgent` thread preempts others when it wakes up. An `idle` one runs only if nothing else wants the CPU. */
+  readonly policy: 'urgent' | 'normal' | 'idle';
+}
+
+export const NORMAL: KernelPriority = { nice: 0, policy: 'normal' };
+
+export const isSamePriority = (one: KernelPriority, other: KernelPriority): boolean =>
+  one.nice === other.nice && one.policy === other.policy;
+
+/** Reads and sets the kernel's scheduling state of one process and its descendants. No method rejects or throws. */
 export interface PriorityControl {
   sample(): Promise<CpuSample>;
-  /**
-   * Lowers or restores the priority. Resolves to true if nothing had to change. Otherwise a child process may have
-   * been missed, so the caller should repeat the call.
-   */
-  setLow(isLow: boolean): Promise<boolean>;
-  /** Pauses or resumes the process. Only a resident process has this method. */
-  readonly setPaused?: ((isPaused: boolean) => void) | undefined;
+  isRunnable(): boolean;
+  /** Resolves to true if nothing had to change. Otherwise a child may have been missed, so repeat the call. */
+  setPriority(priority: KernelPriority): Promise<boolean>;
+  setPaused(isPaused: boolean): void;
 }

@@ -1,0 +1,136 @@
+/**
+ * Applies priorities and pauses to one real program.
+ *
+ * With a cgroup, that has the weight. Otherwise both the threads and their autogroups get it: where autogroups apply,
+ * the kernel first divides a CPU among sessions, and each program has its own session.
+ */
+import { orNull } from '../../../lib/or-null.ts';
+import type { Clock } from '../../../lib/ports.ts';
+import type { Ids } from '../../../os/act-as.ts';
+import { readProcess } from '../../../os/procfs.ts';
+import type { RunCgroup } from '../run-cgroup.ts';
+import { readThreads, sampleThreads, type Thread, type TreeRoot, walkThreads } from './process-tree.ts';
+import type { ResumeGuard } from './resume-guard.ts';
+import { clampNice } from './share-levels.ts';
+import {
+  attributesOf,
+  SCHED_IDLE,
+  setAutogroupNice,
+  setThreads,
+  type ThreadTools,
+} from './thread-priority.ts';
+import {
+  type CpuSample,
+  isSamePriority,
+  type KernelPriority,
+  NORMAL,
+  type PriorityControl,
+} from './types.ts';
+
+/** The limit on threads that are read on the path of a call. */
+const MAX_THREADS = 96;
+/** Process groups that were seen longer ago are not signalled, because their ids may have been reused. */
+const GROUPS_VALID_MS = 1500;
+
+export interface ControlledProgram {
+  readonly pid: number;
+  readonly group: Pick<RunCgroup, 'setPriority' | 'setFrozen' | 'freezeFile'> | null;
+  /** The program's user, if that is not the daemon's. */
+  readonly owner: Ids | null;
+}
+
+export interface ControlDependencies extends ThreadTools {
+  /** Whether cgroups have the cpu controller. */
+  readonly hasCgroups: boolean;
+  /** Null if all processes of a program die with the daemon. */
+  readonly guard: Pick<ResumeGuard, 'cover'> | null;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+}
+
+export class KernelControl implements PriorityControl {
+  readonly #program: ControlledProgram;
+  readonly #deps: ControlDependencies;
+  #foundRoot: TreeRoot | undefined;
+  #priority = NORMAL;
+  #groups = { ids: [] as readonly number[], atMs: Number.NEGATIVE_INFINITY };
+  #stopped: readonly number[] = [];
+
+  constructor(program: ControlledProgram, dependencies: ControlDependencies) {
+    this.#program = program;
+    this.#deps = dependencies;
+  }
+
+  async sample(): Promise<CpuSample> {
+    const threads = await readThreads(this.#root);
+    this.#noteGroups(threads);
+    return sampleThreads(threads);
+  }
+
+  isRunnable(): boolean {
+    return walkThreads(this.#root).some(({ isRunnable }, index) => isRunnable || index === MAX_THREADS);
+  }
+
+  async setPriority(priority: KernelPriority): Promise<boolean> {
+    const { group, owner } = this.#program;
+    const { hasCgroups, isPrivileged, startNice } = this.#deps;
+    const before = this.#priority;
+    const isUrgent = priority.policy === 'urgent';
+    const hasNewSlice = isUrgent !== (before.policy === 'urgent');
+    this.#priority = priority;
+    if (hasCgroups && !isSamePriority(before, priority)) group?.setPriority(priority);
+    if (hasCgroups && !hasNewSlice) return true;
+    const setsNice = isPrivileged && !hasCgroups;
+    const wanted = attributesOf({
+      nice: clampNice(startNice + (setsNice ? priority.nice : 0)),
+      policy: hasCgroups && !isUrgent ? 'normal' : priority.policy,
+    });
+    const differs = ({ policy, nice }: Thread): boolean =>
+      wanted.policy === SCHED_IDLE
+        ? policy !== SCHED_IDLE
+        : setsNice && (policy === SCHED_IDLE || nice !== wanted.nice);
+    const threads = await readThreads(this.#root);
+    // The launcher's change arrives later, so the threads may not show the previous priority yet.
+    const isNew = hasNewSlice || (setsNice && !isSamePriority(before, priority));
+    const others = isNew ? threads : threads.filter(differs);
+    const changed = setThreads(others, wanted, owner, this.#deps);
+    const pids = new Set(hasCgroups ? [] : threads.map(({ pid }) => pid));
+    const settled = [...pids].map((pid) => setAutogroupNice(pid, priority.nice));
+    await changed;
+    return others.length === 0 && !settled.includes(false);
+  }
+
+  /** Without a cgroup, whole process groups are signalled, which includes a child that is being forked. */
+  setPaused(isPaused: boolean): void {
+    const { pid, group } = this.#program;
+    const { guard, clock } = this.#deps;
+    if (isPaused && group !== null) guard?.cover(pid, [group.freezeFile]);
+    if (group?.setFrozen(isPaused)) return;
+    if (isPaused) {
+      if (clock.monotonicMs() - this.#groups.atMs > GROUPS_VALID_MS)
+        this.#noteGroups(walkThreads(this.#root).take(MAX_THREADS).toArray());
+      this.#stopped = this.#groups.ids;
+      guard?.cover(pid, this.#stopped);
+    }
+    for (const id of this.#stopped) orNull(() => process.kill(-id, isPaused ? 'SIGSTOP' : 'SIGCONT'));
+  }
+
+  #noteGroups(threads: readonly Thread[]): void {
+    // An exiting process shows -1 or 0, and kill(2) gives those ids and 1 special meanings.
+    const ids = [...new Set(threads.map(({ processGroup }) => processGroup))].filter((id) => id > 1);
+    this.#groups = { ids, atMs: this.#deps.clock.monotonicMs() };
+  }
+
+  /**
+   * The root of the program's process tree is normally the launcher's init process, which adopts orphans. If init was
+   * killed, the program's new parent cannot be the root, because other runs are also below it.
+   */
+  get #root(): TreeRoot {
+    if (this.#foundRoot !== undefined) return this.#foundRoot;
+    const { pid } = this.#program;
+    const parentOf = (child: number): number => readProcess(child)?.parent ?? 0;
+    const subreaper = this.#deps.launcher === null ? 0 : parentOf(pid);
+    const isSubreaper = subreaper !== 0 && parentOf(parentOf(subreaper)) === process.pid;
+    this.#foundRoot = isSubreaper ? { pid: subreaper, isMember: false } : { pid, isMember: true };
+    return this.#foundRoot;
+  }
+}
