@@ -12,3 +12,4 @@ await import('./worker/run-files.test.ts');
 await import('./worker/run-settings.test.ts');
 await import('./worker/resident.test.ts');
 await import('./worker/borrowed-run.test.ts');
+await import('./worker/time-sharing.test.ts');

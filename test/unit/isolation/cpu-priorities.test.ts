@@ -61,6 +61,17 @@ describe('a best-effort run', () => {
     }
   });
 
+  test('a best-effort run that was raised to its share is low again once it mostly sleeps', async () => {
+    const { start, pass } = modelNode();
+    start('call', 2);
+    const run = start('best-effort', 1);
+    await pass(2000);
+    assert.equal(run.isLow, false);
+    run.demand = 0.1;
+    await pass(500);
+    assert.equal(run.isLow, true);
+  });
+
   test('a best-effort run that raises its own priority is lowered again', async () => {
     const { start, pass } = modelNode();
     start('call', 0);

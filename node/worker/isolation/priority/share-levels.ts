@@ -28,6 +28,8 @@ const MIN_OTHERS_CPUS = 0.25;
 const URGENT_OF_SHARE = 0.75;
 /** Best-effort runs yield to calls while they get more than this part of their share. */
 const FLOOR_OF_SHARE = 0.8;
+/** Runs that mostly sleep wait longer than they compute, but are not starved while they wait for less than this. */
+const BRIEF_WAITS_CPUS = 0.2;
 /** Other programs of the host cannot reduce the CPUs from which those two parts are computed below this fraction. */
 const MIN_OWN_CPUS = 0.75;
 /** Pauses that leave CPUs idle help nobody, so each idle CPU excuses this many CPUs of excess. */
@@ -108,7 +110,11 @@ export class ShareLevels {
     const capacity = Math.min(this.#cpus, sum(loads, 'usedCpus') + idleCpus);
     const nominal = divideCpus(Math.max(capacity, MIN_OWN_CPUS * this.#cpus), accounts);
     const claims = [...nominal].map(([account, nominalCpus]) => {
-      const floorCpus = FLOOR_OF_SHARE * Math.min(nominalCpus, account.wantedCpus);
+      const floorCpus = clamp(
+        account.wantedCpus - BRIEF_WAITS_CPUS,
+        0,
+        FLOOR_OF_SHARE * Math.min(nominalCpus, account.wantedCpus),
+      );
       return { ...account, nominalCpus, ...(this.#yields(account) && { wantedCpus: floorCpus }) };
     });
     const next = [...divideCpus(capacity, claims)].map(([claim, shareCpus]) => {
@@ -130,12 +136,13 @@ export class ShareLevels {
     const { shareCpus, othersCpus, idleCpus } = division;
     const level = this.levelOf(claim);
     const step = (gain: number, dueCpus: number, scaleCpus = dueCpus): number =>
-      scaleCpus <= 0 ? level : level + gain * clamp((usedCpus - dueCpus) / scaleCpus, -1, 1);
+      level + gain * clamp((usedCpus - dueCpus) / scaleCpus, -1, 1);
     const paused = step(GAIN, Math.max(shareCpus, nominalCpus) + SLACK_CPUS.pauses + IDLE_EXCUSE * idleCpus);
     if (level >= LOWEST_NICE && paused > LOWEST_NICE && othersCpus > 0) return Math.min(paused, MAX_LEVEL);
     const raised = step(TARGET_GAIN, URGENT_OF_SHARE * nominalCpus);
     if (cpuClass === 'target' && level <= 0 && raised < 0) return Math.max(raised, HIGHEST_NICE);
-    if (this.#yields(claim)) return clamp(step(GAIN, wantedCpus), 0, LOWEST_NICE);
+    if (this.#yields(claim))
+      return wantedCpus > 0 ? clamp(step(GAIN, wantedCpus), 0, LOWEST_NICE) : LOWEST_NICE;
     if (othersCpus <= 0) return 0;
     // Where the host's programs leave little, lowering a modest account would only give those programs more.
     const dueCpus = Math.max(shareCpus, nominalCpus / 2) + SLACK_CPUS.weights;

@@ -1,0 +1,101 @@
+/** Priorities and pauses of real processes beside a call with a target. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { test } from 'node:test';
+import { canRaisePriority } from '../../../node/worker/isolation/priority/thread-priority.ts';
+import { eventually } from '../../support/eventually.ts';
+import { residentBench } from './resident-bench.ts';
+
+const SENSITIVE = { maxSlowdown: 1.1, sensitivity: 100 };
+const isStopped = (pid: number) => /\) T /.test(readFileSync(`/proc/${pid}/stat`, 'latin1'));
+
+/** Computes, also in a child with a session of its own. */
+const NEIGHBOUR = `import os
+parent = os.getpid()
+if os.fork() == 0:
+    os.setsid()
+    print(parent, os.getpid(), "up", flush=True)
+while True: pass`;
+
+test('all processes of a run are stopped while a sensitive call computes, and continue afterwards', {
+  skip: availableParallelism() < 2,
+}, async () => {
+  await using node = await residentBench({ isolation: { sharesCacheInTime: () => true } });
+  await using victim = await node.open(await node.define('python', SENSITIVE));
+  const alone = await victim.call('0');
+  assert.ok(alone.type === 'value' && alone.cache?.timeShared === undefined);
+  const runId = await node.bench.start(NEIGHBOUR, { command: '/usr/bin/python3', timeLimitMs: 600_000 });
+  const pids = (await node.bench.written(runId, 'up')).split(' ', 2).map(Number);
+  const areStopped = `all(") T " in open(f"/proc/{pid}/stat").read() for pid in [${pids}])`;
+  await eventually('a call sees its neighbours stopped', async () => {
+    const result = await victim.call(`any(${areStopped} for _ in range(500))`);
+    return (
+      result.type === 'value' && `${Buffer.from(result.value)} ${result.cache?.timeShared}` === 'true true'
+    );
+  });
+  await eventually('the neighbours continue', () => !pids.some(isStopped));
+});
+
+test('the time limits of a call and of a run are extended by their pauses', {
+  skip: availableParallelism() < 2,
+}, async () => {
+  await using node = await residentBench({ isolation: { sharesCacheInTime: () => true } });
+  await using victim = await node.open(await node.define('python', SENSITIVE));
+  const order = await node.define('python', { timeLimitMs: 1500 });
+  await using neighbour = await node.open(order);
+  await Promise.all([victim.value('0'), neighbour.value('0')]);
+  const spin = 'any(iter(int, 1))';
+  let isOver = false;
+  const ended = Promise.all([
+    neighbour.call(spin),
+    node.run({ ...order, taskId: randomUUID(), runId: randomUUID(), parameters: JSON.stringify(spin) }),
+  ]).finally(() => {
+    isOver = true;
+  });
+  let pausedMs = 0;
+  while (!isOver) {
+    const result = await victim.call('sum(range(1_000_000))');
+    if (result.type === 'value' && result.cache?.timeShared) pausedMs += result.durationMs;
+    await victim.call('time.sleep(0.04)');
+  }
+  const [call, run] = await ended;
+  assert.ok(call.type === 'error' && call.failure === 'timeout' && run.state === 'timed_out' && pausedMs > 0);
+  for (const durationMs of [call.durationMs, (run.result?.executionTimeNs ?? 0) / 1e6])
+    assert.ok(durationMs > 1500 + pausedMs / 3, `${durationMs} ms with pauses of ${pausedMs} ms`);
+});
+
+test('a function with a target gets a higher priority than one without', {
+  skip: !canRaisePriority(),
+}, async () => {
+  await using node = await residentBench({});
+  await using urgent = await node.open(await node.define('python', { maxSlowdown: 1.1 }));
+  await using other = await node.open(await node.define('python'));
+  await eventually('the nice values differ', async () => {
+    const [high, low] = await Promise.all([urgent.value('os.nice(0)'), other.value('os.nice(0)')]);
+    return Number(low) - Number(high) >= 20;
+  });
+});
+
+test('a daemon that is killed leaves no paused program stopped, and signals none that has ended', async (t) => {
+  const [paused, ended] = [0, 1].map(() => spawn('sleep', ['600'], { detached: true, stdio: 'ignore' }));
+  t.after(() => [paused, ended].map((each) => each?.kill('SIGKILL')));
+  const folder = new URL('../../../node/worker/isolation/priority/', import.meta.url);
+  const script = `import { KernelControl } from '${folder}kernel-control.ts';
+import { ResumeGuard } from '${folder}resume-guard.ts';
+const tools = { guard: new ResumeGuard(), launcher: null, clock: { monotonicMs: () => 0 } };
+for (const pid of [${ended?.pid}, ${paused?.pid}]) new KernelControl({ pid, group: null }, tools).setPaused(true);
+tools.guard.cover(${ended?.pid}, []);
+console.log('paused');
+process.stdin.resume();`;
+  const daemon = spawn(process.execPath, ['--input-type=module', '-e', script]);
+  t.after(() => daemon.kill('SIGKILL'));
+  await once(daemon.stdout, 'data');
+  const states = () => [paused, ended].map((each) => isStopped(each?.pid ?? 0)).join();
+  await eventually('both are stopped', () => states() === 'true,true');
+  daemon.kill('SIGKILL');
+  await eventually('one continues', () => states() === 'false,true');
+});
