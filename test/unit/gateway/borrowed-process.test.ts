@@ -83,6 +83,16 @@ test('a call that exceeds its time limit fails, is logged, and makes the process
   assert.deepEqual([logs(), returned()], [[['a', 'error']], ['unusable']]);
 });
 
+test('the time limit of a call excludes the pauses that the daemon reports', async () => {
+  const { clock, process, call } = borrow();
+  const pending = call('a');
+  process.receive({ type: 'paused', loan: 7, isPaused: true });
+  clock.advance(300);
+  process.receive({ type: 'paused', loan: 7, isPaused: false });
+  clock.advance(2000);
+  assert.equal((await pending)?.durationMs, 1300);
+});
+
 test('when a borrowed process ends, calls that it has read fail, and unread calls may be forwarded', async () => {
   const { process, pipes, call, returned } = borrow({ slots: 2 });
   const results = Promise.all([call('a'), call('b')]);

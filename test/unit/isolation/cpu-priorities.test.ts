@@ -243,6 +243,21 @@ for (const canRaise of [true, false]) {
   });
 }
 
+test('bursts of calls with a target gain a tenant nothing over the same bursts without one', async () => {
+  const cpuMsWith = async (order: object) => {
+    const { start, many, pass } = modelNode();
+    many(8, 'call', 1, tenant('b', 9));
+    const call = start('call', 0, order);
+    for (let burst = 0; burst < 120; burst++) {
+      call.demand = burst % 3 === 0 ? 2 : 0;
+      await pass(250);
+    }
+    return call.cpuMs;
+  };
+  const shareMs = 0.2 * 30_000;
+  assert.ok((await cpuMsWith(TARGET)) <= 1.1 * Math.max(shareMs, await cpuMsWith({})));
+});
+
 test('a tenant that is alone is neither measured nor lowered, and an idle domain has no timer', async () => {
   const { many, pass, clock, domain } = modelNode();
   const calls = many(8, 'call', 1);

@@ -26,6 +26,8 @@ const SLACK_CPUS = { weights: 0.02, pauses: 0.04 };
 const MIN_OTHERS_CPUS = 0.25;
 /** Calls with a target keep their priority while they use less than this part of their share. */
 const URGENT_OF_SHARE = 0.75;
+/** The debt per CPU with which calls can still be urgent, and the most that is remembered. */
+const DEBT = { urgent: 0.25, most: 2 };
 /** Best-effort runs yield to calls while they get more than this part of their share. */
 const FLOOR_OF_SHARE = 0.8;
 /** Runs that mostly sleep wait longer than they compute, but are not starved while they wait for less than this. */
@@ -48,6 +50,13 @@ export interface Load extends Owner {
 
 interface Account extends Load, Claim {}
 
+interface Standing {
+  readonly level: number;
+  readonly spareCpus: number;
+  /** The CPUs used beyond the share, summed over updates. Levels alone would forget a burst sooner than it is repaid. */
+  readonly debt: number;
+}
+
 interface Division {
   readonly shareCpus: number;
   readonly othersCpus: number;
@@ -66,7 +75,7 @@ const sum = (loads: readonly Load[], field: 'usedCpus' | 'wantedCpus'): number =
 
 export class ShareLevels {
   readonly #cpus: number;
-  #accounts = new Map<string, { readonly level: number; readonly spareCpus: number }>();
+  #accounts = new Map<string, Standing>();
   #hasCalls = false;
 
   constructor(cpus: number) {
@@ -119,10 +128,11 @@ export class ShareLevels {
     });
     const next = [...divideCpus(capacity, claims)].map(([claim, shareCpus]) => {
       const level = this.#nextLevel(claim, { shareCpus, othersCpus: capacity - shareCpus, idleCpus });
-      return [
-        accountOf(claim),
-        { level, spareCpus: Math.max(0, claim.nominalCpus - claim.usedCpus) },
-      ] as const;
+      const key = accountOf(claim);
+      const excessCpus = claim.usedCpus - claim.nominalCpus;
+      const debt = clamp((this.#accounts.get(key)?.debt ?? 0) + excessCpus, 0, DEBT.most * this.#cpus);
+      const least = debt > DEBT.urgent * this.#cpus ? 0 : HIGHEST_NICE;
+      return [key, { level: Math.max(least, level), spareCpus: Math.max(0, -excessCpus), debt }] as const;
     });
     this.#accounts = new Map(next);
   }
