@@ -78,6 +78,7 @@ export const NAVIGATION: readonly Group[] = [
     Results: 'docs/results.md',
   }),
   groupOf('Cache', {
+    'Noisy neighbours': 'docs/noisy-neighbours.md',
     'Cache allocation': 'docs/cache-allocation.md',
     Profiling: 'docs/profiling.md',
     Predictor: 'docs/predictor.md',
