@@ -45,7 +45,9 @@ export function modelNode({ cpus = 2, canRaise = true, canRaiseDaemon = true } =
       {
         async sample() {
           program.samples++;
-          return { ...program, runnable: program.isPaused ? 0 : Math.floor(program.demand) };
+          const { cpuMs, queuedMs } = program;
+          program.queuedMs = 0;
+          return { cpuMs, queuedMs, runnable: program.isPaused ? 0 : Math.floor(program.demand) };
         },
         isRunnable: () => ++program.polls > 0 && program.demand > 0 && !program.isPaused,
         async setPriority(priority) {

@@ -165,7 +165,7 @@ if os.fork() > 0: time.sleep(600)
 while True: pass`;
   const runId = await startRun(bench, source, {});
   const root = { pid: Number.parseInt(await bench.written(runId, 'up'), 10), isMember: true };
-  const sample = async () => sampleThreads(await readThreads(root));
+  const sample = async () => sampleThreads(await readThreads(root), new Map());
   assert.ok((await sample()).cpuMs >= 80);
   await eventually('only the child is runnable', async () => (await sample()).runnable === 1);
 });

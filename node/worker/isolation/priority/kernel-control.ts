@@ -50,6 +50,7 @@ export interface ControlDependencies extends ThreadTools {
 export class KernelControl implements PriorityControl {
   readonly #program: ControlledProgram;
   readonly #deps: ControlDependencies;
+  readonly #waits = new Map<number, number>();
   #foundRoot: TreeRoot | undefined;
   #priority = NORMAL;
   #groups = { ids: [] as readonly number[], atMs: Number.NEGATIVE_INFINITY };
@@ -63,7 +64,7 @@ export class KernelControl implements PriorityControl {
   async sample(): Promise<CpuSample> {
     const threads = await readThreads(this.#root);
     this.#noteGroups(threads);
-    return sampleThreads(threads);
+    return sampleThreads(threads, this.#waits);
   }
 
   isRunnable(): boolean {

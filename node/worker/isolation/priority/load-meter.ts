@@ -35,7 +35,7 @@ export class LoadMeter {
     const unpausedMs = elapsedMs - (now.pausedMs - last.pausedMs);
     const cpuMs = Math.max(0, now.cpuMs - last.cpuMs);
     if (unpausedMs >= MIN_UNPAUSED_SHARE * elapsedMs) {
-      const wantedMs = cpuMs + Math.max(0, now.queuedMs - last.queuedMs);
+      const wantedMs = cpuMs + now.queuedMs;
       // The wait of a starved thread is in no total yet.
       this.#wantedCpus = Math.max(wantedMs / unpausedMs, Math.min(now.runnable, last.runnable));
       if (jobs > 0) this.busyCpus = Math.max(this.#wantedCpus, Math.min(1, cpuMs / jobs / BURST_MS));

@@ -78,7 +78,13 @@ export async function readThreads(root: TreeRoot): Promise<Thread[]> {
   return threads;
 }
 
-export async function sampleThreads(threads: readonly Thread[]): Promise<CpuSample> {
+/** @param waits each thread's total wait at the previous sample, which this function brings up to date */
+export async function sampleThreads(
+  threads: readonly Thread[],
+  waits: Map<number, number>,
+): Promise<CpuSample> {
+  const before = new Map(waits);
+  waits.clear();
   const total = { cpuMs: 0, queuedMs: 0, runnable: threads.filter(({ isRunnable }) => isRunnable).length };
   for (const [pid, members] of Map.groupBy(threads, (thread) => thread.pid)) {
     let liveMs = 0;
@@ -88,7 +94,8 @@ export async function sampleThreads(threads: readonly Thread[]): Promise<CpuSamp
         .split(' ')
         .map(Number);
       liveMs += runNs / 1e6;
-      total.queuedMs += queuedNs / 1e6;
+      total.queuedMs += Math.max(0, queuedNs - (before.get(tid) ?? 0)) / 1e6;
+      waits.set(tid, queuedNs);
     }
     const stat = readStat(`/proc/${pid}/stat`);
     const timeMs = (user: number): number =>

@@ -43,7 +43,7 @@ export interface ProcessPriority extends Pick<PausedTime, 'pausedMs' | 'watchPau
 export interface CpuSample {
   /** The CPU time since the process started. */
   readonly cpuMs: number;
-  /** The time that its living threads have waited for a CPU. A wait counts only once it has ended. */
+  /** The time that its threads have waited for a CPU since the previous sample. A wait counts only once it has ended. */
   readonly queuedMs: number;
   /** The number of threads that are running or waiting for a CPU now. */
   readonly runnable: number;
