@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Lender } from '../../../node/gateway/loans/lender.ts';
 import type { ToBorrower } from '../../../node/gateway/loans/messages.ts';
+import { PausedTime } from '../../../node/lib/paused-time.ts';
 import { CEILING_MS, LOAN_WAIT_MS, SiteLoans } from '../../../node/worker/functions/site-loans.ts';
 import type { Borrower, Loan, LoanUse } from '../../../node/worker/functions/types.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
@@ -102,15 +103,20 @@ test('pipes that a gateway cannot open cause one warning, and a failure to lend 
 function siteOf(busy: number, concurrency: number) {
   const { note, taken } = recorder();
   const clock = new FakeClock();
-  const world = { uses: 0, recalled: [] as string[], freeSlots: 0, watcher() {} };
+  const world = { uses: 0, pauses: [] as boolean[], recalled: [] as string[], freeSlots: 0, watcher() {} };
   const member = {
     current: cache as object,
     watch: (watcher: () => void) => Object.assign(world, { watcher }) && note('unwatch'),
   };
+  const priority = Object.assign(new PausedTime(clock), {
+    begin: note('priority', note('end priority')),
+    follow() {},
+    pausesNeighbours: false,
+  });
   const process = {
     order: { domain: 0 },
     server: { address: {}, keepIdle: note('keepIdle') },
-    resident: { pid: 7, priority: { begin: note('priority', note('end priority')) } },
+    resident: { pid: 7, priority },
     session: { write: note('write') },
     ...{ acquire: () => world.uses++, release: () => world.uses--, lendPipes: () => [] },
     ...{ addBorrower: () => note('unborrow'), addActivity: note('activity'), retire: note('retire') },
@@ -145,7 +151,7 @@ function siteOf(busy: number, concurrency: number) {
     const borrower = {
       kind,
       onRecall: () => world.recalled.push(name),
-      onPause: () => {},
+      onPause: (isPaused: boolean) => world.pauses.push(isPaused),
       onCache: note('cache'),
     };
     void loans
@@ -158,7 +164,7 @@ function siteOf(busy: number, concurrency: number) {
     await grant();
     return result.loan;
   }
-  return { clock, loans, world, member, runner, taken, grant, request, borrow };
+  return { clock, loans, priority, world, member, runner, taken, grant, request, borrow };
 }
 
 test('pipes are lent with all slots of a process, and a server slot by slot, up to the budget', async () => {
@@ -191,6 +197,24 @@ test("a request for a loan waits behind the site's own calls, until its time is 
   loans.recallAll();
   await settled();
   assert.deepEqual([second, loans.waitingSinceMs], [{ loan: null }, undefined]);
+});
+
+test('a borrower learns of the pauses during its loan, including one that has begun before', async () => {
+  const { borrow, priority, world } = siteOf(1, 1);
+  priority.record(true);
+  const loan = await borrow('pipes');
+  priority.record(false);
+  loan?.close('usable');
+  priority.record(true);
+  assert.deepEqual(world.pauses, [true, false]);
+});
+
+test('a process whose calls pause their neighbours is recalled, and not lent again', async () => {
+  const { borrow, priority, world } = siteOf(1, 2);
+  const loan = await borrow('slot', 'a');
+  priority.pausesNeighbours = true;
+  loan?.report({ busyMs: 0, callMs: 0, calls: 0, logs: [], failures: [], sample: null });
+  assert.deepEqual([world.recalled, await borrow('slot')], [['a'], null]);
 });
 
 test('recalls take the oldest loans, double while a call waits, and cap the lent slots for a while', async () => {

@@ -3,11 +3,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { NO_USERS } from '../../../node/worker/exec/executor.ts';
 import { Admission, NO_MEMORY, NO_SLOTS } from '../../../node/worker/handlers/admission.ts';
-import { pathOf } from '../../../node/worker/handlers/fair-share.ts';
+import { pathOf, Shares } from '../../../node/worker/handlers/fair-share.ts';
 import { Families } from '../../../node/worker/handlers/families.ts';
 import { LoadGate } from '../../../node/worker/handlers/load-gate.ts';
 import { ScarceResource } from '../../../node/worker/handlers/scarce-resource.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { dispatchOf } from '../../builders/entities.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 
 const MIB = 1024 ** 2;
@@ -299,4 +300,23 @@ test('turns to load go by the total wait of calls, last 2 s, and leave no timer'
   assert.deepEqual(entered, [2, 0]);
   for (const each of processes) gate.leave(each);
   assert.deepEqual(clock.pending(), []);
+});
+
+test("a function with a target does not wait to load behind its tenant's others, and is evicted after them", async () => {
+  const orders = [{}, {}, {}, { maxSlowdown: 1.1 }].map((each, at) =>
+    dispatchOf({ ...each, taskId: `${at}` }),
+  );
+  const gate = new LoadGate(new FakeClock());
+  const entered: string[] = [];
+  for (const order of orders)
+    void gate.enter({ order, cpus: [0], resident: null }).then(() => entered.push(order.taskId));
+  await settled();
+  assert.deepEqual(entered, ['0', '1', '3']);
+  const holders = orders.map((order, at) => ({
+    path: pathOf(order),
+    size: 1 + at,
+    idleMs: null,
+    isLoading: false,
+  }));
+  assert.equal(new Shares(holders).takeBusy(), holders[2]);
 });

@@ -18,8 +18,9 @@ function metered(loopDelayMs = 0) {
   const meter = new UseMeter(() => loopDelayMs);
   const sample = { cpuMs: 40, queuedMs: 10, memoryBytes: MIB, isRunnable: false };
   const activity = { busyMs: 0, callMs: 0, calls: 0 };
+  const priority = { pausedMs: 0 };
   const process = {
-    ...{ launchedAtMs: 0, owner: {}, resident: { sample: () => ({ ...sample }) } },
+    ...{ launchedAtMs: 0, owner: {}, resident: { priority, sample: () => ({ ...sample }) } },
     get activity() {
       return { ...activity };
     },
@@ -35,8 +36,14 @@ function metered(loopDelayMs = 0) {
     if (isRead) meter.sample();
     return meter.estimate.cpuShare;
   };
-  return { meter, sample, work };
+  return { meter, sample, priority, work };
 }
+
+test('the usage meter counts a pause as a wait for a CPU', () => {
+  const { priority, work } = metered();
+  priority.pausedMs = 900;
+  assert.equal(work(1000, 1, 100), 1);
+});
 
 test('the usage meter does not count run queue time as waiting, or load time as call time', () => {
   const { meter, work } = metered();
