@@ -104,6 +104,8 @@ test('a route set with contradictory authorizers is refused', () => {
     [problemOf([{ ...jwt, audiences: [] }]), /empty/],
     [problemOf([{ ...jwt, ttlSeconds: 1 }]), /"ttl_seconds"/],
     [problemOf([{ ...jwt, issuers: ['https://['] }]), /not a URL/],
+    [problemOf([{ ...jwt, jwksUri: 'https://[' }]), /jwks_uri/],
+    [problemOf([{ ...jwt, jwksUri: 'https://login.test/keys' }]), /^$/],
     [problemOf([{ ...jwt, identitySources: [] }]), /one identity source/],
     [
       problemOf([{ ...request, type: 'token', identitySources: ['$request.querystring.t'] }]),
