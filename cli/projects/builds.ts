@@ -1,5 +1,7 @@
 /** Decides which functions of a project the cluster builds, and with which recipe. */
 import { posix } from 'node:path';
+import { LATEST_REVISION, revisionHas } from '../../protocols/schema/runtime-revision.ts';
+import { layerBuildOf } from './layer-builds.ts';
 import { type BuildRequest, defined, type PlannedFunction, type Recipe } from './plan.ts';
 import type { ProjectTree } from './project-tree.ts';
 import type { Reading } from './reading.ts';
@@ -10,13 +12,11 @@ import {
   goRecipe,
   gradleRecipe,
   hasGradle,
-  isInside,
   javaRecipe,
   makefileOf,
   makeRecipe,
   mavenRecipe,
   mavenRoot,
-  pathsBesideMake,
 } from './recipes.ts';
 import type { Section } from './section.ts';
 import { all, judge, keys, NO_EFFECT, TRANSLATED, warned } from './verdicts.ts';
@@ -62,7 +62,7 @@ export function readBuildRequest(logicalId: string, metadata: Section): BuildReq
 export function withRecipe(
   { build: request, ...planned }: PlannedFunction,
   tree: ProjectTree,
-  reading: Pick<Reading, 'report' | 'warn'>,
+  reading: Reading,
 ): PlannedFunction {
   const { code, config } = planned;
   if (code.type !== 'path' || config.build !== undefined) return planned;
@@ -79,12 +79,42 @@ export function withRecipe(
     );
     return planned;
   }
+  if (built !== null && skipsMake(planned, built, reading)) return planned;
   const program = config.runtime === GO ? config.handler : undefined;
   const recipe = built ?? (program === undefined ? null : programRecipe(path, program, code.patterns, tree));
   if (recipe === null) return planned;
   // A Go program for go1.x also serves the Runtime API.
   const runtime = config.runtime === GO ? { runtime: 'provided.al2023' } : {};
   return { ...planned, code: { ...code, recipe }, config: { ...config, ...runtime } };
+}
+
+/** Takes the layers whose Makefiles are not run for this function as they are. */
+export function withLayerBuilds(
+  planned: PlannedFunction,
+  tree: ProjectTree,
+  reading: Reading,
+): PlannedFunction {
+  const { code } = planned;
+  if (code.type === 'registry') return planned;
+  const layers = code.layers.map((layer) => {
+    const { recipe } = layerBuildOf(layer, tree);
+    return recipe && skipsMake(planned, recipe, reading) ? { ...layer, build: undefined } : layer;
+  });
+  return { ...planned, code: { ...code, layers } };
+}
+
+/**
+ * Release 0.2.0 ran no Makefile, and one can need any file or tool of its author's machine. The functions of that
+ * release therefore stay unbuilt until their revision moves. Trying the build first would let a broken one go live.
+ */
+function skipsMake({ name, config }: PlannedFunction, { tools, title }: Recipe, reading: Reading): boolean {
+  const moves = config.runtime_revision !== undefined && revisionHas(config.runtime_revision, 'makefiles');
+  if (!tools.includes('make') || moves || !reading.deployed()?.withoutMake.includes(name)) return false;
+  reading.warn(
+    `${name} (${title})`,
+    `not run, as for the deployed version, so the files are deployed as they are; to run it, add --runtime-revision ${LATEST_REVISION}`,
+  );
+  return true;
 }
 
 /** Returns the recipe for the handler of a go1.x function, which names a compiled program. */
@@ -103,7 +133,7 @@ function sourceRecipe(
   path: string,
   request: BuildRequest,
   tree: ProjectTree,
-  reading: Pick<Reading, 'report' | 'warn'>,
+  reading: Pick<Reading, 'report'>,
 ): Recipe | null {
   const method = request.method ?? runtime;
   const skip = (reason: string): null => {
@@ -121,7 +151,7 @@ function sourceRecipe(
     const isMeant =
       request.method !== undefined || (/^include\b/m.test(makefile) && !tree.has(join(path, 'bootstrap')));
     const hasTarget = [request.logicalId, '%'].some((name) => makefile.includes(`build-${name}`));
-    return isMeant || hasTarget ? widenedMakeRecipe(path, request, tree, reading) : null;
+    return isMeant || hasTarget ? makeRecipe(path, request) : null;
   }
   if (method === GO) return goRecipe(path, handler, request, tree) ?? skip('there is no go.mod to build');
   if (method === 'rust-cargolambda')
@@ -137,26 +167,6 @@ function sourceRecipe(
     return isAlone && !hasWebAdapter && serve === undefined ? null : javaRecipe(path, 'function', tree);
   }
   return BUILT_IN.test(method) ? null : skip('the build is not run');
-}
-
-/** A Makefile can use `../`. Files above the project's directory are uploaded only on request. */
-function widenedMakeRecipe(
-  path: string,
-  request: BuildRequest,
-  tree: ProjectTree,
-  reading: Pick<Reading, 'warn'>,
-): Recipe | null {
-  const needed = pathsBesideMake(path, request, tree);
-  const recipe = needed.every((each) => isInside(each, '.')) ? makeRecipe(path, request, needed) : null;
-  const effect = recipe
-    ? `the build gets all of the directory "${recipe.root}"`
-    : 'it is not run, and CodeUri must hold its result';
-  if (needed.length > 0)
-    reading.warn(
-      `${request.logicalId} (${makefileOf(path, request)})`,
-      `it uses ${needed.join(', ')}, so ${effect}; set ProjectRootDirectory, ContextPath and WorkingDirectory in Metadata to choose the sources`,
-    );
-  return recipe;
 }
 
 /** Returns the recipe for a jar or zip that does not exist yet, if it is where Maven or Gradle would put it. */

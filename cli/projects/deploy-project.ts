@@ -27,6 +27,7 @@ import { note, show } from '../output.ts';
 import { wrap } from '../table.ts';
 import { uploadFile } from '../upload.ts';
 import { buildSettingOf, bundleCode, imageArchiveOf, inspectCode, type ProjectFiles } from './bundles.ts';
+import { deployedOf } from './deployed.ts';
 import { ProjectError } from './document.ts';
 import { loadProject } from './load.ts';
 import { defined, type Plan, type PlannedFunction } from './plan.ts';
@@ -73,7 +74,7 @@ interface Output {
 
 type Attempt = Required<Pick<Inputs, 'answers' | 'rejected'>> & Pick<Inputs, 'deployed'>;
 
-/** Returns the next attempt if the cluster refused an optional function, or may have one whose condition is undecided. */
+/** Returns the next attempt if the cluster refused an optional function, or if the plan depends on what is deployed. */
 async function run(
   path: string,
   fields: DeployFields,
@@ -98,9 +99,10 @@ async function run(
     ...attempt,
   });
   const { plan, questions } = project;
-  if (plan !== null && project.hasUndecidedCondition && !attempt.deployed && !flags.dryRun) {
-    const stored = await storedProject(makeClient(flags), plan);
-    return { ...attempt, deployed: stored?.functions.map((each) => each.name) ?? [] };
+  if (plan !== null && project.dependsOnDeployed && !attempt.deployed && !flags.dryRun) {
+    const client = makeClient(flags);
+    const deployed = await deployedOf(client, await storedProject(client, plan));
+    return { ...attempt, answers: project.answers, deployed };
   }
   const ofCode = plan === null || questions.length > 0 ? [] : await inspectAll(plan, project.root);
   const findings = [...project.findings, ...new Map(ofCode.map((each) => [each.path, each])).values()];

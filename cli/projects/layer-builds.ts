@@ -2,15 +2,7 @@
 import { join } from 'node:path/posix';
 import { defined, type Layer, type Recipe } from './plan.ts';
 import type { ProjectTree } from './project-tree.ts';
-import {
-  isInside,
-  javaRecipe,
-  makefileOf,
-  makeRecipe,
-  npmLayerRecipe,
-  pathsBesideMake,
-  pipLayerRecipe,
-} from './recipes.ts';
+import { javaRecipe, makefileOf, makeRecipe, npmLayerRecipe, pipLayerRecipe } from './recipes.ts';
 
 export interface LayerBuild {
   /** The layer's directory or archive. */
@@ -28,13 +20,8 @@ export function layerBuildOf({ path, build: request }: Layer, tree: ProjectTree)
   const asItIs = { path, subdirectory: '' };
   const method = request?.method;
   if (request === undefined || method === undefined || /\.(?:zip|jar)$/i.test(path)) return asItIs;
-  if (method === 'makefile' || method.startsWith('provided')) {
-    if (!tree.has(makefileOf(path, request))) return asItIs;
-    const needed = pathsBesideMake(path, request, tree);
-    return needed.every((each) => isInside(each, '.'))
-      ? { ...asItIs, recipe: makeRecipe(path, request, needed) }
-      : { ...asItIs, skipped: 'a Makefile that uses files above the project' };
-  }
+  if (method === 'makefile' || method.startsWith('provided'))
+    return tree.has(makefileOf(path, request)) ? { ...asItIs, recipe: makeRecipe(path, request) } : asItIs;
   if (method.startsWith('java'))
     return { ...asItIs, ...defined({ recipe: javaRecipe(path, 'layer', tree) ?? undefined }) };
   if (/^python\d/.test(method))

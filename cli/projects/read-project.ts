@@ -5,7 +5,7 @@ import { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import { RouteSet, routeSetProblem } from '../../protocols/schema/route-set.ts';
 import { isTooOld, parseRuntimeName, RuntimeName } from '../../protocols/schema/runtime-version.ts';
 import { DEFAULT_TENANT } from '../../protocols/schema/tenant.ts';
-import { withRecipe } from './builds.ts';
+import { withLayerBuilds, withRecipe } from './builds.ts';
 import { fieldOf, ProjectError } from './document.ts';
 import { withLayerHandler } from './layer-handler.ts';
 import { readNative } from './native.ts';
@@ -24,7 +24,7 @@ export interface ProjectReading {
   readonly findings: readonly Finding[];
   /** Every name that the file accepts for `--param`. */
   readonly parameters: ReadonlySet<string>;
-  readonly hasUndecidedCondition: boolean;
+  readonly dependsOnDeployed: boolean;
 }
 
 /** Reads a project file into a plan, with any open questions and findings. Throws `ProjectError` if it is invalid. */
@@ -42,8 +42,8 @@ export function readProject(inputs: Inputs): ProjectReading {
     if (stray !== undefined) throw new ProjectError(`${inputs.file} does not use the parameter ${stray}`);
     checkPlan(plan, reading);
   }
-  const { findings, knownKeys: parameters, hasUndecidedCondition } = reading;
-  return { plan, questions, findings, parameters, hasUndecidedCondition };
+  const { findings, knownKeys: parameters, dependsOnDeployed } = reading;
+  return { plan, questions, findings, parameters, dependsOnDeployed };
 }
 
 /** Applies the command line's settings, and then what does not depend on the file's format. */
@@ -55,7 +55,7 @@ function complete(planned: PlannedFunction, { http }: Plan, reading: Reading): P
   const routes = http?.routes.filter(({ functionName }) => functionName === referenceTo(planned)) ?? [];
   const built = withRecipe(detectWebAdapter(amended, tree, reading), tree, reading);
   return asServer(
-    withLayerHandler(built, tree),
+    withLayerHandler(withLayerBuilds(built, tree, reading), tree),
     routes.map(({ path }) => path),
     reading,
   );

@@ -23,6 +23,16 @@ export interface Answer {
   readonly secret: boolean;
 }
 
+/** The parts of a project that are on the cluster. Functions and schedules are given by name. */
+export interface Deployed {
+  readonly functions: readonly string[];
+  readonly withUrl: readonly string[];
+  /** The functions that were deployed before Makefiles were run, and still have that runtime revision. */
+  readonly withoutMake: readonly string[];
+  readonly schedules: readonly string[];
+  readonly routes: readonly { readonly method?: string | undefined; readonly path: string }[];
+}
+
 /** Everything outside the file that a reader may use. */
 export interface Inputs {
   /** The file's name in its directory. */
@@ -46,8 +56,8 @@ export interface Inputs {
   readonly runtime?: string | undefined;
   /** The optional functions that the cluster has refused, by name, with its reasons. */
   readonly rejected?: ReadonlyMap<string, string>;
-  /** The names of the functions that the project has deployed. They are looked up only for an undecided condition. */
-  readonly deployed?: readonly string[];
+  /** It is looked up only after a reading has depended on it, and never for a dry run. */
+  readonly deployed?: Deployed;
   readonly name?: string | undefined;
   readonly stage?: string | undefined;
   readonly region?: string | undefined;
@@ -64,8 +74,8 @@ export class Reading {
   readonly questions = new Map<string, Question>();
   /** The names of all values that the user could supply for this file with `--param`. */
   readonly knownKeys = new Set<string>();
-  /** Whether a function's condition needs a value that the user has not given. */
-  hasUndecidedCondition = false;
+  /** Whether the plan depends on `inputs.deployed`. */
+  dependsOnDeployed = false;
   readonly #findings = new Map<string, Finding>();
   #secretUses = 0;
   #steps = 0;
@@ -139,6 +149,21 @@ export class Reading {
     const value = this.attempt(read);
     for (const key of this.questions.keys()) if (!before.has(key)) this.questions.delete(key);
     return value;
+  }
+
+  deployed(): Deployed | undefined {
+    this.dependsOnDeployed = true;
+    return this.inputs.deployed;
+  }
+
+  /** Evaluates the condition at `path`. If that needs a missing value, a resource that is deployed already stays. */
+  holdsOrStays(path: string, holds: () => boolean, isIn: (deployed: Deployed) => boolean): boolean {
+    const decided = this.unasked(holds);
+    if (decided !== undefined) return decided;
+    const deployed = this.deployed();
+    if (deployed === undefined || !isIn(deployed)) return holds();
+    this.warn(path, 'not applied, so the resource stays deployed; --dry-run names the --param that it needs');
+    return true;
   }
 
   markSecret(): void {

@@ -2,7 +2,6 @@
 import { posix } from 'node:path';
 import { shellQuoted as quoted } from '../../node/lib/shell-quote.ts';
 import { ProjectError } from './document.ts';
-import { parentPathsOf } from './makefile.ts';
 import type { BuildRequest, Recipe } from './plan.ts';
 import type { ProjectTree } from './project-tree.ts';
 
@@ -11,7 +10,7 @@ const { join } = posix;
 const ORIGIN = '/_'.repeat(32);
 const between = (from: string, to: string): string =>
   posix.relative(posix.resolve(ORIGIN, from), posix.resolve(ORIGIN, to)) || '.';
-export const isInside = (path: string, directory: string): boolean =>
+const isInside = (path: string, directory: string): boolean =>
   !/^\.\.(?:\/|$)/.test(between(directory, path));
 
 /** The nearest directory that contains all of the paths. */
@@ -56,23 +55,20 @@ function recipeIn(
 export const makefileOf = (path: string, request: BuildRequest): string =>
   join(request.makefileDirectory ?? request.sourceDirectory ?? path, 'Makefile');
 
-/** Returns the existing paths that the Makefile's target needs, and that the recipe would not upload by itself. */
-export function pathsBesideMake(path: string, request: BuildRequest, tree: ProjectTree): string[] {
-  const { root } = makeRecipe(path, request);
-  const named = parentPathsOf(tree.text(makefileOf(path, request)) ?? '', `build-${request.logicalId}`);
-  return [...new Set(named)]
-    .map((each) => join(request.workingDirectory ?? request.sourceDirectory ?? path, each))
-    .filter((each) => !isInside(each, root) && tree.has(each));
-}
+const MAKE_HINT =
+  'if the Makefile needs files outside its directory, set ProjectRootDirectory, ContextPath and WorkingDirectory in Metadata';
 
-export function makeRecipe(path: string, request: BuildRequest, needed: readonly string[] = []): Recipe {
+export function makeRecipe(path: string, request: BuildRequest): Recipe {
   const source = request.sourceDirectory ?? path;
   const [directory, makefile] = [request.workingDirectory ?? source, makefileOf(path, request)];
   const target = `build-${request.logicalId}`;
-  return recipeIn(directory, [source, posix.dirname(makefile), ...needed], {
+  return recipeIn(directory, [source, posix.dirname(makefile)], {
     title: `make ${target}`,
     tools: ['make'],
-    lines: [`make --makefile ${quoted(between(directory, makefile))} ${quoted(target)}`],
+    lines: [
+      `make --makefile ${quoted(between(directory, makefile))} ${quoted(target)} ||`,
+      `{ echo ${quoted(MAKE_HINT)} >&2; exit 1; }`,
+    ],
   });
 }
 

@@ -30,6 +30,7 @@ const SINCE = {
   procfile: 3,
   noAdapterContext: 3,
   separateLayers: 3,
+  makefiles: 3,
   pythonFallbacks: 4,
   layerFallbacks: 4,
 } as const;

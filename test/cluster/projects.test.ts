@@ -132,7 +132,7 @@ Resources:
   Plain: {Type: AWS::Lambda::Function, Properties: {Runtime: python3.13, Handler: none.a, Code: src}}
   Fn:
     Type: AWS::Serverless::Function
-    Metadata: {BuildMethod: makefile}
+    Metadata: {BuildMethod: makefile, ProjectRootDirectory: ., ContextPath: src, WorkingDirectory: src}
     Properties:
       FileSystemConfigs: [LocalMountPath: /mnt/a]
       Events: {Get: {Type: Api, Properties: {Path: "/${path}/{id}", Method: get}}}`,
@@ -148,7 +148,7 @@ Resources:
       assert.equal(String((await requestUrl(`${result.url}/${path}/7`)).bytes), 'made t 7');
       return result.warnings.join('\n');
     };
-    assert.match(await warnings('a'), /^Plain: .*\nFn\.FileSystemConfigs: .*\nFn \(src\/Makefile\): .*$/);
+    assert.match(await warnings('a'), /^Plain: .*\nFn\.FileSystemConfigs: .*$/);
     assert.match(await warnings('b'), /GET \/a\/\{id\} was removed\n.*GET \/b\/\{id\} is public$/);
   });
 

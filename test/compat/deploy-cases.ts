@@ -45,6 +45,29 @@ const layered = (files: DeployCase['files'], { runtime = 'python3', metadata = '
     resource: `L: {Type: AWS::Serverless::LayerVersion, Properties: {ContentUri: layer}, Metadata: {${metadata}}}`,
   });
 
+/** The condition C needs a parameter that no deploy command gives. */
+const UNDECIDED = ['Parameters: {P: {Type: String}}', 'Conditions: {C: !Equals [!Ref P, a]}'];
+
+const undecidedService = (name: string, settings: string, resources = ''): DeployCase => ({
+  project: 'serverless.yml',
+  files: {
+    'app.py': SEVEN,
+    'serverless.yml': `service: ${name}
+provider: {name: aws, runtime: python3, timeout: 60}
+functions: {f: {name: ${name}-f, handler: app.handler, ${settings}}}
+resources: {${UNDECIDED.join(', ')}, Resources: {${resources}}}`,
+  },
+  answers: { '0.2.0': '7' },
+});
+
+const undecidedTemplate = (properties: string, resource: string): DeployCase => ({
+  ...sam(
+    { 'src/app.py': SEVEN, 'layer/python/util.py': '' },
+    { properties, resource: [resource, ...UNDECIDED].join('\n') },
+  ),
+  answers: { '0.2.0': '7' },
+});
+
 export const DEPLOY_CASES: Readonly<Record<string, DeployCase>> = {
   ...Object.fromEntries(
     Object.entries(REVISION_CASES).map(([name, { files, first }]) => [
@@ -172,6 +195,55 @@ functions: {f: {name: esbuild-define-f, handler: app.handler}}`,
     ),
     answers: { '0.2.0': '7' },
   },
+  'makefile-computed': {
+    ...sam(
+      {
+        'src/app.py': SEVEN,
+        'src/Makefile': 'build-F:\n\tcp app.py $(dir $(CURDIR))shared/util.py $(ARTIFACTS_DIR)\n',
+        'shared/util.py': '',
+      },
+      { metadata: 'BuildMethod: makefile' },
+    ),
+    answers: { '0.2.0': '7' },
+  },
+  'makefile-layer-script': {
+    ...layered(
+      {
+        'src/app.py': python('import util', 'util.RATE'),
+        'layer/python/util.py': 'RATE = 7',
+        'layer/Makefile': 'build-L:\n\tsh build.sh\n',
+        'layer/build.sh': 'cp -R ../shared "$ARTIFACTS_DIR/python"',
+        'shared/util.py': 'RATE = 7',
+      },
+      { metadata: 'BuildMethod: makefile' },
+    ),
+    answers: { '0.2.0': '7' },
+  },
+  'makefile-result': {
+    ...sam(
+      { 'src/app.py': SEVEN, 'src/Makefile': 'build-F:\n\tsed s/7/8/ app.py > $(ARTIFACTS_DIR)/app.py\n' },
+      { metadata: 'BuildMethod: makefile' },
+    ),
+    answers: { '0.2.0': '7', '0.3.0': '8', new: '8' },
+  },
+  'condition-schedule': undecidedService(
+    'condition-schedule',
+    'events: [schedule: rate(1 day)]',
+    'FEventsRuleSchedule1: {Condition: C}',
+  ),
+  'condition-url': undecidedService('condition-url', 'url: true', 'FLambdaFunctionUrl: {Condition: C}'),
+  'condition-layer-arn': undecidedService(
+    'condition-layer-arn',
+    'layers: [!If [C, "arn:aws:lambda:us-east-1:1:layer:a:1", !Ref AWS::NoValue]]',
+  ),
+  'condition-api': undecidedTemplate(
+    'Events: {Get: {Type: HttpApi, Properties: {ApiId: !Ref A, Path: "/a/{id}", Method: get}}}',
+    'A: {Type: AWS::Serverless::HttpApi, Condition: C}',
+  ),
+  'condition-layer': undecidedTemplate(
+    'Layers: [!Ref L]',
+    'L: {Type: AWS::Serverless::LayerVersion, Condition: C, Properties: {ContentUri: layer}}',
+  ),
   'plain-resource': {
     ...sam(
       { 'src/app.py': SEVEN },

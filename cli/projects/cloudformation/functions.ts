@@ -149,8 +149,10 @@ function chosenLayers({ resources }: Template, layers: Section): Data[] {
 
 function readLayer(template: Template, id: string): Layer | undefined {
   const { resources } = template;
+  // The cluster does not record layers, but in a valid template the condition of one that is used holds.
   const properties =
-    resources.use(id) ?? resources.get(id).refuse('a function uses it, but its condition is false');
+    resources.use(id, ({ functions }) => functions.length > 0) ??
+    resources.get(id).refuse('a function uses it, but its condition is false');
   const content = properties.get(resources.typeOf(id) === SAM_LAYER ? 'ContentUri' : 'Content');
   const path = localPath(template, id, content) ?? content.reading.given(`${id}.Content`);
   const build = readBuildRequest(id, resources.get(id).get('Metadata'));

@@ -1,6 +1,6 @@
 /** The `Resources` of a template. It remembers which ones the readers used, and lists all others. */
 import { type Data, fieldOf, isList, isMapping, ProjectError } from '../document.ts';
-import type { Reading } from '../reading.ts';
+import type { Deployed, Reading } from '../reading.ts';
 import type { Section } from '../section.ts';
 import { judgeValues } from '../values.ts';
 import { judge, type Table } from '../verdicts.ts';
@@ -56,10 +56,15 @@ export class Resources {
     return this.get(id).get('Properties');
   }
 
-  /** Marks a resource as used and returns its properties. Returns undefined if its condition is false. */
-  use(id: string): Section | undefined {
-    const condition = this.get(id).get('Condition').text();
-    const exists = condition === undefined || this.#options.holds(condition);
+  /**
+   * Marks a resource as used and returns its properties. Returns undefined if its condition is false.
+   * @param isIn finds the resource on the cluster, where it stays if its condition needs a missing value
+   */
+  use(id: string, isIn?: (deployed: Deployed) => boolean): Section | undefined {
+    const condition = this.get(id).get('Condition');
+    const name = condition.text();
+    const holds = (): boolean => name === undefined || this.#options.holds(name);
+    const exists = isIn ? this.reading.holdsOrStays(condition.path, holds, isIn) : holds();
     if (this.#states.get(id) !== 'left out') this.#states.set(id, exists ? 'used' : 'left out');
     if (exists) this.#existing.add(id);
     return exists ? this.properties(id) : undefined;

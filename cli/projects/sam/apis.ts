@@ -74,7 +74,9 @@ export function readSamApis(resources: Resources, draft: Draft, events: readonly
 }
 
 function readApi(resources: Resources, draft: Draft, id: string, events: readonly ApiEvent[]): void {
-  const properties = resources.use(id);
+  const properties = resources.use(id, ({ routes }) =>
+    routes.some(({ method, path }) => events.some((each) => each.method === method && each.path === path)),
+  );
   if (properties === undefined) return;
   const isRest = resources.typeOf(id) === 'AWS::Serverless::Api';
   const auth = properties.get('Auth');

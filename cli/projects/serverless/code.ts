@@ -129,11 +129,23 @@ function itemsOf(service: Service, layers: Section): Data[] {
     const data = reading.unasked(() => service.variables.expand(written)) ?? written;
     const branches = fieldOf(data, 'Fn::If');
     if (!isList(branches)) return data;
-    return reading.step(() => chosen(branches[service.holds(layers.with(branches[0])) ? 1 : 2]));
+    const holds = () => service.holds(layers.with(branches[0]));
+    return reading.step(() => {
+      // A choice between layers that are only listed needs no value.
+      const staysOpen =
+        reading.unasked(holds) === undefined && !mayBeIncluded(service, branches.slice(1).flatMap(listOf));
+      return staysOpen ? data : chosen(branches[holds() ? 1 : 2]);
+    });
   };
-  const items = chosen(service.variables.expand(layers.raw));
-  return (isList(items) ? items : [items]).map(chosen);
+  const listOf = (written: Data): Data[] => {
+    const items = chosen(written);
+    return (isList(items) ? items : [items]).map(chosen);
+  };
+  return listOf(service.variables.expand(layers.raw));
 }
+
+const mayBeIncluded = (service: Service, items: readonly Data[]): boolean =>
+  service.root.get('layers').keys().length > 0 || items.some(isAdapterLayer);
 
 /** Lists the layers that `resources` gives a function, if they can neither be nor replace a layer that fsched includes. */
 export function checkLayerOverride(service: Service, layers: Section | undefined): void {

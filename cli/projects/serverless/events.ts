@@ -25,6 +25,7 @@ export function readEvents(
   const routes: PlannedRoute[] = [];
   /** A schedule that a condition leaves out is null, so that the others keep their numbers. */
   const timings: (Timing | null)[] = [];
+  const scheduleName = (index: number): string => labelOf(prefix, `${index + 1}`);
   let rules = 0;
   const readSchedules = (event: Section): void => {
     const isLong = isMapping(event.value);
@@ -32,7 +33,9 @@ export function readEvents(
     const rate = isLong ? event.get('rate') : event;
     for (const expression of rate.isSet ? rate.items() : [rate]) {
       const rule = service.generated(`${logicalNameOf(key)}${kind}Schedule${++rules}`, 'schedule');
-      timings.push(service.holds(rule.condition) ? readTiming(event, expression, rule) : null);
+      const name = scheduleName(timings.length);
+      const exists = service.holdsOrStays(rule.condition, ({ schedules }) => schedules.includes(name));
+      timings.push(exists ? readTiming(event, expression, rule) : null);
     }
   };
   for (const item of definition.get('events').items()) {
@@ -61,7 +64,7 @@ export function readEvents(
     });
   }
   const schedules = timings.flatMap((timing, index) =>
-    timing === null ? [] : { ...timing, name: labelOf(prefix, `${index + 1}`), functionName },
+    timing === null ? [] : { ...timing, name: scheduleName(index), functionName },
   );
   return { planned, routes, schedules, sources };
 }

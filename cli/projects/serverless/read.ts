@@ -81,7 +81,7 @@ function readFunction(
       reserved: setting('ReservedConcurrentExecutions', definition.get('reservedConcurrency')),
       provisioned: isMapping(provisioned.value) ? provisioned.get('executions') : provisioned,
     }),
-    ...readUrl(service, key, definition.get('url')),
+    ...readUrl(service, key, definition),
   };
   const [handler, runtime] = [
     setting('Handler', definition.get('handler')),
@@ -124,10 +124,12 @@ function readImage(key: string, image: Section, handler: Section, runtime: Secti
   ]);
 }
 
-function readUrl(service: Service, key: string, url: Section) {
+function readUrl(service: Service, key: string, definition: Section) {
+  const url = definition.get('url');
   if (!isMapping(url.value) && !url.flag()) return {};
   const resource = service.generated(`${logicalNameOf(key)}LambdaFunctionUrl`, 'url');
-  if (!service.holds(resource.condition)) return {};
+  const name = service.functionName(key, definition);
+  if (!service.holdsOrStays(resource.condition, ({ withUrl }) => withUrl.includes(name))) return {};
   const settings = isMapping(url.value) ? url : url.with({});
   const stated = settings.get('authorizer').isSet ? 'AWS_IAM' : 'NONE';
   const access = (resource.property('AuthType')?.required() ?? stated) === 'NONE' ? 'public' : 'token';

@@ -2,7 +2,7 @@
 import { type Data, fieldOf, isMapping } from '../document.ts';
 import { Intrinsics } from '../intrinsics.ts';
 import { labelOf } from '../lambda-parts.ts';
-import type { Reading } from '../reading.ts';
+import type { Deployed, Reading } from '../reading.ts';
 import { functionArn, resolveReference } from '../references.ts';
 import { Section } from '../section.ts';
 import { Generated, type GeneratedKind } from './generated.ts';
@@ -87,16 +87,16 @@ export class Service {
     return this.#intrinsics.holds(name);
   }
 
-  /** Like `holds`, for a function. One that is deployed already stays if its condition needs a missing value. */
+  /** Like `holds`, but a resource that is deployed already stays if its condition needs a missing value. */
+  holdsOrStays(condition: Section | undefined, isIn: (deployed: Deployed) => boolean): boolean {
+    return condition?.reading.holdsOrStays(condition.path, () => this.holds(condition), isIn) ?? true;
+  }
+
   deploys(key: string, definition: Section): boolean {
-    const { reading } = definition;
     const condition = this.functionResource(key).condition ?? definition.get('condition');
-    const holds = reading.unasked(() => this.holds(condition));
-    if (holds !== undefined) return holds;
-    reading.hasUndecidedCondition = true;
-    if (!reading.inputs.deployed?.includes(this.functionName(key, definition))) return this.holds(condition);
-    condition.warn('not applied, so the function stays deployed; --dry-run names the --param that it needs');
-    return true;
+    return this.holdsOrStays(condition, ({ functions }) =>
+      functions.includes(this.functionName(key, definition)),
+    );
   }
 
   /** `functions` may be a list of mappings, one from each included file. */

@@ -92,24 +92,6 @@ test('a BuildMethod that cannot run is listed, and each of the BuildProperties h
   assert.match(warningsOf(template('provided', 'BuildProperties: {ParentPackageMode: auto}')), /sam build/);
 });
 
-test("a Makefile's target gets the project's files that it names with ../, and is not run for others", () => {
-  const text = template('python3.13', 'BuildMethod: makefile');
-  for (const [makefile, root] of [
-    ['build-Fn:\n\tcp ../lib/*.py x', '.'],
-    ['L := $(CURDIR)/../lib\nbuild-%: copy\ncopy:\n\n\tcp \\\n -r $(L) x', '.'],
-    ['include ../lib/a.py', '.'],
-    ['build-Fn:\n\tcd ../lib && make', '.'],
-    ['build-Fn:\n\tcp ../lib/a.py ../../far x', undefined],
-    ['.PHONY: build-Fn test\nL = ../lib\nbuild-Fn: # ../lib\ntest: build-Fn\n\tcat ../../far $(L)', 'src'],
-    ['-include ../../far\nbuild-Fn:\n\tcp ../../far x || true\n\tmkdir ../new ../src', 'src'],
-    ['build-Fn:\n\tcd a/b && cp ../../far x', 'src'],
-  ] as const) {
-    const files = { 'src/Makefile': makefile, 'lib/a.py': '', '../far': '' };
-    assert.equal(recipeIn(planOf(text, { files }))?.root, root, makefile);
-    assert.equal(warningsOf(text, { files }).includes('src/Makefile'), root !== 'src', makefile);
-  }
-});
-
 test('a Go build gets its module and what that replaces, and go1.x becomes a custom runtime', () => {
   const go = (runtime: string, metadata = '') => template(runtime, metadata, 'app/cmd/web');
   const module = { 'app/go.mod': '' };

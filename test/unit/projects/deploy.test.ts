@@ -6,7 +6,7 @@ import { EXIT } from '../../../cli/exit-codes.ts';
 import { answersOf, flagFor } from '../../../cli/projects/questions.ts';
 import { scratch } from '../../builders/directories.ts';
 import { deployed } from './fake-cluster.ts';
-import { planOf, sam, samWith, serverless } from './read.ts';
+import { planOf, read, sam, samWith, serverless } from './read.ts';
 
 const SHOP = {
   'template.yaml': `Parameters: {Password: {NoEcho: true, Default: hunter2}}
@@ -395,4 +395,84 @@ test('a function whose condition needs a missing value deploys only if it is dep
     String((await deployed(files, { ...existing, flags: { param: ['P=b'] } })).error),
     /C is false/,
   );
+});
+
+const EXISTING = { triggers: [], stored: ['shop-fn'] };
+const UNDECIDED = ['Parameters: {P: {Type: String}}', 'Conditions: {C: !Equals [!Ref P, a]}'];
+
+test('a schedule, URL, API or layer whose condition needs a missing value stays, but is not created', async () => {
+  const service = (line: string, id: string) => ({
+    'serverless.yml': serverless(
+      [line],
+      [],
+      `resources: {${UNDECIDED}, extensions: {${id}: {Condition: C}}}`,
+    ),
+  });
+  const template = (line: string, type: string) => ({
+    'template.yaml': sam(
+      [line],
+      [`  R: {Condition: C, Type: AWS::Serverless::${type}}`, ...UNDECIDED].join('\n'),
+    ),
+  });
+  for (const [file, present, absent] of [
+    [
+      service('events: [schedule: rate(1 day), schedule: rate(2 days)]', 'FnEventsRuleSchedule2'),
+      { schedules: ['shop-fn-2'] },
+      { schedules: ['shop-fn-1'] },
+    ],
+    [service('url: true', 'FnLambdaFunctionUrl'), { task: { settings: { url: 'public' } } }, {}],
+    [
+      template('Events: {E: {Type: HttpApi, Properties: {ApiId: !Ref R, Path: /a, Method: get}}}', 'HttpApi'),
+      { routes: [{ method: 'GET', path: '/a' }] },
+      {
+        routes: [
+          { method: 'PUT', path: '/a' },
+          { method: 'GET', path: '/b' },
+        ],
+      },
+    ],
+    [template('Layers: [!Ref R]', 'LayerVersion, Properties: {ContentUri: .}'), {}, { stored: [] }],
+  ] as const) {
+    const files = { ...file, 'app.py': '' };
+    const { project, stderr } = await deployed(files, { ...EXISTING, ...present });
+    assert.match(stderr, /warning: \S+Condition: /);
+    assert.deepEqual(project, (await deployed(files, { flags: { param: ['P=a'] } })).project);
+    assert.match((await deployed(files, { ...EXISTING, ...absent })).stderr, /missing: --param P/);
+  }
+});
+
+test('a choice of layers needs its value only if it can select a local layer or the web adapter', () => {
+  const questions = (layer: string, rest = '') =>
+    read(serverless([`layers: [!If [C, ${layer}, other]]`], [], `resources: {${UNDECIDED}}\n${rest}`))
+      .questions.length;
+  assert.equal(questions('arn'), 0);
+  assert.equal(questions('!Ref OwnLambdaLayer', 'layers: {own: {path: own}}'), 1);
+  const adapter = 'custom: {adapter: "arn:aws:lambda:us-east-1:1:layer:LambdaAdapterLayerX86:1"}';
+  assert.equal(questions(`"\${self:custom.adapter}"`, adapter), 1);
+});
+
+test('a function from before Makefiles were run stays unbuilt, with a warning, until its revision moves', async () => {
+  const metadata = 'Metadata: {BuildMethod: makefile}';
+  const layer = `  L: {Type: AWS::Serverless::LayerVersion, Properties: {ContentUri: .}, ${metadata}}`;
+  const old = { deployment: { runtime_revision: 2 } };
+  for (const template of [sam([], `    ${metadata}`), sam(['Layers: [!Ref L]'], layer)]) {
+    const files = { 'template.yaml': template, Makefile: '' };
+    const build = (await deployed(files)).project?.functions[0]?.build;
+    assert.ok(build);
+    for (const [options, expected] of [
+      [{ task: old }, undefined],
+      [{ task: old, fields: { runtime_revision: 2 } }, undefined],
+      [{ task: old, fields: { runtime_revision: 3 } }, build],
+      [{ task: old, stored: ['other'] }, build],
+      [{ task: { ...old, settings: { build } } }, build],
+      [{ task: { deployment: { runtime_revision: 3 } } }, build],
+    ] as const) {
+      const { project, stderr } = await deployed(files, { ...EXISTING, ...options });
+      assert.deepEqual(
+        project?.functions.map((each) => each.build),
+        [expected],
+      );
+      assert.equal(stderr.includes('warning: shop-fn (make build-'), expected === undefined);
+    }
+  }
 });

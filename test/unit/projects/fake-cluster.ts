@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { mock } from 'node:test';
 import type { DeployFields } from '../../../cli/deploy/deploy-code.ts';
@@ -21,6 +21,10 @@ interface Options {
   readonly triggers?: readonly object[];
   /** The names of the functions that the project has deployed. It needs `triggers`. */
   readonly stored?: readonly string[];
+  /** The fields of each function in `stored`. */
+  readonly task?: object;
+  readonly schedules?: readonly string[];
+  readonly routes?: readonly object[];
   /** The aliases that exist. With them, the token lacks the scope `operate`. */
   readonly aliases?: readonly object[];
   /** The name of the only function that gets `plan`. */
@@ -44,7 +48,7 @@ function capture(stream: NodeJS.WriteStream) {
 /** Deploys the first of `files`. The hash of an upload is its index, and `steps` has the requests in order. */
 export async function deployed(
   files: Files,
-  { fields = {}, flags, level = 5, plan, triggers, stored = [], only, aliases }: Options = {},
+  { fields = {}, flags, level = 5, plan, triggers, stored = [], only, aliases, ...more }: Options = {},
 ) {
   const [steps, uploads]: [string[], Buffer[]] = [[], []];
   let project: ProjectRequest | undefined;
@@ -54,12 +58,22 @@ export async function deployed(
     if (path === '/deployments/plan')
       return plan && (!only || JSON.parse(String(body)).name === only) ? plan : [200, { dropped: [] }];
     if (path === '/event-sources') return [200, { event_sources: triggers }];
+    if (path.startsWith('/functions/')) return [200, { name: basename(path), ...more.task }];
+    if (path === '/routes/shop') return [200, { routes: more.routes }];
     if (path === '/aliases') return [200, { aliases }];
     if (aliases && /"(?:alias|event_sources)":/.test(String(body)))
       return [403, { code: 'FORBIDDEN', message: 'they need a token with the scope operate' }];
     if (body.length === 0)
       return triggers
-        ? [200, { tenant: 'acme', functions: stored.map((name) => ({ name })) }]
+        ? [
+            200,
+            {
+              name: 'shop',
+              tenant: 'acme',
+              schedules: more.schedules,
+              functions: stored.map((name) => ({ name })),
+            },
+          ]
         : [404, { code: 'NOT_FOUND', message: 'none' }];
     project = JSON.parse(String(body));
     const functions = project?.functions.map(({ name }) => ({ name, version: 7, warnings: ['of-function'] }));

@@ -264,16 +264,11 @@ test('below feature level 5, requirements that cannot be merged are refused', as
     );
 });
 
-test("a layer's Makefile gets the files beside it, but none above the project", async (t) => {
+test('a Makefile gets no files beside its directory, and its failure names the remedy', async (t) => {
   const root = directoryWith(t, {
     'src/app.py': '',
-    'shared/a': 'shared',
+    'shared/a': '',
     'one/Makefile': 'build-L:\n\tcp ../shared/a $(ARTIFACTS_DIR)\n',
   });
-  assert.deepEqual(Object.values(await bundled(t, root, 'src', [layer('one', 'makefile')])).sort(), [
-    '',
-    'shared',
-  ]);
-  const { recipe, skipped } = buildOf(layer('.', 'makefile'), join(root, 'one'));
-  assert.deepEqual([recipe, typeof skipped], [undefined, 'string']);
+  await assert.rejects(bundled(t, root, 'src', [layer('one', 'makefile')]), /ProjectRootDirectory/);
 });
