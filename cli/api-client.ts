@@ -86,9 +86,12 @@ function rateLimitWaitMs(response: IncomingMessage, failure: CliError): number |
 export class ApiFailure extends CliError {
   /** The API's error code, such as `NO_MASTER` or `NOT_FOUND`. */
   readonly code: unknown;
-  constructor(status: number, code: unknown, message: string) {
+  /** The function that made a project's deployment fail. */
+  functionName: unknown;
+  constructor(status: number, code: unknown, message: string, functionName?: unknown) {
     super(exitCodeOf(status, code), message);
     this.code = code;
+    this.functionName = functionName;
   }
 }
 
@@ -335,12 +338,12 @@ function toFailure(status: number, body: string, url: string): CliError {
   } catch {
     // The body is not an API error. That case is handled below.
   }
-  const { message, code } = (parsed ?? {}) as { message?: unknown; code?: unknown };
+  const { message, code, function_name: functionName } = (parsed ?? {}) as Record<string, unknown>;
   const ofProxy = typeof code === 'string' ? null : explainProxyError(status, url);
   if (ofProxy !== null) return new CliError(status === 413 ? EXIT.REFUSED : EXIT.UNREACHABLE, ofProxy);
   if (typeof message !== 'string') return noNode(url, `HTTP ${status}`);
   const hint = code === 'UNAUTHORIZED' ? TOKEN_HINT : '';
-  return new ApiFailure(status, code, message.replace(/^.*/, inOwnWords) + hint);
+  return new ApiFailure(status, code, message.replace(/^.*/, inOwnWords) + hint, functionName);
 }
 
 /** Resolves with null for NOT_FOUND, which is also the answer of a release without that route. */

@@ -428,6 +428,8 @@ export type CancelAnswer = {
     message: string;
     /** Stable, machine-readable error code. */
     code: "BAD_REQUEST" | "CONFLICT" | "DISK_FULL" | "EXPIRED" | "FORBIDDEN" | "HEADERS_TOO_LARGE" | "INTERNAL" | "METHOD_NOT_ALLOWED" | "NOT_FOUND" | "NOT_IMPLEMENTED" | "NO_MASTER" | "QUEUE_FULL" | "RATE_LIMITED" | "REQUEST_TIMEOUT" | "TOO_LARGE" | "UNAUTHORIZED" | "UNAVAILABLE" | "UNPROCESSABLE" | "UNSUPPORTED_MEDIA_TYPE" | "WORKER_UNRESPONSIVE";
+    /** The function that made a project's deployment fail. */
+    function_name?: string | undefined;
   }>;
 };
 
@@ -1674,6 +1676,8 @@ export type InvokeFailure = {
   message: string;
   /** Stable, machine-readable error code. */
   code: "BAD_REQUEST" | "CONFLICT" | "DISK_FULL" | "EXPIRED" | "FORBIDDEN" | "HEADERS_TOO_LARGE" | "INTERNAL" | "METHOD_NOT_ALLOWED" | "NOT_FOUND" | "NOT_IMPLEMENTED" | "NO_MASTER" | "QUEUE_FULL" | "RATE_LIMITED" | "REQUEST_TIMEOUT" | "TOO_LARGE" | "UNAUTHORIZED" | "UNAVAILABLE" | "UNPROCESSABLE" | "UNSUPPORTED_MEDIA_TYPE" | "WORKER_UNRESPONSIVE";
+  /** The function that made a project's deployment fail. */
+  function_name?: string | undefined;
   run_id?: string | undefined;
   request_id?: string | undefined;
   failure?: "exception" | "init" | "timeout" | "crash" | "memory" | "limit" | "protocol" | undefined;
@@ -2403,6 +2407,8 @@ export type Refusal = {
   message: string;
   /** Stable, machine-readable error code. */
   code: "BAD_REQUEST" | "CONFLICT" | "DISK_FULL" | "EXPIRED" | "FORBIDDEN" | "HEADERS_TOO_LARGE" | "INTERNAL" | "METHOD_NOT_ALLOWED" | "NOT_FOUND" | "NOT_IMPLEMENTED" | "NO_MASTER" | "QUEUE_FULL" | "RATE_LIMITED" | "REQUEST_TIMEOUT" | "TOO_LARGE" | "UNAUTHORIZED" | "UNAVAILABLE" | "UNPROCESSABLE" | "UNSUPPORTED_MEDIA_TYPE" | "WORKER_UNRESPONSIVE";
+  /** The function that made a project's deployment fail. */
+  function_name?: string | undefined;
 };
 
 export type RegistryCredentials = {

@@ -11,7 +11,7 @@ import type {
   ProjectRequest,
 } from '../../client/index.ts';
 import { BASE_LEVEL, supports } from '../../protocols/schema/features.ts';
-import { type ApiClient, ifFound } from '../api-client.ts';
+import { type ApiClient, ApiFailure, ifFound } from '../api-client.ts';
 import { type ApiFlags, makeClient } from '../api-command.ts';
 import { awaitDeployment, type Report, reportFor, summarize } from '../deploy/await-deployment.ts';
 import {
@@ -131,7 +131,7 @@ async function run(
     const options = { report, warn, asks: asks && !flags.yes, onStart };
     const deployed = await send(client, plan, { functions, upgrade, verify }, options).catch(
       async (error) => {
-        if (stored === null || error.code !== 'FORBIDDEN' || !/scope operate/.test(error.message))
+        if (stored === null || error.code !== 'FORBIDDEN' || (await client.get('/whoami')).scope !== 'submit')
           throw error;
         const parts = dispensableParts(plan, (await client.get('/aliases')).aliases, triggers);
         if (parts.length === 0) throw error;
@@ -157,14 +157,17 @@ async function run(
   }
 }
 
+const BLAME = /^nothing was deployed because of (\S+): /;
+
 /** Returns the name of a refused optional function, and the reason. One that the project has deployed is required. */
 function optionalRejection(error: unknown, plan: Plan, stored: Project | null): [string, string] | null {
-  const { code, message } = Object(error);
-  const [, name = '', reason = ''] = /^nothing was deployed because of (\S+): (.*)/s.exec(message) ?? [];
-  const isOptional =
-    plan.functions.some((each) => each.name === name && each.isOptional) &&
-    !stored?.functions.some((each) => each.name === name);
-  return isOptional && ['BAD_REQUEST', 'UNPROCESSABLE'].includes(code) ? [name, reason] : null;
+  if (!(error instanceof ApiFailure) || (error.code !== 'BAD_REQUEST' && error.code !== 'UNPROCESSABLE'))
+    return null;
+  // Masters up to 0.3.0 name the function only in the message.
+  const name = error.functionName ?? BLAME.exec(error.message)?.[1];
+  const optional = plan.functions.find((each) => each.name === name && each.isOptional);
+  if (optional === undefined || stored?.functions.some((each) => each.name === name)) return null;
+  return [optional.name, error.message.replace(BLAME, '')];
 }
 
 /** Plans each function, sends the request and reports its result. */
@@ -331,6 +334,7 @@ async function planFunction(client: ApiClient, body: DeployRequest) {
   try {
     return await planDeployment(client, body);
   } catch (error) {
+    if (error instanceof ApiFailure) error.functionName = body.name;
     if (error instanceof CliError)
       error.message = `nothing was deployed because of ${body.name}: ${error.message}`;
     throw error;

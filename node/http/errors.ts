@@ -27,17 +27,28 @@ export class ApiError extends Error {
   readonly code: ApiErrorCode;
   readonly statusCode: number;
   readonly headers: Readonly<Record<string, string>>;
+  readonly #functionName: string | undefined;
 
-  constructor(code: ApiErrorCode, message: string, headers: Readonly<Record<string, string>> = {}) {
+  constructor(
+    code: ApiErrorCode,
+    message: string,
+    headers: Readonly<Record<string, string>> = {},
+    functionName?: string,
+  ) {
     super(message);
     this.code = code;
     this.statusCode = STATUS_OF[code];
     this.headers = headers;
+    this.#functionName = functionName;
   }
 
   /** The response body. */
-  toJSON(): { readonly message: string; readonly code: ApiErrorCode } {
-    return { message: this.message, code: this.code };
+  toJSON(): { readonly message: string; readonly code: ApiErrorCode; readonly function_name?: string } {
+    return {
+      message: this.message,
+      code: this.code,
+      ...(this.#functionName && { function_name: this.#functionName }),
+    };
   }
 }
 
@@ -52,6 +63,7 @@ export function failureToError(failure: ApiFailure): ApiError {
     failure.code,
     failure.message,
     retryable.has(failure.code) ? { 'retry-after': seconds } : {},
+    failure.functionName,
   );
 }
 

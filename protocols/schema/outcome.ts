@@ -32,5 +32,7 @@ export interface ApiFailure {
   readonly code: keyof typeof FAILURE_STATUS;
   readonly message: string;
   readonly retryAfterSeconds?: number;
+  /** The function that made a project's deployment fail. */
+  readonly functionName?: string;
 }
 export type Answer<T> = Outcome<T, ApiFailure>;

@@ -117,6 +117,7 @@ export class ProjectService {
         if (outcome.ok) return [uncommitted.use(outcome.value)];
         failures.push({
           ...outcome.error,
+          functionName: name,
           message: `nothing was deployed because of ${name}: ${outcome.error.message}`,
         });
         return [];

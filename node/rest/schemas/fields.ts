@@ -98,6 +98,9 @@ export const Refusal = named('Refusal', {
   code: Type.Enum(Object.keys(STATUS_OF).sort() as ApiErrorCode[], {
     description: 'Stable, machine-readable error code.',
   }),
+  function_name: Type.Optional(
+    Type.String({ description: "The function that made a project's deployment fail." }),
+  ),
 });
 
 function errorBody(status: number): TSchema {

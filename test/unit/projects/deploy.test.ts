@@ -327,7 +327,11 @@ test("a plain function that cannot run does not stop SAM's functions, unless it 
     only: 'shop-plain',
     plan: [422, { code: 'UNPROCESSABLE', message: 'no node' }],
   } as const;
+  const failing = (body: object) =>
+    deployed(files('python3.12'), { only: 'shop-plain', refusal: [422, { code: 'UNPROCESSABLE', ...body }] });
   for (const { stdout, stderr } of [
+    await failing({ message: 'no node', function_name: 'shop-plain' }),
+    await failing({ message: 'nothing was deployed because of shop-plain: no node' }),
     await deployed(files('nodejs18.x')),
     await deployed(files('python3.12'), refusing),
   ]) {
@@ -367,6 +371,7 @@ test('without the scope operate, an existing project deploys without unused new 
   assert.match(stderr, /warning: .*left out: shop-fn@live, shop-fn-k/);
   for (const { error } of [
     await deployed(kafka, { aliases: [] }),
+    await deployed(kafka, { ...existing, scope: 'operate' }),
     await deployed(kafka, { ...existing, aliases: [{ reference: 'shop-fn@live' }] }),
     await deployed(kafka, {
       ...existing,
@@ -375,7 +380,7 @@ test('without the scope operate, an existing project deploys without unused new 
     await deployed(files('Events: {All: {Type: HttpApi}}'), existing),
     await deployed(files('FunctionUrlConfig: {AuthType: NONE}'), existing),
   ])
-    assert.match(String(error), /scope operate/);
+    assert.match(String(error), /not allowed/);
 });
 
 test('a function whose condition needs a missing value deploys only if it is deployed already', async () => {

@@ -25,8 +25,12 @@ interface Options {
   readonly task?: object;
   readonly schedules?: readonly string[];
   readonly routes?: readonly object[];
-  /** The aliases that exist. With them, the token lacks the scope `operate`. */
+  /** The aliases that exist. With them, a project with aliases or triggers is forbidden. */
   readonly aliases?: readonly object[];
+  /** The scope of the token. @default submit */
+  readonly scope?: string;
+  /** The response to the deployment of a project that has the function `only`. */
+  readonly refusal?: readonly [status: number, body: object];
   /** The name of the only function that gets `plan`. */
   readonly only?: string;
   /** The response to each request for a plan. */
@@ -61,8 +65,10 @@ export async function deployed(
     if (path.startsWith('/functions/')) return [200, { name: basename(path), ...more.task }];
     if (path === '/routes/shop') return [200, { routes: more.routes }];
     if (path === '/aliases') return [200, { aliases }];
+    if (path === '/whoami') return [200, { scope: more.scope ?? 'submit' }];
+    if (more.refusal && body.includes(`"${only}"`)) return more.refusal;
     if (aliases && /"(?:alias|event_sources)":/.test(String(body)))
-      return [403, { code: 'FORBIDDEN', message: 'they need a token with the scope operate' }];
+      return [403, { code: 'FORBIDDEN', message: 'not allowed' }];
     if (body.length === 0)
       return triggers
         ? [

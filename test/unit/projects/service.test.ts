@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { failureToError } from '../../../node/http/errors.ts';
 import type { Prepared } from '../../../node/master/functions/deploy-types.ts';
 import { RouteService } from '../../../node/master/functions/route-service.ts';
 import { ProjectService } from '../../../node/master/projects/project-service.ts';
@@ -170,6 +171,11 @@ test("if one function fails to deploy, the project's other functions are discard
   const { deploy, proposed, disposed } = setUp();
   assert.equal(await deploy('broken'), 'UNPROCESSABLE');
   assert.deepEqual([proposed, disposed], [[], ['a-broken']]);
+});
+
+test('the error of a failed project names the function in a field', async () => {
+  const failed = await setUp().service.deploy(requestOf('broken'));
+  assert.equal(failed.ok || failureToError(failed.error).toJSON().function_name, 'b');
 });
 
 test('a project deployment that conflicts with a concurrent change has no effect', async () => {
