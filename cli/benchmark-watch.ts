@@ -68,6 +68,7 @@ export class BenchmarkWatch implements AsyncDisposable {
 export function describeProgress(runs: readonly Run[]): readonly string[] {
   const measure = runs.find((run) => run.measure !== null)?.measure;
   if (!measure) return ['running the program once without profiling …'];
+  if (measure.trials !== undefined) return ['timing warm calls, alone and beside neighbours …'];
   const seconds = new Map<number, number[]>();
   for (const run of runs) {
     // After a fallback to another profiler, the first profiler's points are ignored.

@@ -2,15 +2,19 @@
  * Formats a task's profile for one input size: a plot, a table with a bar for each number of cache ways, and advice.
  */
 import type { Explanation, Profile } from '../client/index.ts';
+import { median } from '../protocols/schema/statistics.ts';
 import { inOwnWords } from './endpoint-hints.ts';
 import { formatBytes, formatSeconds } from './format.ts';
+import { formatInterval, intervalAxis } from './interval-plot.ts';
 import { drawCurve } from './plot.ts';
 import { formatTable, wrap } from './table.ts';
 
 type Point = Profile['points'][number];
 const BAR_WIDTH = 40;
+const AXIS_WIDTH = 30;
 
 export function plotProfile(profile: Profile): readonly string[] {
+  if (profile.profiler === 'wallclock' && profile.interference) return [];
   const points = profile.points.map((point) => ({ ways: point.ways, seconds: point.mean_seconds ?? 0 }));
   return drawCurve(points, profile.ways);
 }
@@ -32,6 +36,31 @@ export function describeProfile(profile: Profile): readonly string[] {
       { title: 'SPREAD', value: ([point]) => spreadOf(point), align: 'right' },
       { title: '', value: ([point]) => '█'.repeat(Math.round((timeOf(point) / slowest) * BAR_WIDTH)) },
     ]),
+    ...(profile.interference ? plotInterference(profile.interference) : []),
+  ];
+}
+
+function plotInterference({
+  alone_seconds: alone,
+  measured,
+}: NonNullable<Profile['interference']>): string[] {
+  if (measured === null) return [];
+  const { compute, fill, stream, pressure, rounds } = measured;
+  const { draw, column } = intervalAxis([compute, fill, stream], AXIS_WIDTH);
+  const rows = Object.entries({
+    'compute / alone': compute,
+    'fill cache / compute': fill,
+    'stream / compute': stream,
+  });
+  return [
+    '',
+    `A real warm call takes ${formatSeconds(median(alone))} alone. Beside neighbours, in ${rounds} rounds:`,
+    ...formatTable(rows, [
+      { title: 'NEIGHBOURS', value: ([name]) => name },
+      { title: 'SLOWDOWN (95 % CI)', value: ([, slowdown]) => formatInterval(slowdown) },
+      { title: `┌${'─'.repeat(column(1))}1x`, value: ([, slowdown]) => `┤${draw(slowdown, '━', '●')}` },
+    ]),
+    `Pressure on others (0 computes, 1 streams): ${pressure ? formatInterval(pressure, '') : 'cannot tell'}`,
   ];
 }
 

@@ -309,6 +309,8 @@ export type BenchmarkRequest = {
   time_limit_seconds?: number | undefined;
   /** Measurement method. resctrl: timing in real cache partitions. cachegrind: cache simulation. wallclock: timing only, with no cache information. auto: the first of these that a node supports. */
   profiler?: "auto" | "resctrl" | "cachegrind" | "wallclock" | undefined;
+  /** Rounds of four warm calls of a handler, alone and beside neighbours, for about a minute at most. They do not count as executions. Default: as many as the unused executions allow. */
+  rounds?: number | undefined;
   /** Maximum measured executions, after one unmeasured execution. The model selects the most informative way counts. Default: as many as the curve needs. */
   executions?: number | undefined;
 };
@@ -623,7 +625,7 @@ export type DeployRequest = {
   grace_seconds?: number | undefined;
   /** Whether the function has network access. */
   network?: boolean | undefined;
-  /** Maximum slowdown of direct calls relative to having the whole last-level cache, and the default of runs. It needs resctrl. Without a benchmark, each call claims a whole cache. Default: best effort. */
+  /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is a whole cache until a benchmark. Without it, they get cache time sharing if a benchmark shows the need. Default: best effort. */
   max_slowdown?: number | undefined;
   /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
   url?: "token" | "public" | undefined;
@@ -758,7 +760,7 @@ export type Deployment = {
     grace_seconds?: number | undefined;
     /** Whether the function has network access. */
     network?: boolean | undefined;
-    /** Maximum slowdown of direct calls relative to having the whole last-level cache, and the default of runs. It needs resctrl. Without a benchmark, each call claims a whole cache. Default: best effort. */
+    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is a whole cache until a benchmark. Without it, they get cache time sharing if a benchmark shows the need. Default: best effort. */
     max_slowdown?: number | undefined;
     /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
     url?: "token" | "public" | undefined;
@@ -1312,12 +1314,29 @@ export type Explanation = {
     /** The detected change and its remedy. */
     message: string;
   } | null;
+  /** The predictions that cache time sharing uses. Null means unknown. Older masters omit it. */
+  interference?: {
+    sensitivity: {
+      value: number;
+      basis: "measurement" | "curve";
+    } | null;
+    pressure: {
+      value: number;
+      basis: "measurement" | "curve";
+    } | null;
+  } | undefined;
   /** Whether to set a slowdown limit. Older masters omit it. */
   recommendation?: {
     verdict: "cache-matters" | "cache-does-not-matter" | "cannot-tell";
+    /** The verdict of real calls beside neighbours, without the curve. */
+    measured_verdict?: "cache-matters" | "cache-does-not-matter" | "cannot-tell" | undefined;
     message: string;
     command: string | null;
     max_slowdown: number | null;
+    /** The recommended memory, if warm calls were timed. */
+    memory_bytes?: number | undefined;
+    /** The recommended concurrency, if warm calls were timed. */
+    concurrency?: number | undefined;
     ways: number | null;
     /** Whether any of the evidence is simulated. */
     simulated: boolean;
@@ -1965,6 +1984,44 @@ export type Profile = {
   } | undefined;
   /** Handler calls in the process. The figures describe one warm call, or the only call if this is 1. */
   calls?: number | undefined;
+  /** Real warm calls, alone and beside neighbours. Either obstacle or measured is null. */
+  interference?: {
+    /** Times of warm calls without neighbours. */
+    alone_seconds: Array<number>;
+    cpu_share: number | null;
+    /** The most memory that the process was seen to use. */
+    memory_bytes: number;
+    obstacle: "one-core" | "busy" | "few-calls" | "long-calls" | "call-failed" | "no-neighbours" | null;
+    measured: {
+      /** Calls in each condition. */
+      rounds: number;
+      /** Neighbour processes, each on a core of its own. */
+      neighbours: number;
+      /** Slowdown beside neighbours that only compute, relative to being alone. Low and high bound its 95 % confidence interval. */
+      compute: {
+        median: number;
+        low: number;
+        high: number;
+      };
+      /** Slowdown beside neighbours that fill the cache, relative to those that compute. Low and high bound its 95 % confidence interval. */
+      fill: {
+        median: number;
+        low: number;
+        high: number;
+      };
+      /** Slowdown beside neighbours that stream, relative to those that compute. Low and high bound its 95 % confidence interval. */
+      stream: {
+        median: number;
+        low: number;
+        high: number;
+      };
+      pressure: {
+        median: number;
+        low: number;
+        high: number;
+      } | null;
+    } | null;
+  } | undefined;
   /** The handler was benchmarked from an event alone. The profile has input size 0, and applies to every call without a size. */
   unsized?: true | undefined;
   pages: number | null;
@@ -2099,7 +2156,7 @@ export type ProjectDeployment = {
       grace_seconds?: number | undefined;
       /** Whether the function has network access. */
       network?: boolean | undefined;
-      /** Maximum slowdown of direct calls relative to having the whole last-level cache, and the default of runs. It needs resctrl. Without a benchmark, each call claims a whole cache. Default: best effort. */
+      /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is a whole cache until a benchmark. Without it, they get cache time sharing if a benchmark shows the need. Default: best effort. */
       max_slowdown?: number | undefined;
       /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
       url?: "token" | "public" | undefined;
@@ -2231,7 +2288,7 @@ export type ProjectRequest = {
     grace_seconds?: number | undefined;
     /** Whether the function has network access. */
     network?: boolean | undefined;
-    /** Maximum slowdown of direct calls relative to having the whole last-level cache, and the default of runs. It needs resctrl. Without a benchmark, each call claims a whole cache. Default: best effort. */
+    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is a whole cache until a benchmark. Without it, they get cache time sharing if a benchmark shows the need. Default: best effort. */
     max_slowdown?: number | undefined;
     /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
     url?: "token" | "public" | undefined;
@@ -2770,6 +2827,8 @@ export type Run = {
     } | undefined;
     /** Repeat the handler call and measure a warm one. */
     warm_calls?: true | undefined;
+    /** Maximum warm calls to time alone and beside neighbours, after one untimed call. */
+    trials?: number | undefined;
     /** Also measure all smaller way counts, if one execution can do so. */
     wants_curve?: true | undefined;
   } | null;
@@ -2870,6 +2929,8 @@ export type RunDetail = {
     } | undefined;
     /** Repeat the handler call and measure a warm one. */
     warm_calls?: true | undefined;
+    /** Maximum warm calls to time alone and beside neighbours, after one untimed call. */
+    trials?: number | undefined;
     /** Also measure all smaller way counts, if one execution can do so. */
     wants_curve?: true | undefined;
   } | null;
@@ -3350,7 +3411,7 @@ export type Task = {
     grace_seconds?: number | undefined;
     /** Whether the function has network access. */
     network?: boolean | undefined;
-    /** Maximum slowdown of direct calls relative to having the whole last-level cache, and the default of runs. It needs resctrl. Without a benchmark, each call claims a whole cache. Default: best effort. */
+    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is a whole cache until a benchmark. Without it, they get cache time sharing if a benchmark shows the need. Default: best effort. */
     max_slowdown?: number | undefined;
     /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
     url?: "token" | "public" | undefined;
@@ -3490,7 +3551,7 @@ export type TaskDetail = {
     grace_seconds?: number | undefined;
     /** Whether the function has network access. */
     network?: boolean | undefined;
-    /** Maximum slowdown of direct calls relative to having the whole last-level cache, and the default of runs. It needs resctrl. Without a benchmark, each call claims a whole cache. Default: best effort. */
+    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is a whole cache until a benchmark. Without it, they get cache time sharing if a benchmark shows the need. Default: best effort. */
     max_slowdown?: number | undefined;
     /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
     url?: "token" | "public" | undefined;

@@ -80,7 +80,7 @@ export const executeBody = async (
 
 export function registerBenchmark(program: Command): void {
   withExecuteOptions(program.command('benchmark <task> [size]'))
-    .description('measure how much cache a function needs, and recommend a limit')
+    .description('measure how cache and neighbours affect a function, and give advice')
     .option('--event <json>', 'the event: JSON, @FILE or @-; repeat it to measure several sizes', collect)
     .addOption(
       new Option('--profiler <profiler>', 'measurement method; auto selects the best available')
@@ -91,6 +91,11 @@ export function registerBenchmark(program: Command): void {
       '--executions <count>',
       'maximum measured executions (default: as many as the curve needs)',
       (count) => wholeNumber('--executions', count),
+    )
+    .option(
+      '--rounds <count>',
+      'time a handler in this many rounds of four calls, alone and beside neighbours (4 to 200; default: what the executions leave)',
+      (count) => wholeNumber('--rounds', count),
     )
     .addHelpText('after', MORE)
     .action(benchmark);
@@ -112,6 +117,7 @@ Examples:
 interface BenchmarkFlags extends ExecuteFlags {
   readonly profiler: BenchmarkRequest['profiler'];
   readonly executions?: number;
+  readonly rounds?: number;
   readonly event?: readonly string[];
 }
 
@@ -126,8 +132,8 @@ async function benchmark(wanted: string, size: string | undefined, flags: Benchm
   const client = makeClient(flags);
   const task = await findTask(client, wanted);
   refuseUnsizedRepeats(task, events);
-  const { profiler, executions } = flags;
-  const body = { ...(await executeBody(client, task, inputSize, flags)), profiler, executions };
+  const { profiler, executions, rounds } = flags;
+  const body = { ...(await executeBody(client, task, inputSize, flags)), profiler, executions, rounds };
   for (const event of events.length === 0 ? [undefined] : events) {
     const answer = await runBenchmark(
       client,
@@ -138,8 +144,13 @@ async function benchmark(wanted: string, size: string | undefined, flags: Benchm
     );
     const measured = inputSize ?? answer.exec_time.input_size;
     const profile = await newestProfile(client, task.task_id, measured);
-    const recommendation = await recommendationFor(client, task.task_id, measured);
-    show(flags, { ...answer, profile, recommendation }, ({ message }) => [
+    const { recommendation = null, interference = null } =
+      (await explain(client, task.task_id, measured)) ?? {};
+    if (rounds !== undefined && profile?.interference === undefined)
+      note(
+        '--rounds had no effect: nothing was timed beside neighbours, which needs an upgraded cluster and a free cache',
+      );
+    show(flags, { ...answer, profile, interference, recommendation }, ({ message }) => [
       message,
       ...(profile === null ? [] : [...plotProfile(profile), ...describeProfile(profile)]),
       ...(recommendation === null ? [] : describeRecommendation(recommendation)),
@@ -161,13 +172,13 @@ function refuseUnsizedRepeats({ name, deployment, settings }: Task, events: read
 }
 
 /**
- * Fetches the recommendation for a benchmarked size. Returns null if the master is too old or unreachable, because the
+ * Fetches the prediction and advice for a benchmarked size. Returns null if the master is unreachable, because the
  * benchmark has succeeded either way.
  */
-async function recommendationFor(client: ApiClient, taskId: string, inputSize: number) {
+async function explain(client: ApiClient, taskId: string, inputSize: number) {
   try {
     const query = { task_id: taskId, input_size: inputSize };
-    return (await client.get('/predictor/explain', { query })).recommendation ?? null;
+    return await client.get('/predictor/explain', { query });
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
     note(`the profile is stored, but there is no recommendation: ${error.message}`);

@@ -188,6 +188,7 @@ export class Master {
       ...dependencies,
       ...{ propose, call, secretService, term, slowdowns },
       memoryStallShare: (...run) => expected(...run)?.waiting ?? 0,
+      interference: (...run) => this.planner.interference(...run),
       callCurve: (...block) => this.planner.callCurve(...block),
     });
     this.scheduler = new SchedulingLoop(options, {

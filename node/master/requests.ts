@@ -68,6 +68,8 @@ export interface BenchmarkRequest extends ExecuteRequest {
   readonly profiler: ProfilerName | 'auto';
   /** The maximum number of executions, at least 2; null means as many as the curve needs. */
   readonly executions: number | null;
+  /** The rounds of trials beside neighbours, or 0 for none. If absent, they use the executions that are left over. */
+  readonly rounds?: number;
 }
 
 export interface SubmitRequest

@@ -6,6 +6,7 @@
 
 import type { Duplex, Readable } from 'node:stream';
 import type { WayChoice } from '../../predictor/choose-ways.ts';
+import type { PredictedInterference } from '../../predictor/interference.ts';
 import type { CacheGeometry, MeasuredCurve, Prediction, PredictorInfo } from '../../predictor/types.ts';
 import type { BlobStorage } from '../../protocols/schema/blob-storage.ts';
 import type { DomainGrant } from '../../protocols/schema/domain.ts';
@@ -165,6 +166,7 @@ export interface Explanation {
   readonly prediction: Prediction;
   readonly model: PredictorInfo;
   readonly drift: DriftView | null;
+  readonly interference: PredictedInterference;
   readonly recommendation: Recommendation;
 }
 

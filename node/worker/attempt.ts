@@ -10,7 +10,7 @@ import { type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { CacheUse } from '../../protocols/schema/run.ts';
 import type { Measure } from '../../protocols/schema/task.ts';
 import { afterUnpaused } from '../lib/paused-time.ts';
-import type { Cancel } from '../lib/ports.ts';
+import type { Cancel, Random } from '../lib/ports.ts';
 import type { LlcDomain, Topology } from '../llc/types.ts';
 import type { Allocation } from './allocation.ts';
 import { type AttemptEnding, attemptReport, type StopCause, withReading } from './attempt-report.ts';
@@ -20,6 +20,7 @@ import type { Executor, LaunchedProcess, LaunchSpec, ProcessEnd } from './exec/e
 import { BorrowedRun, mayBorrow } from './handlers/borrowed-run.ts';
 import type { ProcessPool } from './handlers/process-pool.ts';
 import type { Turn } from './lanes.ts';
+import { Trials } from './profilers/trials/trials.ts';
 import type { Instrument } from './profilers/types.ts';
 
 /** Why a worker rejects a dispatch. The master requeues the run, except after `STALE`. */
@@ -38,6 +39,7 @@ export interface DispatchRefusal {
 export interface AttemptDependencies extends AttemptTraceDependencies {
   readonly executor: Executor;
   readonly pool: ProcessPool;
+  readonly random: Random;
   /** Finds a profiler. A failure says why it is unavailable on this node. */
   readonly instrument: (measure: Measure) => Outcome<Instrument, string>;
   readonly allocation: Allocation;
@@ -73,6 +75,7 @@ export class Attempt {
   #cause: StopCause | null = null;
   #process: LaunchedProcess | null = null;
   #borrowed: BorrowedRun | null = null;
+  #trials: Trials | null = null;
   #end: ProcessEnd | null = null;
   #neighbours = 0;
   #cancelGrace: Cancel | null = null;
@@ -127,11 +130,15 @@ export class Attempt {
    * Reserves a resident process, or else a Unix user for a new process. Acquire the cache ways first. Returns null on
    * success, or else the reason for the refusal.
    */
-  reserveProcess(): Promise<DispatchRefusal | null> {
+  async reserveProcess(): Promise<DispatchRefusal | null> {
     const { executor, pool, clock } = this.#deps;
-    if (executor.launchResident === undefined || !mayBorrow(this.dispatch))
+    const maxCalls = this.dispatch.measure?.trials;
+    if (executor.launchResident === undefined || (maxCalls === undefined && !mayBorrow(this.dispatch)))
       return this.allocation.acquireUser();
-    const placement = { cpus: this.domain.cpus, enter: this.allocation.enter };
+    const { enter } = this.allocation;
+    if (maxCalls !== undefined)
+      this.#trials = await Trials.plan({ maxCalls, domain: this.domain, enter }, this.#deps);
+    const placement = { cpus: this.#trials?.cpus.own ?? this.domain.cpus, enter };
     this.#borrowed = new BorrowedRun(this.dispatch, placement, pool, clock);
     return this.#borrowed.acquireUser();
   }
@@ -190,11 +197,11 @@ export class Attempt {
       await this.allocation.cacheUse(),
     );
     if (instrument.value === null) return report;
-    return withReading(report, instrument.value.reading(this.#end.executionTimeNs));
+    return withReading(report, (this.#trials ?? instrument.value).reading(this.#end.executionTimeNs));
   }
 
   #launch(order: Omit<LaunchSpec, 'user'>): ReturnType<Executor['launch']> {
-    if (this.#borrowed !== null) return this.#borrowed.launch(order, this.#kill.signal);
+    if (this.#borrowed !== null) return this.#borrowed.launch(order, this.#kill.signal, this.#trials?.repeat);
     const { user } = this.allocation;
     if (user === null) throw new Error('the attempt has no user');
     return this.#deps.executor.launch({ ...order, user }, this.#kill.signal);

@@ -60,6 +60,7 @@ export const FEATURES = {
   oneOffCommands: { level: 5, title: 'release commands and one-off commands' },
   keySetUrls: { level: 6, title: 'authorizers with jwks_uri or header_claims' },
   reusedTenantNames: { level: 6, title: 'new tenants with the name of a deleted tenant that left data' },
+  interference: { level: 6, title: 'benchmarks beside neighbours' },
   runtimeFallbacks: { level: 6, title: 'functions of runtime revision 4' },
 } as const;
 export type Feature = keyof typeof FEATURES;

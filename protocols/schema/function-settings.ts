@@ -255,13 +255,13 @@ export const VERSION_SETTINGS = {
     {
       ...MaxSlowdown,
       description:
-        'Maximum slowdown of direct calls relative to having the whole last-level cache, and the default of runs. It needs resctrl. Without a benchmark, each call claims a whole cache. Default: best effort.',
+        'Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is a whole cache until a benchmark. Without it, they get cache time sharing if a benchmark shows the need. Default: best effort.',
     },
     {
       flag: {
         usage: '--max-slowdown <factor>',
         kind: 'factor',
-        help: 'give calls exclusive cache for this maximum slowdown; needs resctrl',
+        help: 'slowdown target: gives calls CPU priority, and a cache partition or cache time sharing',
       },
       label: 'max slowdown',
       feature: 'callGuarantees',

@@ -39,6 +39,7 @@ import {
 } from './fields.ts';
 import { BlobRef, MAX_RUN_FILES, OutputPaths, RunFile, RunInput } from './files.ts';
 import { ArgumentVector, BuildStep, HandlerException } from './function.ts';
+import { Interference } from './interference.ts';
 import { RunOptions } from './run-options.ts';
 import { SealedSecrets } from './secret.ts';
 import { HandlerCalls, Reuse } from './simulation.ts';
@@ -138,6 +139,7 @@ export const Measurement = Type.Object(
     processes: nullable(ProcessCensus),
     reuse: Type.Optional(Reuse),
     calls: Type.Optional(HandlerCalls),
+    interference: Type.Optional(Interference),
     curve: Type.Optional(
       listOf(Type.Object({ ways: Ways, seconds: amount(), llMisses: whole() }), MAX_WAYS, {
         description: 'Measurements for each way count, if requested and available from one execution.',

@@ -25,6 +25,7 @@ import {
 } from './fields.ts';
 import { Deployment } from './function.ts';
 import { FunctionSettings } from './function-settings.ts';
+import { Interference, TrialCount } from './interference.ts';
 import { LambdaVersion } from './lambda.ts';
 import { SealedSecrets } from './secret.ts';
 import { HandlerCalls, Hierarchy, Reuse } from './simulation.ts';
@@ -133,6 +134,7 @@ export const Measure = Type.Object(
     warmCalls: Type.Optional(
       Type.Literal(true, { description: 'Repeat the handler call and measure a warm one.' }),
     ),
+    trials: Type.Optional(TrialCount),
     wantsCurve: Type.Optional(
       Type.Literal(true, {
         description: 'Also measure all smaller way counts, if one execution can do so.',
@@ -192,6 +194,7 @@ export const Profile = Type.Object(
     hierarchy: Type.Optional(Hierarchy),
     reuse: Type.Optional(Reuse),
     calls: Type.Optional(HandlerCalls),
+    interference: Type.Optional(Interference),
     measuredAtMs: moment(),
   },
   { description: 'Measured times of a task at one input size, by way count.' },

@@ -114,7 +114,13 @@ export class BackgroundProfiler {
     const current = new AbortController();
     this.#current = current;
     try {
-      const request = { ...next, idempotencyKey: null, profiler: 'cachegrind', executions: null } as const;
+      const request = {
+        ...next,
+        idempotencyKey: null,
+        profiler: 'cachegrind',
+        executions: null,
+        rounds: 0,
+      } as const;
       const answer = await this.#benchmarks.benchmark(request, current.signal);
       if (answer.ok) logger.info({ taskId, inputSize }, 'profiled in the background');
       else if (current.signal.aborted) logger.debug({ taskId, inputSize }, 'background profiling cancelled');

@@ -2,7 +2,8 @@
  * Runs benchmarks. A benchmark executes the task with as many different numbers of cache ways as the task's cache
  * curve needs, one after another on one LLC domain, and commits a profile. If one execution yields the whole curve, a
  * second profile is measured at half the input size, because two sizes show how the working set grows. Where ways are
- * enforced, two real runs then calibrate the cost of a simulated miss. Each measurement is an ordinary run, so it is
+ * enforced, two real runs then calibrate the cost of a simulated miss. One more run times a handler's warm calls
+ * beside neighbours (the trials); with `wallclock` it is the only run. Each measurement is an ordinary run, so it is
  * placed, limited, recorded and cancelled like any other run.
  */
 
@@ -24,12 +25,13 @@ import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
 import { canRun } from '../../scheduler/filters/platform.ts';
 import { programOf } from '../../scheduler/filters/runtime.ts';
 import type { StateStore } from '../../state/state-store.ts';
+import { requireFeature } from '../cluster/feature-level.ts';
 import { halveRequest, type SizedBenchmark, sizeBenchmark } from '../functions/benchmark-sizes.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { BenchmarkRequest } from '../requests.ts';
 import { logTail } from '../runs/run-log-tail.ts';
 import { findVisibleTask, type RunService, unknownTask } from '../runs/run-service.ts';
-import { describeCensus, describeColdCalls } from './profile-notes.ts';
+import { describeCensus, describeColdCalls, keepMeasured } from './profile-notes.ts';
 import {
   chooseHardwareProfiler,
   chooseProfiler,
@@ -38,6 +40,7 @@ import {
   whyNotSimulated,
 } from './profiler-choice.ts';
 import { evaluateRun, type Failure, pointOf, type Reading } from './readings.ts';
+import { hasWarmCalls, trialBudget } from './trial-budget.ts';
 
 /** A simulation times out after this multiple of its expected time, but no sooner than `MIN_SIMULATION_MS`. */
 const TIMEOUT_FACTOR = 3;
@@ -78,6 +81,9 @@ interface BenchmarkJob extends ProfilerChoice {
   /** The cache hierarchy; null while the cluster's feature level does not include `cacheHierarchy`. */
   readonly hierarchy: Hierarchy | null;
   readonly warmCalls: boolean;
+  readonly hasTrials: boolean;
+  /** All jobs of a benchmark share this counter. */
+  readonly spent: { calls: number };
 }
 
 const DISCONNECTED = { code: 'UNAVAILABLE', message: 'the client disconnected' } as const;
@@ -86,6 +92,12 @@ const NODE_CLOSED = {
   code: 'UNAVAILABLE',
   message: "the benchmark's node no longer accepts runs: try again to use another node",
   retryAfterSeconds: 1,
+} as const;
+
+const NO_WARM_CALLS = {
+  code: 'UNPROCESSABLE',
+  message:
+    'rounds time warm calls, which only a handler or web server without input and output files has: omit rounds',
 } as const;
 
 const CALIBRATION_NOTE = 'two runs that calibrate the cost of a simulated miss';
@@ -97,7 +109,7 @@ interface Curve {
    */
   readonly beyond: readonly ProfilePoint[] | null;
   /** The details of the last execution. */
-  readonly last: Pick<Reading, 'processes' | 'reuse' | 'calls'>;
+  readonly last: Pick<Reading, 'processes' | 'reuse' | 'calls' | 'interference'>;
 }
 
 export class BenchmarkService {
@@ -117,6 +129,11 @@ export class BenchmarkService {
     const sized = sizeBenchmark(this.#deps, task, original);
     if (!sized.ok) return sized;
     const request = sized.value;
+    const allowed = hasWarmCalls(task, request)
+      ? requireFeature('interference', this.#deps)
+      : fail(NO_WARM_CALLS);
+    if (request.rounds && !allowed.ok) return allowed;
+    const spent = { calls: 0 };
     const failed = new Map<string, string>();
     const profilersOf = (node: string): readonly string[] =>
       (statusCache.get(node)?.notice.profilers ?? []).filter((name) => !failed.has(name));
@@ -140,6 +157,8 @@ export class BenchmarkService {
         pages: null,
         hierarchy: hasHierarchy ? this.#hierarchyOf(choice.value.domain) : null,
         warmCalls,
+        hasTrials: allowed.ok,
+        spent,
       });
       if (outcome.ok) return outcome.value;
       if (outcome.error.kind === 'request' || request.profiler !== 'auto') return refuse(outcome.error);
@@ -170,24 +189,75 @@ export class BenchmarkService {
   }
 
   async #measureBy(start: BenchmarkJob): Promise<Outcome<Answer<Profile>, Failure>> {
-    const tried = await this.#runBaseline(start);
+    const isTrialsOnly = ({ hasTrials, profiler }: BenchmarkJob): boolean =>
+      hasTrials && profiler === 'wallclock';
+    // Trials begin with an untimed call, which replaces the baseline run.
+    const tried = isTrialsOnly(start) ? succeed(start) : await this.#runBaseline(start);
     if (!tried.ok) return tried;
     const job = avoidLongSimulation(tried.value);
+    if (isTrialsOnly(job)) return this.#timeWarmCalls(job);
     const curve = await this.#curve(job);
     if (!curve.ok) return curve;
     const halved = curve.value.beyond === null ? null : this.#halved(job);
     const smaller = halved && (await this.#runBaseline(halved));
     const half = smaller?.ok ? await this.#curve(smaller.value) : smaller;
+    const trials = await this.#addTrials(job, curve.value);
     // Store nothing if the client has disconnected.
     if (job.signal.aborted) return fail({ kind: 'request', ...DISCONNECTED });
     const note = half?.ok === false ? `half the input size was not measured: ${half.error.message}` : null;
-    const committed = await this.#commitProfile(job, curve.value, note);
+    const committed = await this.#commitProfile(
+      job,
+      trials.ok ? trials.value : curve.value,
+      note,
+      trials.ok ? null : trials.error,
+    );
     // The requested profile is already stored, so a failure of the extra measurements is ignored.
     if (committed.ok && smaller?.ok && half?.ok) await this.#commitHalfProfile(smaller.value, half.value);
     // Calibration must time the same part of the program that was simulated.
     const warmCalls = curve.value.last.calls !== undefined;
     if (committed.ok && TRAITS[job.profiler].simulates) await this.#calibrate({ ...job, warmCalls });
     return succeed(committed);
+  }
+
+  async #timeWarmCalls(job: BenchmarkJob): Promise<Outcome<Answer<Profile>, Failure>> {
+    const reading = await this.#runTrials(
+      job,
+      trialBudget(job.request, job.profiler, { ...job.spent, executions: 0 }),
+    );
+    if (!reading.ok) return reading;
+    if (job.signal.aborted) return fail({ kind: 'request', ...DISCONNECTED });
+    const last = reading.value;
+    const warm = last.interference?.aloneSeconds ?? [];
+    const points = [{ ways: job.domain.ways, seconds: warm.length > 0 ? warm : [last.seconds] }];
+    const note = warm.length > 0 ? null : 'no warm call was timed, so the time includes start-up';
+    return succeed(await this.#commitProfile(job, { points, beyond: null, last }, note));
+  }
+
+  /** Adds trials to a cache curve. The curve is useful without them, so a failure is only a note. */
+  async #addTrials(job: BenchmarkJob, curve: Curve): Promise<Outcome<Curve, string>> {
+    const { request, profiler, domain, spent } = job;
+    const executions = curve.beyond === null ? curve.points.flatMap(({ seconds }) => seconds).length : 1;
+    const trials = job.hasTrials ? trialBudget(request, profiler, { ...spent, executions }) : 0;
+    if (trials === 0) return succeed(curve);
+    const skipped = 'it was not measured beside neighbours';
+    // A simulation must not wait for the whole cache.
+    if (TRAITS[profiler].simulates && domain.isEnforced && !this.#isFree(domain))
+      return fail(`${skipped}, because other work holds cache ways`);
+    const reading = await this.#runTrials(job, trials);
+    if (!reading.ok) return fail(`${skipped}: ${reading.error.message}`);
+    const { interference } = reading.value;
+    return succeed({ ...curve, last: { ...curve.last, ...(interference && { interference }) } });
+  }
+
+  #runTrials(job: BenchmarkJob, trials: number): Promise<Outcome<Reading, Failure>> {
+    const timed = { ...job, profiler: 'wallclock' } as const;
+    return this.#measure(timed, { ...measureOf(timed, job.domain.ways), trials });
+  }
+
+  #isFree({ node, domain }: DomainOffer): boolean {
+    return this.#deps
+      .domains()
+      .some((each) => each.node === node && each.domain === domain && each.freeWays === each.ways);
   }
 
   /**
@@ -210,12 +280,7 @@ export class BenchmarkService {
     const { request, domain } = simulated;
     const job = { ...simulated, profiler: 'resctrl', note: CALIBRATION_NOTE } as const;
     const isEnforced = this.#deps.statusCache.get(domain.node)?.notice.profilers.includes('resctrl') === true;
-    const isFree = this.#deps
-      .domains()
-      .some(
-        (each) => each.node === domain.node && each.domain === domain.domain && each.freeWays === each.ways,
-      );
-    if (!isEnforced || !isFree || request.executions === 1 || this.#isMeasured(job)) return;
+    if (!isEnforced || !this.#isFree(domain) || request.executions === 1 || this.#isMeasured(job)) return;
     const { ways: all } = geometryOf(job);
     let last: Curve['last'] = { processes: null };
     const points: ProfilePoint[] = [];
@@ -319,6 +384,7 @@ export class BenchmarkService {
       return fail({ kind: 'request', ...outcome.error });
     }
     const judged = evaluateRun(outcome.value, measure, job.baselineSeconds);
+    job.spent.calls += (judged.ok && judged.value.calls) || 1;
     return judged.ok
       ? judged
       : fail({ ...judged.error, log: await logTail(outcome.value, this.#deps.blobStore) });
@@ -334,16 +400,20 @@ export class BenchmarkService {
     );
   }
 
-  /** @param remark an extra note for the profile */
+  /** @param remarks extra notes for the profile */
   async #commitProfile(
     job: BenchmarkJob,
-    { points, beyond, last: { processes, reuse, calls } }: Curve,
-    remark: string | null = null,
+    { points, beyond, last: { processes, reuse, calls, interference: measured } }: Curve,
+    ...remarks: (string | null)[]
   ): Promise<Answer<Profile>> {
     const { request, domain, profiler, pages } = job;
     const { hierarchy, warmCalls } = measureOf(job, 1);
     const cold = warmCalls ? describeColdCalls(calls) : null;
-    const notes = [job.note, processes && describeCensus(processes), cold, remark].filter(
+    const earlier = this.#deps.stateStore
+      .profiles(request.taskId)
+      .find((known) => known.inputSize === request.inputSize && known.profiler === profiler);
+    const { interference, note: kept } = keepMeasured(measured, earlier?.interference);
+    const notes = [job.note, processes && describeCensus(processes), cold, kept, ...remarks].filter(
       (note) => note !== null,
     );
     const profile: Profile = {
@@ -362,6 +432,7 @@ export class BenchmarkService {
       ...(hierarchy && { hierarchy }),
       ...(reuse && { reuse }),
       ...(calls && { calls }),
+      ...(interference && { interference }),
       measuredAtMs: this.#deps.clock.nowMs(),
     };
     const outcome = await this.#deps.propose({ type: 'profile-put', profile });

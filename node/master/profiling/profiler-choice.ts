@@ -61,7 +61,7 @@ export function chooseProfiler(
 
 /** Why the simulator cannot profile the function; null if it can. */
 export function whyNotSimulated(task: Pick<Task, 'deployment'>): string | null {
-  const rest = 'so only a node with resctrl can profile its cache use';
+  const rest = 'so only a node with resctrl can measure its cache curve';
   if (task.deployment?.image) return `the simulator cannot start inside an image, ${rest}`;
   return isServer(task)
     ? `a simulation cannot separate a web server's calls from its start-up, ${rest}`
@@ -80,7 +80,7 @@ export function chooseHardwareProfiler(
     PROFILERS.filter((name) => !TRAITS[name].simulates && profilersOf(node).includes(name));
   const choice = chooseProfiler(wanted, '', domains, measuring, true);
   return choice.ok && choice.value.profiler === 'wallclock'
-    ? succeed({ ...choice.value, note: `the times include the server's start-up; ${reason}` })
+    ? succeed({ ...choice.value, note: reason })
     : choice;
 }
 

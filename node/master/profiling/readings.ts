@@ -15,7 +15,8 @@ const SIGILL_STATUS = 128 + 4;
 /** Why there is no measurement. `instrument` means that the program works, but this profiler cannot measure it. */
 export type Failure = { readonly kind: 'request' | 'instrument'; readonly log?: string } & ApiFailure;
 
-export interface Reading extends Pick<Measurement, 'seconds' | 'processes' | 'reuse' | 'calls'> {
+export interface Reading
+  extends Pick<Measurement, 'seconds' | 'processes' | 'reuse' | 'calls' | 'interference'> {
   /** The memory traffic in bytes per second; null if unknown. */
   readonly bandwidth: number | null;
   /** The times for every number of cache ways; null if the run measured only one number of ways. */

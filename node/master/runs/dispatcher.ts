@@ -3,6 +3,7 @@
  * a dispatch or is unreachable is put in backoff, so that queued runs do not use up their attempts on that node.
  */
 
+import type { PredictedInterference } from '../../../predictor/interference.ts';
 import type { CacheGeometry } from '../../../predictor/types.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { DomainCapacity } from '../../../protocols/schema/capacity.ts';
@@ -64,6 +65,7 @@ export interface DispatcherDependencies {
    * null if there is no curve.
    */
   readonly callCurve?: (block: RunSpec, cache: CacheGeometry) => CallCurve | null;
+  readonly interference?: (run: RunSpec, cache: CacheGeometry) => PredictedInterference;
   /** This master's term. Workers reject requests from earlier terms. */
   readonly term: () => number;
   readonly call: Mesh['call'];
@@ -169,6 +171,7 @@ export class Dispatcher {
       ...(task.environment !== undefined && !isBuild && { environment: task.environment }),
       ...fields.value,
       ...this.#cacheSettings(spec, assignment),
+      ...this.#interference(spec, assignment),
       ...this.#cpuSettings(spec),
     };
     return succeed(dispatch);
@@ -233,6 +236,17 @@ export class Dispatcher {
     const weights = lineageOf(name).map((level) => this.#deps.stateStore.tenants.get(level)?.weight ?? 1);
     const isLow = spec.purpose === 'run' && isBestEffort(spec) && spec.needs?.cpus === undefined;
     return { tenant: { name, weights }, ...(isLow && { lowPriority: true }) };
+  }
+
+  /** A profile describes neither a function's builds and commands, nor its runs under a profiler. */
+  #interference(spec: RunSpec, { node, domain }: Assignment): Pick<Dispatch, 'sensitivity' | 'pressure'> {
+    const llc = this.#deps.statusCache.get(node)?.notice.domains.find(({ id }) => id === domain);
+    if (llc === undefined || spec.purpose !== 'run') return {};
+    const { sensitivity, pressure } = this.#deps.interference?.(spec, llc) ?? {};
+    return {
+      ...(sensitivity && { sensitivity: sensitivity.value }),
+      ...(pressure && { pressure: pressure.value }),
+    };
   }
 
   /** The cache settings of a dispatch. Measurement runs get no bandwidth limit. */

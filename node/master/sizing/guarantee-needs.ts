@@ -10,7 +10,7 @@ export const slowdownLimit = (
 ): number | null => maxSlowdown ?? settings?.maxSlowdown ?? null;
 
 export interface GuaranteeFacts {
-  readonly profiles: readonly Pick<Profile, 'profiler'>[];
+  readonly profiles: readonly Pick<Profile, 'profiler' | 'interference'>[];
   readonly nodes: readonly Pick<CapacityNotice, 'enforcement'>[];
   /** The cache ways that one call needs. Null if no partition meets the limit, and undefined if that is unknown. */
   readonly neededWays: number | null | undefined;
@@ -25,21 +25,27 @@ export function missingForGuarantee(
 ): string[] {
   if (settings?.maxSlowdown === undefined) return [];
   const warnings: string[] = [];
-  if (neededWays === null)
+  const isPartitioned = nodes.some(({ enforcement }) => enforcement !== 'unenforced');
+  const benchmark = `run "fsched benchmark ${name} --event JSON"`;
+  if (isPartitioned && neededWays === null)
     warnings.push(
-      `max_slowdown ${settings.maxSlowdown} cannot be met: ${name} is predicted to be slower than that with all ways outside the system reserve, so its calls are best effort; raise the limit`,
+      `max_slowdown ${settings.maxSlowdown} cannot be met: ${name} is predicted to be slower than that with all ways outside the system reserve, so its calls get CPU priority but no partition; raise the limit`,
     );
-  else if ((neededWays ?? 0) > wayLimit)
+  else if (isPartitioned && (neededWays ?? 0) > wayLimit)
     warnings.push(
       `max_slowdown cannot be met: a call of ${name} needs ${neededWays} cache ways, but its tenant may have ${wayLimit}; raise the tenant's limit`,
     );
-  if (!profiles.some(seesCache))
+  if (isPartitioned && !profiles.some(seesCache))
     warnings.push(
-      `${name} has no cache curve, so each of its calls claims a whole cache for max_slowdown, leaves other work only the system reserve, and its durable runs are best effort: run "fsched benchmark ${name} --event JSON"`,
+      `${name} has no cache curve, so each of its calls claims a whole cache for max_slowdown, leaves other work only the system reserve, and its durable runs are best effort: ${benchmark}`,
     );
-  if (!nodes.some(({ enforcement }) => enforcement === 'enforced'))
+  if (!isPartitioned && !profiles.some((profile) => seesCache(profile) || profile.interference?.measured))
     warnings.push(
-      'max_slowdown needs resctrl, but no node enforces cache partitions, so nothing limits the slowdown: see "fsched doctor"',
+      `max_slowdown gives the calls of ${name} CPU priority, but cache time sharing also needs its sensitivity: ${benchmark}`,
+    );
+  if (isPartitioned && !nodes.some(({ enforcement }) => enforcement === 'enforced'))
+    warnings.push(
+      'max_slowdown gives calls CPU priority, but their partitions are only emulated, because no node uses resctrl',
     );
   return warnings;
 }

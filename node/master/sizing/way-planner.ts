@@ -7,6 +7,7 @@ import {
   type WayChoice,
 } from '../../../predictor/choose-ways.ts';
 import { type Drift, describeDrift, type Evidence, evidenceOf } from '../../../predictor/evidence.ts';
+import { type PredictedInterference, predictInterference } from '../../../predictor/interference.ts';
 import { gainsFromCache } from '../../../predictor/sensitivity.ts';
 import { waitingShare } from '../../../predictor/sharing/waiting-share.ts';
 import {
@@ -25,6 +26,7 @@ import { type TtlCache, ttlCache } from '../../lib/ttl-cache.ts';
 import { MIN_GAIN } from '../../llc/allocation/spare.ts';
 import { ClusterCapacity } from '../../scheduler/capacity/cluster-capacity.ts';
 import { geometryKey, geometryOf } from '../../scheduler/capacity/offers.ts';
+import { neededBandwidth } from '../../scheduler/scores/bandwidth.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { predictedSize, profilesFor } from '../functions/input-size.ts';
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
@@ -239,16 +241,29 @@ export class WayPlanner {
    */
   guaranteedWays(
     { id: taskId, settings }: Task,
-    { command, inputSize: size, sizeGuess }: Pick<RunSpec, 'command' | 'inputSize' | 'sizeGuess'>,
+    { command, ...call }: Pick<RunSpec, 'command' | 'inputSize' | 'sizeGuess'>,
     cache: CacheGeometry,
   ): number | null {
     if (settings?.maxSlowdown === undefined) return null;
-    const profiles = this.#deps.stateStore.profiles(taskId);
-    const inputSize =
-      predictedSize(profiles, sizeGuess === undefined ? size : null) ??
-      Math.max(0, ...profiles.map((each) => each.inputSize));
+    const inputSize = sizeOrLargest(this.#deps.stateStore.profiles(taskId), call);
     const curve = this.expected({ taskId, command, inputSize }, cache)?.predictedCurve ?? null;
     return neededWays(curve, cache, settings.maxSlowdown);
+  }
+
+  /** The sensitivity and pressure of a run or call. An unknown size counts as the largest benchmarked size. */
+  interference(
+    { taskId, command, ...call }: Pick<RunSpec, 'taskId' | 'command' | 'inputSize' | 'sizeGuess'>,
+    cache: CacheGeometry,
+  ): PredictedInterference {
+    const all = this.#deps.stateStore.profiles(taskId);
+    if (all.length === 0) return { sensitivity: null, pressure: null };
+    const { profiles, inputSize } = profilesFor(all, sizeOrLargest(all, call));
+    return predictInterference({
+      profiles,
+      inputSize,
+      slowdown: this.expected({ taskId, command, inputSize }, cache)?.predictedCurve.slowdown ?? null,
+      bytesPerSecond: neededBandwidth(profiles, { command, inputSize }, cache.wayBytes),
+    });
   }
 
   /** Like `guaranteedWays`, for the cluster's usual cache and a call of unknown size. Undefined without a node. */
@@ -313,6 +328,13 @@ export class WayPlanner {
     );
   }
 }
+
+const sizeOrLargest = (
+  profiles: readonly Profile[],
+  { inputSize, sizeGuess }: Pick<RunSpec, 'inputSize' | 'sizeGuess'>,
+): number =>
+  predictedSize(profiles, sizeGuess === undefined ? inputSize : null) ??
+  Math.max(0, ...profiles.map((each) => each.inputSize));
 
 /** Returns the choice of cache ways in the form that is stored with the run. */
 export function recordedChoice({ choice, maxSlowdown, model }: WayPlan): RunChoice | null {

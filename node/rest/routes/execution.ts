@@ -183,6 +183,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
         ...toRequest(request.body, request),
         profiler: request.body.profiler ?? 'auto',
         executions: request.body.executions ?? null,
+        ...(request.body.rounds !== undefined && { rounds: request.body.rounds }),
       };
       const preferredMs = preferredWaitMs(request);
       const answer = await benchmarks.poll(

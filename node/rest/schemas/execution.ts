@@ -8,6 +8,7 @@ import {
   TaskId,
   TimeLimitField,
 } from '../../../protocols/schema/fields.ts';
+import { MAX_TRIAL_ROUNDS, MIN_TRIAL_ROUNDS } from '../../../protocols/schema/interference.ts';
 import { PROFILERS } from '../../../protocols/schema/task.ts';
 import { InputSizeField, Refusal } from './fields.ts';
 import { FileFields } from './files.ts';
@@ -79,6 +80,14 @@ export const BenchmarkBody = Type.Object(
         description:
           'Measurement method. resctrl: timing in real cache partitions. cachegrind: cache simulation. wallclock: timing only, with no cache information. auto: the first of these that a node supports.',
         'x-expected': 'auto, resctrl, cachegrind or wallclock',
+      }),
+    ),
+    rounds: Type.Optional(
+      Type.Integer({
+        minimum: MIN_TRIAL_ROUNDS,
+        maximum: MAX_TRIAL_ROUNDS,
+        description:
+          'Rounds of four warm calls of a handler, alone and beside neighbours, for about a minute at most. They do not count as executions. Default: as many as the unused executions allow.',
       }),
     ),
     executions: Type.Optional(

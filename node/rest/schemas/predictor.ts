@@ -2,6 +2,7 @@
 import Type, { type Static } from 'typebox';
 import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
 import { type ExplainedPicture, explainSvg } from '../../../predictor/explain-svg.ts';
+import { BASES } from '../../../predictor/interference.ts';
 import { FunctionName, InputSize, MaxSlowdown, nullable, TaskId } from '../../../protocols/schema/fields.ts';
 import {
   DroppedModel,
@@ -11,7 +12,7 @@ import {
 } from '../../../protocols/schema/model.ts';
 import { Mode } from '../../../protocols/schema/run.ts';
 import { PROFILERS } from '../../../protocols/schema/task.ts';
-import { VERDICTS } from '../../master/profiling/recommendation.ts';
+import { VERDICTS } from '../../master/profiling/findings.ts';
 import type { Explanation, PredictorView } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { named, Timestamp } from './fields.ts';
@@ -162,16 +163,36 @@ const Measured = Type.Object({
   ),
 });
 
+const estimate = (description: string) =>
+  nullable(Type.Object({ value: Type.Number(), basis: Type.Enum(BASES) }, { description }));
+
+const PredictedInterference = Type.Object(
+  {
+    sensitivity: estimate('Slowdown beside heavy neighbours, relative to neighbours that only compute.'),
+    pressure: estimate('Effect on neighbours, from 0 (like computing) to 1 (like streaming).'),
+  },
+  { description: 'The predictions that cache time sharing uses. Null means unknown. Older masters omit it.' },
+);
+
 const Recommendation = Type.Object(
   {
     verdict: Type.Enum(VERDICTS),
+    measured_verdict: Type.Optional(
+      Type.Enum(VERDICTS, { description: 'The verdict of real calls beside neighbours, without the curve.' }),
+    ),
     message: Type.String(),
     command: nullable(
       Type.String({
-        description: 'The command that sets the limit. Null unless cache matters and the function lacks it.',
+        description: 'The command that applies the advice. Null if there is nothing to change.',
       }),
     ),
     max_slowdown: nullable(Type.Number({ description: 'The recommended limit. Null unless cache matters.' })),
+    memory_bytes: Type.Optional(
+      Type.Integer({ description: 'The recommended memory, if warm calls were timed.' }),
+    ),
+    concurrency: Type.Optional(
+      Type.Integer({ description: 'The recommended concurrency, if warm calls were timed.' }),
+    ),
     ways: nullable(Type.Integer({ description: 'Ways that this limit takes for one call at a time.' })),
     simulated: Type.Boolean({ description: 'Whether any of the evidence is simulated.' }),
     enforced: Type.Boolean({ description: 'Whether any node enforces partitions.' }),
@@ -238,6 +259,7 @@ const ExplanationBody = named('Explanation', {
     ),
   ),
   drift: Drift,
+  interference: Type.Optional(PredictedInterference),
   recommendation: Type.Optional(Recommendation),
 });
 export type ExplanationJson = Static<typeof ExplanationBody>;
@@ -356,6 +378,7 @@ export const presentExplanation = (explained: Explanation): ExplanationJson => (
   })),
   calibration: explained.prediction.calibration ?? null,
   drift: toJson(explained.drift),
+  interference: explained.interference,
   recommendation: toJson(explained.recommendation),
 });
 

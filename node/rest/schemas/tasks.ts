@@ -144,6 +144,7 @@ const {
   reuse: ___,
   hierarchy,
   calls,
+  interference,
   unsized,
   pages,
   ...profileProperties
@@ -152,6 +153,7 @@ const ProfileBody = named('Profile', {
   ...jsonProperties(profileProperties),
   hierarchy: Type.Optional(jsonOf(hierarchy)),
   calls: Type.Optional(jsonOf(calls)),
+  interference: Type.Optional(jsonOf(interference)),
   unsized: Type.Optional(jsonOf(unsized)),
   pages: nullable(jsonOf(pages)),
   points: Type.Array(

@@ -67,16 +67,31 @@ export function predictorBackend(deps: BackendDependencies, access: MasterAccess
         const task = found.value;
         const plan = await master.planner.plan(task, { command: null, inputSize, maxSlowdown });
         const { evidence, ...rest } = plan;
+        const profiles = deps.stateStore.profiles(task.id);
+        const command = task.command ?? profiles.at(-1)?.command ?? '';
+        const interference = master.planner.interference(
+          { taskId: task.id, command, inputSize },
+          plan.geometry,
+        );
         const recommendation = recommend({
           task,
           inputSize,
           maxSlowdown,
-          profiles: deps.stateStore.profiles(task.id),
+          profiles,
+          sensitivity: interference.sensitivity?.value ?? null,
           enforced: master.scheduler.domains().some(({ isEnforced }) => isEnforced),
           plan: (limit) => master.planner.plan(task, { command: null, inputSize, maxSlowdown: limit }),
         });
         const drift = viewDrift(evidence.drift);
-        return succeed({ ...rest, task, inputSize, curves: evidence.curves, drift, recommendation });
+        return succeed({
+          ...rest,
+          task,
+          inputSize,
+          curves: evidence.curves,
+          drift,
+          interference,
+          recommendation,
+        });
       });
     },
   };

@@ -42,6 +42,16 @@ const NO_USAGE: ProgramUsage = { userNs: 0, systemNs: 0, minorFaults: 0, peakMem
 /** The attempt reports nothing for this code, so the run is queued again. */
 const INTERRUPTED: LaunchFailure = { code: 'NO_ROOM', message: 'another run stopped the shared process' };
 
+/**
+ * Takes over the process after the run's call has succeeded.
+ * @param callAgain resolves with the call's duration in milliseconds, or with null if it failed or timed out
+ */
+export type Repetition = (
+  process: ResidentProcess,
+  callAgain: () => Promise<number | null>,
+  kill: AbortSignal,
+) => Promise<void>;
+
 export function mayBorrow(dispatch: Dispatch): boolean {
   const { deployment, build, measure, reuseProcess, inputs = [], outputs = [], args = [] } = dispatch;
   if (deployment?.handler == null || build !== undefined || measure !== null || !reuseProcess) return false;
@@ -64,8 +74,9 @@ export class BorrowedRun {
   /** Reserves a process, and starts one if none is free. The caller must call `release`. */
   constructor(dispatch: Dispatch, placement: Placement, pool: ProcessPool, clock: Clock) {
     // A process can be in only one cache partition, so a cache-sensitive run with enforced cache ways needs its own
-    // process. A retried run always gets its own process.
-    const isExclusive = dispatch.attempt > 1 || (dispatch.sensitive && placement.enter !== null);
+    // process. So do a retried run and a benchmark.
+    const isExclusive =
+      dispatch.attempt > 1 || dispatch.measure !== null || (dispatch.sensitive && placement.enter !== null);
     const limit = isExclusive ? 1 : scalingOf(dispatch).concurrency;
     const found = pool.find(dispatch, ({ cpus, uses, owner, startupMs, resident }) => {
       if (cpus !== placement.cpus || (owner !== null && startupMs === null)) return false;
@@ -95,12 +106,18 @@ export class BorrowedRun {
   release(): void {
     this.#endWork?.();
     if (this.#use === null) return;
+    // A benchmark's process has only a part of the domain's CPUs, so nothing else may reuse it.
+    if (this.#process.order.measure !== null) this.#process.retire();
     this.#process.release(this.#use);
     this.#use = null;
     if (this.#process.isUnused && this.#process.startupMs === null) this.#process.kill();
   }
 
-  async launch(order: RunOrder, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
+  async launch(
+    order: RunOrder,
+    kill: AbortSignal,
+    repeat?: Repetition,
+  ): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
     if (kill.aborted) return fail(KILLED);
     kill.addEventListener('abort', () => this.#interrupt('killed') && this.#process.kill(), { once: true });
     const output = {
@@ -108,8 +125,12 @@ export class BorrowedRun {
       stderr: new RunOutput(order.outputLimitBytes),
     };
     let deadlineMs: number | undefined;
+    const end = (ending: Ending): void => {
+      this.#hasEnded = true;
+      this.#ending.resolve(ending);
+    };
     const submit = (): void =>
-      this.#submit(order, output, () => deadlineMs ?? this.#clock.nowMs() + order.timeLimitMs);
+      this.#submit(order, output, () => deadlineMs ?? this.#clock.nowMs() + order.timeLimitMs, end);
     // The run that starts a process also gets the output of its initialization.
     if (this.#isNew) submit();
     const started = await this.#process.started;
@@ -125,7 +146,12 @@ export class BorrowedRun {
     const startedAtMs = this.#clock.nowMs();
     deadlineMs = startedAtMs + order.timeLimitMs;
     if (!this.#isNew) process.drainOutput();
-    const ended = this.#finish(process, output);
+    const callAgain = () => this.#callAgain(order, output);
+    const ended = this.#finish(
+      process,
+      output,
+      repeat && (() => this.#repeat(() => repeat(process, callAgain, kill), kill)),
+    );
     if (!this.#isNew) submit();
     process.countRun(this.#isWarm);
     return succeed({
@@ -139,11 +165,12 @@ export class BorrowedRun {
     });
   }
 
-  #submit(order: RunOrder, output: Record<OutputStream, RunOutput>, onSend: () => number): void {
-    const end = (ending: Ending): void => {
-      this.#hasEnded = true;
-      this.#ending.resolve(ending);
-    };
+  #submit(
+    order: RunOrder,
+    output: Record<OutputStream, RunOutput>,
+    onSend: () => number,
+    end: (ending: Ending) => void,
+  ): void {
     this.#process.session.submit({
       id: headerField(order.runId),
       event: Buffer.from(order.parameters?.trim() || '{}'),
@@ -157,6 +184,26 @@ export class BorrowedRun {
       onResponse: end,
       onLost: end,
     });
+  }
+
+  /** Returns what a cancellation changes in the run's verdict. */
+  async #repeat(work: () => Promise<void>, kill: AbortSignal): Promise<Partial<Verdict>> {
+    kill.addEventListener('abort', () => this.#process.kill(), { once: true });
+    if (!kill.aborted) await work();
+    return kill.aborted ? { killed: true, collected: STOPPED } : {};
+  }
+
+  /** Each call has the run's time limit. */
+  async #callAgain(order: RunOrder, output: Record<OutputStream, RunOutput>): Promise<number | null> {
+    if (!this.#process.takesWork) return null;
+    const call = { ...order, runId: `${order.runId}-${this.#process.session.served}` };
+    const cancelLimit = this.#clock.after(order.timeLimitMs, () => this.#process.kill());
+    const startedAtMs = this.#clock.monotonicMs();
+    const ending = await new Promise<Ending>((end) =>
+      this.#submit(call, output, () => this.#clock.nowMs() + order.timeLimitMs, end),
+    );
+    cancelLimit();
+    return typeof ending !== 'string' && 'value' in ending ? this.#clock.monotonicMs() - startedAtMs : null;
   }
 
   /**
@@ -177,6 +224,7 @@ export class BorrowedRun {
   async #finish(
     process: ResidentProcess,
     output: Record<OutputStream, RunOutput>,
+    repeat?: () => Promise<Partial<Verdict>>,
   ): Promise<ProcessEnd | null> {
     const before = this.#wasShared ? null : this.#isNew ? NO_USAGE : process.usage();
     const startedAtMs = this.#clock.monotonicMs();
@@ -185,10 +233,12 @@ export class BorrowedRun {
     const after = this.#wasShared ? null : (this.#process.end?.usage ?? process.usage());
     const usage = before && after && usageBetween(before, after);
     const verdict = await this.#judge(ending, process);
+    const repeated = repeat && verdict?.collected?.value !== undefined && (await repeat());
     this.release();
     return (
       verdict && {
         ...verdict,
+        ...repeated,
         executionTimeNs,
         usage,
         stdout: output.stdout.captured,

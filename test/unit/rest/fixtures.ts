@@ -146,6 +146,7 @@ export const anExplanation: Explanation = {
   ways: 2,
   choice: { ways: 2, needed: 2, expected: 1.01, atMost: 1.04, risk: 0.02, why: '2 of 4 ways' },
   why: '2 of 4 ways',
+  interference: { sensitivity: { value: 1.3, basis: 'measurement' }, pressure: null },
   recommendation: {
     ...{ verdict: 'cache-matters', message: 'Cache matters.', command: 'fsched run sort 1024' },
     ...{ maxSlowdown: 1.05, ways: 2, simulated: true, enforced: true, notes: [] },

@@ -28,6 +28,7 @@ function advice(
   };
   return recommend({
     ...{ task: TASK, inputSize: 5, maxSlowdown: null, profiles: [profile], enforced: true },
+    sensitivity: null,
     plan: (maxSlowdown) => ({
       mode: 'BENCHMARKED',
       prediction,
@@ -43,7 +44,7 @@ test('the recommendation for a cache-sensitive function gives a command and the 
   const { verdict, command, ways, maxSlowdown } = advice(STEEP);
   assert.deepEqual(
     [verdict, command, ways, maxSlowdown],
-    ['cache-matters', 'fsched deploy PATH --max-slowdown 1.05', 3, 1.05],
+    ['cache-matters', 'fsched update f --max-slowdown 1.05', 3, 1.05],
   );
   assert.equal(
     advice(STEEP, { task: { name: "a b'" } }).command,
