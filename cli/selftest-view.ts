@@ -1,6 +1,7 @@
 /** Renders the report of the cache self-test for a terminal. */
-import type { CacheReport, Interval, Scenario } from '../node/selftest/types.ts';
+import type { CacheReport, Scenario } from '../node/selftest/types.ts';
 import { formatBytes, plural } from './format.ts';
+import { formatInterval, intervalAxis } from './interval-plot.ts';
 import { formatPairs, formatTable, wrap } from './table.ts';
 
 const PLOT_WIDTH = 46;
@@ -42,6 +43,7 @@ function summary({
   usableBytes,
   victimBytes,
   predictedFrom,
+  evicted,
   scenarios,
 }: CacheReport): readonly string[] {
   const { ways, wayBytes, id } = machine.domain;
@@ -58,21 +60,12 @@ function summary({
       `${formatBytes(victimBytes)} pointer chase, ${plural(scenarios[0]?.samples.length ?? 0, 'round')}`,
     ],
     ['neighbours', plural(machine.neighbourCpus.length, 'streaming program')],
+    ['evicted', `${formatInterval(evicted)}, which caps the predictions`],
     [
       'prediction',
       predictedFrom === 'latency' ? 'from the latency curve' : 'from a benchmark at half the size',
     ],
   ]);
-}
-
-/**
- * Formats an interval. A prediction from the latency curve has no uncertainty estimate, so its zero-width range is not
- * shown.
- */
-function formatInterval(interval: Interval | null): string {
-  if (interval === null) return 'not measured';
-  const { median, low, high } = interval;
-  return `${median.toFixed(2)}x${low === high ? '' : ` (${low.toFixed(2)} to ${high.toFixed(2)})`}`;
 }
 
 function plotLatency({ latency, usableBytes }: CacheReport): string[] {
@@ -86,12 +79,7 @@ function plotLatency({ latency, usableBytes }: CacheReport): string[] {
 /** Draws each interval on a logarithmic axis. */
 function plotSlowdowns(scenarios: readonly Scenario[]): string[] {
   const all = scenarios.flatMap(({ measured, predicted }) => [measured ?? predicted, predicted]);
-  const from = Math.min(1, ...all.map(({ low }) => low));
-  const to = Math.max(1.2, ...all.map(({ high }) => high));
-  const column = (value: number): number =>
-    Math.round((PLOT_WIDTH * Math.log(value / from)) / Math.log(to / from));
-  const draw = ({ low, median, high }: Interval, line: string, mark: string): string =>
-    `${' '.repeat(column(low)).padEnd(column(median), line)}${mark}`.padEnd(column(high) + 1, line);
+  const { from, to, draw } = intervalAxis(all, PLOT_WIDTH);
   const indent = ' '.repeat(LABEL_WIDTH);
   return [
     ...scenarios.flatMap(({ name, measured, predicted }) => [

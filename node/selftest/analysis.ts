@@ -1,23 +1,11 @@
 /** The statistics of the cache self-test. Pure. */
-import { median } from '../../protocols/schema/statistics.ts';
-import type { Interval, LatencyPoint, Verdict } from './types.ts';
+import type { Interval } from '../../protocols/schema/interference.ts';
+import type { LatencyPoint, Verdict } from './types.ts';
 
 /** The fewest samples whose range covers the median with 95 % confidence. */
 export const MIN_ROUNDS = 6;
 /** Memory latency must be at least this multiple of the last-level cache's latency to count as a step in the curve. */
 const MIN_STEP = 1.5;
-
-/** Returns the median of at least `MIN_ROUNDS` values with its distribution-free 95 % interval (sign test). */
-export function medianInterval(values: readonly number[]): Interval {
-  const sorted = values.toSorted((a, b) => a - b);
-  const count = sorted.length;
-  let dropped = -1;
-  for (let term = 0.5 ** count, tail = term; tail <= 0.025; tail += term) {
-    dropped += 1;
-    term *= (count - dropped) / (dropped + 1);
-  }
-  return { median: median(sorted), low: sorted[dropped] ?? 0, high: sorted[count - 1 - dropped] ?? Infinity };
-}
 
 /** Returns the latency for a working set of `bytes`, interpolated linearly and constant beyond the curve's ends. */
 export function latencyAt(curve: readonly LatencyPoint[], bytes: number): number {

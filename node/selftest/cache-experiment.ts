@@ -3,12 +3,14 @@
  * scenario, and measures the real slowdown.
  */
 import { chooseWays, DEFAULT_MAX_SLOWDOWN, quantileCurve } from '../../predictor/choose-ways.ts';
-import { progressTogether } from '../../predictor/sharing/sharing-cost.ts';
+import { slowdownBesideStreams } from '../../predictor/interference.ts';
+import { slowdownInterval } from '../../predictor/intervals.ts';
 import type { MeasuredCurve, Prediction, Predictor } from '../../predictor/types.ts';
+import type { Interval } from '../../protocols/schema/interference.ts';
 import { median } from '../../protocols/schema/statistics.ts';
 import type { Clock } from '../lib/ports.ts';
-import { isWithin, latencyAt, MIN_ROUNDS, medianInterval, usableCache } from './analysis.ts';
-import type { CacheReport, Interval, LatencyPoint, Machine, Scenario, Testbed, Trial } from './types.ts';
+import { isWithin, latencyAt, MIN_ROUNDS, usableCache } from './analysis.ts';
+import type { CacheReport, LatencyPoint, Machine, Scenario, Testbed, Trial } from './types.ts';
 
 const MAX_ROUNDS = 200;
 /** The fractions of the self-test's total time at which the latency phase and the benchmark phase end. */
@@ -62,7 +64,7 @@ export async function testCache(
   );
 
   onPhase('measuring interference');
-  const scenarios = await measureScenarios(machine, prediction, victimBytes, repeat);
+  const { scenarios, evicted } = await measureScenarios(machine, prediction, victimBytes, repeat);
   const verdict = (name: Scenario['name']) =>
     isWithin(scenarios.find((each) => each.name === name)?.measured ?? null, DEFAULT_MAX_SLOWDOWN);
   return {
@@ -71,6 +73,7 @@ export async function testCache(
     usableBytes,
     victimBytes,
     predictedFrom: isEnforced ? 'partitions' : 'latency',
+    evicted,
     maxSlowdown: DEFAULT_MAX_SLOWDOWN,
     scenarios,
     withinTarget: { unpartitioned: verdict('neighbour'), partitioned: verdict('partitioned') },
@@ -120,7 +123,7 @@ async function benchmark({ minWays, freeWays }: Machine, bytes: number, repeat: 
 
 /**
  * Derives a benchmark from the latency curve. A pointer chase in half the cache misses about as often as a chase of
- * twice the size in the whole cache.
+ * twice the size in the whole cache. The larger chase also misses the TLB more often, so this errs high.
  */
 function scaleLatency({ domain }: Machine, rounds: readonly LatencyPoint[][], bytes: number): Evidence {
   const points = Array.from({ length: domain.ways }, (_, i) => ({
@@ -135,7 +138,7 @@ async function measureScenarios(
   prediction: Prediction,
   bytes: number,
   repeat: Repeat,
-): Promise<Scenario[]> {
+): Promise<Pick<CacheReport, 'scenarios' | 'evicted'>> {
   const { minWays, freeWays } = machine;
   const ways = Math.max(minWays, Math.min(chooseWays(prediction).needed, freeWays - minWays));
   const setups: Setup[] = [
@@ -147,22 +150,31 @@ async function measureScenarios(
   ];
   const possible = setups.filter((setup) => obstacle(setup, machine) === null);
   const series = await repeat(
-    possible.map((setup) => ({ ...setup, bytes })),
+    [
+      ...possible.map((setup) => ({ ...setup, bytes })),
+      { bytes, ways: null, hasNeighbours: false, isEvicted: true },
+    ],
     1,
     MIN_ROUNDS,
   );
   const [alone = []] = series;
-  return setups.map((setup) => {
+  const evicted = slowdownInterval(series.at(-1) ?? [], alone);
+  const scenarios = setups.map((setup) => {
     const samples = series[possible.indexOf(setup)] ?? [];
     const isEmulated = setup.ways !== null && machine.enforcement === 'emulated';
     const notMeasured =
       obstacle(setup, machine) ?? (isEmulated ? 'emulated partitions do not divide the cache' : null);
-    const baseline = (round: number): number =>
-      (samples === alone ? undefined : alone[round]) ?? median(alone);
-    const measured =
-      notMeasured === null ? medianInterval(samples.map((ns, round) => ns / baseline(round))) : null;
-    return { ...setup, predicted: predict(setup, machine, prediction), measured, notMeasured, samples };
+    const baseline = samples === alone ? alone.map(() => median(alone)) : alone;
+    const measured = notMeasured === null ? slowdownInterval(samples, baseline) : null;
+    return {
+      ...setup,
+      predicted: predict(setup, machine, prediction, evicted),
+      measured,
+      notMeasured,
+      samples,
+    };
   });
+  return { scenarios, evicted };
 }
 
 const hasRoom = ({ freeWays, minWays }: Machine): boolean => freeWays >= 2 * minWays;
@@ -178,22 +190,16 @@ function predict(
   { ways, hasNeighbours }: Setup,
   { domain, neighbourCpus }: Machine,
   prediction: Prediction,
+  evicted: Interval,
 ): Interval {
   const [low = 1, middle = 1, high = 1] = [0.05, 0.5, 0.95]
     .map((level) => {
       const slowdown = quantileCurve(prediction, level);
-      if (ways !== null || !hasNeighbours) return slowdown[(ways ?? domain.ways) - 1] ?? 1;
-      // A streaming neighbour always waits for memory and is never slowed, so each adds exactly 1 to the total
-      // progress.
-      const streams = neighbourCpus.map(() => ({
-        predictedCurve: { slowdown: slowdown.map(() => 1), quantiles: [] },
-        waiting: 1,
-      }));
-      return (
-        1 /
-        (progressTogether([{ predictedCurve: { slowdown, quantiles: [] } }, ...streams], domain.ways) -
-          streams.length)
-      );
+      const isShared = ways === null && hasNeighbours;
+      const predicted = isShared
+        ? slowdownBesideStreams(slowdown, neighbourCpus.length)
+        : (slowdown[(ways ?? domain.ways) - 1] ?? 1);
+      return Math.min(predicted, Math.max(1, evicted.median));
     })
     .sort((a, b) => a - b);
   return { median: middle, low, high };

@@ -1,8 +1,7 @@
-/** Starts the self-test's programs as a worker starts runs: same launcher, CPU pinning and partition manager. */
+/** Starts the self-test's victim as a worker starts runs: same launcher, CPU pinning and partition manager. */
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeEnforcement } from '../../protocols/schema/capacity.ts';
 import { SILENT } from '../doctor/check-isolation.ts';
 import { openLauncher } from '../launcher/open-launcher.ts';
@@ -12,25 +11,20 @@ import type { LlcGeometry } from '../llc/geometry.ts';
 import { GroupNames } from '../llc/partitions/group-names.ts';
 import type { PartitionRequest, Partitions } from '../llc/partitions/types.ts';
 import { detectResctrl } from '../llc/resctrl/detect.ts';
-import { readCpus } from '../llc/sysfs.ts';
 import { discoverTopology } from '../llc/topology.ts';
 import type { LlcDomain } from '../llc/types.ts';
 import { systemClock } from '../os/adapters.ts';
 import { Allocation } from '../worker/allocation.ts';
 import { ProcessExecutor } from '../worker/exec/process-executor.ts';
+import { MAX_NEIGHBOURS, readCores, startNeighbour } from '../worker/profilers/trials/neighbour.ts';
 import { type Machine, SelftestError, type Testbed, type Trial } from './types.ts';
 import { WORKLOAD } from './workload.ts';
 
 /** The id is fixed, so that a self-test removes the resctrl groups left by an earlier self-test that was killed. */
 const NODE_ID = 'selftest';
 const FILE_NAME = 'workload.cjs';
-const MAX_NEIGHBOURS = 4;
-/**
- * A neighbour (a program that competes for the cache) exits by itself after this long, even if the self-test was
- * killed.
- */
+/** The time limit of one trial. */
 const LIFETIME_MS = 300_000;
-const POLL_MS = 5;
 
 export interface TestbedOptions {
   readonly llc: ChoiceOptions['mode'];
@@ -50,7 +44,7 @@ interface Context {
 interface Program {
   readonly cpu: number;
   readonly bytes: number;
-  readonly parameters: { readonly mode: 'chase' | 'stream'; readonly ms: number };
+  readonly parameters: { readonly evictBytes: number; readonly ms: number };
   /** The partition to request. Null leaves the program in resctrl's root group. */
   readonly cache: Pick<PartitionRequest, 'ways' | 'sensitive' | 'exclusive'> | null;
 }
@@ -99,9 +93,8 @@ async function openPartitions(
  */
 async function describe({ topology, partitions, kind }: ChosenPartitions): Promise<Machine> {
   const domain = topology.domains.reduce((a: LlcDomain, b) => (b.cpus.length > a.cpus.length ? b : a));
-  const cores = Map.groupBy(await readCpus('/sys', domain.cpus), ({ siblings }) => siblings[0]);
-  const [victimCpu = domain.cpus[0] ?? 0, ...others] = [...cores.values()].flatMap(
-    ([first]) => first?.id ?? [],
+  const [victimCpu = domain.cpus[0] ?? 0, ...others] = (await readCores(domain.cpus)).flatMap(
+    ([first]) => first ?? [],
   );
   const { state, reason, domains } = partitions.view();
   const { freeWays = 0, minWays = 1 } = domains.find(({ id }) => id === domain.id) ?? {};
@@ -119,27 +112,38 @@ async function describe({ topology, partitions, kind }: ChosenPartitions): Promi
   };
 }
 
-async function measure({ bytes, ms, ways, hasNeighbours }: Trial, context: Context): Promise<number> {
+async function measure(
+  { bytes, ms, ways, hasNeighbours, isEvicted }: Trial,
+  context: Context,
+): Promise<number> {
   const { domain, victimCpu, neighbourCpus, enforcement } = context.machine;
   await using stack = new AsyncDisposableStack();
+  const sweptBytes = 4 * domain.ways * domain.wayBytes;
   const neighbours = [];
   for (const cpu of hasNeighbours ? neighbourCpus : []) {
-    const cache = ways === null ? null : { ways: 1, sensitive: false };
-    const parameters = { mode: 'stream', ms: LIFETIME_MS } as const;
-    const share = Math.ceil((4 * domain.ways * domain.wayBytes) / neighbourCpus.length);
-    const neighbour = await launch({ cpu, bytes: share, parameters, cache }, context, stack);
-    while (neighbour.process.output('stdout', 0).length === 0 && !neighbour.hasEnded()) await sleep(POLL_MS);
+    const { enter } = await allocate(ways === null ? null : { ways: 1, sensitive: false }, context, stack);
+    const sizes = { fillBytes: sweptBytes, streamBytes: sweptBytes / neighbourCpus.length };
+    const neighbour = stack.use(
+      await startNeighbour({ cpu, ...sizes, limitMs: LIFETIME_MS, signal: context.signal }),
+    );
+    if (neighbour === null)
+      throw new SelftestError(
+        'a neighbour did not start; it needs free memory, and taskset and chrt (util-linux)',
+      );
+    await enter?.(neighbour.pid);
+    await neighbour.set('stream');
     neighbours.push(neighbour);
   }
   const cache = ways === null ? null : { ways, sensitive: true, exclusive: true };
   const victim = await launch(
-    { cpu: victimCpu, bytes, parameters: { mode: 'chase', ms }, cache },
+    { cpu: victimCpu, bytes, parameters: { evictBytes: isEvicted ? sweptBytes : 0, ms }, cache },
     context,
     stack,
   );
   const end = await victim.process.ended;
   const nanoseconds = Number.parseFloat(new TextDecoder().decode(end?.stdout.bytes));
-  if (!(nanoseconds > 0) || neighbours.some(({ hasEnded }) => hasEnded()))
+  const totals = await Promise.all(neighbours.map((neighbour) => neighbour.set('alone')));
+  if (!(nanoseconds > 0) || totals.includes(null))
     throw new SelftestError(
       'a test program ended early; check that free memory is at least 5 times the cache size',
     );
@@ -149,12 +153,8 @@ async function measure({ bytes, ms, ways, hasNeighbours }: Trial, context: Conte
   return nanoseconds;
 }
 
-async function launch(
-  { cpu, bytes, parameters, cache }: Program,
-  context: Context,
-  stack: AsyncDisposableStack,
-) {
-  const { executor, machine, filePath, signal } = context;
+async function allocate(cache: Program['cache'], context: Context, stack: AsyncDisposableStack) {
+  const { machine } = context;
   const attempt = { runId: crypto.randomUUID(), attempt: 1 };
   const allocation = new Allocation(
     { ...attempt, domain: machine.domain.id, ways: 1, sensitive: false, ...cache },
@@ -164,6 +164,16 @@ async function launch(
   const refusal = (cache && (await allocation.acquireWays())) ?? (await allocation.acquireUser());
   const { user, enter, lease } = allocation;
   if (user === null) throw new SelftestError(`a test program got no resources: ${refusal?.message}`);
+  return { attempt, user, enter, lease };
+}
+
+async function launch(
+  { cpu, bytes, parameters, cache }: Program,
+  context: Context,
+  stack: AsyncDisposableStack,
+) {
+  const { executor, filePath, signal } = context;
+  const { attempt, user, enter, lease } = await allocate(cache, context, stack);
   const kill = new AbortController();
   const launched = await executor.launch(
     {
@@ -185,15 +195,11 @@ async function launch(
     AbortSignal.any([kill.signal, signal]),
   );
   if (!launched.ok) throw new SelftestError(`a test program did not start: ${launched.error.message}`);
-  let hasEnded = false;
-  const ended = launched.value.ended.then(() => {
-    hasEnded = true;
-  });
-  stack.defer(() => {
+  stack.defer(async () => {
     kill.abort();
-    return ended;
+    await launched.value.ended;
   });
   if (launched.value.cpus.length === 0)
     throw new SelftestError('programs cannot be pinned to a CPU here; install taskset (util-linux)');
-  return { process: launched.value, lease, hasEnded: () => hasEnded };
+  return { process: launched.value, lease };
 }

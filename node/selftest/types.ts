@@ -1,5 +1,6 @@
 /** The inputs and the report of `fsched selftest cache`. */
 import type { NodeEnforcement } from '../../protocols/schema/capacity.ts';
+import type { Interval } from '../../protocols/schema/interference.ts';
 import type { LlcDomain, Topology } from '../llc/types.ts';
 
 /** The self-test cannot continue on this machine. The message names the remedy. */
@@ -28,18 +29,14 @@ export interface Trial {
   /** The ways of the victim's partition; its neighbours then run in the pool. Null leaves the cache unpartitioned. */
   readonly ways: number | null;
   readonly hasNeighbours: boolean;
+  /** The victim evicts its own data from the cache before each pass through it. */
+  readonly isEvicted?: true;
 }
 
 export interface Testbed {
   readonly machine: Machine;
   /** Returns nanoseconds per step. */
   measure(trial: Trial): Promise<number>;
-}
-
-export interface Interval {
-  readonly median: number;
-  readonly low: number;
-  readonly high: number;
 }
 
 export interface LatencyPoint {
@@ -70,6 +67,11 @@ export interface CacheReport {
    * What the prediction is based on: a benchmark in cache partitions at half the victim's size, or the latency curve.
    */
   readonly predictedFrom: 'partitions' | 'latency';
+  /**
+   * The victim's slowdown when none of its data is cached, which no loss of cache can exceed. It is near 1 if other
+   * virtual machines evict the data anyway.
+   */
+  readonly evicted: Interval;
   readonly maxSlowdown: number;
   readonly scenarios: readonly Scenario[];
   /** Whether the victim stayed within `maxSlowdown` beside its neighbours. */

@@ -1,51 +1,46 @@
 /**
  * The program that the self-test measures. It is JavaScript, so an installed package needs no compiler for it.
  *
- * `chase` follows a random cycle through INPUT_SIZE bytes, one cache line per step, and prints nanoseconds per step.
- * Start-up and warm-up are not timed. `stream` prints a line, and then sweeps INPUT_SIZE bytes until it is killed.
+ * It follows a random cycle through INPUT_SIZE bytes, one cache line per step, and prints nanoseconds per step. With
+ * `evictBytes`, it sweeps that much other memory before each pass. Start-up, warm-up and sweeps are not timed.
  */
 export const WORKLOAD = `
 const { writeSync } = require('node:fs');
-const { mode, ms } = JSON.parse(process.env.FSCHED_PARAMETERS);
+const { ms, evictBytes } = JSON.parse(process.env.FSCHED_PARAMETERS);
 const STRIDE = 16;
 const BATCH = 20000;
 const lines = Math.floor(Number(process.argv[2]) / 64);
 const memory = new Int32Array(lines * STRIDE);
+const other = new Int32Array(evictBytes / 4).fill(1);
 
-function sweep() {
-  for (let i = 0; i < memory.length; i += STRIDE) memory[i] += 1;
-}
-
-function chase(from) {
+function chase(from, steps) {
   let at = from;
-  for (let step = 0; step < BATCH; step++) at = memory[at];
+  for (let step = 0; step < steps; step++) at = memory[at];
   return at;
 }
 
-if (mode === 'stream') {
-  sweep();
-  writeSync(1, 'ready\\n');
-  while (performance.now() < ms) sweep();
-} else {
-  // Sattolo's algorithm yields a single cycle through all lines.
-  for (let i = 0; i < lines; i++) memory[i * STRIDE] = i * STRIDE;
-  for (let i = lines - 1; i > 0; i--) {
-    const other = Math.floor(Math.random() * i) * STRIDE;
-    const next = memory[i * STRIDE];
-    memory[i * STRIDE] = memory[other];
-    memory[other] = next;
-  }
-  let at = 0;
-  for (let steps = 0; steps < lines + 25 * BATCH; steps += BATCH) at = chase(at);
+// Sattolo's algorithm yields a single cycle through all lines.
+for (let i = 0; i < lines; i++) memory[i * STRIDE] = i * STRIDE;
+for (let i = lines - 1; i > 0; i--) {
+  const earlier = Math.floor(Math.random() * i) * STRIDE;
+  const next = memory[i * STRIDE];
+  memory[i * STRIDE] = memory[earlier];
+  memory[earlier] = next;
+}
+let at = 0;
+for (let steps = 0; steps < lines + 25 * BATCH; steps += BATCH) at = chase(at, BATCH);
+const batch = evictBytes > 0 ? lines : BATCH;
+const end = performance.now() + ms;
+let steps = 0;
+let microseconds = 0;
+do {
+  for (let i = 0; i < other.length; i += STRIDE) other[i] += 1;
   // CPU time leaves out the time that other processes take on this CPU.
   const before = process.cpuUsage();
-  const end = performance.now() + ms;
-  let steps = 0;
-  do {
-    at = chase(at);
-    steps += BATCH;
-  } while (performance.now() < end);
+  at = chase(at, batch);
   const { user, system } = process.cpuUsage(before);
-  writeSync(1, (1000 * (user + system)) / steps + ' ' + at + '\\n');
-}
+  microseconds += user + system;
+  steps += batch;
+} while (performance.now() < end || microseconds === 0);
+writeSync(1, (1000 * microseconds) / steps + ' ' + at + '\\n');
 `;

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { describeCacheReport } from '../../../cli/selftest-view.ts';
-import { medianInterval, usableCache } from '../../../node/selftest/analysis.ts';
+import { usableCache } from '../../../node/selftest/analysis.ts';
 import { testCache } from '../../../node/selftest/cache-experiment.ts';
 import type { Machine, Trial } from '../../../node/selftest/types.ts';
+import { medianInterval } from '../../../predictor/intervals.ts';
 import { NeuralModel } from '../../../predictor/model/neural-model.ts';
 
 const MiB = 2 ** 20;
@@ -24,7 +25,7 @@ async function selftest(machine: Partial<Machine>, cacheOf: (trial: Trial) => nu
   let nowMs = 0;
   const measure = async (trial: Trial): Promise<number> => {
     nowMs += trial.ms;
-    return trial.bytes <= cacheOf(trial) ? 20 : 100;
+    return !trial.isEvicted && trial.bytes <= cacheOf(trial) ? 20 : 100;
   };
   await using predictor = await NeuralModel.open();
   const testbed = { machine: { ...MACHINE, ...machine }, measure };
