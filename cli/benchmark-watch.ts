@@ -8,6 +8,8 @@ import { listRuns } from './lookup.ts';
 import { drawCurve } from './plot.ts';
 
 const POLL_MS = 400;
+/** Each request disturbs calls that are being timed beside neighbours. */
+const TRIALS_POLL_MS = 5000;
 
 const isFinished = (run: Run): boolean => run.finished_at !== null;
 
@@ -52,7 +54,9 @@ export class BenchmarkWatch implements AsyncDisposable {
       if (this.#over.signal.aborted) return;
       const { inputSize = runs.at(-1)?.input_size } = this.#options;
       this.#options.draw(describeProgress(runs.filter((run) => run.input_size === inputSize)));
-      await delay(POLL_MS, null, { signal: this.#over.signal }).catch(() => {});
+      await delay(runs[0]?.measure?.trials === undefined ? POLL_MS : TRIALS_POLL_MS, null, {
+        signal: this.#over.signal,
+      }).catch(() => {});
     }
   }
 

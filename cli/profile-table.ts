@@ -58,7 +58,7 @@ function plotInterference({
     ...formatTable(rows, [
       { title: 'NEIGHBOURS', value: ([name]) => name },
       { title: 'SLOWDOWN (95 % CI)', value: ([, slowdown]) => formatInterval(slowdown) },
-      { title: `┌${'─'.repeat(column(1))}1x`, value: ([, slowdown]) => `┤${draw(slowdown, '━', '●')}` },
+      { title: `${' '.repeat(column(1) + 1)}1x`, value: ([, slowdown]) => `┤${draw(slowdown, '━', '●')}` },
     ]),
     `Pressure on others (0 computes, 1 streams): ${pressure ? formatInterval(pressure, '') : 'cannot tell'}`,
   ];

@@ -7,6 +7,12 @@ import { formatPairs, formatTable, wrap } from './table.ts';
 const PLOT_WIDTH = 46;
 const LABEL_WIDTH = 20;
 
+const OVERPREDICTED =
+  'The neighbours did less harm than predicted. The prediction assumes that only they share the victim\'s cache. The CPUs of a virtual machine may be on different caches, which other guests use too. "fsched benchmark" therefore measures each function.';
+
+const isOverpredicted = ({ name, measured, predicted }: Scenario): boolean =>
+  name === 'neighbour' && measured !== null && measured.high < predicted.low;
+
 export function describeCacheReport(report: CacheReport): readonly string[] {
   const { scenarios, withinTarget, maxSlowdown } = report;
   const missing = Map.groupBy(
@@ -31,6 +37,7 @@ export function describeCacheReport(report: CacheReport): readonly string[] {
     '',
     `Within ${maxSlowdown}x beside streaming neighbours?`,
     ...formatPairs(Object.entries(withinTarget).map(([name, verdict]) => [name, verdict.replace('-', ' ')])),
+    ...(scenarios.some(isOverpredicted) ? ['', ...wrap(OVERPREDICTED)] : []),
     ...[...missing].flatMap(([reason, all]) => [
       '',
       ...wrap(`Not measured (${all.map(({ name }) => name).join(', ')}): ${reason}.`),

@@ -10,10 +10,12 @@ const MIN_SLOWDOWN = 1.03;
 const MIN_LOSS_SECONDS = 0.0005;
 /** An interval that includes both no slowdown and this slowdown says nothing. */
 const VAGUE_SLOWDOWN = 1.25;
+/** An interval of pressure that is this wide says nothing. */
+const VAGUE_PRESSURE = 0.75;
 /** A measurement takes precedence over the curve for input sizes within this factor. */
 const NEAR_FACTOR = 4;
-/** The memory traffic of a streaming program in a simulation. On hardware it is higher, so pressure errs high. */
-const STREAMING_BYTES_PER_SECOND = 5e8;
+/** The memory traffic of one core that streams. */
+const STREAMING_BYTES_PER_SECOND = 5e9;
 
 export const BASES = ['measurement', 'curve'] as const;
 
@@ -46,24 +48,30 @@ export function predictInterference(evidence: InterferenceEvidence): PredictedIn
   const trials = applies ? nearest.interference : undefined;
   return {
     sensitivity: sensitivityOf(trials, slowdown && slowdownBesideStreams(slowdown, 1)),
-    pressure: pressureOf(trials?.measured?.pressure ?? null, bytesPerSecond),
+    pressure: pressureOf(trials, bytesPerSecond),
   };
 }
 
 function sensitivityOf(trials: Interference | undefined, byCurve: number | null): Estimate | null {
   const measured = trials && worstSlowdown(trials);
   if (!measured) return byCurve === null ? null : { value: withoutNoise(byCurve), basis: 'curve' };
-  if (measured.low > 1) return { value: withoutNoise(measured.median), basis: 'measurement' };
+  if (isSignificant(measured)) return { value: withoutNoise(measured.median), basis: 'measurement' };
   if (byCurve === null && measured.high > VAGUE_SLOWDOWN) return null;
   // A slowdown that may be noise counts only as far as the curve predicts it too.
   return { value: withoutNoise(Math.min(measured.median, byCurve ?? 1)), basis: 'measurement' };
 }
 
+/** The margin allows for testing two kinds of neighbour, and for noise that lasts several rounds. */
+export const isSignificant = ({ low }: Interval): boolean => low >= 1.02;
+
 const withoutNoise = (slowdown: number): number => (slowdown >= MIN_SLOWDOWN ? slowdown : 1);
 
-function pressureOf(measured: Interval | null, bytesPerSecond: number | null): Estimate | null {
-  if (measured !== null && measured.high - measured.low < 1)
-    return { value: measured.median, basis: 'measurement' };
+function pressureOf(trials: Interference | undefined, bytesPerSecond: number | null): Estimate | null {
+  const measured = trials?.measured?.pressure;
+  // The measurement covers whole calls, but the prediction is for a process while it computes.
+  const busyShare = Math.min(1, trials?.cpuShare ?? 1);
+  if (measured && measured.high - measured.low < VAGUE_PRESSURE * busyShare)
+    return { value: Math.min(1, measured.median / busyShare), basis: 'measurement' };
   if (bytesPerSecond === null) return null;
   return { value: Math.min(1, bytesPerSecond / STREAMING_BYTES_PER_SECOND), basis: 'curve' };
 }

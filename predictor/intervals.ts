@@ -50,7 +50,9 @@ export interface Probe {
  * Returns the function's effect on its neighbours as a fraction of a streaming program's effect (a ratio of means,
  * with the delta method's interval). Null if not even the streaming program has a significant effect.
  */
-export function pressureInterval(probes: readonly Probe[]): Interval | null {
+export function pressureInterval(all: readonly Probe[]): Interval | null {
+  // A coarse CPU clock can report no time at all.
+  const probes = all.filter(({ call, compute, stream }) => Math.min(call, compute, stream) > 0);
   if (probes.length < 2 * MIN_TRIAL_ROUNDS) return null;
   const own = ({ call, compute }: Probe): number => Math.log(call / compute);
   const full = ({ stream, compute }: Probe): number => Math.log(stream / compute);

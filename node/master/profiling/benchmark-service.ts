@@ -40,7 +40,7 @@ import {
   whyNotSimulated,
 } from './profiler-choice.ts';
 import { evaluateRun, type Failure, pointOf, type Reading } from './readings.ts';
-import { hasWarmCalls, trialBudget } from './trial-budget.ts';
+import { CALLS_PER_EXECUTION, hasWarmCalls, trialBudget } from './trial-budget.ts';
 
 /** A simulation times out after this multiple of its expected time, but no sooner than `MIN_SIMULATION_MS`. */
 const TIMEOUT_FACTOR = 3;
@@ -82,7 +82,7 @@ interface BenchmarkJob extends ProfilerChoice {
   readonly hierarchy: Hierarchy | null;
   readonly warmCalls: boolean;
   readonly hasTrials: boolean;
-  /** All jobs of a benchmark share this counter. */
+  /** The jobs that derive from this one share the counter. */
   readonly spent: { calls: number };
 }
 
@@ -133,7 +133,6 @@ export class BenchmarkService {
       ? requireFeature('interference', this.#deps)
       : fail(NO_WARM_CALLS);
     if (request.rounds && !allowed.ok) return allowed;
-    const spent = { calls: 0 };
     const failed = new Map<string, string>();
     const profilersOf = (node: string): readonly string[] =>
       (statusCache.get(node)?.notice.profilers ?? []).filter((name) => !failed.has(name));
@@ -158,7 +157,7 @@ export class BenchmarkService {
         hierarchy: hasHierarchy ? this.#hierarchyOf(choice.value.domain) : null,
         warmCalls,
         hasTrials: allowed.ok,
-        spent,
+        spent: { calls: 0 },
       });
       if (outcome.ok) return outcome.value;
       if (outcome.error.kind === 'request' || request.profiler !== 'auto') return refuse(outcome.error);
@@ -237,7 +236,9 @@ export class BenchmarkService {
   async #addTrials(job: BenchmarkJob, curve: Curve): Promise<Outcome<Curve, string>> {
     const { request, profiler, domain, spent } = job;
     const executions = curve.beyond === null ? curve.points.flatMap(({ seconds }) => seconds).length : 1;
-    const trials = job.hasTrials ? trialBudget(request, profiler, { ...spent, executions }) : 0;
+    // The two runs of the calibration follow the trials.
+    const calls = spent.calls + (domain.isEnforced ? 2 * CALLS_PER_EXECUTION : 0);
+    const trials = job.hasTrials ? trialBudget(request, profiler, { calls, executions }) : 0;
     if (trials === 0) return succeed(curve);
     const skipped = 'it was not measured beside neighbours';
     // A simulation must not wait for the whole cache.

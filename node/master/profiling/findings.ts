@@ -1,5 +1,5 @@
 /** Judges whether cache matters for a function, from its curve and from its trials beside neighbours. Pure. */
-import { worstSlowdown } from '../../../predictor/interference.ts';
+import { isSignificant, worstSlowdown } from '../../../predictor/interference.ts';
 import { gainsFromCache } from '../../../predictor/sensitivity.ts';
 import { CONDITIONS, type Interference } from '../../../protocols/schema/interference.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -34,7 +34,7 @@ export function measuredFinding(name: string, trials: Interference, limit: numbe
       text: `${effect} ${high > 1 ? `by at most ${percent(high)}` : 'by less than a millisecond'}.`,
     };
   const range = `${percent(low)} to ${percent(high)}`;
-  if (low > 1 && median > limit)
+  if (isSignificant(slowdown) && median > limit)
     return { verdict: 'cache-matters', text: `${effect} by ${percent(median)} (${range}).` };
   const remedy =
     (trials.measured?.rounds ?? 0) < ADVISED_ROUNDS

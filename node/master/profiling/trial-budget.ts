@@ -6,7 +6,7 @@ import { outputsOf } from '../functions/function-call.ts';
 import type { BenchmarkRequest } from '../requests.ts';
 
 /** An execution under a cache profiler calls a handler at most this often. Any other execution calls it once. */
-const CALLS_PER_EXECUTION = 8;
+export const CALLS_PER_EXECUTION = 8;
 /** The most executions that a simulation usually takes. */
 const USUAL_EXECUTIONS = 6;
 const USUAL_CALLS = USUAL_EXECUTIONS * CALLS_PER_EXECUTION;

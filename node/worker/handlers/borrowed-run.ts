@@ -8,6 +8,7 @@
 import type { Dispatch, OutputStream } from '../../../protocols/schema/attempt.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
+import { afterUnpaused } from '../../lib/paused-time.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import { type HandlerResponse, headerField, qualifierVariables } from '../../runtimes/protocol.ts';
 import {
@@ -197,7 +198,9 @@ export class BorrowedRun {
   async #callAgain(order: RunOrder, output: Record<OutputStream, RunOutput>): Promise<number | null> {
     if (!this.#process.takesWork) return null;
     const call = { ...order, runId: `${order.runId}-${this.#process.session.served}` };
-    const cancelLimit = this.#clock.after(order.timeLimitMs, () => this.#process.kill());
+    const cancelLimit = afterUnpaused(this.#clock, this.#process.resident?.priority, order.timeLimitMs, () =>
+      this.#process.kill(),
+    );
     const startedAtMs = this.#clock.monotonicMs();
     const ending = await new Promise<Ending>((end) =>
       this.#submit(call, output, () => this.#clock.nowMs() + order.timeLimitMs, end),

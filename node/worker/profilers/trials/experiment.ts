@@ -76,8 +76,8 @@ export class Experiment {
   async run(): Promise<Result> {
     const { alone } = this.#times;
     const outcome = await this.#compare().then((measured) => ({ measured, obstacle: null }), obstructed);
-    if (outcome.obstacle !== 'call-failed') await this.#timeAlone().catch(obstructed);
-    return { ...outcome, aloneSeconds: alone.map((ms) => ms / 1000) };
+    const failure = outcome.obstacle !== 'call-failed' && (await this.#timeAlone().catch(obstructed));
+    return { ...outcome, ...failure, aloneSeconds: alone.map((ms) => ms / 1000) };
   }
 
   async #compare(): Promise<Result['measured']> {

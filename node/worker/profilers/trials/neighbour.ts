@@ -85,7 +85,6 @@ export async function startNeighbour(options: NeighbourOptions): Promise<Neighbo
   const started = await startProcess(() =>
     spawn('taskset', ['-c', cpu, 'chrt', '--idle', 0, ...program].map(String), {
       stdio: ['pipe', 'pipe', 'ignore'],
-      env: {},
       detached: true,
       signal,
       killSignal: 'SIGKILL',

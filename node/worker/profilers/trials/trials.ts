@@ -17,6 +17,8 @@ import { MAX_NEIGHBOURS, type Neighbour, readCores, startNeighbour, type Totals 
 /** Streams cover four times the cache, within these bounds, because a virtual machine may report any size. */
 const MIN_STREAM_BYTES = 64 * 2 ** 20;
 const MAX_STREAM_BYTES = 1024 * 2 ** 20;
+/** Neighbours get only idle CPU time, so one that takes this long to respond shows a busy domain. */
+const RESPONSE_MS = 10_000;
 /** USER_HZ is 100 on x86-64 and arm64. */
 const TICK_MS = 10;
 
@@ -44,6 +46,7 @@ export class Trials implements Pick<Instrument, 'reading'> {
   readonly #options: TrialsOptions;
   readonly #deps: TrialsDependencies;
   readonly #neighbourCpuMs = new Map<Neighbour, number>();
+  readonly #starved = new AbortController();
   #calls = 1;
   #interference: Interference | undefined;
 
@@ -68,7 +71,7 @@ export class Trials implements Pick<Instrument, 'reading'> {
     const result = await new Experiment(maxCalls, {
       ...this.#deps,
       sleep: (ms) => pause(clock, ms, signal),
-      startNeighbours: () => this.#startNeighbours(signal),
+      startNeighbours: () => this.#startNeighbours(AbortSignal.any([signal, this.#starved.signal])),
       otherWorkMs: () =>
         (readBusyMs(domain.cpus) - cpuMs() - sum([...this.#neighbourCpuMs.values()])) / domain.cpus.length,
       call: async () => {
@@ -110,8 +113,9 @@ export class Trials implements Pick<Instrument, 'reading'> {
     using stack = new DisposableStack();
     const start = async (cpu: number, share: number): Promise<Neighbour> => {
       const sizes = { fillBytes: share * cacheBytes, streamBytes: share * streamBytes };
-      const neighbour = stack.use(await startNeighbour({ cpu, ...sizes, limitMs: MAX_CALL_MS, signal }));
-      if (neighbour === null) throw new TrialError('no-neighbours');
+      const neighbour = stack.use(
+        await this.#await(startNeighbour({ cpu, ...sizes, limitMs: MAX_CALL_MS, signal })),
+      );
       // They compete inside the function's partition, which would otherwise protect the function.
       await enter?.(neighbour.pid).catch(() => Promise.reject(new TrialError('no-neighbours')));
       await this.#set([neighbour], 'alone');
@@ -129,11 +133,16 @@ export class Trials implements Pick<Instrument, 'reading'> {
     };
   }
 
+  async #await<T>(response: Promise<T | null>): Promise<T> {
+    const value = await response.finally(this.#deps.clock.after(RESPONSE_MS, () => this.#starved.abort()));
+    if (value === null) throw new TrialError(this.#starved.signal.aborted ? 'busy' : 'no-neighbours');
+    return value;
+  }
+
   async #set(neighbours: readonly Neighbour[], condition: Condition): Promise<Totals> {
     const all = await Promise.all(
       neighbours.map(async (neighbour) => {
-        const totals = await neighbour.set(condition);
-        if (totals === null) throw new TrialError('no-neighbours');
+        const totals = await this.#await(neighbour.set(condition));
         this.#neighbourCpuMs.set(neighbour, totals.cpuMs);
         return totals;
       }),
