@@ -10,7 +10,7 @@ const SLOW: readonly string[] = [
   'unit/{without-launcher,without-mount-template,launcher-arm64}',
   'unit/worker/{archive,borrowed-*,capture,cleanup-retry,command,crash,deployed-run,disk-watch,exhausted}',
   'unit/worker/{interpreters,kill,lanes,launch,like-a-shell,resident,resident-lifecycle,run-*,secret-files}',
-  'unit/worker/{disk-usage,freezer,profilers,server-sandbox,slices,time-sharing,unpacked-run}',
+  'unit/worker/{disk-usage,freezer,neighbour,profilers,server-sandbox,slices,time-sharing,unpacked-run}',
   'unit/worker/{virtual-environment,warm,warm-imports,work-directory}',
   'unit/isolation/{call-protection,closed-programs,cpu-priorities,isolation,latch,memory,no-home,own-users,priority}',
   'unit/isolation/{run-users,sandbox,shared-directories,stopped-killers,uid-claims,uid-sharing,view}',

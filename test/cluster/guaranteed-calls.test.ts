@@ -101,7 +101,7 @@ async function lead(node: DaemonProcess): Promise<void> {
 test('a deploy warns of a missing curve, of emulation, and of a way limit that is too low', async () => {
   const output = await deploy('urgent', '--max-slowdown', '1.05');
   assert.match(output, /urgent has no cache curve/);
-  assert.match(output, /max_slowdown needs resctrl/);
+  assert.match(output, /partitions are only emulated/);
   assert.doesNotMatch(output, /cannot be met/);
   await operator.ok('PUT', '/tenants/small', { limits: { ways: 4 } });
   assert.match(

@@ -161,3 +161,32 @@ test('mistakes in deploying or calling a handler are reported before anything ru
   assert.equal((await (await cluster.master()).post('/functions/a/invoke', {})).status, 409);
   assert.equal((await user.json('runs', '--task', 'a')).total, 0);
 });
+
+test('a benchmark times warm calls within its executions, and its advice keeps the measurement', async () => {
+  await deploy(
+    'warm.py',
+    'import time\ntime.sleep(1)\ndef handler(event):\n    print("called")\n    time.sleep(0.02)\n',
+  );
+  const { profile, recommendation } = await user.json('benchmark', 'warm', '1', ...QUICK);
+  const { task_id, run_id } = (await node.get('/runs')).json.runs[0];
+  assert.equal((await node.get(`/runs?task_id=${task_id}`)).json.runs.length, 1);
+  assert.equal((await node.get(`/runs/${run_id}`)).json.result.stdout, 'called\n'.repeat(3));
+  assert.deepEqual(
+    [profile.calls, profile.interference.obstacle, profile.points[0].seconds.length],
+    [3, 'few-calls', 2],
+  );
+  assert.ok(profile.points[0].mean_seconds < 1);
+  const updated = await user.json(...recommendation.command.split(' ').slice(1));
+  assert.deepEqual((await node.get(`/tasks/${updated.task_id}`)).json.profiles, [profile]);
+});
+
+test('a benchmark survives a handler that fails or hangs when it is called again', async () => {
+  for (const action of ['raise KeyError()', 'time.sleep(600)']) {
+    await deploy(
+      'once.py',
+      `import time\nseen = []\ndef handler(event):\n    if seen: ${action}\n    seen.append(1)\n`,
+    );
+    const { profile } = await user.json('benchmark', 'once', '1', '--time-limit', '3s', ...QUICK);
+    assert.deepEqual([profile.calls, profile.interference.obstacle], [undefined, 'call-failed']);
+  }
+});

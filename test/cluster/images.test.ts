@@ -81,6 +81,11 @@ test('a private image that exposes a port runs as a server, with the image as it
   assert.deepEqual((await other.ok('GET', '/registries')).registries, []);
 });
 
+test('a benchmark times the warm calls of an image', { skip }, async () => {
+  const { profile } = await user.json('benchmark', 'app', '--event', '{}');
+  assert.equal(profile.interference.alone_seconds.length, 4);
+});
+
 test('release and one-off commands run in the image, which needs no shell for them', { skip }, async () => {
   assert.match(await user.fails(1, 'update', 'app', '--release', 'probe a && probe b'), /\/bin\/sh/);
   const { stderr } = await user.run('update', 'app', '--release', 'probe migrate');

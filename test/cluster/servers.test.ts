@@ -105,6 +105,7 @@ test('an error status fails the call, and a server that exits is replaced', asyn
 test('a benchmark starts its own server process', async () => {
   const { profile } = await user.json('benchmark', 'api', '--event', '{}', '--executions', '2');
   assert.notEqual(profile.profiler ?? assert.fail(), 'cachegrind');
+  assert.equal(profile.interference.alone_seconds.length, 2);
 });
 
 test('with --network, a new version starts beside the old one, and its port is private or the deploy warns', async () => {

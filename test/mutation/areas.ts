@@ -333,6 +333,22 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'runtimes/web-application',
     ],
   },
+  sensitivity: {
+    sources: [
+      'predictor/{interference,intervals}.ts',
+      'node/worker/profilers/trials/experiment.ts',
+      'node/master/profiling/{findings,recommendation,resource-advice,trial-budget}.ts',
+    ],
+    partly: {
+      sources: ['node/master/profiling/{benchmark-service,profile-notes}.ts'],
+      mentioning: /[tT]rials|interference|rounds/,
+    },
+    tests: [
+      'predictor/interference',
+      'worker/trials',
+      'master/profiling/{benchmark-handlers,recommendation}',
+    ],
+  },
   scaling: {
     sources: [
       'node/worker/functions/{function-site,local-scaling,site-queue,site-scaler,budget}.ts',

@@ -4,7 +4,6 @@ import { describeCacheReport } from '../../../cli/selftest-view.ts';
 import { usableCache } from '../../../node/selftest/analysis.ts';
 import { testCache } from '../../../node/selftest/cache-experiment.ts';
 import type { Machine, Trial } from '../../../node/selftest/types.ts';
-import { medianInterval } from '../../../predictor/intervals.ts';
 import { NeuralModel } from '../../../predictor/model/neural-model.ts';
 
 const MiB = 2 ** 20;
@@ -68,11 +67,15 @@ test('the cache self-test finds the usable cache of a one-core VM, and lists wha
   assert.equal(usableCache(report.latency.slice(-4), MiB), null);
 });
 
-test('the confidence interval of a median uses the ranks of the sign test', () => {
-  const ranks = (count: number) => medianInterval(Array.from({ length: count }, (_, i) => count - i));
-  assert.deepEqual([6, 10, 100].map(ranks), [
-    { median: 3.5, low: 1, high: 6 },
-    { median: 5.5, low: 2, high: 9 },
-    { median: 50.5, low: 40, high: 61 },
-  ]);
+test('the cache self-test predicts no slowdown for a victim whose data other guests evict anyway', async () => {
+  const predicted = async (laterBytes: number) => {
+    let hasBegun = false;
+    const { scenarios } = await selftest({ enforcement: 'unenforced' }, ({ hasNeighbours }) => {
+      hasBegun ||= hasNeighbours;
+      return hasBegun ? laterBytes : 8 * MiB;
+    });
+    return scenarios.find(({ name }) => name === 'neighbour')?.predicted.median ?? 0;
+  };
+  assert.ok((await predicted(8 * MiB)) > 1.4);
+  assert.equal(await predicted(MiB), 1);
 });

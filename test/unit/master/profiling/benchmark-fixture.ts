@@ -37,6 +37,7 @@ export interface RunOutcome {
   readonly state?: RunState;
   readonly seconds?: number;
   readonly calls?: number;
+  readonly interference?: Measurement['interference'];
   readonly error?: string;
   readonly enforcement?: RunResult['enforcement'];
   readonly processes?: ProcessCensus;
@@ -175,6 +176,7 @@ export class Bench {
             seconds,
             counts,
             processes,
+            ...(ending.interference && { interference: ending.interference }),
             ...(curve && { curve }),
             ...(ending.calls && { calls: ending.calls }),
           }

@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { trialBudget } from '../../../../node/master/profiling/trial-budget.ts';
+import type { BenchmarkRequest } from '../../../../node/master/requests.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
+import { BUSY, trialsOf } from '../../../builders/interference.ts';
 import { TASK } from '../../state/fixtures.ts';
-import { Bench, MIB, withCurve } from './benchmark-fixture.ts';
+import { Bench, DOMAIN, MIB, withCurve } from './benchmark-fixture.ts';
 
 const deployment = {
   handler: { runtime: 'python', file: 'app.py', name: 'handler' },
@@ -77,4 +80,80 @@ test('a benchmark needs an input size for a plain program, with sizeFrom, and be
   assert.equal(await fromEvent(withHandler(4, { settings: { sizeFrom: 'n' } }), '{"rows":1}'), 'BAD_REQUEST');
   assert.equal(await fromEvent(withHandler(3), '{"rows":1}'), 'CONFLICT');
   assert.deepEqual((await fromEvent(withHandler(3), '{}'))[0], ['cachegrind', 0, undefined]);
+});
+
+const TRIALS = trialsOf([1.2, 1.3, 1.4]);
+
+/** Benchmarks a handler whose runtime makes as many calls as it may. */
+async function withTrials(request: Partial<BenchmarkRequest>, bench = withHandler(6), interference = TRIALS) {
+  let calls = 0;
+  bench.execute = (measure) => {
+    const made = measure?.warmCalls ? 8 : 1 + (measure?.trials ?? 0);
+    calls += made;
+    return {
+      ...withCurve(measure),
+      enforcement: 'enforced',
+      calls: made,
+      ...(measure?.trials && { interference }),
+    };
+  };
+  const answer = await bench.benchmark({
+    taskId: 'handler',
+    command: null,
+    profiler: 'wallclock',
+    ...request,
+  });
+  return answer.ok ? { calls, profile: answer.value } : { calls, code: answer.error.code };
+}
+
+test('wallclock times only warm calls of a handler, within the executions unless rounds are given', async () => {
+  const { calls, profile } = await withTrials({});
+  assert.deepEqual(
+    [calls, profile?.points, profile?.interference, profile?.note],
+    [17, [{ ways: 16, seconds: TRIALS.aloneSeconds }], TRIALS, null],
+  );
+  assert.equal((await withTrials({ executions: 2 })).calls, 3);
+  assert.equal((await withTrials({ executions: 2, rounds: 10 })).calls, 41);
+});
+
+test('a simulation adds trials within its usual calls, and does not wait for an enforced cache', async () => {
+  const simulate = (freeWays: number, request: Partial<BenchmarkRequest> = {}) => {
+    const bench = withHandler(6);
+    bench.domains = [{ ...DOMAIN, isEnforced: true, freeWays }];
+    return withTrials({ profiler: 'cachegrind', ...request }, bench);
+  };
+  const { calls, profile } = await simulate(16);
+  assert.deepEqual([calls, profile?.profiler, profile?.interference], [48, 'cachegrind', TRIALS]);
+  for (const { profile } of [await simulate(8), await simulate(16, { rounds: 0 })])
+    assert.deepEqual([profile?.profiler, profile?.interference], ['cachegrind', undefined]);
+});
+
+test('trials get only the calls of unused executions', () => {
+  const left = (executions: number | null, used: number) =>
+    trialBudget({ executions }, 'resctrl', { executions: used, calls: 1 + 8 * used });
+  assert.deepEqual([left(2, 2), left(3, 2), left(null, 1), left(null, 48)], [0, 7, 47, 0]);
+  assert.equal(trialBudget({ executions: null }, 'cachegrind', { executions: 9, calls: 10 }), 47);
+  assert.equal(trialBudget({ executions: null }, 'wallclock', { executions: 0, calls: 1 }), 15);
+});
+
+test('trials need feature level 6 and warm calls, and rounds are refused without them', async () => {
+  for (const [bench, code] of [
+    [withHandler(5), 'CONFLICT'],
+    [withHandler(6, { deployment: { handler: null, dependencies: null } }), 'UNPROCESSABLE'],
+    [withHandler(6, { settings: { outputs: ['out'] } }), 'UNPROCESSABLE'],
+  ] as const) {
+    assert.deepEqual(await withTrials({ rounds: 4 }, bench), { calls: 0, code });
+    assert.ok((await withTrials({}, bench)).profile);
+    assert.ok(bench.plans.every(({ measure }) => measure?.trials === undefined));
+  }
+});
+
+test('a benchmark on a busy node retains an earlier measurement, and says so', async () => {
+  const bench = withHandler(6);
+  assert.deepEqual((await withTrials({}, bench, BUSY)).profile?.interference, BUSY);
+  await withTrials({}, bench, trialsOf([1, 1, 1]));
+  await withTrials({}, bench);
+  const { profile } = await withTrials({}, bench, BUSY);
+  assert.deepEqual(profile?.interference, TRIALS);
+  assert.match(profile?.note ?? '', /earlier.*busy/);
 });

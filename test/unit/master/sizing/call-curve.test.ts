@@ -8,6 +8,7 @@ import type { RunSpec } from '../../../../protocols/schema/run.ts';
 import type { Profile } from '../../../../protocols/schema/task.ts';
 import { profileOf } from '../../../builders/entities.ts';
 import { handlerTask } from '../../../builders/handler-task.ts';
+import { trialsOf } from '../../../builders/interference.ts';
 import { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { silentLogger as logger } from '../../../support/silent-logger.ts';
 import { assignment, spec } from '../../state/fixtures.ts';
@@ -47,6 +48,7 @@ function blockWith(changes: Partial<RunSpec>) {
       slowdowns: () => null,
       memoryStallShare: () => 0,
     },
+    interference: (...run) => planner.interference(...run),
     callCurve: (...block) => planner.callCurve(...block),
   });
   apply({ type: 'task-create', task: handlerTask('f') });
@@ -72,7 +74,12 @@ function blockWith(changes: Partial<RunSpec>) {
     const task = { ...handlerTask('f'), settings: maxSlowdown === undefined ? {} : { maxSlowdown } };
     return planner.guaranteedWays(task, block.spec, { ways: 16, wayBytes: 1024, reservedWays });
   };
-  return { benchmark, curve, need };
+  const interference = (run: Partial<RunSpec> = {}) => {
+    const order = dispatcher.buildDispatch({ ...block.spec, ...run }, block.assignment);
+    assert.ok(order.ok);
+    return [order.value.sensitivity, order.value.pressure];
+  };
+  return { benchmark, curve, need, interference };
 }
 const NONE = [undefined, undefined];
 
@@ -103,4 +110,13 @@ test('a slowdown limit needs all ways without a curve, fewer with one, and none 
     benchmark({ points, measuredAtMs: 99 });
     assert.deepEqual([need(1.05), need(1.05, 2)], [16, null]);
   }
+});
+
+test('instances and runs get the sensitivity and pressure of the latest benchmark, but commands do not', () => {
+  const { benchmark, interference } = blockWith({});
+  assert.deepEqual(interference(), [undefined, undefined]);
+  benchmark({ profiler: 'wallclock', interference: trialsOf([1.2, 1.3, 1.4], [0.4, 0.5, 0.6]) });
+  for (const run of [{}, { id: 'run' }, { sizeGuess: { field: null } }])
+    assert.deepEqual(interference(run), [1.3, 0.5]);
+  assert.deepEqual(interference({ id: 'run', purpose: 'exec' }), [undefined, undefined]);
 });

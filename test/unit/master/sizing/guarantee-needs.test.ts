@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { missingForGuarantee } from '../../../../node/master/sizing/guarantee-needs.ts';
+import { BUSY, trialsOf } from '../../../builders/interference.ts';
 
 const TASK = { name: 'f', settings: { maxSlowdown: 1.05 } };
 const READY = {
@@ -24,4 +25,12 @@ test('a deployment with a slowdown limit warns of each thing that is missing for
     assert.equal(warnings.length, 1);
     assert.match(warnings[0] ?? '', cause);
   }
+});
+
+test('without partitions, a slowdown limit needs only a known sensitivity', () => {
+  const facts = { ...READY, nodes: [{ enforcement: 'unenforced' }], neededWays: null } as const;
+  const timed = (interference: typeof BUSY) =>
+    missingForGuarantee(TASK, { ...facts, profiles: [{ profiler: 'wallclock', interference }] });
+  assert.deepEqual([missingForGuarantee(TASK, facts), timed(trialsOf([1, 1, 1]))], [[], []]);
+  assert.match(timed(BUSY).join(), /CPU priority.*fsched benchmark f/);
 });
