@@ -15,7 +15,7 @@ const VAGUE_PRESSURE = 0.75;
 /** A measurement takes precedence over the curve for input sizes within this factor. */
 const NEAR_FACTOR = 4;
 /** The memory traffic of one core that streams. */
-const STREAMING_BYTES_PER_SECOND = 5e9;
+export const STREAMING_BYTES_PER_SECOND = 4e9;
 
 export const BASES = ['measurement', 'curve'] as const;
 

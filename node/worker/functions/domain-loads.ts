@@ -1,10 +1,9 @@
 /** What the calls of all functions, and the runs, currently ask of each LLC domain of this node. */
+import { STREAMING_BYTES_PER_SECOND } from '../../../predictor/interference.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import { claimPath, divideCpus } from '../isolation/priority/cpu-shares.ts';
 
-/** The memory traffic of one CPU that only streams, in bytes per second. */
-const STREAMING_BYTES_PER_SECOND = 4e9;
 /** Runs last seconds, so their traffic is read at most this often. */
 const RUNS_MS = 100;
 /** Hundreds of sites may ask for their share many times a second, so the shares are computed at most this often. */

@@ -39,7 +39,7 @@ test('the curve predicts what was not measured', () => {
   assert.deepEqual(predict(BUSY), { sensitivity: null, pressure: null });
   const { sensitivity, pressure } = predict(BUSY, { slowdown: STEEP, bytesPerSecond: 1e9 });
   assert.ok(sensitivity?.basis === 'curve' && sensitivity.value > 2 && sensitivity.value < 3);
-  assert.deepEqual(pressure, { value: 0.2, basis: 'curve' });
+  assert.deepEqual(pressure, { value: 0.25, basis: 'curve' });
   assert.equal(predict({ ...trialsOf([1, 1, 1], [0.3, 0.4, 0.5]), cpuShare: 0.5 }).pressure?.value, 0.8);
   const heavy = { bytesPerSecond: 1e10 };
   assert.equal(predict(trialsOf([1, 1, 1], [0.2, 0.4, 0.6]), heavy).pressure?.value, 0.4);

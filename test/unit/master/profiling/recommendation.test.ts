@@ -74,6 +74,7 @@ test('the verdict is cache-does-not-matter for a flat curve, but a handler must 
     ['cache-does-not-matter', 'fsched update f --max-slowdown 1.05', null],
   );
   const profiles = [profileOf({ taskId: 't', profiler: 'cachegrind', inputSize: 5 })];
+  assert.match(advice(FLAT, { profiles }).message, /start-up/);
   assert.equal(advice(FLAT, { profiles }).verdict, 'cannot-tell');
   assert.equal(advice(FLAT, { profiles, task: { name: 'plain' } }).verdict, 'cache-does-not-matter');
 });
@@ -109,7 +110,8 @@ test('trials give a verdict without a curve, unless they are noisy or obstructed
     [trialsOf([0.9, 1, 1.05]), 'cache-does-not-matter', /at most 5 %/],
     [trialsOf([0.9, 1.3, 1.6]), 'cannot-tell', /noisy.*--rounds 50 .* 201 calls/],
     [trialsOf([1.02, 1.04, 1.1]), 'cannot-tell', /noisy/],
-    [BUSY, 'cannot-tell', /busy/],
+    [BUSY, 'cannot-tell', /was busy/],
+    [{ ...BUSY, obstacle: 'one-core' }, 'cannot-tell', /second core/],
   ] as const) {
     const found = timed(trials);
     assert.deepEqual([found.verdict, found.measuredVerdict], [verdict, verdict]);
