@@ -2,9 +2,6 @@
 import type { CacheUse, CounterSummary } from '../../../protocols/schema/run.ts';
 import type { DomainCounters } from '../resctrl/occupancy.ts';
 
-/** Counters are read a few milliseconds before the clock, so a rate over a shorter time can be far too high. */
-const MIN_SECONDS = 1;
-
 export class CounterHistory {
   readonly #occupancy = new Summary();
   readonly #total = new Rate();
@@ -30,12 +27,6 @@ export class CounterHistory {
     this.#local.restart();
   }
 
-  /** Mean memory traffic in bytes per second; 0 until enough time has been sampled. */
-  get bandwidth(): number {
-    const { summary } = this.#total;
-    return summary.weight < MIN_SECONDS ? 0 : (summary.value()?.mean ?? 0);
-  }
-
   summary(): CacheUse {
     return {
       samples: this.#samples,
@@ -57,10 +48,6 @@ class Summary {
     this.#peak = Math.max(this.#peak, value);
     this.#sum += value * weight;
     this.#weight += weight;
-  }
-
-  get weight(): number {
-    return this.#weight;
   }
 
   value(): CounterSummary | null {

@@ -38,11 +38,8 @@ export interface OwnGroupsParts {
   readonly freeGroup: (isForGuarantee: boolean) => Promise<boolean>;
   /** The number of CLOSIDs that guaranteed cache classes use. */
   readonly guaranteedClasses: () => number;
-  /**
-   * Returns the memory bandwidth limit of a run with a partition, in percent, or null for no limit. The function
-   * itself is null if limits are disabled.
-   */
-  readonly percentFor: ((lease: HeldLease) => number | null) | null;
+  /** See `PartitionManagerOptions`. */
+  readonly runBandwidth: boolean;
 }
 
 type SpanIn = (domain: DomainState) => Span | null | undefined;
@@ -254,9 +251,9 @@ export class OwnGroups {
 
   /** Sets the bandwidth limit of a lease that has just got its partition. */
   async limitRun(lease: HeldLease): Promise<void> {
-    const { fs, topology, percentFor } = this.#parts;
-    const wanted = percentFor?.(lease) ?? null;
-    if (wanted === null || lease.group === null) return;
+    const { fs, topology, runBandwidth } = this.#parts;
+    if (!runBandwidth || !lease.isBestEffort || !lease.neededBandwidth || lease.group === null) return;
+    const wanted = (UNLIMITED_PERCENT * RUN_BYTES_PER_SECOND) / lease.neededBandwidth;
     const held = await enforceableBandwidth(wanted, fs, topology);
     if (!held.ok || held.value === UNLIMITED_PERCENT) return;
     const isSet = await this.#limit(lease.group, held.value, (domain) => domain === lease.domain);
@@ -291,6 +288,8 @@ export class OwnGroups {
 
 const BANDWIDTH = 'MB';
 const UNLIMITED_PERCENT = 100;
+/** About one core's share of a large socket's bandwidth. A heavier run is throttled in proportion. */
+const RUN_BYTES_PER_SECOND = 2e9;
 
 async function readBandwidth(fs: ResctrlFs, group: string) {
   const lines = parseSchemata(await fs.read(inGroup(group, 'schemata')));
@@ -300,12 +299,12 @@ async function readBandwidth(fs: ResctrlFs, group: string) {
 /** Adjusts the pool's limits to what the machine supports. Warns if a pool or run bandwidth limit is unsupported. */
 export async function enforceableLimits(
   limits: PoolLimits,
-  { fs, topology, logger, percentFor }: Pick<OwnGroupsParts, 'fs' | 'topology' | 'logger' | 'percentFor'>,
+  { fs, topology, logger, runBandwidth }: Pick<OwnGroupsParts, 'fs' | 'topology' | 'logger' | 'runBandwidth'>,
 ): Promise<PoolLimits> {
   const { bandwidthPercent: wanted } = limits;
-  if (wanted === null && percentFor === null) return limits;
+  if (wanted === null && !runBandwidth) return limits;
   const held = await enforceableBandwidth(wanted ?? UNLIMITED_PERCENT, fs, topology);
-  if (percentFor !== null && !held.ok) logger.warn({}, `runs have no bandwidth limit: ${held.error}`);
+  if (runBandwidth && !held.ok) logger.warn({}, `runs have no bandwidth limit: ${held.error}`);
   if (wanted === null) return limits;
   if (held.ok) return { ...limits, bandwidthPercent: held.value };
   logger.warn({ wanted }, `the shared pool has no bandwidth limit: ${held.error}`);
@@ -314,7 +313,7 @@ export async function enforceableLimits(
 
 /**
  * Raises a bandwidth limit in percent to the hardware's minimum, and rounds it up to the hardware's granularity. Fails
- * with a message if the machine has no percentage-based memory bandwidth allocation (MBA).
+ * with a message if the machine has no percentage-based memory bandwidth allocation (MBA) for single threads.
  */
 async function enforceableBandwidth(
   wanted: number,
@@ -326,6 +325,10 @@ async function enforceableBandwidth(
   // Values above 100 are not percentages: AMD uses units of 1/8 GB/s, and a mount with mba_MBps uses MB/s.
   if ([...root.values.values()].some((value) => value > UNLIMITED_PERCENT))
     return fail('memory bandwidth is not allocated in percent here');
+  if (mba.throttlesSiblings)
+    return fail(
+      'a limit would also throttle the SMT sibling, because thread_throttle_mode is not per-thread',
+    );
   const step = Math.max(1, mba.granularity);
   const rounded = Math.ceil(Math.max(wanted, mba.minBandwidth) / step) * step;
   return succeed(Math.min(UNLIMITED_PERCENT, rounded));

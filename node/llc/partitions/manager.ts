@@ -44,7 +44,7 @@ export interface PartitionManagerOptions {
   /** The size and bandwidth limits of the shared pool. @default DEFAULT_POOL_LIMITS */
   readonly pool?: PoolLimits;
   /**
-   * Whether a run in a partition is limited to the memory bandwidth that the run is expected to need.
+   * Whether a best-effort run with heavy memory traffic is throttled while it has a partition to itself.
    * @default false
    */
   readonly runBandwidth?: boolean;
@@ -84,8 +84,6 @@ const DEFAULTS = {
   maintenanceMs: 1000,
   emulated: false,
 };
-/** The factor by which a bandwidth limit exceeds a run's need, because peak bandwidth exceeds the mean. */
-const BANDWIDTH_HEADROOM = 1.5;
 const SHORTAGE: Readonly<Record<Shortage, string>> = {
   CLOSID: 'other programs hold all classes of service (CLOSIDs)',
   RMID: 'all monitoring ids (RMIDs) are in use',
@@ -99,8 +97,6 @@ export class PartitionManager implements Partitions {
   readonly #accounts: Accounts;
   readonly #monitor: MountMonitor;
   readonly #classes: CacheClasses;
-  /** The best observed lower bound on one CPU's memory bandwidth, in bytes per second; 0 before any observation. */
-  #cpuBandwidth = 0;
   /** The startup or maintenance round in progress. */
   #round: Promise<void> | null = null;
   #cancelTimer: Cancel = () => {};
@@ -110,12 +106,11 @@ export class PartitionManager implements Partitions {
     this.#options = { ...DEFAULTS, ...options };
     this.#dependencies = dependencies;
     this.#names = new GroupNames(dependencies.nodeId);
-    const { reserveWays, pool: limits, runBandwidth } = this.#options;
+    const { reserveWays, pool: limits } = this.#options;
     this.#accounts = new Accounts({ topology: dependencies.topology, reserveWays, limits });
-    const percentFor = runBandwidth ? (lease: HeldLease) => this.#percentFor(lease) : null;
     this.#classes = new CacheClasses(this.#options, { ...dependencies, monitor: () => this.#monitor });
     this.#monitor = new MountMonitor(
-      { ...this.#options, limits, percentFor },
+      { ...this.#options, limits },
       { ...dependencies, names: this.#names, functions: this.#classes },
     );
   }
@@ -333,28 +328,10 @@ export class PartitionManager implements Partitions {
       const own = counters.find(({ domain }) => domain === lease.domain);
       if (own === undefined) return;
       lease.counters[as](clock.monotonicMs(), own);
-      this.#learn(lease);
     } catch (error) {
       if (!(error instanceof ResctrlError)) throw error;
       // Ignore the error, because the next maintenance round diagnoses the problem.
     }
-  }
-
-  /**
-   * Estimates one CPU's memory bandwidth, because the hardware throttles each CPU separately (kernel documentation,
-   * filesystems/resctrl.rst: four threads at 10 % get four times the bandwidth of one thread). The number of CPUs that
-   * a run kept busy is unknown, so the run's traffic is divided by all CPUs of the domain. The estimate is thus a
-   * lower bound, and the resulting limits are too generous rather than too strict.
-   */
-  #learn({ domain, bandwidthPercent, counters }: HeldLease): void {
-    const cpus = this.#dependencies.topology.domains.find(({ id }) => id === domain)?.cpus.length ?? 0;
-    if (bandwidthPercent !== null || cpus === 0) return;
-    this.#cpuBandwidth = Math.max(this.#cpuBandwidth, counters.bandwidth / cpus);
-  }
-
-  #percentFor({ neededBandwidth: needed }: HeldLease): number | null {
-    if (needed === null || this.#cpuBandwidth === 0) return null;
-    return (100 * BANDWIDTH_HEADROOM * needed) / this.#cpuBandwidth;
   }
 
   async #stop(): Promise<void> {

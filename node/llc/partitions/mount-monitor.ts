@@ -9,7 +9,7 @@ import type { Topology } from '../types.ts';
 import { Mount, type MountParts } from './mount.ts';
 import { isAbsent, messageOf } from './survey.ts';
 
-export interface MountMonitorOptions extends Pick<MountParts, 'reserveWays' | 'limits' | 'percentFor'> {
+export interface MountMonitorOptions extends Pick<MountParts, 'reserveWays' | 'limits' | 'runBandwidth'> {
   readonly emulated: boolean;
 }
 
@@ -115,7 +115,7 @@ export class MountMonitor {
   /** Tries to open the mount. A missing mount is not an error, because resctrl may be mounted later. */
   async open(): Promise<void> {
     const { fs, logger, topology, names, threadsOf, listFamilies, note, functions } = this.#dependencies;
-    const { reserveWays, limits, percentFor, emulated } = this.#options;
+    const { reserveWays, limits, runBandwidth, emulated } = this.#options;
     try {
       // Check for the mount before taking the lock, which is more expensive. A node may poll here indefinitely.
       if ((await readIfThere(fs, 'schemata')) === null)
@@ -128,7 +128,7 @@ export class MountMonitor {
           return this.#markUnavailable(
             `resctrl has ${ways} ways, more than this node detected at startup: restart it`,
           );
-        const parts = { fs, logger, topology: read.value, names, note, percentFor, functions };
+        const parts = { fs, logger, topology: read.value, names, note, runBandwidth, functions };
         const mount = await Mount.open({ ...parts, threadsOf, listFamilies, limits, reserveWays });
         this.#phase = { name: 'holding', mount };
         const fields = { domains: read.value.domains.length, ways };

@@ -23,7 +23,7 @@ import { type ListFamilies, readTasks, type ThreadsOf } from './tasks.ts';
 import { unenforced } from './types.ts';
 import { type Functions, UnownedWays } from './unowned-ways.ts';
 
-export interface MountParts extends Pick<OwnGroupsParts, 'percentFor'> {
+export interface MountParts extends Pick<OwnGroupsParts, 'runBandwidth'> {
   readonly fs: ResctrlFs;
   readonly logger: Logger;
   readonly topology: ResctrlTopology;

@@ -25,7 +25,12 @@ export interface ResctrlTopology {
   /** The most groups that can exist, including the root group: the minimum over all enabled resources. */
   readonly closids: number;
   /** The limits of memory bandwidth allocation in percent, or null if the machine lacks that feature. */
-  readonly mba: { readonly minBandwidth: number; readonly granularity: number } | null;
+  readonly mba: {
+    readonly minBandwidth: number;
+    readonly granularity: number;
+    /** Whether cores have several threads, which cannot have different limits. */
+    readonly throttlesSiblings: boolean;
+  } | null;
 }
 
 export interface TopologyFailure {
@@ -62,7 +67,7 @@ export async function readResctrlTopology(
     minWays: Math.max(1, Number(minBits)),
     shareableBits: Number.parseInt(shareable ?? '0', 16),
     closids: await readClosids(fs, resources),
-    mba: resources.includes('MB') ? await readMba(fs) : null,
+    mba: resources.includes('MB') ? await readMba(fs, sysfs) : null,
   });
 }
 
@@ -115,10 +120,16 @@ async function readClosids(fs: ResctrlFs, resources: readonly string[]): Promise
   return Math.min(...counts.filter((count) => count !== null).map(Number));
 }
 
-async function readMba(fs: ResctrlFs): Promise<ResctrlTopology['mba']> {
-  const [minBandwidth, granularity] = await Promise.all([
+async function readMba(fs: ResctrlFs, sysfs: Pick<Topology, 'domains'>): Promise<ResctrlTopology['mba']> {
+  const [minBandwidth, granularity, mode] = await Promise.all([
     fs.read('info/MB/min_bandwidth'),
     fs.read('info/MB/bandwidth_gran'),
+    readIfThere(fs, 'info/MB/thread_throttle_mode'),
   ]);
-  return { minBandwidth: Number(minBandwidth), granularity: Number(granularity) };
+  const hasSmt = sysfs.domains.some(({ cores }) => cores !== undefined);
+  return {
+    minBandwidth: Number(minBandwidth),
+    granularity: Number(granularity),
+    throttlesSiblings: hasSmt && mode?.trim() !== 'per-thread',
+  };
 }

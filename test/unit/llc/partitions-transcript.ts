@@ -13,7 +13,7 @@ const KINDS: Record<string, object> = {
   guaranteed: { exclusive: true },
   'best-effort': { yields: { wanted: 4, waiting: 0 } },
   hungry: { slowdowns: Array.from({ length: 12 }, (_, ways) => 2.1 - ways / 10) },
-  light: { bandwidthBytesPerSecond: 1 },
+  heavy: { bandwidthBytesPerSecond: 20e9 },
   far: { domain: 8 },
 };
 

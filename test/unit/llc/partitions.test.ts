@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { DEFAULT_POOL_LIMITS } from '../../../node/llc/allocation/types.ts';
-import type { PartitionManager } from '../../../node/llc/partitions/manager.ts';
 import type { Lease } from '../../../node/llc/partitions/types.ts';
 import { ResctrlError } from '../../../node/llc/resctrl/port.ts';
 import { freeWaysOf, inGroupOf, Rig, type RigOptions, redetect, take } from './partitions-rig.ts';
@@ -222,27 +221,10 @@ describe('the pool', () => {
 describe('the memory bandwidth of a run', () => {
   const MBA = { closids: 8, minBandwidth: 10, granularity: 10 };
 
-  /** Creates a node that has measured a memory bandwidth of 1 GB/s on each of two CPUs. */
-  async function warmedUp(rig: Rig, counter: { moved: number }): Promise<PartitionManager> {
-    const node = await rig.node();
-    const first = await take(rig, node, { bandwidthBytesPerSecond: 1 });
-    await node.enter(first, rig.processes.fork());
-    counter.moved += 2e9;
-    rig.clock.advance(1000);
-    await node.observe(first);
-    await node.release(first);
-    assert.equal(first.bandwidthPercent, null, 'nothing had been seen');
-    return node;
-  }
+  const HEAVY = { yields: { wanted: 2, waiting: 0 }, bandwidthBytesPerSecond: 4e9 };
 
-  function rigWith(counter: { moved: number }, options: RigOptions = {}): Rig {
-    return new Rig({
-      counters: (query) => (query.counter === 'mbm_total_bytes' ? counter.moved : null),
-      manager: { runBandwidth: true },
-      ...options,
-      machine: { mba: MBA, ...options.machine },
-    });
-  }
+  const rigWith = (options: RigOptions = {}): Rig =>
+    new Rig({ manager: { runBandwidth: true }, ...options, machine: { mba: MBA, ...options.machine } });
 
   const bandwidth = async (rig: Rig, { group }: Lease) =>
     /MB:0=\s*(\d+);8=\s*(\d+)/
@@ -250,61 +232,53 @@ describe('the memory bandwidth of a run', () => {
       ?.slice(1)
       .map(Number);
 
-  test("a run's bandwidth is limited to 1.5 times its need, only in its domain and during its lifetime", async () => {
-    const counter = { moved: 0 };
-    await using rig = rigWith(counter);
-    const node = await warmedUp(rig, counter);
-    for (const [needed, percent] of [
-      [200e6, 30],
-      [201e6, 40],
-      [0, 10],
-      [700e6, null],
-      [undefined, null],
+  test('only a heavy best-effort run is limited, and only in its domain and during its lifetime', async () => {
+    await using rig = rigWith();
+    const node = await rig.node();
+    for (const [request, percent] of [
+      [HEAVY, 50],
+      [{ ...HEAVY, bandwidthBytesPerSecond: 3.9e9 }, 60],
+      [{ ...HEAVY, bandwidthBytesPerSecond: 99e9 }, 10],
+      [{ ...HEAVY, bandwidthBytesPerSecond: 5e6 }, null],
+      [{ ...HEAVY, bandwidthBytesPerSecond: undefined }, null],
+      [{ ...HEAVY, sensitive: false }, null],
+      [{ bandwidthBytesPerSecond: 5e6 }, null],
+      [{ bandwidthBytesPerSecond: 4e9 }, null],
     ] as const) {
-      const lease = await take(rig, node, { bandwidthBytesPerSecond: needed });
-      assert.deepEqual([lease.enforcement, lease.bandwidthPercent], ['enforced', percent]);
+      const lease = await take(rig, node, request);
       assert.deepEqual(
-        await bandwidth(rig, lease),
-        [percent ?? 100, 100],
-        `${needed}: no limit is inherited`,
+        [lease.bandwidthPercent, await bandwidth(rig, lease)],
+        [percent, [percent ?? 100, 100]],
       );
       await node.release(lease);
     }
-    const shares = await take(rig, node, { sensitive: false, bandwidthBytesPerSecond: 1 });
-    assert.deepEqual([shares.bandwidthPercent, await bandwidth(rig, shares)], [null, [100, 100]]);
   });
 
   test("a run's memory bandwidth is limited when the run moves from the shared pool to a partition", async () => {
-    const counter = { moved: 0 };
-    await using rig = rigWith(counter, { machine: { closids: 3 } });
-    const node = await warmedUp(rig, counter);
+    await using rig = rigWith({ machine: { closids: 3 } });
+    const node = await rig.node();
     const first = await take(rig, node);
-    const waits = await take(rig, node, { bandwidthBytesPerSecond: 200e6 });
+    const waits = await take(rig, node, HEAVY);
     assert.deepEqual([waits.enforcement, waits.bandwidthPercent], ['shared', null]);
     await node.enter(waits, rig.processes.fork());
     await node.release(first);
-    assert.deepEqual([waits.enforcement, waits.bandwidthPercent], ['enforced', 30]);
-    assert.deepEqual(await bandwidth(rig, waits), [30, 100]);
+    assert.deepEqual([waits.enforcement, waits.bandwidthPercent], ['enforced', 50]);
+    assert.deepEqual(await bandwidth(rig, waits), [50, 100]);
   });
 
-  test('very short runs and bandwidth-limited runs are not used to estimate bandwidth', async () => {
-    const counter = { moved: 0 };
-    await using rig = rigWith(counter);
-    const node = await warmedUp(rig, counter);
-    const limited = await take(rig, node, { bandwidthBytesPerSecond: 200e6 });
-    const short = await take(rig, node);
-    for (const [lease, ms] of [
-      [short, 10],
-      [limited, 1000],
+  test('a limit that would throttle the SMT sibling is refused with a warning', async () => {
+    for (const [mode, expected] of [
+      ['max', [null, true]],
+      ['per-thread', [50, false]],
     ] as const) {
-      await node.enter(lease, rig.processes.fork());
-      counter.moved += 20e9;
-      rig.clock.advance(ms);
-      await node.observe(lease);
-      await node.release(lease);
+      await using rig = rigWith();
+      for (const domain of rig.topology.domains) Object.assign(domain, { cores: 1 });
+      const read = rig.fs.read.bind(rig.fs);
+      rig.fs.read = async (path) => (path === 'info/MB/thread_throttle_mode' ? `${mode}\n` : read(path));
+      const lease = await take(rig, await rig.node(), HEAVY);
+      const hasWarned = rig.log.some(({ message }) => message.includes('thread_throttle_mode'));
+      assert.deepEqual([lease.bandwidthPercent, hasWarned], expected);
     }
-    const next = await take(rig, node, { bandwidthBytesPerSecond: 200e6 });
-    assert.equal(next.bandwidthPercent, 30);
   });
 
   test('a run gets its partition with unlimited bandwidth if limits are disabled or unavailable', async () => {
@@ -312,18 +286,15 @@ describe('the memory bandwidth of a run', () => {
     for (const [options, warnings] of [
       [{ manager: {} }, []],
       [{ machine: { mba: null } }, [nothing]],
-      [{ counters: () => null }, []],
       [{}, ['a resctrl group has no memory bandwidth limit']],
     ] as const) {
-      const counter = { moved: 0 };
-      await using rig = rigWith(counter, options);
+      await using rig = rigWith(options);
       const write = rig.fs.write.bind(rig.fs);
       rig.fs.write = async (path, text) => {
         if (text.startsWith('MB')) throw new ResctrlError('EINVAL', 'write', null);
         return write(path, text);
       };
-      const node = await warmedUp(rig, counter);
-      const lease = await take(rig, node, { bandwidthBytesPerSecond: 1 });
+      const lease = await take(rig, await rig.node(), HEAVY);
       assert.deepEqual([lease.enforcement, lease.bandwidthPercent], ['enforced', null]);
       const warned = rig.log.filter(({ level }) => level === 'warn').map(({ message }) => message);
       assert.deepEqual(warned, warnings);

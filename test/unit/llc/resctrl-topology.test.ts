@@ -87,7 +87,7 @@ describe('the topology of a mounted resctrl', () => {
     const whole = await readResctrlTopology(emulate({ machine }), { domains: [] });
     assert.ok(whole.ok);
     assert.deepEqual([whole.value.closids, whole.value.minWays, whole.value.shareableBits], [6, 2, 0xc000]);
-    assert.deepEqual(whole.value.mba, { minBandwidth: 10, granularity: 10 });
+    assert.deepEqual(whole.value.mba, { minBandwidth: 10, granularity: 10, throttlesSiblings: false });
     const split = emulate({ machine: { ...machine, mba: null }, cdp: true });
     const read = await readResctrlTopology(split, { domains: [] });
     assert.ok(read.ok);
