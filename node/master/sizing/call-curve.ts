@@ -1,13 +1,32 @@
 /** The prediction for the direct calls of a handler. Pure. */
 import { chooseWays } from '../../../predictor/choose-ways.ts';
+import { COSTS } from '../../../predictor/hierarchy/miss-cost.ts';
 import { gainsFromCache } from '../../../predictor/sensitivity.ts';
 import type { CacheGeometry, Prediction } from '../../../predictor/types.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import type { Profile } from '../../../protocols/schema/task.ts';
+import { neededBandwidth } from '../../scheduler/scores/bandwidth.ts';
 
 /** A prediction, and the share of its time that the function waits for memory with the whole cache. */
 export interface Expected {
   readonly predictedCurve: Prediction;
   readonly waiting: number;
+}
+
+/** The traffic of a CPU that does nothing but wait for misses: 64-byte lines at 2 GHz. */
+const STALLED_BYTES_PER_SECOND = (64 * 2e9) / COSTS.overlapped;
+
+/**
+ * Estimates `waiting` from the memory traffic that resctrl counted. A timed curve ends at the physical cache, so it is
+ * as flat for a function that streams as for one that only computes.
+ */
+export function countedWaiting(
+  profiles: readonly Profile[],
+  call: Parameters<typeof neededBandwidth>[1],
+  { ways, wayBytes }: CacheGeometry,
+): number {
+  const counted = profiles.filter(({ profiler }) => profiler === 'resctrl');
+  return Math.min(1, (neededBandwidth(counted, call, ways * wayBytes) ?? 0) / STALLED_BYTES_PER_SECOND);
 }
 
 export type CallCurve = Required<Pick<Dispatch, 'slowdowns' | 'yields'>>;

@@ -30,7 +30,7 @@ import { neededBandwidth } from '../../scheduler/scores/bandwidth.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { predictedSize, profilesFor } from '../functions/input-size.ts';
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
-import { type CallCurve, callCurveOf, type Expected, neededWays } from './call-curve.ts';
+import { type CallCurve, callCurveOf, countedWaiting, type Expected, neededWays } from './call-curve.ts';
 
 export interface WayRequest {
   /** Null means the task's usual command. */
@@ -313,7 +313,10 @@ export class WayPlanner {
         const cacheAware =
           cacheAwareCurves.length === evidence.curves.length ? prediction : predict(cacheAwareCurves);
         if (cacheAware.mode === 'INOP') return { evidence, prediction, cacheAware: null, expected: null };
-        const waiting = waitingShare(cacheAwareCurves, inputSize, cache);
+        const waiting = Math.max(
+          waitingShare(cacheAwareCurves, inputSize, cache),
+          countedWaiting(profiles, { command: command ?? task.command ?? '', inputSize }, cache),
+        );
         return { evidence, prediction, cacheAware, expected: { predictedCurve: cacheAware, waiting } };
       },
     });

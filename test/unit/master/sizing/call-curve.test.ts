@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { classOf } from '../../../../node/llc/classes/plan.ts';
 import { Dispatcher } from '../../../../node/master/runs/dispatcher.ts';
 import { WayPlanner } from '../../../../node/master/sizing/way-planner.ts';
 import { CurveFitPredictor } from '../../../../predictor/research/eval/baselines/curve-fit.ts';
@@ -79,7 +80,11 @@ function blockWith(changes: Partial<RunSpec>) {
     assert.ok(order.ok);
     return [order.value.sensitivity, order.value.pressure];
   };
-  return { benchmark, curve, need, interference };
+  const cacheClass = () => {
+    const known = planner.callCurve(block.spec, { ways: 16, wayBytes: 1024 });
+    return classOf(known && { slowdowns: known.slowdowns, ...known.yields });
+  };
+  return { benchmark, curve, need, interference, cacheClass };
 }
 const NONE = [undefined, undefined];
 
@@ -119,4 +124,20 @@ test('instances and runs get the sensitivity and pressure of the latest benchmar
   for (const run of [{}, { id: 'run' }, { sizeGuess: { field: null } }])
     assert.deepEqual(interference(run), [1.3, 0.5]);
   assert.deepEqual(interference({ id: 'run', purpose: 'exec' }), [undefined, undefined]);
+});
+
+test('a flat curve from resctrl gives the streaming class if its counted traffic is heavy', () => {
+  for (const [bandwidthBytesPerSecond, expected] of [
+    [4e9, 'streaming'],
+    [5e6, 'shared'],
+  ] as const) {
+    const { benchmark, cacheClass } = blockWith({});
+    const points = Array.from({ length: 14 }, (_, at) => ({
+      ways: at + 1,
+      seconds: [1],
+      bandwidthBytesPerSecond,
+    }));
+    benchmark({ points, wayBytes: 1024 });
+    assert.equal(cacheClass(), expected);
+  }
 });
