@@ -72,8 +72,10 @@ export interface NodeConfig {
    * limit. @default null
    */
   readonly poolBandwidth: number | null;
-  /** Whether runs in cache partitions are limited to their estimated memory bandwidth. @default false */
+  /** Whether heavy best-effort runs in cache partitions are throttled. @default false */
   readonly runBandwidth: boolean;
+  /** One socket's peak memory traffic in bytes per second. Null pauses no run for its traffic. @default auto */
+  readonly memoryBandwidth: number | 'auto' | null;
   readonly cacheTimeSharing: boolean;
   /** Whether this node, as master, benchmarks observed input sizes while the cluster is idle. @default off */
   readonly backgroundProfiling: 'off' | 'idle';
@@ -245,6 +247,7 @@ export const FIXED_DEFAULTS = {
   llcGeometry: null,
   poolBandwidth: null,
   runBandwidth: false,
+  memoryBandwidth: 'auto',
   cacheTimeSharing: true,
   backgroundProfiling: 'off',
   voters: 5,

@@ -7,6 +7,7 @@ import { StartError } from '../lib/start-error.ts';
 import { DEFAULT_POOL_LIMITS } from '../llc/allocation/types.ts';
 import { type ChosenPartitions, choosePartitions, partitionFiles } from '../llc/choose-partitions.ts';
 import { discoverTopology } from '../llc/topology.ts';
+import { TRAFFIC_ROUND_MS, TrafficLimit } from '../llc/traffic-limit.ts';
 import { COMMON_INTERPRETERS } from '../master/runs/submission.ts';
 import { systemClock } from '../os/adapters.ts';
 import { Interpreters } from '../worker/interpreters.ts';
@@ -47,6 +48,12 @@ export async function openWorker(
     ],
     { logger: log('profilers') },
   );
+  const traffic = new TrafficLimit(
+    { domains: topology.domains, peak: config.memoryBandwidth ?? Number.POSITIVE_INFINITY },
+    { processesOn: ({ cpus }) => executor.processesOn(cpus) },
+  );
+  if (llc.kind === 'resctrl' || llc.kind === 'emulated')
+    stack.defer(clock.every(TRAFFIC_ROUND_MS, () => traffic.review()));
   const worker = stack.use(
     new Worker(
       { outputLimitBytes: config.outputLimitBytes },
@@ -59,6 +66,7 @@ export async function openWorker(
         shortage: () => reserve.shortage,
         instrument: (measure) => profilers.instrument(measure),
         partitions,
+        isSaturated: (domain) => traffic.isSaturated(domain),
         taskFile: async ({ sha256 }) =>
           (await blobSync.ensureDespiteOutage(sha256)) ? blobStore.path(sha256) : null,
         onChange,

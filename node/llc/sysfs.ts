@@ -17,6 +17,7 @@ export interface SysfsCpu {
   readonly id: number;
   /** The hardware threads of this CPU's core, including this CPU. */
   readonly siblings: readonly number[];
+  readonly socket: number;
   readonly caches: readonly SysfsCache[];
 }
 
@@ -31,7 +32,13 @@ export async function readCpus(sysfsRoot: string, allowed: readonly number[] | n
         'thread_siblings_list',
         'thread_siblings',
       );
-      return { id, siblings: siblings.length > 0 ? siblings : [id], caches: await readCaches(cpuRoot, id) };
+      const socket = toNumber(await readText(join(cpuRoot, `cpu${id}/topology/physical_package_id`))) ?? 0;
+      return {
+        id,
+        socket,
+        siblings: siblings.length > 0 ? siblings : [id],
+        caches: await readCaches(cpuRoot, id),
+      };
     }),
   );
 }

@@ -40,9 +40,11 @@ export async function discoverTopology(options: TopologyOptions = {}): Promise<T
   const info = parseCpuInfo(cpuinfo);
   const domains = groups.map((group): LlcDomain => {
     const cores = new Set(group.cpus.map(({ siblings }) => siblings[0])).size;
+    const socket = group.cpus[0]?.socket ?? 0;
     return {
       id: group.id,
       cpus: group.cpus.map(({ id }) => id),
+      ...(socket > 0 && { socket }),
       ...(cores < group.cpus.length && { cores }),
       ...(override ?? hierarchyOf(group, numa, info)),
     };
@@ -53,7 +55,7 @@ export async function discoverTopology(options: TopologyOptions = {}): Promise<T
 
 function assumedCpus(allowed: readonly number[] | null): SysfsCpu[] {
   const ids = allowed ?? Array.from({ length: availableParallelism() }, (_, cpu) => cpu);
-  return ids.map((id) => ({ id, siblings: [id], caches: [] }));
+  return ids.map((id) => ({ id, socket: 0, siblings: [id], caches: [] }));
 }
 
 /**

@@ -5,6 +5,8 @@ export interface LlcDomain extends CacheGeometry {
   readonly id: number;
   /** Online CPUs, ascending. */
   readonly cpus: readonly number[];
+  /** The physical package, whose domains share its memory bandwidth. @default 0 */
+  readonly socket?: number;
   /** The number of physical cores among `cpus`. Absent if no two of these CPUs are SMT siblings. */
   readonly cores?: number;
   /**

@@ -11,7 +11,9 @@ export function describeCapacity(
   partitions: Pick<Partitions, 'view'>,
 ): WorkerCapacity {
   const { domains } = partitions.view();
-  const hardware = new Map(topology.domains.map(({ subNumaNodes: _, ...domain }) => [domain.id, domain]));
+  const hardware = new Map(
+    topology.domains.map(({ subNumaNodes: _, socket: __, ...domain }) => [domain.id, domain]),
+  );
   return {
     reclaimsAllWays: true,
     domains: domains.map(({ leases: _, ...domain }) => ({ cpus: [], ...hardware.get(domain.id), ...domain })),

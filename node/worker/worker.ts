@@ -41,6 +41,8 @@ export interface WorkerDependencies {
   readonly executor: Executor;
   /** Allocates cache ways. The worker starts and stops it. */
   readonly partitions: Partitions;
+  /** See `TrafficLimit`. @default never */
+  readonly isSaturated?: (domain: number) => boolean;
   /** Finds the profiler for a profiling run. A failure says why it is unavailable on this node. */
   readonly instrument: (measure: Measure) => Outcome<Instrument, string>;
   /** Why the disk is too full to start runs, or null if it has enough space. */

@@ -270,8 +270,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
   },
   classes: {
-    sources: ['node/llc/classes/*.ts', 'node/llc/partitions/unowned-ways.ts'],
-    tests: ['llc/{class-*,classes,classes-property,guaranteed-class,partitions-coexistence}'],
+    sources: ['node/llc/classes/*.ts', 'node/llc/partitions/unowned-ways.ts', 'node/llc/traffic-limit.ts'],
+    tests: [
+      'llc/{class-*,classes,classes-property,guaranteed-class,partitions-coexistence,sleeping-calls,traffic-limit}',
+    ],
   },
   partitions: {
     sources: [

@@ -2,6 +2,7 @@
 
 import { DEFAULT_KEPT_RUNS } from '../../../protocols/schema/archive.ts';
 import { MAX_TIME_LIMIT_MS } from '../../../protocols/schema/fields.ts';
+import { succeed } from '../../../protocols/schema/outcome.ts';
 import { FIXED_DEFAULTS } from '../config.ts';
 import {
   formatDuration,
@@ -46,10 +47,18 @@ export const CLUSTER_OPTIONS: readonly NodeOption[] = [
       bare: 'on',
     },
   ),
-  option('runBandwidth', 'on|off', "limit each run's memory bandwidth based on its benchmark", parseSwitch, {
+  option('runBandwidth', 'on|off', 'throttle best-effort runs with heavy memory traffic', parseSwitch, {
     default: 'off',
     bare: 'on',
   }),
+  option(
+    'memoryBandwidth',
+    'SIZE',
+    "a socket's peak memory traffic per second, auto or none; with resctrl, heavy runs are paused near it",
+    parseOrNone<number | 'auto'>((value) =>
+      value === 'auto' ? succeed(value) : parseSize(2 ** 20, 16 * TIB)(value),
+    ),
+  ),
   option(
     'backgroundProfiling',
     'off|idle',

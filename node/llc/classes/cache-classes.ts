@@ -122,6 +122,12 @@ export class CacheClasses implements Functions, MemberHost {
     return { claim, written: fits && before >= claim.need ? null : calls.written };
   }
 
+  trim({ request }: Member): void {
+    const calls = this.#callsOn(request.domain);
+    calls.claims.get(guaranteeKey(request) ?? '')?.trim();
+    void calls.waitFor(this.#deps.monitor().alone((mount) => mount.refit()));
+  }
+
   onStart(member: Member): void {
     const sharers = this.sharersOf(member);
     for (const each of this.#callsOn(member.request.domain).active)

@@ -12,6 +12,18 @@ const SPARE_WAYS = 1;
 export const waysFor = (need: number, processes: number): number =>
   processes === 0 ? 0 : Math.ceil((processes > 1 ? SHARING_MARGIN : 1) * need + SPARE_WAYS);
 
+/** Refills and loaded memory slow a call too, so a lack of ways should use only this share of the allowed slowdown. */
+const CAPACITY_SHARE = 0.2;
+
+export function extraWaysFor(
+  need: number,
+  slowdowns: readonly number[] = [],
+  maxSlowdown = Number.POSITIVE_INFINITY,
+): number {
+  const tooFew = slowdowns.findLastIndex((each) => each - 1 > CAPACITY_SHARE * (maxSlowdown - 1)) + 1;
+  return Math.max(0, tooFew + 1 - need);
+}
+
 interface Share {
   readonly need: number;
   /** The calls that have arrived, and those among them that no longer wait for a mask write. */
@@ -66,6 +78,12 @@ export class Claim {
     this.#peak = this.#wanted();
   }
 
+  /** Forgets all peaks. */
+  trim(): void {
+    this.#earlierPeak = 0;
+    this.#peak = this.#wanted();
+  }
+
   #countStarted({ need }: Share, by: 1 | -1): void {
     this.started.processes += by;
     this.started.need += by * need;
@@ -73,8 +91,12 @@ export class Claim {
 
   #wanted(): number {
     let most = 0;
-    for (const { mostWays } of this.#shares.keys()) most += mostWays;
+    let ample = this.need;
+    for (const { mostWays, extraWays = 0 } of this.#shares.keys()) {
+      most += mostWays;
+      ample += extraWays;
+    }
     // Fewer ways than the need would guarantee nothing, and only take them from others.
-    return most < this.need ? 0 : Math.min(most, waysFor(this.need, this.#shares.size));
+    return most < this.need ? 0 : Math.min(most, waysFor(ample, this.#shares.size));
   }
 }

@@ -28,6 +28,7 @@ export interface MemberHost {
     member: Member,
     occupant: Occupant,
   ): { readonly claim: Claim; readonly written: Promise<void> | null };
+  trim(member: Member): void;
   /** Updates the calls of the function's class, after a guaranteed call has started. */
   onStart(member: Member): void;
   /** How many other processes have a call in the function's guaranteed class, if the function has one. */
@@ -68,7 +69,7 @@ export const withSharers = (cache: CallCache, sharers: number): FinishedCache =>
   cache.class === 'guaranteed' && sharers > 0 ? { ...cache, sharers } : cache;
 
 /** The allocation of a call whose need does not count in its class, and which therefore has no guarantee. */
-const unclaimed = (cache: CallCache): CallCache =>
+export const unclaimed = (cache: CallCache): CallCache =>
   cache.class === 'guaranteed' ? least(cache, { ...cache, class: 'shared', enforcement: 'shared' }) : cache;
 
 export class Member implements ClassMember {
@@ -142,6 +143,10 @@ export class Member implements ClassMember {
     if (this.request.guarantee !== null)
       return this.#beginGuaranteed(occupant ?? { mostWays: Number.POSITIVE_INFINITY });
     return this.#pending === null ? this.#open() : this.#pending.then(() => this.#open());
+  }
+
+  trim(): void {
+    this.#host.trim(this);
   }
 
   update(request: ClassRequest): Promise<void> {

@@ -28,6 +28,8 @@ export interface CallSpan {
 export interface Occupant {
   /** The most ways that the process may add to a guaranteed class, under its tenant's limit. */
   readonly mostWays: number;
+  /** The ways that the process should have beyond its need, if they are free. @default 0 */
+  readonly extraWays?: number;
 }
 
 /** What a domain can give to one more guaranteed call. */
@@ -61,6 +63,8 @@ export interface ClassMember {
    * @param occupant the same object for all simultaneous calls of one process; by default a new one without a limit
    */
   beginCall(occupant?: Occupant): CallSpan | Promise<CallSpan>;
+  /** Shrinks the guaranteed class to its calls in progress now, instead of 1 to 2 s after its peak. */
+  trim(): void;
   /** Applies a new slowdown prediction or cache guarantee. The function's LLC domain never changes. */
   update(request: ClassRequest): Promise<void>;
   /** Releases the function's cache ways. Call this after its processes have ended or left the class. Idempotent. */

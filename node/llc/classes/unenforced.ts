@@ -21,6 +21,7 @@ export function unenforcedMember(request: ClassRequest, topology: Pick<Topology,
     room: null,
     leave: () => undefined,
     beginCall: () => span,
+    trim: () => undefined,
     update: async () => undefined,
     close: async () => undefined,
   };

@@ -156,6 +156,10 @@ export class ProcessExecutor implements Executor {
     return this.#ready?.isolator.connectsAsDaemon ?? true;
   }
 
+  processesOn(cpus: readonly number[]) {
+    return this.#ready?.isolator.priority.processesOn(cpus) ?? [];
+  }
+
   get sandboxed(): boolean {
     return this.#ready?.isolator.sandboxed ?? false;
   }

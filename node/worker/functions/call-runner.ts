@@ -70,7 +70,7 @@ export class CallRunner {
         )
       : new DirectCall(call, process, context);
     const endLog = processes.serverLogOf(process)?.begin();
-    const { span: begun, leave } = domains.enter(domains.at(domain), process);
+    const { span: begun, leave } = domains.enterCall(domains.at(domain), process);
     const span = begun instanceof Promise ? await begun : begun;
     const before = this.claimSample(process, order, budget.concurrency) ? process.resident?.sample() : null;
     const result = await direct.start();

@@ -2,6 +2,7 @@
 import { STREAMING_BYTES_PER_SECOND } from '../../../predictor/interference.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
+import { STREAMING_BYTES_PER_SECOND } from '../../llc/traffic-limit.ts';
 import { claimPath, divideCpus } from '../isolation/priority/cpu-shares.ts';
 
 /** Runs last seconds, so their traffic is read at most this often. */
@@ -38,6 +39,8 @@ export const pressureOf = (bytesPerSecond: number): number => bytesPerSecond / S
 
 export interface DomainLoadsDependencies {
   readonly runTraffic: () => ReadonlyMap<number, number>;
+  /** See `TrafficLimit`. @default never */
+  readonly isSaturated?: ((domain: number) => boolean) | undefined;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -81,6 +84,15 @@ export class DomainLoads {
       this.#shares = { bySite: new Map(shares), atMs };
     }
     return this.#shares.bySite.get(site) ?? 1 / (this.busySites.size + Number(!this.busySites.has(site)));
+  }
+
+  /** Whether the domain has a run, or more than one call. */
+  isShared(domain: number): boolean {
+    return this.of(domain).calls > 1 || this.#deps.runTraffic().has(domain);
+  }
+
+  isSaturated(domain: number): boolean {
+    return this.#deps.isSaturated?.(domain) ?? false;
   }
 
   /** Brings `startingCpus` and `runPressure` up to date. */

@@ -17,7 +17,7 @@ import type { SiteProcesses } from './site-processes.ts';
 import type { Borrower, Loan, LoanAccess, LoanTerms, LoanUse, LogChunk } from './types.ts';
 
 export interface LoanDependencies {
-  readonly domains: Pick<SiteDomains, 'at' | 'enter'>;
+  readonly domains: Pick<SiteDomains, 'at' | 'enter' | 'sleepsOnWays'>;
   readonly processes: Pick<SiteProcesses, 'beginCall' | 'serverLogOf'>;
   readonly runner: Pick<CallRunner, 'occupy' | 'claimSample' | 'addSample'>;
   readonly onLog: (chunk: LogChunk) => void;

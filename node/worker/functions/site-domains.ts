@@ -1,6 +1,8 @@
 /** The LLC domains on which one site may run its processes: their cache classes, and the choice among them. */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
+import { extraWaysFor } from '../../llc/classes/claim.ts';
+import { SLEEP_POLL_MS, SleepingCalls } from '../../llc/classes/sleeping-calls.ts';
 import type {
   CallSpan,
   ClassMember,
@@ -17,13 +19,21 @@ import { type DomainLoad, type DomainLoads, pressureOf } from './domain-loads.ts
 export interface SiteDomainsDependencies {
   readonly partitions: Pick<Partitions, 'joinClass' | 'sharedWays'>;
   readonly loads: DomainLoads;
-  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly clock: Pick<Clock, 'monotonicMs' | 'every'>;
 }
 
 /** A call on a domain. The caller ends the span, and then calls `leave` once. */
 export interface Stay {
   readonly span: CallSpan | Promise<CallSpan>;
   readonly leave: Cancel;
+}
+
+/** The part of a handler process that shows whether its call sleeps. */
+export interface CallingProcess {
+  readonly resident: {
+    readonly priority?: { isComputing(): boolean } | null | undefined;
+    sample(): { readonly cpuMs: number } | null;
+  } | null;
 }
 
 /** A call with a slowdown limit that nothing enforces weighs as much as this many best-effort calls. */
@@ -97,6 +107,7 @@ export class SiteDomains {
   mostWays = Number.POSITIVE_INFINITY;
   readonly #occupants = new Map<object, Occupant & { calls: number }>();
   readonly #spreader = new Spreader();
+  readonly #sleeping: SleepingCalls;
   /** The site's own part of the domains' loads. */
   readonly #own = { stays: 0, cpus: 0 };
   #order: Dispatch;
@@ -115,6 +126,7 @@ export class SiteDomains {
     this.cpus = domains.reduce((sum, { cpus }) => sum + cpus.length, 0);
     this.latest = this.all[0] as SiteDomain;
     this.#deps = dependencies;
+    this.#sleeping = new SleepingCalls(dependencies.clock);
     this.#order = order;
     this.#profile = this.#profileOf(this.#measured);
   }
@@ -172,11 +184,17 @@ export class SiteDomains {
    * @param isLoading whether the process is loading its handler instead, which takes a whole CPU
    */
   enter(domain: SiteDomain, process: object, isLoading = false): Stay {
-    const { guaranteedWays } = this.#order;
+    const { guaranteedWays, slowdowns, maxSlowdown } = this.#order;
     const leave = this.#count(domain, isLoading ? { ...this.#profile, cpus: 1 } : this.#profile);
     if (!isLoading) this.latest = domain;
     if (guaranteedWays === undefined) return { span: domain.member.beginCall(), leave };
-    const occupant = this.#occupants.get(process) ?? { mostWays: this.#allowed(guaranteedWays), calls: 0 };
+    const occupant = this.#occupants.get(process) ?? {
+      mostWays: this.#allowed(guaranteedWays),
+      extraWays: this.#deps.loads.isSaturated(domain.id)
+        ? 0
+        : extraWaysFor(guaranteedWays, slowdowns, maxSlowdown),
+      calls: 0,
+    };
     this.#occupants.set(process, occupant);
     occupant.calls += 1;
     return {
@@ -186,6 +204,29 @@ export class SiteDomains {
         if (--occupant.calls === 0) this.#occupants.delete(process);
       },
     };
+  }
+
+  /** Like `enter`, for a single call, which may return its guaranteed ways while it sleeps. */
+  enterCall(domain: SiteDomain, process: CallingProcess): Stay {
+    const stay = this.enter(domain, process);
+    const occupant = this.#occupants.get(process);
+    if (occupant === undefined || domain.room === null) return stay;
+    const watch = (span: CallSpan): CallSpan =>
+      this.#sleeping.watch(span, {
+        member: domain.member,
+        occupant,
+        isComputing: () => process.resident?.priority?.isComputing() ?? true,
+        cpuMs: () => process.resident?.sample()?.cpuMs ?? Number.NaN,
+        squeezesOthers: () => 2 * domain.sharedWays < domain.ways && this.#deps.loads.isShared(domain.id),
+        isSaturated: () => this.#deps.loads.isSaturated(domain.id),
+      });
+    return { ...stay, span: stay.span instanceof Promise ? stay.span.then(watch) : watch(stay.span) };
+  }
+
+  /** Whether calls have guaranteed ways and wait long enough to return them. A lent process could not do that. */
+  get sleepsOnWays(): boolean {
+    const { cpus, callMs } = this.#profile;
+    return (1 - cpus) * callMs >= 2 * SLEEP_POLL_MS && this.latest.room !== null;
   }
 
   #count(domain: SiteDomain, weight: CallProfile): Cancel {
@@ -210,6 +251,7 @@ export class SiteDomains {
   }
 
   async close(): Promise<void> {
+    this.#sleeping.stop();
     await Promise.all(this.all.map((each) => each.close()));
   }
 

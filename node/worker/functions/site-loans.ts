@@ -89,7 +89,9 @@ export class SiteLoans {
       const ceiling =
         nowMs < this.#ceiling.setAtMs + CEILING_MS ? this.#ceiling.slots : Number.POSITIVE_INFINITY;
       const isRefused =
-        this.slots + wanted > Math.min(ceiling, busy * concurrency) || nowMs - sinceMs >= LOAN_WAIT_MS;
+        this.#deps.domains.sleepsOnWays ||
+        this.slots + wanted > Math.min(ceiling, busy * concurrency) ||
+        nowMs - sinceMs >= LOAN_WAIT_MS;
       const mustWait = runner.executing + wanted > busy * concurrency || sinceMs >= beforeMs;
       const process = isRefused || mustWait ? null : processes.choose(concurrency - wanted + 1);
       if (process === null && !isRefused) return;
@@ -126,6 +128,7 @@ export class SiteLoans {
       onClosing: (closing) => this.#open.delete(closing),
       // A cache class announces only changes for the worse, so improvements are found here.
       onReport: () => {
+        if (this.#deps.domains.sleepsOnWays) this.recallAll();
         for (const each of this.#open) each.reviewCache();
       },
     });

@@ -7,7 +7,7 @@ import { MAX_INSTANCES } from '../../../protocols/schema/function.ts';
 import { type FunctionUse, MAX_REPORTED } from '../../../protocols/schema/instance.ts';
 import type { Cancel } from '../../lib/ports.ts';
 import type { Partitions } from '../../llc/partitions/types.ts';
-import { DomainLoads } from './domain-loads.ts';
+import { DomainLoads, type DomainLoadsDependencies } from './domain-loads.ts';
 import { FunctionSite, type SiteDependencies } from './function-site.ts';
 import type { Site, SiteListener, Sites } from './types.ts';
 
@@ -15,7 +15,9 @@ const REVIEW_MS = 1000;
 /** The largest number of CPUs that a usage report may contain. */
 const MAX_CPUS = 0xffff;
 
-export interface SiteSetDependencies extends Omit<SiteDependencies, 'loads'> {
+export interface SiteSetDependencies
+  extends Omit<SiteDependencies, 'loads'>,
+    Pick<DomainLoadsDependencies, 'isSaturated'> {
   readonly partitions: SiteDependencies['partitions'] & Pick<Partitions, 'runTraffic'>;
 }
 
@@ -27,10 +29,10 @@ export class SiteSet implements Sites {
   #reportedAtMs: number;
 
   constructor(dependencies: SiteSetDependencies) {
-    const { partitions, clock } = dependencies;
+    const { partitions, isSaturated, clock } = dependencies;
     this.#deps = {
       ...dependencies,
-      loads: new DomainLoads({ runTraffic: () => partitions.runTraffic(), clock }),
+      loads: new DomainLoads({ runTraffic: () => partitions.runTraffic(), isSaturated, clock }),
     };
     this.#reportedAtMs = dependencies.clock.monotonicMs();
   }

@@ -103,7 +103,7 @@ test('pipes that a gateway cannot open cause one warning, and a failure to lend 
 function siteOf(busy: number, concurrency: number) {
   const { note, taken } = recorder();
   const clock = new FakeClock();
-  const world = { uses: 0, pauses: [] as boolean[], recalled: [] as string[], freeSlots: 0, watcher() {} };
+  const world = { uses: 0, pauses: [] as boolean[], recalled: [] as string[], freeSlots: 0, sleepsOnWays: false, watcher() {} };
   const member = {
     current: cache as object,
     watch: (watcher: () => void) => Object.assign(world, { watcher }) && note('unwatch'),
@@ -132,6 +132,9 @@ function siteOf(busy: number, concurrency: number) {
   const loans = new SiteLoans({
     ...{ clock, runner, onLog: note('log'), onReturn: note('return') },
     domains: {
+      get sleepsOnWays() {
+        return world.sleepsOnWays;
+      },
       at: () => ({ id: 0, member }),
       enter: () => ({ span: { end: note('end span') }, leave: note('leave') }),
     },
@@ -270,4 +273,12 @@ test('after a handover, a loan counts as its remaining calls, and its end releas
   taken();
   slot.close('unusable');
   assert.deepEqual([[...new Set(taken())], loans.slots], [[...cleanups, 'retire', 'return'], 0]);
+});
+
+test('a site whose calls sleep on guaranteed ways recalls its loans, and lends no more', async () => {
+  const { world, borrow } = siteOf(2, 1);
+  const loan = await borrow('pipes', 'a');
+  world.sleepsOnWays = true;
+  loan?.report(USE);
+  assert.deepEqual([world.recalled, await borrow('pipes')], [['a'], null]);
 });

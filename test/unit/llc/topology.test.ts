@@ -371,3 +371,16 @@ describe('CPU lists', () => {
     assert.equal(formatCpuList([0, 1, 2, 5, 8, 9]), '0-2,5,8-9');
   });
 });
+
+test('a domain has the socket of its CPUs', async () => {
+  await using machine = await FakeMachine.create();
+  for (const [cpu, socket] of [-1, 0, 1, 1].entries()) {
+    await machine.cpu(cpu, [{ level: 3, shared: `${cpu}` }]);
+    await machine.write(`sys/devices/system/cpu/cpu${cpu}/topology/physical_package_id`, `${socket}\n`);
+  }
+  const { domains } = await machine.discover();
+  assert.deepEqual(
+    domains.map(({ socket = 0 }) => socket),
+    [0, 0, 1, 1],
+  );
+});

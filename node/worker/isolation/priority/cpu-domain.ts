@@ -63,6 +63,10 @@ export class CpuDomain {
     return this.#targets.size > 0;
   }
 
+  get active(): ManagedProcess[] {
+    return [...this.#active];
+  }
+
   /** Starts managing a process, which has normal priority until work begins in it. The caller must call `remove`. */
   add(order: ManagedOrder, control: PriorityControl): ManagedProcess {
     // A process is started for direct calls only when a call is waiting, so count the start as a call.

@@ -34,7 +34,7 @@ interface ManagedDependencies {
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
-export type PauseReason = 'share' | 'protection';
+export type PauseReason = 'share' | 'protection' | 'bandwidth';
 
 export const workOf = ({ lowPriority }: Pick<Dispatch, 'lowPriority'>): Work =>
   lowPriority ? 'best-effort' : 'reserved';

@@ -84,6 +84,11 @@ export class NodePriority {
     };
   }
 
+  /** The processes with current or recent work on the CPUs of one LLC domain. */
+  processesOn(cpus: readonly number[]): ManagedProcess[] {
+    return this.#domains.get(cpus.join())?.active ?? [];
+  }
+
   /** Call this only when no program is left. */
   stop(): void {
     for (const domain of this.#domains.values()) domain.stop();
