@@ -3,7 +3,6 @@ import { type Prng, prng } from '../../simulation/prng.ts';
 import { type Program, STREAMER } from './programs.ts';
 import { type Job, MEAN_WORK_MS, type Scenario, sensitiveOf, TARGETS } from './scenarios.ts';
 
-export const DURATION_MS = 60_000;
 const FUNCTIONS = 100;
 /**
  * The share of the cores that calls would use without interference. Batch runs make up the rest of a scenario's load.
@@ -21,8 +20,9 @@ export interface CalledFunction {
   readonly actual?: Program;
   /** The CPU time of a call that has a domain to itself. */
   readonly cpuMs: number;
-  /** Each call waits this long for I/O after it has computed. */
+  /** Each call waits this long for I/O, either before or after it computes. */
   readonly waitMs: number;
+  readonly waitsFirst: boolean;
   /** The guaranteed bound on the slowdown, or null for a best-effort function. */
   readonly maxSlowdown: number | null;
 }
@@ -33,6 +33,8 @@ export interface Call {
 }
 
 export interface Traffic {
+  /** The period in which calls and runs arrive. */
+  readonly durationMs: number;
   readonly functions: readonly CalledFunction[];
   /** The direct calls, in order of arrival. */
   readonly calls: readonly Call[];
@@ -43,12 +45,13 @@ export interface Traffic {
 /**
  * Generates the traffic of a scenario. The CPU time of functions follows Zipf's law, so most functions are called
  * rarely. Every fifth function has a slowdown guarantee, starting with the fourth busiest, up to one such function per
- * ten cores. These functions get about a tenth of the calls.
+ * ten cores. These functions get about a tenth of the calls. Every third function waits before it computes.
  */
 export function trafficOf(
   { server, load, streaming }: Scenario,
   programs: readonly Program[],
   seed: number,
+  durationMs: number,
 ): Traffic {
   const random = prng(seed);
   const cores = server.domains * server.cores;
@@ -62,6 +65,7 @@ export function trafficOf(
       program: isGuaranteed ? random.pick(sensitive) : anyProgram(),
       cpuMs,
       waitMs: random.next() < 0.25 ? 0 : 8 * cpuMs * random.next(),
+      waitsFirst: rank % 3 === 2,
       maxSlowdown: isGuaranteed ? random.pick(TARGETS) : null,
     };
   });
@@ -69,37 +73,45 @@ export function trafficOf(
   const calls = functions.flatMap((callee, rank) => {
     const size = rank % 4 === 0 ? BURST : 1;
     const cpus = (CALL_LOAD * cores) / (rank + 1) / weights;
-    return poisson((size * callee.cpuMs) / cpus, random).flatMap((arrivalMs) =>
+    return poisson((size * callee.cpuMs) / cpus, durationMs, random).flatMap((arrivalMs) =>
       Array.from({ length: size }, () => ({ callee, arrivalMs })),
     );
   });
-  const batch = poisson(MEAN_WORK_MS / ((load - CALL_LOAD) * cores), random).map((arrivalMs, index) => ({
-    id: `r${index}`,
-    arrivalMs,
-    workMs: MEAN_WORK_MS * (0.5 + random.next()),
-    program: anyProgram(),
-    maxSlowdown: null,
-  }));
-  return { functions, calls: calls.sort((a, b) => a.arrivalMs - b.arrivalMs), batch };
+  const batch = poisson(MEAN_WORK_MS / ((load - CALL_LOAD) * cores), durationMs, random).map(
+    (arrivalMs, index) => ({
+      id: `r${index}`,
+      arrivalMs,
+      workMs: MEAN_WORK_MS * (0.5 + random.next()),
+      program: anyProgram(),
+      maxSlowdown: null,
+    }),
+  );
+  return { durationMs, functions, calls: calls.sort((a, b) => a.arrivalMs - b.arrivalMs), batch };
 }
 
 /**
  * Gives every second guaranteed function to another tenant, and makes it stream through memory although its benchmark
  * showed a modest need.
  */
-export function withRogues({ functions, calls, batch }: Traffic): Traffic {
+export function withRogues({ functions, calls, ...rest }: Traffic): Traffic {
   const rogues = functions.filter(({ maxSlowdown }) => maxSlowdown !== null).filter((_, at) => at % 2 === 1);
   const changed = new Map(rogues.map((each) => [each, { ...each, tenant: 'rogue', actual: STREAMER }]));
   return {
     functions: functions.map((each) => changed.get(each) ?? each),
     calls: calls.map((call) => ({ ...call, callee: changed.get(call.callee) ?? call.callee })),
-    batch,
+    ...rest,
   };
 }
 
-function poisson(meanGapMs: number, random: Prng): number[] {
+export const withoutBestEffort = ({ calls, ...rest }: Traffic): Traffic => ({
+  ...rest,
+  calls: calls.filter(({ callee }) => callee.maxSlowdown !== null),
+  batch: [],
+});
+
+function poisson(meanGapMs: number, durationMs: number, random: Prng): number[] {
   const timesMs: number[] = [];
   const gapMs = (): number => -Math.log(1 - random.next()) * meanGapMs;
-  for (let atMs = gapMs(); atMs < DURATION_MS; atMs += gapMs()) timesMs.push(Math.ceil(atMs));
+  for (let atMs = gapMs(); atMs < durationMs; atMs += gapMs()) timesMs.push(Math.ceil(atMs));
   return timesMs;
 }

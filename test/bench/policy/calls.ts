@@ -1,17 +1,21 @@
 /** The policies and the table of `bench:policy --calls`. */
 import { quantile } from '../statistics.ts';
 import { twoClassesOfCalls, unpartitionedCalls } from './call-baselines.ts';
-import { trafficOf, withRogues } from './call-scenarios.ts';
+import { trafficOf, withoutBestEffort, withRogues } from './call-scenarios.ts';
 import { formatTable, readOptions } from './command-line.ts';
 import { fschedCalls } from './fsched-calls.ts';
-import { SCENARIOS } from './scenarios.ts';
+import { SCENARIOS, STEEP_MEMORY } from './scenarios.ts';
 import { type CallTrial, type FinishedCall, simulateCalls } from './simulate-calls.ts';
 import { mean } from './summary.ts';
 
+/** The most that any treatment of best-effort work could keep. */
+const ALONE = { name: 'no best-effort work', create: fschedCalls({ isEnforced: true }) };
 const POLICIES = [
   { name: 'no partitions', create: unpartitionedCalls },
   { name: 'two static classes', create: twoClassesOfCalls },
   { name: 'fsched', create: fschedCalls({ isEnforced: true }) },
+  ALONE,
+  { name: 'fsched, no traffic limit', create: fschedCalls({ isEnforced: true, limitsTraffic: false }) },
   { name: 'fsched, no curves', create: fschedCalls({ isEnforced: true, hasCurves: false }) },
   { name: 'fsched, unenforced', create: fschedCalls({ isEnforced: false }) },
   { name: 'fsched, unenforced, no curves', create: fschedCalls({ isEnforced: false, hasCurves: false }) },
@@ -23,7 +27,8 @@ const ONE_CLASS = {
 
 const USAGE = `npm run bench:policy -- --calls [options]
 Simulates direct calls of 100 functions beside batch runs on 32- to 128-core servers.
-  --costs             add the cost of refilling a cold cache, and a limit on memory bandwidth
+  --costs             use memory whose latency rises far more steeply than on the measured servers
+  --seconds N         the period of arrivals (default: 60)
   --rogue             half of the guaranteed functions belong to another tenant and stream; only the others count`;
 
 interface Trial extends CallTrial {
@@ -35,7 +40,7 @@ interface Trial extends CallTrial {
 
 type Summary = ReturnType<typeof summarize>;
 
-const percent = (share: number): string => (Number.isNaN(share) ? '-' : `${(100 * share).toFixed(1)} %`);
+const percent = (share: number): string => `${(100 * share).toFixed(1)} %`;
 
 const COLUMNS: Readonly<Record<string, (row: Summary) => string>> = {
   kept: ({ kept }) => percent(kept),
@@ -58,18 +63,22 @@ export async function benchmarkCalls(args: string[]): Promise<void> {
     args.includes('--rogue') ? [...POLICIES, ONE_CLASS] : POLICIES,
   );
   if (options === null) return;
-  const { seed, scenarios, policies, programs, isJson, hasCosts, hasRogues } = options;
+  const { seed, scenarios, policies, programs, isJson, hasCosts, hasRogues, seconds } = options;
   const trials: Trial[] = [];
   for (const scenario of scenarios) {
     process.stderr.write(`${scenario.name}\n`);
-    const usual = trafficOf(scenario, programs, seed * SCENARIOS.length + SCENARIOS.indexOf(scenario));
+    const usual = trafficOf(
+      scenario,
+      programs,
+      seed * SCENARIOS.length + SCENARIOS.indexOf(scenario),
+      1000 * seconds,
+    );
     const traffic = hasRogues ? withRogues(usual) : usual;
-    const reference = await simulateCalls(scenario.server, traffic, unpartitionedCalls, hasCosts);
+    const server = { ...scenario.server, ...(hasCosts && { memory: STEEP_MEMORY }) };
+    const reference = await simulateCalls(server, traffic, unpartitionedCalls);
     for (const { name, create } of policies) {
-      const trial =
-        create === unpartitionedCalls
-          ? reference
-          : await simulateCalls(scenario.server, traffic, create, hasCosts);
+      const own = name === ALONE.name ? withoutBestEffort(traffic) : traffic;
+      const trial = create === unpartitionedCalls ? reference : await simulateCalls(server, own, create);
       trials.push({ ...trial, scenario: scenario.name, policy: name, reference });
     }
   }
@@ -85,7 +94,7 @@ export async function benchmarkCalls(args: string[]): Promise<void> {
   const lines = rows.map((row) => [
     row.scenario,
     row.policy,
-    ...Object.values(COLUMNS).map((cell) => cell(row)),
+    ...Object.values(COLUMNS).map((cell) => cell(row).replace(/NaN.*/, '-')),
   ]);
   console.log(isJson ? JSON.stringify({ seed, rows }, null, 2) : formatTable([header, ...lines]));
 }

@@ -15,6 +15,7 @@ import { describeCapacity } from '../../../node/worker/capacity.ts';
 import { ModelPredictor } from '../../../predictor/model/model-predictor.ts';
 import { readWeights, WEIGHTS_FILE } from '../../../predictor/model/shipped.ts';
 import type { Prediction, Predictor } from '../../../predictor/types.ts';
+import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
@@ -69,10 +70,12 @@ export async function startCluster(
   const unallocated = 2 ** server.ways - (isEnforced ? 2 ** (server.ways - SYSTEM_WAYS) : 1);
   const byId = new Map(jobs.map((job) => [job.id, job]));
   const leases = new Map<Job, Lease>();
+  const orders = new Map<string, Dispatch>();
   const call: Mesh['call'] = async (_node, request) => {
     assert.ok(request.type === 'dispatch');
     const lease = await partitions.acquire(request.dispatch);
     if (!lease.ok) return succeed({ type: 'refused', code: 'FULL', message: lease.error.message });
+    orders.set(request.dispatch.runId, request.dispatch);
     leases.set(byId.get(request.dispatch.runId) ?? assert.fail(), lease.value);
     return succeed({ type: 'ok' });
   };
@@ -135,7 +138,18 @@ export async function startCluster(
       assert.ok(commit({ type: 'run-finish', runId: job.id, term: 1, attempt: lease.attempt, ...end }).ok);
     },
   };
-  return { ...common, ...runs, dispatcher, scheduler, planner, partitions, leases, unallocated, counts };
+  return {
+    ...common,
+    ...runs,
+    dispatcher,
+    scheduler,
+    planner,
+    partitions,
+    leases,
+    orders,
+    unallocated,
+    counts,
+  };
 }
 
 function* setUpCommands(

@@ -23,6 +23,7 @@ export async function readOptions<Policy extends { readonly name: string }>(
       calls: { type: 'boolean' },
       costs: { type: 'boolean' },
       rogue: { type: 'boolean' },
+      seconds: { type: 'string' },
       hardware: { type: 'string' },
       scenario: { type: 'string', default: '' },
       policy: { type: 'string', default: '' },
@@ -35,7 +36,8 @@ export async function readOptions<Policy extends { readonly name: string }>(
     console.log(`${usage}\n${OPTIONS}`);
     return null;
   }
-  if ((values.costs || values.rogue) && !values.calls) throw new Error('--costs and --rogue need --calls');
+  if ((values.costs || values.rogue || values.seconds) && !values.calls)
+    throw new Error('--costs, --rogue and --seconds need --calls');
   const seed = wholeNumber('--seed', values.seed, 0);
   const scenarios = matching(SCENARIOS, '--scenario', values.scenario);
   const policies = matching(all, '--policy', values.policy);
@@ -47,6 +49,7 @@ export async function readOptions<Policy extends { readonly name: string }>(
     scenarios,
     policies,
     programs,
+    seconds: wholeNumber('--seconds', values.seconds ?? '60', 1),
     isJson: values.json === true,
     hasCosts: values.costs === true,
     hasRogues: values.rogue === true,

@@ -1,10 +1,13 @@
 /**
  * fsched as a policy for calls. The production autoscaler grants budgets and sizes guarantees, the production rules
- * choose each call's domain and where processes start, and the production partition manager writes the masks. This
- * file replaces the call router and the processes. A call that finds no idle process starts one without delay.
+ * choose each call's domain and where processes start, return ways and pause runs, and the production partition
+ * manager writes the masks. This file replaces the call router and the processes. A call that finds no idle process
+ * starts one without delay.
  */
 import assert from 'node:assert/strict';
 import { TICK_MS } from '../../../node/invoke/policy.ts';
+import type { Lease } from '../../../node/llc/partitions/types.ts';
+import { TRAFFIC_ROUND_MS, TrafficLimit, type TrafficSource } from '../../../node/llc/traffic-limit.ts';
 import { InstanceService } from '../../../node/master/instances/instance-service.ts';
 import { sumProcesses } from '../../../node/worker/functions/budget.ts';
 import { DomainLoads } from '../../../node/worker/functions/domain-loads.ts';
@@ -16,7 +19,8 @@ import { specOf } from '../../builders/entities.ts';
 import { prng } from '../../simulation/prng.ts';
 import type { CalledFunction } from './call-scenarios.ts';
 import { NODE, startCluster, type Variant } from './cluster.ts';
-import type { CallPolicyFactory } from './simulate-calls.ts';
+import type { Job } from './scenarios.ts';
+import type { CallPolicyFactory, Seat } from './simulate-calls.ts';
 import { topologyOf } from './worker.ts';
 
 /** The time that a process takes to start, if no call waits for it. */
@@ -39,12 +43,14 @@ interface Hosted {
 export interface CallVariant extends Variant {
   /** Whether to put all guaranteed functions into one class, as if they had one tenant. */
   readonly ignoresTenants?: boolean;
+  /** @default true */
+  readonly limitsTraffic?: boolean;
 }
 
 const shareOf = ({ cpuMs, waitMs }: CalledFunction): number => cpuMs / (cpuMs + waitMs);
 
 export const fschedCalls =
-  ({ ignoresTenants, ...variant }: CallVariant): CallPolicyFactory =>
+  ({ ignoresTenants, limitsTraffic = true, ...variant }: CallVariant): CallPolicyFactory =>
   async (server, clock, { batch, functions }) => {
     const cluster = await startCluster(variant, server, clock, batch, functions);
     const { stateStore, scheduler, partitions, leases, unallocated } = cluster;
@@ -60,7 +66,11 @@ export const fschedCalls =
       random: { next: prng(2).next, id: () => `i${++ids}` },
     });
     master.start();
-    const loads = new DomainLoads({ runTraffic: () => partitions.runTraffic(), clock });
+    const loads = new DomainLoads({
+      runTraffic: () => partitions.runTraffic(),
+      isSaturated: (id) => limit.isSaturated(id),
+      clock,
+    });
     const hosted = new Map<string, Hosted>();
     for (const callee of functions)
       hosted.set(callee.name, {
@@ -125,19 +135,43 @@ export const fschedCalls =
       });
     };
 
+    const sources = new Map<object, TrafficSource & { readonly domain: number }>();
+    const limit = new TrafficLimit(
+      { domains: topologyOf(server).domains, peak: 'auto' },
+      { processesOn: ({ id }) => [...sources.values()].filter(({ domain }) => domain === id) },
+    );
+    if (variant.isEnforced && limitsTraffic) clock.every(TRAFFIC_ROUND_MS, () => limit.review());
+    const seatOf = (job: Job, lease: Lease): Seat => {
+      const seat = {
+        domain: lease.domain,
+        isPaused: false,
+        get mask() {
+          return lease.mask ?? unallocated;
+        },
+      };
+      sources.set(job, {
+        domain: lease.domain,
+        order: cluster.orders.get(job.id) ?? assert.fail(),
+        work: 'best-effort',
+        isComputing: () => true,
+        setPaused: (_reason, isPaused) => {
+          seat.isPaused = isPaused;
+        },
+      });
+      return seat;
+    };
+
     return {
       submit: cluster.submit,
-      finish: cluster.finish,
+      finish: (job) => {
+        sources.delete(job);
+        return cluster.finish(job);
+      },
       runs: () =>
-        leases.entries().map(([job, lease]) => [
-          job,
-          {
-            domain: lease.domain,
-            get mask() {
-              return lease.mask ?? unallocated;
-            },
-          },
-        ]),
+        leases
+          .entries()
+          .filter(([job]) => !sources.has(job))
+          .map(([job, lease]) => [job, seatOf(job, lease)]),
       queue: ({ callee }) => {
         const own = hostedOf(callee.name);
         own.calls += 1;
@@ -145,7 +179,7 @@ export const fschedCalls =
         own.peaks[0] = own.calls;
         if (own.calls > own.peaks[1]) report();
       },
-      start: async ({ callee }) => {
+      start: async ({ callee }, _computing, usage) => {
         const own = hostedOf(callee.name);
         const { domains, idle } = own;
         if (domains === null || (idle.size === 0 && own.processes >= own.budget)) return null;
@@ -156,7 +190,17 @@ export const fschedCalls =
         const { domain, spreadTo } = domains.choose(idle);
         addIdle(own, domain.id, -1);
         spread(own, spreadTo?.id ?? null);
-        const { span: begun, leave } = domains.enter(domain, {});
+        const isComputing = (): boolean => usage.isComputing;
+        const order = own.order ?? assert.fail();
+        sources.set(usage, {
+          domain: domain.id,
+          order,
+          work: 'call',
+          isComputing,
+          setPaused: () => assert.fail(),
+        });
+        const resident = { priority: { isComputing }, sample: () => usage };
+        const { span: begun, leave } = domains.enterCall(domain, { resident });
         const span = await begun;
         return {
           domain: domain.id,
@@ -165,6 +209,7 @@ export const fschedCalls =
           },
           end: () => {
             leave();
+            sources.delete(usage);
             own.calls -= 1;
             addIdle(own, domain.id, 1);
             return span.end().class === 'guaranteed';

@@ -1,22 +1,33 @@
-/** Two optional costs of the simulation of calls: refilling a cold cache, and a limit on memory bandwidth. */
+/** Two costs in the simulation of calls: refilling a cold cache, and waiting for a socket's loaded memory. */
 import { popCount } from '../../../node/llc/masks.ts';
 import { MISS_CYCLES, type Program } from './programs.ts';
-import type { Server } from './scenarios.ts';
+import type { Memory, Server } from './scenarios.ts';
 
 const LINE_BYTES = 64;
 const CYCLES_PER_MS = 2e6;
-/** The server's memory bandwidth for each core, in misses per cycle: 2 GB/s, about half of what a streamer uses. */
-const MISSES_PER_CORE = 2e6 / LINE_BYTES / CYCLES_PER_MS;
-const MAX_UTILIZATION = 0.95;
-/** The weight of the latest step in the utilization, which would otherwise oscillate. */
-const SMOOTHING = 0.25;
+const LOADS = [0, 0.5, 0.8, 0.95];
+const MAX_LATENCY = 64;
+
+/** The share of the peak bandwidth at which memory has this latency. No latency gets more than the peak out of it. */
+function loadAt({ latencies }: Memory, latency: number): number {
+  const points = [1, ...latencies];
+  const at = Math.min(
+    points.length - 2,
+    points.findLastIndex((each) => each <= latency),
+  );
+  const [low = 0, high = 0] = points.slice(at);
+  const [from = 0, to = 0] = LOADS.slice(at);
+  return Math.min(1, from + ((to - from) * (latency - low)) / (high - low));
+}
+
+/** A program's extra slowdown, because the latency lengthens the share of its time that it stalls. */
+export const stallOf = (missRate: number, latency: number): number =>
+  1 + Math.min(1, missRate * MISS_CYCLES) * (latency - 1);
 
 export class MemoryCosts {
   readonly #server: Server;
   /** By domain and way: the function that filled the way last, or null if several programs did. */
   readonly #fillers: (object | null)[][];
-  #utilization = 0;
-  #misses = 0;
 
   constructor(server: Server) {
     this.#server = server;
@@ -46,21 +57,18 @@ export class MemoryCosts {
     }
   }
 
-  /**
-   * Counts a program's misses, and returns its extra slowdown. Each miss queues for the server's memory as in an M/D/1
-   * queue, which lengthens the share of time that the program stalls.
-   */
-  stall(missRate: number): number {
-    const waiting = this.#utilization / (2 * (1 - this.#utilization));
-    const slowdown = 1 + Math.min(1, missRate * MISS_CYCLES) * waiting;
-    this.#misses += missRate / slowdown;
-    return slowdown;
-  }
-
-  endStep(): void {
-    const { domains, cores } = this.#server;
-    const used = Math.min(MAX_UTILIZATION, this.#misses / (domains * cores * MISSES_PER_CORE));
-    this.#utilization += SMOOTHING * (used - this.#utilization);
-    this.#misses = 0;
+  /** The latency at which the programs of one socket cause just the load that has this latency. */
+  latencyOf(missRates: readonly number[]): number {
+    const { domains, cores, sockets, memory } = this.#server;
+    const peak =
+      (memory.bytesPerSecondPerCore * domains * cores) / sockets / LINE_BYTES / (1000 * CYCLES_PER_MS);
+    let low = 1;
+    for (let high = MAX_LATENCY; high > 1.001 * low; ) {
+      const middle = Math.sqrt(low * high);
+      const misses = missRates.reduce((sum, rate) => sum + rate / stallOf(rate, middle), 0);
+      if (misses > peak * loadAt(memory, middle)) low = middle;
+      else high = middle;
+    }
+    return low;
   }
 }

@@ -10,16 +10,34 @@ export interface Server {
   readonly cores: number;
   readonly ways: number;
   readonly wayBytes: number;
+  readonly sockets: number;
+  readonly memory: Memory;
 }
+
+export interface Memory {
+  readonly bytesPerSecondPerCore: number;
+  /** The latency at 50, 80 and 95 % of the peak bandwidth, over that of idle memory. */
+  readonly latencies: readonly [number, number, number];
+}
+
+/** Measured by the Barcelona Supercomputing Center with about 57 % reads (github.com/bsc-mem/Mess-Results). */
+const XEON_5218: Memory = { bytesPerSecondPerCore: 5.8e9, latencies: [1.2, 1.5, 2.2] };
+const XEON_8480: Memory = { bytesPerSecondPerCore: 3.4e9, latencies: [1.3, 1.8, 2.8] };
+const EPYC_7742: Memory = { bytesPerSecondPerCore: 2.2e9, latencies: [1.03, 1.3, 1.5] };
+/** An M/D/1 queue, which is far steeper than any of these. */
+export const STEEP_MEMORY: Memory = { bytesPerSecondPerCore: 2e9, latencies: [1.5, 3, 10.5] };
 
 /** Two servers with one large cache per socket, and two with one cache per chiplet. */
 const SERVERS: readonly Server[] = [
-  { domains: 2, cores: 16, ways: 11, wayBytes: 2 * MIB },
-  { domains: 8, cores: 8, ways: 16, wayBytes: 2 * MIB },
-  { domains: 2, cores: 48, ways: 15, wayBytes: 7 * MIB },
-  { domains: 16, cores: 8, ways: 16, wayBytes: 2 * MIB },
+  { domains: 2, cores: 16, ways: 11, wayBytes: 2 * MIB, sockets: 2, memory: XEON_5218 },
+  { domains: 8, cores: 8, ways: 16, wayBytes: 2 * MIB, sockets: 1, memory: EPYC_7742 },
+  { domains: 2, cores: 48, ways: 15, wayBytes: 7 * MIB, sockets: 2, memory: XEON_8480 },
+  { domains: 16, cores: 8, ways: 16, wayBytes: 2 * MIB, sockets: 2, memory: EPYC_7742 },
 ];
 export const CLOSIDS = 16;
+
+export const socketOf = ({ domains, sockets }: Pick<Server, 'domains' | 'sockets'>, domain: number): number =>
+  Math.floor((domain * sockets) / domains);
 
 export interface Scenario {
   readonly name: string;

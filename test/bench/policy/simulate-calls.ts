@@ -1,14 +1,15 @@
 /**
  * Simulates direct calls and batch runs against one policy in virtual time. Under every policy, calls have CPU
- * priority over runs, and the tasks of one priority take turns on the cores of their domain.
+ * priority over runs, calls with a target go first, and the tasks of one priority take turns on the cores of their
+ * domain.
  */
 import { EventClock } from '../../simulation/at-scale/event-clock.ts';
 import { settled } from '../../support/fake-clock.ts';
-import { type Call, type CalledFunction, DURATION_MS, type Traffic } from './call-scenarios.ts';
+import type { Call, CalledFunction, Traffic } from './call-scenarios.ts';
 import { occupancyAcross } from './contention.ts';
-import { MemoryCosts } from './memory-costs.ts';
+import { MemoryCosts, stallOf } from './memory-costs.ts';
 import type { Program } from './programs.ts';
-import type { Job, Server } from './scenarios.ts';
+import { type Job, type Server, socketOf } from './scenarios.ts';
 import type { Policy } from './simulate.ts';
 
 /** Where a call or a run executes. */
@@ -16,6 +17,13 @@ export interface Seat {
   readonly domain: number;
   /** The bit mask of the cache ways that the call or run can currently fill. */
   readonly mask: number;
+  readonly isPaused?: boolean;
+}
+
+/** What the kernel shows of a call's process. */
+export interface Usage {
+  isComputing: boolean;
+  cpuMs: number;
 }
 
 export interface CallSeat extends Seat {
@@ -32,14 +40,14 @@ export interface PolicyCounts {
 }
 
 export interface CallPolicy extends Pick<Policy, 'submit' | 'finish'> {
-  /** The runs that have started. */
+  /** The runs that have started. Those that were returned before may be left out. */
   runs(): Iterable<readonly [Job, Seat]>;
   /** Called when a call arrives. */
   queue?(call: Call): void;
   /**
    * Starts the call and returns where it executes. Returns null if the call must wait; it is then offered again later.
    */
-  start(call: Call, computing: readonly number[]): Promise<CallSeat | null>;
+  start(call: Call, computing: readonly number[], usage: Readonly<Usage>): Promise<CallSeat | null>;
   counts?(): PolicyCounts;
 }
 
@@ -69,43 +77,56 @@ interface Task {
   leftMs: number;
   /** The time until which the task last had a core. */
   ranUntilMs: number;
+  readonly usage?: Usage;
 }
 
 interface StartedCall extends Task {
   readonly call: Call;
   readonly seat: CallSeat;
+  readonly usage: Usage;
+  readonly computesAtMs: number;
 }
 
 const STEP_MS = 20;
 const STALL_MS = 60_000;
+/** The CPU time that the kernel shows for a response. */
+const RESPONSE_CPU_MS = 0.2;
 
 /** Calls arrive at the start of a step, on the idle machine too. */
 const stepOf = ({ arrivalMs }: Call): number => Math.ceil(arrivalMs / STEP_MS) * STEP_MS;
+
+/** A wait before computing lasts whole steps. */
+const firstWaitMs = ({ waitsFirst, waitMs }: CalledFunction): number =>
+  waitsFirst ? Math.round(waitMs / STEP_MS) * STEP_MS : 0;
 
 /** @throws Error if the policy stalls */
 export async function simulateCalls(
   server: Server,
   traffic: Traffic,
   create: CallPolicyFactory,
-  hasCosts = false,
 ): Promise<CallTrial> {
+  const { durationMs } = traffic;
   const clock = new EventClock(1_700_000_000_000);
   const policy = await create(server, clock, traffic);
-  const costs = hasCosts ? new MemoryCosts(server) : null;
+  const costs = new MemoryCosts(server);
   const [comingCalls, comingJobs] = [traffic.calls.toReversed(), traffic.batch.toReversed()];
   const queued = new Set<Call>();
   const started = new Set<StartedCall>();
   const runs = new Map<Job, Task>();
   const calls: FinishedCall[] = [];
   let workMs = 0;
-  for (let nowMs = 0; nowMs < DURATION_MS || calls.length < traffic.calls.length; nowMs += STEP_MS) {
-    if (nowMs > DURATION_MS + STALL_MS)
+  for (let nowMs = 0; nowMs < durationMs || calls.length < traffic.calls.length; nowMs += STEP_MS) {
+    if (nowMs > durationMs + STALL_MS)
       throw new Error(`${traffic.calls.length - calls.length} calls never ended`);
     for (const each of started) {
-      const { call, seat, ranUntilMs } = each;
-      if (each.leftMs > 0 || nowMs < ranUntilMs + call.callee.waitMs) continue;
+      const { call, seat, usage, ranUntilMs } = each;
+      const { callee } = call;
+      usage.isComputing = each.leftMs > 0 && nowMs >= each.computesAtMs;
+      if (each.leftMs > 0 || nowMs < ranUntilMs + (callee.waitsFirst ? 0 : callee.waitMs)) continue;
       started.delete(each);
-      calls.push({ call, slowdown: (ranUntilMs - stepOf(call)) / call.callee.cpuMs, isLabelled: seat.end() });
+      usage.cpuMs += RESPONSE_CPU_MS;
+      const slowdown = (ranUntilMs - stepOf(call) - firstWaitMs(callee)) / callee.cpuMs;
+      calls.push({ call, slowdown, isLabelled: seat.end() });
     }
     for (const job of arrived(comingJobs, nowMs)) await policy.submit(job);
     for (const call of arrived(comingCalls, nowMs)) {
@@ -117,31 +138,36 @@ export async function simulateCalls(
     for (const [job, seat] of policy.runs())
       if (!runs.has(job))
         runs.set(job, { owner: job, program: job.program, seat, leftMs: job.workMs, ranUntilMs: 0 });
-    const computing = Array.from({ length: server.domains }, (): Task[] => []);
-    for (const each of started) if (each.leftMs > 0) computing[each.seat.domain]?.push(each);
+    const computing = Array.from({ length: server.domains }, (): StartedCall[] => []);
+    for (const each of started) if (each.usage.isComputing) computing[each.seat.domain]?.push(each);
     for (const call of queued) {
-      const seat = await policy.start(
-        call,
-        computing.map(({ length }) => length),
-      );
-      if (seat === null) continue;
       const { callee: owner } = call;
+      const computesAtMs = nowMs + firstWaitMs(owner);
+      const usage = { isComputing: computesAtMs === nowMs, cpuMs: 0 };
+      const counts = computing.map(({ length }) => length);
+      const seat = await policy.start(call, counts, usage);
+      if (seat === null) continue;
       const program = owner.actual ?? owner.program;
-      const refillMs = costs?.refillMs(owner, program, seat.domain, seat.mask) ?? 0;
-      const own = { call, seat, owner, program, leftMs: owner.cpuMs + refillMs, ranUntilMs: 0 };
-      if (nowMs < DURATION_MS) workMs -= refillMs;
+      const own = { call, seat, owner, program, usage, computesAtMs, leftMs: owner.cpuMs, ranUntilMs: 0 };
       queued.delete(call);
       started.add(own);
-      computing[seat.domain]?.push(own);
+      if (usage.isComputing) computing[seat.domain]?.push(own);
     }
     await settled();
-    const batch = Map.groupBy(runs.values(), ({ seat }) => seat.domain);
-    for (const [domain, own] of computing.entries()) {
-      const tasks = [...inTurn(own), ...inTurn(batch.get(domain) ?? [])];
-      const doneMs = compute(server, domain, tasks.slice(0, server.cores), nowMs, costs);
-      if (nowMs < DURATION_MS) workMs += doneMs;
+    for (const each of started) {
+      if (each.computesAtMs !== nowMs) continue;
+      const refillMs = costs.refillMs(each.owner, each.program, each.seat.domain, each.seat.mask);
+      each.leftMs += refillMs;
+      if (nowMs < durationMs) workMs -= refillMs;
     }
-    costs?.endStep();
+    const batch = Map.groupBy(runs.values(), ({ seat }) => (seat.isPaused ? null : seat.domain));
+    const running = computing.map((own, domain) => {
+      const targets = own.filter(({ call }) => call.callee.maxSlowdown !== null);
+      const others = own.filter(({ call }) => call.callee.maxSlowdown === null);
+      return [targets, others, batch.get(domain) ?? []].flatMap(inTurn).slice(0, server.cores);
+    });
+    const doneMs = compute(server, running, nowMs, costs);
+    if (nowMs < durationMs) workMs += doneMs;
     for (const [job, { leftMs }] of runs) if (leftMs <= 0 && runs.delete(job)) await policy.finish(job);
   }
   return { calls, workMs, ...(policy.counts?.() ?? { maskWrites: 0, processes: 0, refused: new Set() }) };
@@ -154,25 +180,27 @@ function arrived<T extends { readonly arrivalMs: number }>(coming: T[], nowMs: n
 
 const inTurn = (tasks: readonly Task[]): Task[] => tasks.toSorted((a, b) => a.ranUntilMs - b.ranUntilMs);
 
-/** Runs each task on a core of the domain for one time step. Returns the work that they do, in ms. */
-function compute(
-  { ways, wayBytes }: Server,
-  domain: number,
-  running: readonly Task[],
-  nowMs: number,
-  costs: MemoryCosts | null,
-): number {
-  const occupants = running.map(({ owner, program, seat }) => ({ owner, program, mask: seat.mask }));
-  const occupancy = occupancyAcross(occupants, ways, wayBytes);
-  costs?.fill(domain, occupants);
+/** Runs the tasks of each domain on its cores for one time step. Returns the work that they do, in ms. */
+function compute(server: Server, running: readonly Task[][], nowMs: number, costs: MemoryCosts): number {
+  const { ways, wayBytes } = server;
+  const all = running.flatMap((tasks, domain) => {
+    const occupants = tasks.map(({ owner, program, seat }) => ({ owner, program, mask: seat.mask }));
+    const occupancy = occupancyAcross(occupants, ways, wayBytes);
+    costs.fill(domain, occupants);
+    return tasks.map((task, at) => ({ task, bytes: occupancy[at] ?? 0 }));
+  });
   let doneMs = 0;
-  for (const [at, task] of running.entries()) {
-    const [{ time, missRate }, bytes] = [task.program, occupancy[at] ?? 0];
-    const slowdown = (time(bytes) / time(ways * wayBytes)) * (costs?.stall(missRate(bytes)) ?? 1);
-    const workMs = Math.min(task.leftMs, STEP_MS / slowdown);
-    task.ranUntilMs = nowMs + (workMs < task.leftMs ? STEP_MS : workMs * slowdown);
-    task.leftMs -= workMs;
-    doneMs += workMs;
+  for (const socket of Map.groupBy(all, ({ task }) => socketOf(server, task.seat.domain)).values()) {
+    const latency = costs.latencyOf(socket.map(({ task, bytes }) => task.program.missRate(bytes)));
+    for (const { task, bytes } of socket) {
+      const { time, missRate } = task.program;
+      const slowdown = (time(bytes) / time(ways * wayBytes)) * stallOf(missRate(bytes), latency);
+      const workMs = Math.min(task.leftMs, STEP_MS / slowdown);
+      task.ranUntilMs = nowMs + (workMs < task.leftMs ? STEP_MS : workMs * slowdown);
+      task.leftMs -= workMs;
+      if (task.usage) task.usage.cpuMs += workMs * slowdown;
+      doneMs += workMs;
+    }
   }
   return doneMs;
 }

@@ -10,13 +10,14 @@ import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts
 import type { Topology } from '../../../node/llc/types.ts';
 import { SimulatedProcesses } from '../../resctrl/simulated-machine.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { CLOSIDS, type Server } from './scenarios.ts';
+import { CLOSIDS, type Server, socketOf } from './scenarios.ts';
 
-export const topologyOf = ({ domains, cores, ways, wayBytes }: Server): Topology => ({
+export const topologyOf = ({ domains, sockets, cores, ways, wayBytes }: Server): Topology => ({
   source: 'sysfs',
   cpuModel: 'simulated',
   domains: Array.from({ length: domains }, (_, id) => ({
     ...{ id, ways, wayBytes },
+    socket: socketOf({ domains, sockets }, id),
     cpus: Array.from({ length: cores }, (_, core) => id * cores + core),
   })),
 });
