@@ -22,6 +22,9 @@ def handler(event):
     if "await_hold" in event: holding.wait()
     if "release" in event: released.set()
     time.sleep(event.get("sleep", 0))
+    # A handler that computes after it waits keeps its ways.
+    until = time.thread_time() + 0.003
+    while time.thread_time() < until: pass
 `;
 
 const cluster = await TestCluster.of(3, ['--llc', 'emulated']);

@@ -102,9 +102,10 @@ export class SleepingCalls {
     this.#hasLastCallSlept = sleepCpuMs !== null;
     if (sleepCpuMs === null) return first.end();
     const lateCpuMs = call.cpuMs() - sleepCpuMs;
-    const hasOnlyResponded = lateCpuMs <= RESPONSE_SHARE * (sleepCpuMs - startCpuMs);
+    // A call that used no more CPU time had already responded when it seemed to sleep, and shows nothing.
+    const hasOnlyResponded = lateCpuMs === 0 || lateCpuMs <= RESPONSE_SHARE * (sleepCpuMs - startCpuMs);
     const isNegligible = hasOnlyResponded || lateCpuMs <= NEGLIGIBLE_CPU_MS;
-    this.#probation = isNegligible ? Math.max(0, this.#probation - 1) : PROBATION_CALLS;
+    if (lateCpuMs !== 0) this.#probation = isNegligible ? Math.max(0, this.#probation - 1) : PROBATION_CALLS;
     if (had === null) return first.end();
     void Promise.resolve(span).then((again) => again?.end());
     if (hasOnlyResponded) return had;

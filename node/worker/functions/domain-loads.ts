@@ -49,6 +49,8 @@ export class DomainLoads {
   readonly busySites = new Map<object, Dispatch>();
   readonly #deps: DomainLoadsDependencies;
   readonly #loads = new Map<number, DomainLoad>();
+  /** By domain, the number of calls with guaranteed ways. */
+  readonly #guaranteed = new Map<number, number>();
   readonly #starting = new Set<{
     readonly load: DomainLoad;
     readonly cpus: number;
@@ -86,9 +88,9 @@ export class DomainLoads {
     return this.#shares.bySite.get(site) ?? 1 / (this.busySites.size + Number(!this.busySites.has(site)));
   }
 
-  /** Whether the domain has a run, or more than one call. */
+  /** Whether the domain has a run, or a call without guaranteed ways. */
   isShared(domain: number): boolean {
-    return this.of(domain).calls > 1 || this.#deps.runTraffic().has(domain);
+    return this.of(domain).calls > (this.#guaranteed.get(domain) ?? 0) || this.#deps.runTraffic().has(domain);
   }
 
   isSaturated(domain: number): boolean {
@@ -110,7 +112,7 @@ export class DomainLoads {
   }
 
   /** Counts a call until the returned function is called. Call that function only once. */
-  enter(domain: number, weight: CallWeight): Cancel {
+  enter(domain: number, weight: CallWeight, isGuaranteed = false): Cancel {
     const { cpus, callMs } = weight;
     const load = this.of(domain);
     const starting = cpus < 1 && {
@@ -120,9 +122,11 @@ export class DomainLoads {
     };
     if (starting) this.#starting.add(starting);
     count(load, weight, 1);
+    if (isGuaranteed) this.#guaranteed.set(domain, (this.#guaranteed.get(domain) ?? 0) + 1);
     return () => {
       if (starting) this.#starting.delete(starting);
       count(load, weight, -1);
+      if (isGuaranteed) this.#guaranteed.set(domain, (this.#guaranteed.get(domain) ?? 0) - 1);
     };
   }
 }

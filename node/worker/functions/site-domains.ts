@@ -231,7 +231,7 @@ export class SiteDomains {
 
   #count(domain: SiteDomain, weight: CallProfile): Cancel {
     const [{ loads }, own] = [this.#deps, this.#own];
-    const leave = loads.enter(domain.id, weight);
+    const leave = loads.enter(domain.id, weight, weight.neededWays > 0);
     own.cpus += weight.cpus;
     if (own.stays++ === 0) loads.busySites.set(this, this.#order);
     return () => {

@@ -103,7 +103,14 @@ test('pipes that a gateway cannot open cause one warning, and a failure to lend 
 function siteOf(busy: number, concurrency: number) {
   const { note, taken } = recorder();
   const clock = new FakeClock();
-  const world = { uses: 0, pauses: [] as boolean[], recalled: [] as string[], freeSlots: 0, sleepsOnWays: false, watcher() {} };
+  const world = {
+    uses: 0,
+    pauses: [] as boolean[],
+    recalled: [] as string[],
+    freeSlots: 0,
+    sleepsOnWays: false,
+    watcher() {},
+  };
   const member = {
     current: cache as object,
     watch: (watcher: () => void) => Object.assign(world, { watcher }) && note('unwatch'),

@@ -79,10 +79,21 @@ test('a call that computes between two polls without its ways reports shared', a
     assert.deepEqual(await call(['compute', 'sleep'], cpuMs), [KEPT, RETURNED, 'shared']);
 });
 
+test('a call that is polled after its response neither counts as a sleeper nor loses its guarantee', async () => {
+  await using rig = new Rig();
+  const { call } = await setUp(rig);
+  await call(['compute', 'sleep'], 0);
+  assert.deepEqual(await call(['sleep']), [KEPT, 'enforced']);
+  await call(['compute']);
+  assert.deepEqual(await call(['compute', 'sleep'], 0), [KEPT, RETURNED, 'enforced']);
+});
+
 test('a sleeping call keeps ways that no call or run is short of', async () => {
   await using rig = new Rig();
-  const { partitions, neighbour, call } = await setUp(rig);
+  const { partitions, site, neighbour, call } = await setUp(rig);
   neighbour.leave();
+  // Another guaranteed call is no neighbour.
+  (await site.enter(site.at(0), {}).span).end();
   for (const _ of [1, 2]) assert.deepEqual(await call(['sleep']), [KEPT, 'enforced']);
   await take(rig, partitions, { sensitive: false });
   assert.deepEqual(await call(['sleep']), [RETURNED, 'shared']);

@@ -22,4 +22,8 @@ def handler(event: dict[str, Any]) -> None:
     while os.path.exists(path):
         if not event.get("spin"):
             time.sleep(0.1)
+    # A handler that computes after it waits keeps its ways.
+    until = time.thread_time() + 0.05
+    while time.thread_time() < until:
+        pass
     rename("released")
