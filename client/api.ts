@@ -383,7 +383,7 @@ export type CallOverview = {
     /** Calls that reached an instance in about the last minute. */
     calls_per_second: number;
     last_rejected_at: string | null;
-    /** The calls of versions with a slowdown limit, by whether they had their guarantee. */
+    /** The calls of versions with a slowdown limit, by whether they had exclusive cache ways. */
     guarantee: {
       /** Calls whose tenant's guaranteed calls had the ways that they needed, exclusively, through resctrl. */
       enforced: number;
@@ -391,6 +391,8 @@ export type CallOverview = {
       emulated: number;
       /** Calls that had too few exclusive ways, or none. */
       missed: number;
+      /** How many of all these calls had cache time sharing. Absent if none had. */
+      time_shared?: number | undefined;
     };
     /** The ways that its instances have now, by node and LLC domain. */
     cache: Array<{
@@ -1473,7 +1475,38 @@ export type FunctionStats = {
     calls: number;
   }>;
   max_slowdown: number | null;
-  /** The calls of versions with a slowdown limit, by whether they had their guarantee. */
+  /** The mean latency by phase. Absent without samples. Nodes of an older release take none. */
+  latency_split?: {
+    /** Calls that were measured. */
+    samples: number;
+    /** The estimated number of calls for which the samples stand. */
+    calls: number;
+    /** Waiting for a free instance or for a node, including the hop to another node. */
+    queue_ms: number;
+    /** Waiting for the process to load. */
+    cold_start_ms: number;
+    /** Waiting for a CPU, or paused by the node. */
+    cpu_wait_ms: number;
+    /** Computing, including waits for cache and memory. */
+    compute_ms: number;
+    /** The handler's own waiting: for I/O, timers, locks or other calls in its process. */
+    own_wait_ms: number;
+    /** Time in the handler that cannot be attributed, as with short-lived or parallel threads. */
+    unknown_ms: number;
+  } | undefined;
+  /** An estimate that compares each sampled call's latency with that latency less queue, cold start and waiting for a CPU. Delays of up to 1 ms are no miss. It does not see computing that cache contention slowed. Absent without samples of versions with a target. */
+  target?: {
+    /** Calls with a target that were measured. */
+    samples: number;
+    /** The share of calls that kept their target. */
+    kept: number;
+    /** The share of calls that missed it. */
+    missed: number;
+    /** The share of calls whose wait for a CPU is too uncertain to tell. */
+    unknown: number;
+    main_cause: "queue" | "cold_start" | "cpu_wait" | null;
+  } | undefined;
+  /** The calls of versions with a slowdown limit, by whether they had exclusive cache ways. */
   guarantee: {
     /** Calls whose tenant's guaranteed calls had the ways that they needed, exclusively, through resctrl. */
     enforced: number;
@@ -1481,6 +1514,8 @@ export type FunctionStats = {
     emulated: number;
     /** Calls that had too few exclusive ways, or none. */
     missed: number;
+    /** How many of all these calls had cache time sharing. Absent if none had. */
+    time_shared?: number | undefined;
   };
   /** Requests to the function's URLs and routes that were not admitted, the most frequent cause first. Nodes retain them in memory for 15 minutes. */
   refusals?: Array<{

@@ -1,8 +1,15 @@
 import type { Command } from 'commander';
 import type { Alias, FunctionStats } from '../../client/index.ts';
 import { aliasesOfVersion, describeErrors } from '../../node/ui/shared/alias-text.ts';
-import { describeCache, describeGuarantee } from '../../node/ui/shared/call-text.ts';
+import { describeCache, describeGuarantee, PRIORITY_NOTE } from '../../node/ui/shared/call-text.ts';
 import { describeGap } from '../../node/ui/shared/gap-text.ts';
+import {
+  describeSamples,
+  describeTarget,
+  formatShare,
+  phaseRows,
+  TARGET_METHOD,
+} from '../../node/ui/shared/latency-text.ts';
 import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatSeconds, plural } from '../format.ts';
@@ -84,6 +91,8 @@ function describe(stats: FunctionStats, range: RangeFlags, versions: readonly st
       ),
       ['cold starts', String(total.cold_starts)],
       ['latency', `p50 ${latency(total.p50_ms)}, p95 ${latency(total.p95_ms)}, p99 ${latency(total.p99_ms)}`],
+      ...splitFacts(stats),
+      ...targetFacts(stats),
       ...cacheFacts(stats),
     ]),
     '',
@@ -92,13 +101,33 @@ function describe(stats: FunctionStats, range: RangeFlags, versions: readonly st
   ];
 }
 
+function splitFacts({ latency_split: split, total }: FunctionStats): Pair[] {
+  if (total.calls === 0) return [];
+  const rows = (split ? phaseRows(split) : []).map(
+    ({ label, time, share }): Pair => [
+      '',
+      `${label.padEnd(17)} ${time.padStart(9)} ${formatShare(share).padStart(5)}`,
+    ],
+  );
+  return [['time per call', describeSamples(split, total.calls)], ...rows];
+}
+
+function targetFacts({ max_slowdown: limit = null, target }: Partial<FunctionStats>): Pair[] {
+  if (limit === null && target === undefined) return [];
+  const facts: Pair[] = [
+    ['max slowdown', String(limit ?? 'only in other versions')],
+    ['target', describeTarget(target)],
+  ];
+  return target ? [...facts, ['estimate', TARGET_METHOD]] : facts;
+}
+
 /** Formats the cache statistics. The defaults are for nodes of an older release, which send none of these fields. */
-function cacheFacts({ cache = [], max_slowdown: limit = null, guarantee }: Partial<FunctionStats>): Pair[] {
+function cacheFacts({ cache = [], guarantee }: Partial<FunctionStats>): Pair[] {
   const facts = cache.map(
     (had, index): Pair => [index === 0 ? 'cache' : '', `${plural(had.calls, 'call')}: ${describeCache(had)}`],
   );
-  if (limit !== null) facts.push(['max slowdown', String(limit)]);
   const verdict = guarantee === undefined ? null : describeGuarantee(guarantee);
-  if (verdict !== null || limit !== null) facts.push(['guarantee', verdict ?? 'no calls yet']);
+  if (verdict !== null)
+    facts.push(['protection', guarantee?.enforced === 0 ? `${verdict}; ${PRIORITY_NOTE}` : verdict]);
   return facts;
 }

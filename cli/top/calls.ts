@@ -83,9 +83,7 @@ export function functionsText(overview: CallOverview | null, width: number): rea
   );
   const guarantees = functions.flatMap((each) => {
     const verdict = describeGuarantee(each.guarantee);
-    return verdict === null
-      ? []
-      : truncate(printable(`${labelOf(each)}: guarantee ${verdict}`), width, 'end');
+    return verdict === null ? [] : truncate(printable(`${labelOf(each)}: ${verdict}`), width, 'end');
   });
   return [
     ...formatTable(functions, COLUMNS, width),

@@ -22,6 +22,7 @@ import { sumCaches, sumGuarantees } from './call-counts.ts';
 import { statsRangeOf } from './call-interval.ts';
 import { combineOverviews } from './call-overview.ts';
 import { summarize } from './call-stats.ts';
+import { summarizeTimings, sumTimings } from './latency-split.ts';
 import { combineLogs, cursorKey, NOT_STORED, parseCursor, sumGaps } from './log-pages.ts';
 import { sumRefusals } from './refusal-log.ts';
 import type { FunctionActivity, LogQuery, ResolvedTask, TimeRange } from './types.ts';
@@ -139,6 +140,7 @@ export class ClusterActivity implements FunctionActivity {
       gaps: parts.flatMap(({ node, gaps = [] }) => sumGaps(node, gaps)),
       cache: sumCaches(parts.flatMap(({ cache = [] }) => cache)),
       maxSlowdown: (task.selection?.versions[0] ?? task).settings?.maxSlowdown ?? null,
+      ...summarizeTimings(sumTimings(parts.map(({ timings }) => timings))),
       guarantee: sumGuarantees(parts.flatMap(({ guarantee }) => guarantee ?? [])),
       refusals: sumRefusals(parts.flatMap(({ refusals = [] }) => refusals)),
       instances: this.#instancesOf(collected).flatMap(

@@ -39,6 +39,9 @@ export const sumGuarantees = (parts: readonly GuaranteeCounts[]): GuaranteeCount
   enforced: sum(parts, 'enforced'),
   emulated: sum(parts, 'emulated'),
   missed: sum(parts, 'missed'),
+  ...(parts.some(({ timeShared }) => timeShared) && {
+    timeShared: parts.reduce((total, { timeShared = 0 }) => total + timeShared, 0),
+  }),
 });
 
 type Timed = CallCounts & { readonly atMs: number };

@@ -1,4 +1,5 @@
 /** The counts and the latency histogram of one interval. Pure. */
+import type { TimingSums } from '../../protocols/schema/call-timing.ts';
 import {
   type CallInterval,
   type GuaranteeCounts,
@@ -9,6 +10,7 @@ import {
 } from '../../protocols/schema/function-activity.ts';
 import type { CallCache } from '../../protocols/schema/invocation.ts';
 import { CacheCounts, sumCounts } from './call-counts.ts';
+import { addTiming, NO_TIMINGS, sumTimings } from './latency-split.ts';
 import type { FinishedCall, TimeRange } from './types.ts';
 
 /** The histogram has eight buckets per doubling of latency, which keeps the error of a percentile within 5 %. */
@@ -25,6 +27,7 @@ export interface Interval extends Record<Exclude<keyof CallInterval, 'latency'>,
   readonly latency: Map<number, number>;
   readonly cache: CacheCounts;
   readonly guarantee: Record<keyof GuaranteeCounts, number>;
+  timings: TimingSums;
 }
 
 export const emptyInterval = (atMs: number): Interval => ({
@@ -35,7 +38,8 @@ export const emptyInterval = (atMs: number): Interval => ({
   coldStarts: 0,
   latency: new Map(),
   cache: new CacheCounts(),
-  guarantee: { enforced: 0, emulated: 0, missed: 0 },
+  guarantee: { enforced: 0, emulated: 0, missed: 0, timeShared: 0 },
+  timings: NO_TIMINGS,
 });
 
 const guaranteeOutcome = ({ class: cacheClass, enforcement }: CallCache): keyof GuaranteeCounts =>
@@ -48,22 +52,28 @@ export function countCall(counts: Interval, { task, answer, latencyMs, count = 1
     counts.rejected += count;
     return;
   }
-  const { type, coldStartMs, cache } = answer.value;
+  const { type, coldStartMs, cache, timing } = answer.value;
   counts.calls += count;
   if (type === 'error') counts.errors += count;
   if (coldStartMs !== undefined) counts.coldStarts += count;
   const bucket = bucketOf(latencyMs);
   counts.latency.set(bucket, (counts.latency.get(bucket) ?? 0) + count);
+  const maxSlowdown = task.settings?.maxSlowdown;
+  if (timing) counts.timings = addTiming(counts.timings, timing, latencyMs, maxSlowdown);
   if (cache === undefined) return;
   counts.cache.add(cache, count);
-  if (task.settings?.maxSlowdown !== undefined) counts.guarantee[guaranteeOutcome(cache)] += count;
+  if (maxSlowdown === undefined) return;
+  counts.guarantee[guaranteeOutcome(cache)] += count;
+  if (cache.timeShared) counts.guarantee.timeShared += count;
 }
 
 export function addInterval(sum: Interval, part: Interval): void {
   for (const key of ['calls', 'errors', 'rejected', 'coldStarts'] as const) sum[key] += part[key];
-  for (const key of ['enforced', 'emulated', 'missed'] as const) sum.guarantee[key] += part.guarantee[key];
+  for (const key of ['enforced', 'emulated', 'missed', 'timeShared'] as const)
+    sum.guarantee[key] += part.guarantee[key];
   for (const [bucket, count] of part.latency) sum.latency.set(bucket, (sum.latency.get(bucket) ?? 0) + count);
   for (const cache of part.cache.list()) sum.cache.add(cache, cache.calls);
+  sum.timings = sumTimings([sum.timings, part.timings]);
 }
 
 /** Sums several intervals. The result has the timestamp of the latest interval. */

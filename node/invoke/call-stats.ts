@@ -4,6 +4,7 @@
  */
 import { LRUCache } from 'lru-cache';
 import type { NodeOverview } from '../../protocols/schema/call-overview.ts';
+import type { TimingSums } from '../../protocols/schema/call-timing.ts';
 import {
   type CallInterval,
   type CallSummary,
@@ -25,6 +26,7 @@ import {
   latencyOf,
   mergeIntervals,
 } from './call-interval.ts';
+import { sumTimings } from './latency-split.ts';
 import type { FinishedCall } from './types.ts';
 
 /** The maximum number of functions whose recent statistics a node keeps in memory. */
@@ -102,6 +104,12 @@ export class CallStats {
       cache: sumCaches(intervals.flatMap(({ cache }) => cache.list())),
       guarantee: sumGuarantees(intervals.map(({ guarantee }) => guarantee)),
     };
+  }
+
+  timingsOf(key: FunctionKey, nowMs: number, only?: readonly string[]): TimingSums {
+    return sumTimings(
+      retained(this.#functions.peek(key)?.versions, nowMs, only).map(({ timings }) => timings),
+    );
   }
 
   /**

@@ -54,6 +54,7 @@ export function answerActivity(request: ActivityRequest, deps: NodeActivityDepen
         intervals: stats.read(key, nowMs, request.only),
         versions: stats.byVersion(key, nowMs, request.only),
         ...stats.cacheOf(key, nowMs, request.only),
+        timings: stats.timingsOf(key, nowMs, request.only),
         processes: processes(null)
           .filter((each) => keyOfFunction(each) === key)
           .slice(0, MAX_LISTED_PROCESSES),

@@ -46,7 +46,7 @@ export interface Invoker {
 
 export interface FinishedCall {
   readonly task: Task;
-  readonly answer: Answer<Pick<ExecutedCall, 'type' | 'durationMs' | 'coldStartMs' | 'cache'>>;
+  readonly answer: Answer<Pick<ExecutedCall, 'type' | 'durationMs' | 'coldStartMs' | 'cache' | 'timing'>>;
   /**
    * The call's latency, including queueing, the network hop to another node and a cold start. For a streamed response,
    * the latency is measured until the headers arrive.

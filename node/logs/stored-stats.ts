@@ -2,6 +2,7 @@
  * Statistics on disk. A record covers the calls of one version in all or part of one interval. Readers sum the
  * records.
  */
+import { TIMING_SUMS, TimingSums } from '../../protocols/schema/call-timing.ts';
 import { isValid } from '../../protocols/schema/check.ts';
 import {
   CacheCount,
@@ -12,6 +13,7 @@ import {
   type NodeStats,
   type StatsRange,
 } from '../../protocols/schema/function-activity.ts';
+import { sumGuarantees } from '../invoke/call-counts.ts';
 import { addInterval, emptyInterval, type Interval, mergeIntervals } from '../invoke/call-interval.ts';
 import { type ScanRange, scan } from './scan.ts';
 import type { Position, Series } from './series.ts';
@@ -22,22 +24,39 @@ export interface StatsRecord {
 }
 
 export function fieldsOfStats({ taskId, interval }: StatsRecord): unknown[] {
-  const { calls, errors, rejected, coldStarts, guarantee, cache, latency } = interval;
+  const { calls, errors, rejected, coldStarts, guarantee, cache, latency, timings } = interval;
   return [
     taskId,
-    [calls, errors, rejected, coldStarts, guarantee.enforced, guarantee.emulated, guarantee.missed],
+    [
+      calls,
+      errors,
+      rejected,
+      coldStarts,
+      guarantee.enforced,
+      guarantee.emulated,
+      guarantee.missed,
+      guarantee.timeShared,
+    ],
     cache.list().map((each) => [each.class, each.ways, each.enforcement, each.calls]),
     [...latency],
+    TIMING_SUMS.map((key) => Number(timings[key].toFixed(3))),
   ];
 }
 
 const isTable = (value: unknown): value is unknown[][] => Array.isArray(value) && value.every(Array.isArray);
 
-function decode({ atMs }: Position, [taskId, counts, caches, buckets]: unknown[]): StatsRecord | null {
+/** Records of older releases have neither the sums of timings nor a count of time-shared calls. */
+function decode(
+  { atMs }: Position,
+  [taskId, counts, caches, buckets, sums = []]: unknown[],
+): StatsRecord | null {
   if (typeof taskId !== 'string' || !Array.isArray(counts) || !isTable(caches) || !isTable(buckets))
     return null;
-  const [calls, errors, rejected, coldStarts, enforced, emulated, missed] = counts;
-  const guarantee = { enforced, emulated, missed };
+  const [calls, errors, rejected, coldStarts, enforced, emulated, missed, timeShared = 0] = counts;
+  const guarantee = { enforced, emulated, missed, timeShared };
+  const timings: unknown =
+    Array.isArray(sums) && Object.fromEntries(TIMING_SUMS.map((key, at) => [key, sums[at] ?? 0]));
+  if (!isValid(TimingSums, timings)) return null;
   const latency = buckets.map(([bucket, count]) => ({ bucket, count }));
   const plain = { atMs, calls, errors, rejected, coldStarts };
   if (!isValid(CallInterval, { ...plain, latency }) || !isValid(GuaranteeCounts, guarantee)) return null;
@@ -45,6 +64,7 @@ function decode({ atMs }: Position, [taskId, counts, caches, buckets]: unknown[]
     ...emptyInterval(atMs),
     ...plain,
     guarantee,
+    timings,
     latency: new Map(buckets as [number, number][]),
   };
   for (const [cacheClass, ways, enforcement, count] of caches) {
@@ -105,7 +125,8 @@ export async function readStats(
       .slice(0, MAX_LISTED_VERSIONS)
       .map(([taskId, sum]) => ({ taskId, sum: mergeIntervals([sum]) })),
     cache: total.cache.list(),
-    guarantee: total.guarantee,
+    guarantee: sumGuarantees([total.guarantee]),
+    timings: total.timings,
     gaps,
   };
 }

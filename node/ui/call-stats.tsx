@@ -7,8 +7,15 @@ import { CacheUse } from './cache-use.tsx';
 import { type Counts, callRate, type Interval, slotsOf } from './call-series.ts';
 import { type CpuReading, cpuRates } from './cpu-rates.ts';
 import { headersFor } from './function-names.ts';
+import { LatencySplit } from './latency-split.tsx';
 import { addressOf } from './route.ts';
-import { describeCache, describeGuarantee, formatRate } from './shared/call-text.ts';
+import {
+  describeCache,
+  describeGuarantee,
+  formatRate,
+  lacksWays,
+  PRIORITY_NOTE,
+} from './shared/call-text.ts';
 import { describeMode } from './shared/mode-text.ts';
 import { now } from './state.ts';
 import { type Series, TimeChart } from './time-chart.tsx';
@@ -75,10 +82,14 @@ export function CallStats({ value: stats, error }: Loaded<FunctionStats>) {
         </p>
       )}
       {stats.refusals?.map(({ count, status, cause }) => (
-        <p key={`${status} ${cause}`} class={status >= 500 ? 'mend' : 'soft'}>
-          {formatCount(count)} refused with status {status}: {cause}
+        <p key={`${status} ${cause}`} class={status >= 500 ? 'refused-calls mend' : 'refused-calls soft'}>
+          <strong>
+            {formatCount(count)} refused with status {status}:
+          </strong>{' '}
+          {cause}
         </p>
       ))}
+      <LatencySplit stats={stats} />
       <CacheOfCalls stats={stats} />
       {intervals.length > 0 && (
         <div class="columns">
@@ -96,8 +107,9 @@ function CacheOfCalls({ stats: { cache, guarantee } }: { readonly stats: Functio
   return (
     <div class="notice">
       {verdict !== null && (
-        <p class={guarantee.emulated + guarantee.missed > 0 ? 'mend' : ''}>
-          <strong>Guarantee {verdict}.</strong>
+        <p class={lacksWays(guarantee) ? 'mend' : ''}>
+          <strong>Protection:</strong> {verdict}
+          {guarantee.enforced === 0 && `; ${PRIORITY_NOTE}`}.
         </p>
       )}
       <ul class="soft" aria-label="Cache that calls had">

@@ -8,7 +8,13 @@ import { CALL_SERIES, RejectionAdvice } from './call-stats.tsx';
 import { ownTenant } from './function-names.ts';
 import { functionKey } from './function-status.ts';
 import { addressOf } from './route.ts';
-import { describeGuarantee, describeRejections, type FunctionCalls, formatRate } from './shared/call-text.ts';
+import {
+  describeGuarantee,
+  describeRejections,
+  type FunctionCalls,
+  formatRate,
+  lacksWays,
+} from './shared/call-text.ts';
 import { now } from './state.ts';
 import { TimeChart } from './time-chart.tsx';
 import { POLL_MS, useApi } from './use-api.ts';
@@ -113,9 +119,7 @@ function HeldWays({ of: { cache, guarantee } }: { readonly of: FunctionCalls }) 
           </p>
         );
       })}
-      {verdict !== null && (
-        <p class={guarantee.emulated + guarantee.missed > 0 ? 'refusal' : 'soft'}>Guarantee {verdict}</p>
-      )}
+      {verdict !== null && <p class={lacksWays(guarantee) ? 'refusal' : 'soft'}>Protection: {verdict}</p>}
     </>
   );
 }

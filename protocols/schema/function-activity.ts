@@ -1,6 +1,7 @@
 /** Logs and statistics of direct invocations. Each node stores its own part. */
 
 import Type from 'typebox';
+import { LatencySplit, TargetOutcome, TimingSums } from './call-timing.ts';
 import {
   amount,
   DomainId,
@@ -165,8 +166,11 @@ export const GuaranteeCounts = Type.Object(
     }),
     emulated: whole({ description: 'Calls that had them only in the emulator.' }),
     missed: whole({ description: 'Calls that had too few exclusive ways, or none.' }),
+    timeShared: Type.Optional(
+      whole({ description: 'How many of all these calls had cache time sharing. Absent if none had.' }),
+    ),
   },
-  { description: 'The calls of versions with a slowdown limit, by whether they had their guarantee.' },
+  { description: 'The calls of versions with a slowdown limit, by whether they had exclusive cache ways.' },
 );
 export type GuaranteeCounts = Value<typeof GuaranteeCounts>;
 
@@ -211,6 +215,7 @@ export const NodeStats = Type.Object({
    */
   cache: Type.Optional(listOf(CacheCount, 2048)),
   guarantee: Type.Optional(GuaranteeCounts),
+  timings: Type.Optional(TimingSums),
   /** The sum of each version's intervals, for the most recently called versions. */
   versions: Type.Optional(listOf(Type.Object({ taskId: TaskId, sum: CallInterval }), MAX_LISTED_VERSIONS)),
   processes: Type.Optional(listOf(ProcessReport, MAX_LISTED_PROCESSES)),
@@ -262,6 +267,8 @@ export const FunctionStats = Type.Object({
       'Calls by the cache that they had, the most frequent first. It omits calls that reached no process or passed through a node of an older version.',
   }),
   maxSlowdown: nullable(amount({ description: 'The slowdown limit of the requested version.' })),
+  latencySplit: Type.Optional(LatencySplit),
+  target: Type.Optional(TargetOutcome),
   guarantee: GuaranteeCounts,
   refusals: Type.Optional(Refusals),
   instances: Type.Array(FunctionInstance, { description: 'Handler processes, as their nodes report them.' }),

@@ -4,6 +4,7 @@
 import Type from 'typebox';
 import { Qualifier } from './alias.ts';
 import type { CallStream } from './call-stream.ts';
+import { CallTiming } from './call-timing.ts';
 import {
   amount,
   bytes,
@@ -102,6 +103,8 @@ const executed = {
   capacity: Type.Optional(whole({ minimum: 1 })),
   /** Absent if the node runs an older release. */
   load: Type.Optional(HostLoad),
+  /** Present if the call was sampled. */
+  timing: Type.Optional(CallTiming),
 };
 
 export const CallResult = Type.Union([

@@ -51,6 +51,14 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: ['node/{http/open-responses,rest/long-requests,calls/revocation}.ts'],
     tests: ['rest/{long-requests,call-path,events,connection-shares}'],
   },
+  latency: {
+    sources: [
+      'node/worker/functions/sampling/*.ts',
+      'node/invoke/latency-split.ts',
+      'node/ui/shared/latency-text.ts',
+    ],
+    tests: ['activity/{sampling,latency-split}', 'gateway/lent-timing'],
+  },
   gateways: {
     sources: [
       'node/gateway/{gateway-*,demand,message-batch,simple-request,tunnels}.ts',

@@ -18,6 +18,7 @@ import type { Executor } from '../../node/worker/exec/executor.ts';
 import { PooledServerPort } from '../../node/worker/exec/resident/server-port.ts';
 import { DomainLoads } from '../../node/worker/functions/domain-loads.ts';
 import { FunctionSite } from '../../node/worker/functions/function-site.ts';
+import { CallSampler } from '../../node/worker/functions/sampling/call-sampler.ts';
 import type { LogChunk, Borrower as SiteBorrower } from '../../node/worker/functions/types.ts';
 import { ProcessPool } from '../../node/worker/handlers/process-pool.ts';
 import type { ProcessListener } from '../../node/worker/handlers/process-port.ts';
@@ -28,6 +29,7 @@ import type {
   ResponseHead,
   StreamProducer,
 } from '../../protocols/schema/call-stream.ts';
+import type { CallTiming } from '../../protocols/schema/call-timing.ts';
 import type { Call, FinishedCache } from '../../protocols/schema/invocation.ts';
 import { succeed } from '../../protocols/schema/outcome.ts';
 import { dispatchOf } from '../builders/entities.ts';
@@ -151,7 +153,13 @@ export async function lendingSite({
     { onLog: (chunk) => logs.push(chunk), onUnfit() {}, onShrunk() {}, sizeOf: (event) => event.length },
     [0],
     {
-      ...{ topology, clock, coRunners: new CoRunnerTracker(clock), onClosed() {} },
+      ...{
+        topology,
+        clock,
+        sampler: new CallSampler(clock),
+        coRunners: new CoRunnerTracker(clock),
+        onClosed() {},
+      },
       pool: new ProcessPool({
         executor: Object.assign(new FakeExecutor(), { launchResident }),
         ...{ clock, random: { next: () => 0, id: () => `p${++ids}` } },
@@ -172,10 +180,15 @@ export async function lendingSite({
     (execute: (call: Call) => Promise<Awaited<ReturnType<FunctionSite['call']>> | null>) =>
     (requestId: string, request: Partial<RequestHead> | null = runtime === 'http' ? {} : null) => {
       const stream = new RecordedStream(request, clock);
-      const call = { stream, outcome: 'pending', cache: undefined as FinishedCache | undefined };
+      const call = {
+        stream,
+        outcome: 'pending',
+        cache: undefined as FinishedCache | undefined,
+        timing: undefined as CallTiming | undefined,
+      };
       void execute({ requestId, event: Buffer.from('123'), stream }).then((result) => {
         call.outcome = result?.type === 'error' ? result.error.type : (result?.type ?? 'forward');
-        if (result?.type === 'value') call.cache = result.cache;
+        if (result?.type === 'value') Object.assign(call, { cache: result.cache, timing: result.timing });
       });
       return call;
     };
@@ -202,7 +215,8 @@ export async function lendingSite({
       ...{ clock, unsentBatches: () => 0, send: (message) => queueMicrotask(() => lender.receive(message)) },
       ports: {
         openServer: (given) => new PooledServerPort(given, clock),
-        cpuMsOf: () => cache.cpuMs,
+        sample: () =>
+          residents[0]?.sample() ?? { cpuMs: cache.cpuMs, queuedMs: 0, memoryBytes: 0, isRunnable: false },
         openPipes(_references, listener) {
           pipes.gateway = listener;
           return { send, close, detach: close, drainOutput() {}, flush() {}, hasUnwritten: () => false };

@@ -1,7 +1,7 @@
 /**
  * What a gateway does for any process that it has borrowed: it counts and logs the calls, tracks their cache, measures
- * the calls that the daemon asks for, and reports all this. The daemon still owns the process, so the daemon kills the
- * process and reports its exit.
+ * a sample of them, and reports all this. The daemon still owns the process, so the daemon kills the process and
+ * reports its exit.
  */
 import type { Call, CallResult, ExecutedCall, FinishedCache } from '../../../protocols/schema/invocation.ts';
 import { PausedTime } from '../../lib/paused-time.ts';
@@ -9,6 +9,8 @@ import type { Cancel, Clock } from '../../lib/ports.ts';
 import { isSameCache, least, withSharers } from '../../llc/classes/member.ts';
 import { errorChunk } from '../../worker/functions/call-log.ts';
 import type { CallContext } from '../../worker/functions/direct-call.ts';
+import type { CallSampler } from '../../worker/functions/sampling/call-sampler.ts';
+import { Measurement, type ProcessReading } from '../../worker/functions/sampling/measurement.ts';
 import type { LoanEnd, LoanTerms, LogChunk } from '../../worker/functions/types.ts';
 import { LoanTally } from './loan-tally.ts';
 import type { LoanEvent, ToLender } from './messages.ts';
@@ -37,6 +39,7 @@ export interface BorrowedDependencies extends GatewayParts {
   /** Called when the process loses slots for any reason other than a lack of calls. */
   readonly onChange: () => void;
   readonly onReturned: (loan: number) => void;
+  readonly sampler: CallSampler;
 }
 
 /** One cache allocation in a list that leads to the present, so that a call can find those that it has had. */
@@ -69,7 +72,8 @@ export abstract class Borrowed {
   protected ended: LoanEnd | null = null;
   readonly #pauses: PausedTime;
   #cache: CachePeriod;
-  #sampledPid: number | null = null;
+  /** The slots of the process that the daemon and other gateways use. */
+  #otherCalls = 0;
   #cancelReports: Cancel | undefined;
 
   constructor(terms: LoanTerms, dependencies: BorrowedDependencies) {
@@ -101,29 +105,33 @@ export abstract class Borrowed {
 
   /** Executes a call. Resolves with null if the process has certainly not seen the call. */
   async execute(call: Call, queuedAtMs: number): Promise<ExecutedCall | null> {
-    const { clock, ports } = this.deps;
-    const [{ timeLimitMs }, period, pid] = [this.terms, this.#cache, this.#sampledPid];
-    this.#sampledPid = null;
+    const { clock } = this.deps;
+    const [{ timeLimitMs, sampling }, period] = [this.terms, this.#cache];
     this.pending += 1;
-    const beforeMs = pid === null ? null : ports.cpuMsOf(pid);
+    const isWarm = this.tally.totalCallMs > 0;
+    const measurement = this.#measure();
     const context = {
       clock,
       timeLimitMs,
       pauses: this.#pauses,
       queuedAtMs,
       onLog: this.onLog,
+      onHead: measurement ? () => measurement.noteHead() : undefined,
       initOutput: NO_OUTPUT,
     };
     const result = await this.start(call, context);
     const executed =
       result.type === 'not-started' ? null : Object.assign(result, { cache: leastSince(period) });
-    if (executed !== null)
-      this.tally.addCall(executed, (call.stream?.beganAtMs ?? this.usedAtMs) - queuedAtMs);
     if (executed?.type === 'error') this.onError(call.requestId, executed);
-    else if (executed !== null && pid !== null && beforeMs !== null) {
-      const cpuMs = (ports.cpuMsOf(pid) ?? 0) - beforeMs;
-      this.tally.sample = { event: Buffer.from(call.event), cpuMs, cache: executed.cache };
+    let endedAtMs = this.usedAtMs;
+    if (executed !== null && measurement !== null) {
+      const cpuMs = measurement.stop();
+      endedAtMs = clock.monotonicMs();
+      if (executed.type === 'value' && isWarm && sampling?.wantsCpuTime)
+        this.tally.sample = { event: Buffer.from(call.event), cpuMs, cache: executed.cache };
+      Object.assign(executed, { timing: measurement.timing(executed.durationMs) });
     }
+    if (executed !== null) this.tally.addCall(executed, (call.stream?.beganAtMs ?? endedAtMs) - queuedAtMs);
     this.pending -= 1;
     this.settle();
     return executed;
@@ -132,7 +140,8 @@ export abstract class Borrowed {
   receive(event: LoanEvent): void {
     if (event.type === 'paused') this.#pauses.record(event.isPaused);
     else if (event.type === 'cache') this.setCache(event.cache);
-    else if (event.type === 'sample') this.#sampledPid = event.pid;
+    else if (event.type === 'use')
+      this.#otherCalls = Math.max(0, event.uses - Math.max(this.slots, this.pending));
   }
 
   acquire(): void {
@@ -193,6 +202,24 @@ export abstract class Borrowed {
   protected giveBack(loan: number): void {
     this.deps.send({ type: 'returned', loan, state: this.state });
     this.deps.onReturned(loan);
+  }
+
+  /** Starts to measure the next call, if it is drawn. */
+  #measure(): Measurement | null {
+    const { sampler, ports, clock } = this.deps;
+    const { sampling } = this.terms;
+    const weight = sampling && sampler.draw(sampling.taskId);
+    if (!weight) return null;
+    const read = (): ProcessReading => {
+      this.tally.account(this.uses.call, clock.monotonicMs());
+      return {
+        callMs: this.tally.totalCallMs,
+        pausedMs: this.#pauses.pausedMs,
+        otherCalls: this.#otherCalls,
+        sample: ports.sample(sampling.pid),
+      };
+    };
+    return new Measurement({ ...sampling, weight }, { read, sampler, clock });
   }
 
   #report(): void {

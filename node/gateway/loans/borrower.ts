@@ -2,6 +2,7 @@
 import { LRUCache } from 'lru-cache';
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import { CallSampler } from '../../worker/functions/sampling/call-sampler.ts';
 import type { LoanKind, LoanTerms } from '../../worker/functions/types.ts';
 import type { Borrowed, GatewayParts } from './borrowed.ts';
 import { BorrowedProcess } from './borrowed-process.ts';
@@ -27,10 +28,12 @@ export class Borrower {
   readonly #servers = new Map<string, BorrowedServer>();
   /** The checks that wait for their replies, oldest first. */
   readonly #checks: ((isStopped: boolean) => void)[] = [];
+  readonly #sampler: CallSampler;
   #nextLoan = 0;
 
   constructor(dependencies: BorrowerDependencies) {
     this.#deps = dependencies;
+    this.#sampler = new CallSampler(dependencies.clock);
   }
 
   /**
@@ -94,7 +97,7 @@ export class Borrower {
       if ('server' in terms && this.#loans.get(returned)?.isReturned) this.#servers.delete(terms.server.path);
       this.#loans.delete(returned);
     };
-    const dependencies = { ...this.#deps, onChange, onReturned, check: this.#check };
+    const dependencies = { ...this.#deps, onChange, onReturned, check: this.#check, sampler: this.#sampler };
     if ('pipes' in terms) return BorrowedProcess.open(loan, terms, dependencies);
     const known = this.#servers.get(terms.server.path);
     known?.add(loan, terms);

@@ -89,7 +89,7 @@ export class Lender {
         kind,
         onPause: (isPaused) => post({ type: 'paused', loan, isPaused }),
         onCache: (cache) => post({ type: 'cache', loan, cache }),
-        onSampleDue: (pid) => post({ type: 'sample', loan, pid }),
+        onUse: (uses) => post({ type: 'use', loan, uses }),
         onRecall: () => post({ type: 'recalled', loan }),
         onEnd: (end) => post({ type: 'ended', loan, end }),
       })
@@ -116,10 +116,10 @@ export class Lender {
   #record({ task, loan }: OpenLoan, { groups, use }: LoanReport): void {
     const { invocations, onCalls } = this.#deps;
     loan.report(use);
-    const calls = groups.map(({ isError, cache, count, latencyMs, durationMs }) => {
+    const calls = groups.map(({ isError, count, latencyMs, ...result }) => {
       onCalls(count);
       const type: ExecutedCall['type'] = isError ? 'error' : 'value';
-      return { task, answer: succeed({ type, durationMs, cache }), latencyMs, count };
+      return { task, answer: succeed({ type, ...result }), latencyMs, count };
     });
     invocations.recordLent(task, calls, use.callMs);
   }

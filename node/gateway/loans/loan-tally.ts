@@ -4,7 +4,7 @@
  */
 import type { ExecutedCall, FinishedCache } from '../../../protocols/schema/invocation.ts';
 import type { FailedRequest, LogChunk, MeasuredCall } from '../../worker/functions/types.ts';
-import type { LoanReport } from './messages.ts';
+import type { CallGroup, LoanReport } from './messages.ts';
 
 /** Calls whose latencies differ by less than about 4 % form one group. */
 const STEPS_PER_DOUBLING = 16;
@@ -23,6 +23,9 @@ interface Sums {
 
 export class LoanTally {
   sample: MeasuredCall | null = null;
+  /** The sum of the durations of all calls, over all reports. */
+  totalCallMs = 0;
+  readonly #sampled: CallGroup[] = [];
   readonly #groups = new Map<FinishedCache, Map<number, Sums>>();
   #failures: FailedRequest[] = [];
   #logs: LogChunk[] = [];
@@ -46,6 +49,7 @@ export class LoanTally {
   account(calls: number, nowMs: number): void {
     const elapsedMs = nowMs - this.#accountedAtMs;
     this.#use.busyMs += Math.min(1, calls) * elapsedMs;
+    this.totalCallMs += calls * elapsedMs;
     this.#use.callMs += calls * elapsedMs;
     this.#accountedAtMs = nowMs;
   }
@@ -55,10 +59,13 @@ export class LoanTally {
       type,
       durationMs,
       cache,
-    }: Pick<ExecutedCall, 'type' | 'durationMs'> & { readonly cache: FinishedCache },
+      timing,
+    }: Pick<ExecutedCall, 'type' | 'timing' | 'durationMs'> & { readonly cache: FinishedCache },
     latencyMs: number,
   ): void {
     const isError = type === 'error';
+    this.#use.calls += 1;
+    if (timing) return void this.#sampled.push({ isError, cache, count: 1, latencyMs, durationMs, timing });
     const key = 2 * Math.round(STEPS_PER_DOUBLING * Math.log2(latencyMs + 1e-3)) + Number(isError);
     const groups = this.#groups.get(cache) ?? new Map<number, Sums>();
     if (groups.size === 0) this.#groups.set(cache, groups);
@@ -66,7 +73,6 @@ export class LoanTally {
     if (sums.count++ === 0) groups.set(key, sums);
     sums.latencyMs += latencyMs;
     sums.durationMs += durationMs;
-    this.#use.calls += 1;
   }
 
   /** Adds a log chunk, and returns the number of characters logged since the last report. */
@@ -98,6 +104,6 @@ export class LoanTally {
     this.#logs = [];
     this.#logChars = 0;
     this.#use = { calls: 0, busyMs: 0, callMs: 0 };
-    return { groups, use };
+    return { groups: [...groups, ...this.#sampled.splice(0)], use };
   }
 }

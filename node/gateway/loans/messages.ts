@@ -1,4 +1,5 @@
 /** The messages between a gateway's `Borrower` and its `Lender` in the daemon. They must arrive in order. */
+import type { CallTiming } from '../../../protocols/schema/call-timing.ts';
 import type { FinishedCache } from '../../../protocols/schema/invocation.ts';
 import type { Frame } from '../../runtimes/protocol.ts';
 import type { LoanEnd, LoanKind, LoanTerms, LoanUse } from '../../worker/functions/types.ts';
@@ -11,6 +12,8 @@ export interface CallGroup {
   readonly count: number;
   readonly latencyMs: number;
   readonly durationMs: number;
+  /** A sampled call is a group of its own. */
+  readonly timing?: CallTiming;
 }
 
 /** What a borrowed process has done since its last report. */
@@ -44,8 +47,7 @@ export type LoanEvent = { readonly loan: number } & (
   | { readonly type: 'paused'; readonly isPaused: boolean }
   | { readonly type: 'ended'; readonly end: LoanEnd }
   | { readonly type: 'cache'; readonly cache: FinishedCache }
-  /** Asks for the CPU time of the next call. */
-  | { readonly type: 'sample'; readonly pid: number }
+  | { readonly type: 'use'; readonly uses: number }
   | { readonly type: 'frame'; readonly frame: Frame }
 );
 

@@ -6,6 +6,7 @@ import { PooledServerPort } from '../../worker/exec/resident/server-port.ts';
 import type {
   PipeReference,
   ProcessListener,
+  ProcessSample,
   ServerAddress,
   ServerPort,
 } from '../../worker/handlers/process-port.ts';
@@ -15,13 +16,13 @@ export interface LoanPorts {
   /** @throws if the pipes are gone, or are not the expected ones */
   openPipes(pipes: readonly PipeReference[], listener: ProcessListener): LentPipes;
   openServer(address: ServerAddress): ServerPort;
-  /** Returns the CPU time of a process and its descendants, or null if the process is gone. */
-  cpuMsOf(pid: number): number | null;
+  /** Returns the totals of a process and its descendants, or null if the process is gone. */
+  sample(pid: number): ProcessSample | null;
 }
 
 export const systemLoanPorts = (daemonPid: number, clock: Clock): LoanPorts => ({
   openPipes: (pipes, listener) =>
     orderPipes((own) => openLentPipes(daemonPid, pipes, own, clock), listener, clock),
   openServer: (address) => new PooledServerPort(address, clock),
-  cpuMsOf: (pid) => sampleTree(pid)?.cpuMs ?? null,
+  sample: sampleTree,
 });

@@ -121,12 +121,19 @@ export class PeerRoute {
     resolve(result.type === 'not-started' ? null : result);
   }
 
-  #count({ type, durationMs, cache, coldStartMs }: ExecutedCall, latencyMs: number): void {
+  #count({ type, durationMs, cache, coldStartMs, timing }: ExecutedCall, latencyMs: number): void {
     const step = Math.round(STEPS_PER_DOUBLING * Math.log2(latencyMs + 1e-3));
-    const key = `${step} ${type} ${cache?.class} ${cache?.ways} ${cache?.enforcement} ${coldStartMs}`;
+    // A sampled call is a group of its own.
+    const key = timing
+      ? `sample ${this.#groups.size}`
+      : `${step} ${type} ${cache?.class} ${cache?.ways} ${cache?.enforcement} ${cache?.timeShared} ${coldStartMs}`;
     const group = this.#groups.get(key);
     if (group === undefined) {
-      const rest = { ...(cache && { cache }), ...(coldStartMs !== undefined && { coldStartMs }) };
+      const rest = {
+        ...(cache && { cache }),
+        ...(coldStartMs !== undefined && { coldStartMs }),
+        ...(timing && { timing }),
+      };
       this.#groups.set(key, { type, durationMs, latencyMs, count: 1, ...rest });
     } else {
       group.latencyMs += (latencyMs - group.latencyMs) / ++group.count;

@@ -13,7 +13,8 @@ import type { Cancel } from '../../lib/ports.ts';
 /** The most calls of one function version that a gateway may have on other nodes at once. */
 export const MAX_PEER_CALLS = 64;
 
-export interface PeerCallGroup extends Pick<ExecutedCall, 'type' | 'durationMs' | 'cache' | 'coldStartMs'> {
+export interface PeerCallGroup
+  extends Pick<ExecutedCall, 'type' | 'durationMs' | 'cache' | 'coldStartMs' | 'timing'> {
   readonly latencyMs: number;
   readonly count: number;
 }

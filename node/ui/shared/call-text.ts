@@ -35,13 +35,19 @@ export function describeRejections(
 }
 
 /**
- * Describes whether the calls with a slowdown limit had exclusive cache ways. Returns null if there were no such
- * calls.
+ * Describes how the cache of the calls with a slowdown target was protected. Returns null if there were no such calls.
  */
-export function describeGuarantee({ enforced, emulated, missed }: FunctionCalls['guarantee']): string | null {
+export function describeGuarantee(counts: FunctionCalls['guarantee']): string | null {
+  const { enforced, emulated, missed, time_shared: timeShared = 0 } = counts;
   const all = enforced + emulated + missed;
   if (all === 0) return null;
-  if (enforced === all) return `enforced for ${all} of ${plural(all, 'call')}`;
-  const emulation = emulated === 0 ? '' : ` (${emulated} had it only in emulation)`;
-  return `NOT enforced for ${all - enforced} of ${plural(all, 'call')}${emulation}`;
+  const emulation = emulated === 0 ? '' : ` (${emulated} only in emulation)`;
+  const sharing = timeShared === 0 ? '' : `, cache time sharing for ${timeShared}`;
+  return `exclusive ways for ${enforced} of ${plural(all, 'call')}${emulation}${sharing}`;
 }
+
+export const PRIORITY_NOTE = "a target's CPU priority needs no exclusive ways";
+
+/** Whether some calls lacked the exclusive ways that others had. Without resctrl, no call is expected to have them. */
+export const lacksWays = ({ enforced, emulated, missed }: FunctionCalls['guarantee']): boolean =>
+  enforced > 0 && emulated + missed > 0;

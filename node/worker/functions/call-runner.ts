@@ -1,8 +1,10 @@
 /**
- * Executes the calls of one site (a function version on one node) in the site's cache ways, and samples the CPU
- * time of a few calls.
+ * Executes the calls of one site (a function version on one node) in the site's cache ways, and measures a
+ * sample of them.
  */
+import { availableParallelism } from 'node:os';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import type { CallTiming } from '../../../protocols/schema/call-timing.ts';
 import { type CallSample, MAX_CALL_SAMPLES } from '../../../protocols/schema/instance.ts';
 import type { CallResult, FinishedCache } from '../../../protocols/schema/invocation.ts';
 import type { QueuedCall } from '../../lib/call-queue.ts';
@@ -10,25 +12,26 @@ import type { Cancel, Clock } from '../../lib/ports.ts';
 import type { CoRunnerTracker } from '../co-runners.ts';
 import type { HandlerProcess } from '../handlers/handler-process.ts';
 import { DirectCall } from './direct-call.ts';
+import type { CallSampler } from './sampling/call-sampler.ts';
+import { Measurement, type ProcessReading } from './sampling/measurement.ts';
 import { ServerCall } from './server-call.ts';
 import type { SiteDomains } from './site-domains.ts';
 import type { SiteProcesses } from './site-processes.ts';
-import type { Budget, MeasuredCall, SiteListener } from './types.ts';
-
-/** The minimum time between sampled calls. Sampling delays a call by a few reads of /proc. */
-const SAMPLE_INTERVAL_MS = 200;
+import type { Budget, MeasuredCall, SamplingTerms, SiteListener } from './types.ts';
 
 export interface CallRunnerDependencies extends Pick<SiteListener, 'onLog' | 'sizeOf'> {
   readonly domains: SiteDomains;
   readonly processes: SiteProcesses;
   readonly coRunners: CoRunnerTracker;
+  readonly sampler: CallSampler;
   readonly clock: Clock;
 }
 
 export class CallRunner {
   readonly #deps: CallRunnerDependencies;
   readonly #samples: CallSample[] = [];
-  #sampleAtMs = Number.NEGATIVE_INFINITY;
+  /** The calls that the daemon itself has in each process. */
+  readonly #ownCalls = new WeakMap<HandlerProcess, number>();
   #executing = 0;
   /** By domain: the site's calls there, which together count as one co-runner. */
   readonly #present = new Map<number, { calls: number; readonly leave: () => void }>();
@@ -48,18 +51,20 @@ export class CallRunner {
     order: Dispatch,
     budget: Budget,
   ): Promise<CallResult> {
-    const { domains, processes, onLog, clock } = this.#deps;
+    const { domains, processes, onLog, sampler, clock } = this.#deps;
     const [{ timeLimitMs }, { domain }] = [order, process.order];
     const vacate = this.occupy(1, domain);
     const priority = process.resident?.priority;
     priority?.follow(order);
     const wasTimeShared = order.maxSlowdown === undefined ? undefined : priority?.watchTimeSharing();
+    let measurement: Measurement | undefined;
     const context = {
       pauses: priority,
       clock,
       timeLimitMs,
       queuedAtMs: sinceMs,
       onLog,
+      onHead: () => measurement?.noteHead(),
       initOutput: processes.beginCall(process),
     };
     const direct = call.stream?.request
@@ -69,18 +74,32 @@ export class CallRunner {
           context,
         )
       : new DirectCall(call, process, context);
+    this.#countOwn(process, 1);
     const endLog = processes.serverLogOf(process)?.begin();
     const { span: begun, leave } = domains.enterCall(domains.at(domain), process);
     const span = begun instanceof Promise ? await begun : begun;
-    const before = this.claimSample(process, order, budget.concurrency) ? process.resident?.sample() : null;
+    // Cold starts are too rare and too slow to be left to chance.
+    const isFirst = process.session.served === 0 && process.uses.call === 1;
+    const weight = isFirst ? 1 : sampler.draw(order.taskId);
+    const terms = weight === null ? undefined : this.samplingTerms(process, order, budget.concurrency);
+    const startup = terms && startupOf(process, clock.nowMs());
+    if (terms && weight !== null)
+      measurement = new Measurement(
+        { ...terms, weight },
+        { read: () => this.#read(process), sampler, clock },
+      );
     const result = await direct.start();
+    this.#countOwn(process, -1);
+    const cpuMs = measurement?.stop() ?? 0;
     const cache: FinishedCache = wasTimeShared?.() ? { ...span.end(), timeShared: true } : span.end();
     leave();
     endLog?.(result.type === 'error' ? call.requestId : null);
-    const after = before && result.type === 'value' ? process.resident?.sample() : null;
-    if (before && after) this.addSample({ event: call.event, cpuMs: after.cpuMs - before.cpuMs, cache });
+    if (terms?.wantsCpuTime && !isFirst && result.type === 'value')
+      this.addSample({ event: call.event, cpuMs, cache });
     vacate();
-    return result.type === 'not-started' ? result : { ...result, cache };
+    if (result.type === 'not-started') return result;
+    const timing = measurement?.timing(result.durationMs);
+    return timing ? { ...result, cache, timing: { ...timing, ...startup } } : { ...result, cache };
   }
 
   /** Counts `calls` more calls as executing, until the returned function is called. Call that function only once. */
@@ -108,19 +127,34 @@ export class CallRunner {
     return this.#samples.splice(0);
   }
 
-  /**
-   * Whether to measure the process's next call. A measurement is useful only for a warm call that has its process to itself, and
-   * only if the function has a predicted slowdown curve or guaranteed cache ways.
-   */
-  claimSample(
-    { session }: HandlerProcess,
-    { slowdowns, guaranteedWays }: Dispatch,
+  /** Returns undefined if the process has not been launched. */
+  samplingTerms(
+    { resident }: HandlerProcess,
+    { taskId, slowdowns, guaranteedWays }: Dispatch,
     concurrency: number,
-  ): boolean {
-    if (concurrency > 1 || session.served === 0 || (slowdowns ?? guaranteedWays) === undefined) return false;
-    const nowMs = this.#deps.clock.monotonicMs();
-    if (nowMs < this.#sampleAtMs) return false;
-    this.#sampleAtMs = nowMs + SAMPLE_INTERVAL_MS;
-    return true;
+  ): SamplingTerms | undefined {
+    if (resident === null) return undefined;
+    const wantsCpuTime = concurrency === 1 && (slowdowns ?? guaranteedWays) !== undefined;
+    const cpus = resident.cpus.length || availableParallelism();
+    return { taskId, pid: resident.pid, cpus, concurrency, wantsCpuTime };
+  }
+
+  #countOwn(process: HandlerProcess, change: 1 | -1): void {
+    this.#ownCalls.set(process, (this.#ownCalls.get(process) ?? 0) + change);
+  }
+
+  #read(process: HandlerProcess): ProcessReading {
+    const otherCalls = Math.max(0, process.uses.call - (this.#ownCalls.get(process) ?? 0));
+    return {
+      callMs: process.activity.callMs,
+      otherCalls,
+      pausedMs: process.resident?.priority?.pausedMs ?? 0,
+      sample: process.resident?.sample() ?? null,
+    };
   }
 }
+
+const startupOf = ({ createdAtMs, startupMs }: HandlerProcess, nowMs: number): Pick<CallTiming, 'startup'> =>
+  startupMs === null
+    ? {}
+    : { startup: { tookMs: startupMs, endedAgoMs: Math.max(0, nowMs - createdAtMs - startupMs) } };

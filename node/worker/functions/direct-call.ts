@@ -38,6 +38,8 @@ export interface CallContext {
   /** The output that the process wrote while loading the handler, if this is the first call of the process. */
   readonly initOutput: Uint8Array;
   readonly onLog: (chunk: LogChunk) => void;
+  /** Called just before a streamed response begins. */
+  readonly onHead?: (() => void) | undefined;
   readonly clock: Clock;
 }
 
@@ -135,6 +137,7 @@ export class DirectCall implements Exchange {
 
   onStream(kind: StreamFrameKind, body: Buffer): boolean {
     if (this.#client === undefined) return false;
+    if (this.#stream === undefined) this.#context.onHead?.();
     this.#stream ??= new HandlerStream(this.#client, {
       signal: (signal) => this.#process.session.signal(this, signal),
       onOverdue: () => this.#abandon(INSTANCE_STOPPED),

@@ -14,6 +14,7 @@ import { INSTANCE_STOPPED } from '../handlers/faults.ts';
 import type { HandlerProcess } from '../handlers/handler-process.ts';
 import { isInterchangeable, type ProcessPool, scalingOf } from '../handlers/process-pool.ts';
 import { CallRunner } from './call-runner.ts';
+import type { CallSampler } from './sampling/call-sampler.ts';
 import { type SiteDomain, SiteDomains, type SiteDomainsDependencies } from './site-domains.ts';
 import { SiteLoans } from './site-loans.ts';
 import { LOADING, preloadStep } from './site-preload.ts';
@@ -45,6 +46,7 @@ export interface SiteDependencies extends SiteDomainsDependencies {
   readonly pool: ProcessPool;
   readonly topology: Pick<Topology, 'domains'>;
   readonly coRunners: CoRunnerTracker;
+  readonly sampler: CallSampler;
   readonly clock: Clock;
 }
 
@@ -231,7 +233,7 @@ export class FunctionSite implements Site {
   }
 
   #open(order: Dispatch): Running {
-    const { pool, topology, coRunners, clock } = this.#deps;
+    const { pool, topology, coRunners, sampler, clock } = this.#deps;
     const { onLog, sizeOf } = this.#listener;
     const ids = this.#domainIds ?? [order.domain];
     const listed = ids.map((id) => topology.domains.find((each) => each.id === id) ?? { ...NO_DOMAIN, id });
@@ -244,7 +246,7 @@ export class FunctionSite implements Site {
     const countQueued = (): number => this.#queue.length;
     const processes = new SiteProcesses({ pool, domains, clock, onLog, onChange, onSpread, countQueued });
     const scaler = new SiteScaler({ pool, processes, domains, clock });
-    const runner = new CallRunner({ domains, processes, coRunners, onLog, sizeOf, clock });
+    const runner = new CallRunner({ domains, processes, coRunners, sampler, onLog, sizeOf, clock });
     const onReturn = (): void => {
       this.#queue.pump();
       this.#noteShrunk();

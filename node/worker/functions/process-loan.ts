@@ -19,7 +19,7 @@ import type { Borrower, Loan, LoanAccess, LoanTerms, LoanUse, LogChunk } from '.
 export interface LoanDependencies {
   readonly domains: Pick<SiteDomains, 'at' | 'enter' | 'sleepsOnWays'>;
   readonly processes: Pick<SiteProcesses, 'beginCall' | 'serverLogOf'>;
-  readonly runner: Pick<CallRunner, 'occupy' | 'claimSample' | 'addSample'>;
+  readonly runner: Pick<CallRunner, 'occupy' | 'samplingTerms' | 'addSample'>;
   readonly onLog: (chunk: LogChunk) => void;
   /** Called when a borrower has given slots back. */
   readonly onReturn: () => void;
@@ -80,6 +80,7 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     });
     this.ready = Promise.resolve(span).then((begun) => {
       this.#cache = this.#member.current;
+      borrower.onUse(process.uses.call);
       this.#cleanups.unshift(
         this.#member.watch(() => this.reviewCache()),
         () => void begun.end(),
@@ -88,9 +89,10 @@ export class ProcessLoan implements Loan, ProcessBorrower {
   }
 
   get terms(): LoanTerms {
-    const { access, order } = this.#options;
+    const { process, access, order, concurrency } = this.#options;
     const cache = this.#cache ?? this.#member.current;
-    return { ...access, slots: this.slots, timeLimitMs: order.timeLimitMs, cache };
+    const sampling = this.#deps.runner.samplingTerms(process, order, concurrency);
+    return { ...access, slots: this.slots, timeLimitMs: order.timeLimitMs, cache, sampling };
   }
 
   get isStopped(): boolean {
@@ -115,7 +117,7 @@ export class ProcessLoan implements Loan, ProcessBorrower {
   }
 
   report({ logs, failures, sample, ...activity }: LoanUse): void {
-    const { process, borrower, order, concurrency } = this.#options;
+    const { process, borrower } = this.#options;
     const { processes, runner, onLog, onReport } = this.#deps;
     process.addActivity(activity);
     for (const chunk of logs) onLog(chunk);
@@ -123,10 +125,8 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     if (sample !== null) runner.addSample(sample);
     onReport();
     if (process.resident?.priority?.pausesNeighbours) this.onRecall();
-    if (activity.calls === 0) return;
-    processes.beginCall(process);
-    const pid = process.resident?.pid;
-    if (pid !== undefined && runner.claimSample(process, order, concurrency)) borrower.onSampleDue(pid);
+    borrower.onUse(process.uses.call);
+    if (activity.calls > 0) processes.beginCall(process);
   }
 
   handOver(callIds: readonly string[], onFrame: (frame: Frame) => void): void {

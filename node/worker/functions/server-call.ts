@@ -102,6 +102,7 @@ export class ServerCall implements StreamProducer, ResponseListener {
     if (this.#discardedBytes !== null) return void this.#discard(response);
     const { stream } = this.#request;
     const input = response.status === 101 ? stream.openInput() : null;
+    this.#context.onHead?.();
     stream.begin(response);
     if (input === null || this.#state !== 'open') return;
     const onLeft = (): void => this.#after(CANCEL_GRACE_MS, () => this.#finish(null));

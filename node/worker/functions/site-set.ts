@@ -9,6 +9,7 @@ import type { Cancel } from '../../lib/ports.ts';
 import type { Partitions } from '../../llc/partitions/types.ts';
 import { DomainLoads, type DomainLoadsDependencies } from './domain-loads.ts';
 import { FunctionSite, type SiteDependencies } from './function-site.ts';
+import { CallSampler } from './sampling/call-sampler.ts';
 import type { Site, SiteListener, Sites } from './types.ts';
 
 const REVIEW_MS = 1000;
@@ -16,7 +17,7 @@ const REVIEW_MS = 1000;
 const MAX_CPUS = 0xffff;
 
 export interface SiteSetDependencies
-  extends Omit<SiteDependencies, 'loads'>,
+  extends Omit<SiteDependencies, 'loads' | 'sampler'>,
     Pick<DomainLoadsDependencies, 'isSaturated'> {
   readonly partitions: SiteDependencies['partitions'] & Pick<Partitions, 'runTraffic'>;
 }
@@ -33,6 +34,7 @@ export class SiteSet implements Sites {
     this.#deps = {
       ...dependencies,
       loads: new DomainLoads({ runTraffic: () => partitions.runTraffic(), isSaturated, clock }),
+      sampler: new CallSampler(clock),
     };
     this.#reportedAtMs = dependencies.clock.monotonicMs();
   }

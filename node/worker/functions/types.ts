@@ -10,6 +10,7 @@ import type { Frame } from '../../runtimes/protocol.ts';
 import type { Fault } from '../handlers/faults.ts';
 import type { Activity, ProcessBorrower } from '../handlers/handler-process.ts';
 import type { PipeReference, ServerAddress } from '../handlers/process-port.ts';
+import type { SampledProcess } from './sampling/measurement.ts';
 
 export type { LoanEnd } from '../handlers/handler-process.ts';
 
@@ -30,6 +31,11 @@ export interface MeasuredCall {
   readonly cache: FinishedCache;
 }
 
+export interface SamplingTerms extends SampledProcess {
+  /** Whether the predictor can use CPU times: the function has a prediction, and a call has its process to itself. */
+  readonly wantsCpuTime: boolean;
+}
+
 /** `pipes`: a whole process, for events. `slot`: one of the simultaneous HTTP requests of a web server. */
 export type LoanKind = 'pipes' | 'slot';
 export type LoanAccess = { readonly pipes: readonly PipeReference[] } | { readonly server: ServerAddress };
@@ -39,8 +45,8 @@ export interface Borrower extends ProcessBorrower {
   onPause(isPaused: boolean): void;
   /** Called when the cache allocation of the borrower's calls has changed. */
   onCache(cache: FinishedCache): void;
-  /** Asks the borrower to measure the CPU time of its next call. */
-  onSampleDue(pid: number): void;
+  /** Gives the number of the daemon's calls and of all loans in the process: at the start, and after each report. */
+  onUse(uses: number): void;
 }
 
 /** What a gateway needs in order to call a process itself. */
@@ -49,6 +55,7 @@ export type LoanTerms = LoanAccess & {
   readonly slots: number;
   readonly timeLimitMs: number;
   readonly cache: FinishedCache;
+  readonly sampling?: SamplingTerms | undefined;
 };
 
 /** The activity and logs of a lent process since the borrower's previous report. */

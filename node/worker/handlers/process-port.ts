@@ -14,6 +14,25 @@ export interface ProcessListener {
   onOutput(stream: OutputStream, bytes: Buffer): void;
 }
 
+/** The unit of the kernel's CPU times of whole processes. USER_HZ is 100 on x86-64 and arm64. */
+export const TICK_MS = 10;
+
+export type ThreadTime = Pick<ProcessSample, 'cpuMs' | 'queuedMs'>;
+
+export interface ThreadTimes {
+  /** The totals of the threads that exist now, by thread id. */
+  readonly live: ReadonlyMap<string, ThreadTime>;
+  /** False if there were too many threads to read them all. */
+  readonly isComplete: boolean;
+  /** The CPU time of the threads and child processes that have ended. It is up to two ticks too low. */
+  readonly endedCpuMs: number;
+  /** The page faults of ended child processes. Unlike their CPU time, this grows with even the shortest. */
+  readonly childFaults: number;
+  /** How often the first thread has gone to sleep, and whether it sleeps now. */
+  readonly sleeps: number;
+  readonly isAsleep: boolean;
+}
+
 /** Totals of a process and its descendants since its start. */
 export interface ProcessSample {
   readonly cpuMs: number;
@@ -23,6 +42,8 @@ export interface ProcessSample {
   readonly memoryBytes: number;
   /** Whether a main thread runs or waits for a CPU now. */
   readonly isRunnable: boolean;
+  /** Absent on a kernel without scheduler statistics. */
+  readonly threads?: ThreadTimes;
 }
 
 /** The Unix socket of a web server's bridge, and the user that must own it. */

@@ -31,16 +31,17 @@ async function stats(answer: object): Promise<string> {
 test('stats reports whether calls got their guaranteed cache ways, and does not count emulated ways', async () => {
   const answer = { cache: [{ ...cache, calls: 10 }], max_slowdown: 1.05, instances: [instance] };
   const kept = await stats({ ...answer, guarantee: { enforced: 10, emulated: 0, missed: 0 } });
-  assert.match(kept, /^guarantee +enforced for 10 of 10 /m);
+  assert.match(kept, /^protection +exclusive ways for 10 of 10 /m);
   assert.match(kept, /^aa112233 .* guaranteed +6 +fc000 +unenforced$/m);
   const missed = await stats({ ...answer, guarantee: { enforced: 5, emulated: 3, missed: 2 } });
-  assert.match(missed, /^guarantee +NOT enforced for 5 of 10 .*3/m);
+  assert.match(missed, /^protection +exclusive ways for 5 of 10 .*3/m);
 });
 
 test('stats reads the response of an older node', async () => {
   const shown = await stats({ instances: [released] });
   assert.match(shown, /^aa112233 .* - +6 +- +-$/m);
-  assert.doesNotMatch(shown, /guarantee/);
+  assert.doesNotMatch(shown, /protection/);
+  assert.match(shown, /^time per call +unknown/m);
 });
 
 test('an instance can be stopped by a prefix of its id, unless the prefix is ambiguous or empty', async () => {

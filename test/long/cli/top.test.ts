@@ -130,7 +130,7 @@ describe('the screen of fsched top', () => {
     assert.match(shown, /^beta +down$/m);
     const all = draw(type(['f']).view, { ...AT_24, height: 60 }, { picture }).lines.join('\n');
     assert.match(all, /^acme\/.* beta +0 +guaranteed +6 +3f +unenforced +2$/m);
-    assert.match(all, /^resize: guarantee NOT enforced for 63 of 63/m);
+    assert.match(all, /^resize: exclusive ways for 0 of 63/m);
     assert.equal(type(['f', 'c']).view.pendingCancel, null);
   });
 

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { BorrowedProcess } from '../../../node/gateway/loans/borrowed-process.ts';
 import type { ToLender } from '../../../node/gateway/loans/messages.ts';
 import type { ProcessEnd } from '../../../node/worker/exec/executor.ts';
+import { CallSampler } from '../../../node/worker/functions/sampling/call-sampler.ts';
 import type { ProcessListener } from '../../../node/worker/handlers/process-port.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
@@ -26,8 +27,9 @@ export function borrow({ clock = new FakeClock(), slots = 1, onChange = () => {}
     {
       ...{ clock, onChange, onReturned() {}, unsentBatches: () => pipes.backlog },
       send: (notice) => notices.push(notice),
+      sampler: new CallSampler(clock),
       ports: {
-        ...{ openServer: () => assert.fail(), cpuMsOf: () => null },
+        ...{ openServer: () => assert.fail(), sample: () => null },
         openPipes(_references, listener) {
           pipes.listener = listener;
           const send = (frame: Buffer) => void pipes.sent.push(frame.toString().split(' ')[0] ?? '');

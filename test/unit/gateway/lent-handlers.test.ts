@@ -131,9 +131,9 @@ test('a busy process reports all of its calls, but less often than a quiet one',
   );
 });
 
-test('a gateway measures the CPU time of a call when the daemon asks, only for a function with a curve', async () => {
+test('a gateway measures the CPU time of warm calls, only for a function with a curve', async () => {
   for (const [order, samples] of [
-    [{ slowdowns: [2, 1] }, [{ inputSize: 3, cpuMs: 6, cache: OWN, wasAlone: true }]],
+    [{ slowdowns: [2, 1] }, Array(2).fill({ inputSize: 3, cpuMs: 6, cache: OWN, wasAlone: true })],
     [{}, []],
   ] as const) {
     using rig = await lendingSite({ runtime: 'node', concurrency: 1, order });

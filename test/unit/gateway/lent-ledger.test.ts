@@ -122,6 +122,7 @@ function siteOf(busy: number, concurrency: number) {
   });
   const process = {
     order: { domain: 0 },
+    uses: { call: 1 },
     server: { address: {}, keepIdle: note('keepIdle') },
     resident: { pid: 7, priority },
     session: { write: note('write') },
@@ -130,7 +131,7 @@ function siteOf(busy: number, concurrency: number) {
     ...{ kill: note('kill'), takePipesBack: note('takePipesBack') },
   };
   const runner = {
-    ...{ executing: 0, claimSample: () => true, addSample: note('sample') },
+    ...{ executing: 0, samplingTerms: () => undefined, addSample: note('sample') },
     occupy(slots: number) {
       runner.executing += slots;
       return () => (runner.executing -= slots);
@@ -164,9 +165,7 @@ function siteOf(busy: number, concurrency: number) {
       onPause: (isPaused: boolean) => world.pauses.push(isPaused),
       onCache: note('cache'),
     };
-    void loans
-      .request({ ...borrower, onSampleDue: note('sample due'), onEnd() {} })
-      .then((loan) => (result.loan = loan));
+    void loans.request({ ...borrower, onUse() {}, onEnd() {} }).then((loan) => (result.loan = loan));
     return result;
   }
   async function borrow(kind: Borrower['kind'], name = '') {
@@ -254,10 +253,10 @@ test("a loan passes the gateway's reports to its site, and tells the gateway of 
   loan.report(USE);
   assert.deepEqual(taken(), ['activity']);
   member.current = { ...cache, ways: 2 };
-  assert.deepEqual(loan.terms, { pipes: [], slots: 1, timeLimitMs: 5, cache });
+  assert.deepEqual(loan.terms, { pipes: [], slots: 1, timeLimitMs: 5, cache, sampling: undefined });
   loan.report({ ...USE, calls: 1, logs: [{}], failures: [{}], sample: {} } as never);
   world.watcher();
-  assert.deepEqual(taken(), ['activity', 'log', 'link', 'sample', 'cache', 'beginCall', 'sample due 7']);
+  assert.deepEqual(taken(), ['activity', 'log', 'link', 'sample', 'cache', 'beginCall']);
   member.current = cache;
   world.watcher();
   loan.send(Buffer.alloc(0));

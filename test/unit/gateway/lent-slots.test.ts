@@ -4,12 +4,14 @@ import { test } from 'node:test';
 import { REPORT_MS } from '../../../node/gateway/loans/borrowed.ts';
 import { BorrowedServer, DEMAND_PERIODS } from '../../../node/gateway/loans/borrowed-server.ts';
 import type { LoanReport, ToLender } from '../../../node/gateway/loans/messages.ts';
+import { CallSampler } from '../../../node/worker/functions/sampling/call-sampler.ts';
 import type { ResponseListener } from '../../../node/worker/handlers/process-port.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { RecordedStream } from '../../support/lending-site.ts';
 
 const cache = { class: 'guaranteed', ways: 16, mask: null, enforcement: 'unenforced' } as const;
-const TERMS = { server: { path: 's', uid: 0 }, slots: 1, timeLimitMs: 60_000, cache };
+const sampling = { taskId: 'f', pid: 7, cpus: 1, concurrency: 1, wantsCpuTime: true };
+const TERMS = { server: { path: 's', uid: 0 }, slots: 1, timeLimitMs: 60_000, cache, sampling };
 
 function borrow(slots: number) {
   const clock = new FakeClock();
@@ -28,12 +30,13 @@ function borrow(slots: number) {
   const server = new BorrowedServer(1, TERMS, {
     ...{ clock, onReturned() {}, onChange: () => seen.changes++, unsentBatches: () => world.backlog },
     check: async (loan: number) => loan === 0,
+    sampler: new CallSampler(clock),
     send(message: ToLender) {
       if (message.type === 'returned') seen.returned.push(`${message.loan} ${message.state}`);
       if (message.type === 'report') seen.reports.push({ ...message.report, loan: message.loan });
     },
     ports: {
-      cpuMsOf: () => world.cpuMs,
+      sample: () => ({ cpuMs: world.cpuMs }),
       openServer: () => ({
         take: () => connection,
         keepIdle: (idle: number) => Object.assign(seen, { idle }),
@@ -100,13 +103,12 @@ test('a server that has ended takes no request, and a slot that is lent meanwhil
 });
 
 test('a failed request is reported with its times and its error, and only a successful one is a sample', async () => {
-  const { clock, server, seen, world, begin } = borrow(1);
+  const { clock, seen, world, begin } = borrow(1);
   const report = () => {
     clock.advance(REPORT_MS - 10);
     return seen.reports.at(-1) ?? assert.fail();
   };
   const sampled = async (status: number) => {
-    server.receive({ type: 'sample', loan: 1, pid: 7 });
     const respond = begin();
     clock.advance(10);
     world.cpuMs += 3;
@@ -118,7 +120,6 @@ test('a failed request is reported with its times and its error, and only a succ
   assert.deepEqual(use.failures, [{ requestId: 'r', sentAtMs: endedAtMs - 11, endedAtMs }]);
   assert.deepEqual([use.sample, use.logs.length, groups[0]?.latencyMs], [null, 1, 12]);
   await sampled(200);
-  await begin()();
   assert.deepEqual(report().use.sample, { event: Buffer.from('1'), cpuMs: 3, cache });
 });
 

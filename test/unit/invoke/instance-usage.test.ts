@@ -49,7 +49,7 @@ test("a node lists a tenant's processes oldest first, and a function's with its 
       tenants: new Map(),
       task: (id: string) => (id === 'f' ? { tenant: 'a', name: 'f' } : undefined),
     },
-    stats: { read: () => [], byVersion: () => [], cacheOf: () => ({}) },
+    stats: { read: () => [], byVersion: () => [], timingsOf() {}, cacheOf: () => ({}) },
     hosted: { processes: () => [process(1, 'a', 'f'), process(2, 'b', 'f'), process(3, 'a.x', 'g')] },
     history: { confirm: () => {}, stats: async () => ({ intervals: [] }) },
     clock: { nowMs: () => 0 },

@@ -7,7 +7,7 @@ import { handlerTask } from '../../builders/handler-task.ts';
 import { NODE_A, NODE_B } from '../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';
 
-const BORROWER = { kind: 'pipes', onPause: () => {}, onCache() {}, onSampleDue() {}, onEnd() {} } as const;
+const BORROWER = { kind: 'pipes', onPause: () => {}, onCache() {}, onUse() {}, onEnd() {} } as const;
 
 async function warm(scaling = {}) {
   const task = handlerTask('compute', scaling);

@@ -4,6 +4,7 @@ import { CoRunnerTracker } from '../../../node/worker/co-runners.ts';
 import type { Executor } from '../../../node/worker/exec/executor.ts';
 import { DomainLoads } from '../../../node/worker/functions/domain-loads.ts';
 import { FunctionSite } from '../../../node/worker/functions/function-site.ts';
+import { CallSampler } from '../../../node/worker/functions/sampling/call-sampler.ts';
 import type { LogChunk } from '../../../node/worker/functions/types.ts';
 import { ProcessPool } from '../../../node/worker/handlers/process-pool.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
@@ -42,7 +43,13 @@ export function createSite(domainIds?: readonly number[]) {
     },
     domainIds,
     {
-      ...{ clock, topology, coRunners: new CoRunnerTracker(clock), onClosed: () => void seen.closed++ },
+      ...{
+        clock,
+        topology,
+        sampler: new CallSampler(clock),
+        coRunners: new CoRunnerTracker(clock),
+        onClosed: () => void seen.closed++,
+      },
       pool: new ProcessPool({
         executor: Object.assign(new FakeExecutor(), { launchResident }),
         clock,
@@ -66,7 +73,7 @@ export function createSite(domainIds?: readonly number[]) {
       kind: 'pipes',
       onCache: ignore,
       onPause: () => {},
-      onSampleDue: ignore,
+      onUse: ignore,
       onEnd: ignore,
       onRecall: () => void seen.recalled++,
     });

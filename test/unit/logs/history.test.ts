@@ -7,6 +7,7 @@ import { statsRangeOf } from '../../../node/invoke/call-interval.ts';
 import { summarize } from '../../../node/invoke/call-stats.ts';
 import { FunctionHistory } from '../../../node/logs/history.ts';
 import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
+import { InvocationMetrics } from '../../../node/rest/invocation-metrics.ts';
 import { keyOfFunction } from '../../../node/state/task-versions.ts';
 import { type LogSelection, MAX_LOG_TEXT } from '../../../protocols/schema/function-activity.ts';
 import { NODE_LOST } from '../../../protocols/schema/invocation.ts';
@@ -223,4 +224,48 @@ test('call statistics add up across restarts, both in the recent window and in a
   assert.deepEqual(await read({ sinceMs: nowMs - HOUR_MS }), [2, 2]);
   assert.deepEqual(await read({ sinceMs: 0, untilMs: nowMs - HOUR_MS }), [1, 64]);
   assert.deepEqual(await read({ sinceMs: 0 }, ['other']), [0, null]);
+});
+
+test('timings and time-shared calls survive a restart, and the metrics agree with them', async (t) => {
+  const rig = await setUp(t);
+  const nowMs = rig.state.ms;
+  const cache = {
+    class: 'shared',
+    ways: 1,
+    mask: null,
+    enforcement: 'unenforced',
+    timeShared: true,
+  } as const;
+  const timing = {
+    weight: 4,
+    computeMs: 5,
+    cpuWaitMs: 3,
+    ownWaitMs: 0,
+    unknownMs: 0,
+    mostCpuWaitMs: 3,
+    overheadMs: 0,
+  };
+  const call = {
+    task: { ...f, settings: { maxSlowdown: 1.1 } },
+    answer: succeed({ ...NODE_LOST, cache, timing }),
+    latencyMs: 9,
+  };
+  rig.history.record(call, nowMs);
+  await rig.restart();
+  const { timings, guarantee } = await rig.history.stats(
+    f,
+    statsRangeOf({ sinceMs: 0 }, nowMs) ?? assert.fail(),
+  );
+  assert.deepEqual([timings?.queueMs, timings?.cpuWaitMs, timings?.cpu_wait], [4, 12, 4]);
+  assert.deepEqual(guarantee, { enforced: 0, emulated: 0, missed: 1, timeShared: 1 });
+  assert.deepEqual(rig.history.recent.timingsOf(keyOfFunction(f), nowMs), timings);
+  const metrics = new InvocationMetrics();
+  metrics.observe(call);
+  const text = await metrics.registry.metrics();
+  for (const line of [
+    /phase="cpu_wait"\} 0.012$/m,
+    /"missed",cause="cpu_wait"\} 4$/m,
+    /time_shared_total.* 1$/m,
+  ])
+    assert.match(text, line);
 });
