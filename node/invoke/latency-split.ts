@@ -9,7 +9,7 @@ import {
 } from '../../protocols/schema/call-timing.ts';
 import type { FunctionStats } from '../../protocols/schema/function-activity.ts';
 
-/** A call can spend this long outside its handler on an idle cluster too, so such a delay is never a miss. */
+/** A call can spend this long outside its handler on an idle cluster too, so that much is no slowdown. */
 const USUAL_DELAY_MS = 1;
 
 type Phases = Record<(typeof PHASES)[number], number>;
@@ -37,7 +37,8 @@ function phasesOf(timing: CallTiming, latencyMs: number): Phases {
 function verdictOf(phases: Phases, mostCpuWaitMs: number, maxSlowdown: number): (typeof VERDICTS)[number] {
   const { queueMs, coldStartMs, cpuWaitMs } = phases;
   const latencyMs = PHASES.reduce((sum, phase) => sum + phases[phase], 0);
-  const spareMs = Math.max(USUAL_DELAY_MS, latencyMs - latencyMs / maxSlowdown) - queueMs - coldStartMs;
+  const allowedMs = latencyMs - latencyMs / maxSlowdown + Math.min(USUAL_DELAY_MS, queueMs);
+  const spareMs = Math.max(USUAL_DELAY_MS, allowedMs) - queueMs - coldStartMs;
   if (cpuWaitMs > spareMs) return largest({ queue: queueMs, cold_start: coldStartMs, cpu_wait: cpuWaitMs });
   return mostCpuWaitMs > spareMs ? 'unknown' : 'kept';
 }

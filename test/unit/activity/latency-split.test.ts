@@ -25,14 +25,14 @@ const sampled = (latencyMs: number, timing: Partial<CallTiming> = {}) =>
 test('a call misses its target by the sum of its delays, and the longest is the cause', () => {
   const tiny = { computeMs: 0.1, ownWaitMs: 0, unknownMs: 0 };
   for (const [sums, verdict] of [
-    [sampled(125), 'kept'],
-    [sampled(126), 'queue'],
-    [sampled(126, { overheadMs: 2 }), 'kept'],
-    [sampled(126, { cpuWaitMs: 14 }), 'cpu_wait'],
-    [sampled(126, { startup: { tookMs: 20, endedAgoMs: 0 } }), 'cold_start'],
-    [sampled(120, { mostCpuWaitMs: 5 }), 'unknown'],
+    [sampled(126), 'kept'],
+    [sampled(127), 'queue'],
+    [sampled(127, { overheadMs: 2 }), 'kept'],
+    [sampled(127, { cpuWaitMs: 14 }), 'cpu_wait'],
+    [sampled(127, { startup: { tookMs: 20, endedAgoMs: 0 } }), 'cold_start'],
+    [sampled(120, { mostCpuWaitMs: 6 }), 'unknown'],
     [sampled(1, tiny), 'kept'],
-    [sampled(1.2, tiny), 'queue'],
+    [sampled(1.5, tiny), 'queue'],
   ] as const)
     assert.deepEqual(
       VERDICTS.filter((each) => sums[each] > 0),
