@@ -16,6 +16,9 @@ import type { SiteDomains } from './site-domains.ts';
 import type { SiteProcesses } from './site-processes.ts';
 import type { Borrower, Loan, LoanAccess, LoanTerms, LoanUse, LogChunk } from './types.ts';
 
+/** Each message wakes the gateway, so only one in this many reports is answered with the use of the process. */
+const REPORTS_PER_USE = 8;
+
 export interface LoanDependencies {
   readonly domains: Pick<SiteDomains, 'at' | 'enter' | 'sleepsOnWays'>;
   readonly processes: Pick<SiteProcesses, 'beginCall' | 'serverLogOf'>;
@@ -53,6 +56,7 @@ export class ProcessLoan implements Loan, ProcessBorrower {
   #vacate: Cancel;
   /** The number of calls as which the process counts this loan. */
   #uses = 1;
+  #reports = 0;
   #isRecalled = false;
 
   constructor(options: LoanOptions, dependencies: LoanDependencies & LoanEvents) {
@@ -125,7 +129,7 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     if (sample !== null) runner.addSample(sample);
     onReport();
     if (process.resident?.priority?.pausesNeighbours) this.onRecall();
-    borrower.onUse(process.uses.call);
+    if (++this.#reports % REPORTS_PER_USE === 0) borrower.onUse(process.uses.call);
     if (activity.calls > 0) processes.beginCall(process);
   }
 

@@ -45,7 +45,7 @@ export interface Borrower extends ProcessBorrower {
   onPause(isPaused: boolean): void;
   /** Called when the cache allocation of the borrower's calls has changed. */
   onCache(cache: FinishedCache): void;
-  /** Gives the number of the daemon's calls and of all loans in the process: at the start, and after each report. */
+  /** Gives the number of the daemon's calls and of all loans in the process: at the start, and now and then. */
   onUse(uses: number): void;
 }
 

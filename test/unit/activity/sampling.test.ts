@@ -26,11 +26,11 @@ test('weights stand for all calls, and the first call after a pause for no more 
   near(sum(weights.filter((_, at) => at % 10 === 0)), 2000);
 });
 
-test('the first calls are all sampled, later one in twelve, and at most five a second', () => {
+test('the first calls are all sampled, later one in twelve, and at most three a second', () => {
   const slow = draws(2400, () => 250);
-  assert.deepEqual(slow.slice(0, 20), Array(20).fill(1));
+  assert.deepEqual(slow.slice(0, 16), Array(16).fill(1));
   near(count(slow.slice(1200)), 100);
-  near(count(draws(20_000, () => 2).slice(10_000)), 100);
+  near(count(draws(20_000, () => 2).slice(10_000)), 60);
 });
 
 test('many functions and many threads share one budget, and a busy function leaves samples to a quiet one', () => {
@@ -44,7 +44,7 @@ test('many functions and many threads share one budget, and a busy function leav
     ),
     8 * 40,
   );
-  near(count(draws(20_000, () => 10, undefined, 36).slice(10_000)), 100);
+  near(count(draws(20_000, () => 10, undefined, 11).slice(10_000)), 100);
   const mixed = draws(
     10_000,
     () => 1,

@@ -8,8 +8,8 @@ import type { Clock } from '../../../lib/ports.ts';
 import { type ThreadTimes, TICK_MS } from '../../handlers/process-port.ts';
 
 const RATE_SECONDS = 4;
-/** The limits per second: on the samples of one function version, and on the cost of the samples of all. */
-const MAX_RATE = { samples: 5, cost: 40 };
+/** The limits on the cost of samples per second: for one function version, and for all. */
+const MAX_COST = { version: 15, all: 40 };
 /** A sample costs this, plus 1 for each thread. One unit is about 0.15 ms of CPU time with cold caches. */
 const BASE_COST = 4;
 /**
@@ -76,7 +76,7 @@ export class CallSampler {
     }
     const calls = version.calls.add(1, nowMs);
     const active = this.#active.add(1 / calls, nowMs);
-    const rate = Math.min(MAX_RATE.samples, MAX_RATE.cost / (BASE_COST + version.threads) / active);
+    const rate = Math.min(MAX_COST.version, MAX_COST.all / active) / (BASE_COST + version.threads);
     const thinning = Math.min(IN_FULL.finalWeight, version.history.add(1, nowMs) / IN_FULL.calls);
     const weight = Math.max(1, thinning, calls / (rate * RATE_SECONDS));
     version.draw = (version.draw + STEP) % 1;
