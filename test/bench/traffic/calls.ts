@@ -35,7 +35,7 @@ export interface Arrival {
   /** The time since the start of the replay. */
   readonly atMs: number;
   readonly name: string;
-  readonly event: { readonly wait_ms?: number; readonly cpu_ms?: number; readonly steps?: number };
+  readonly event: { readonly wait_ms?: number; readonly cpu_ms?: number };
 }
 
 function parseCache(header: string | null): ReportedCache | null {

@@ -14,7 +14,6 @@ import { cpus } from 'node:os';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { BUNDLE } from '../../support/daemon-process.ts';
-import { batch } from './batch.ts';
 import { logging } from './logging.ts';
 import { mix } from './mix.ts';
 import { busy, guarantee, quiet } from './partitions.ts';
@@ -35,7 +34,6 @@ const SCENARIOS: Record<string, Scenario> = {
   compute,
   quiet,
   busy,
-  batch,
   quota,
   guarantee,
   mix,

@@ -10,7 +10,6 @@ export type HandlerFile =
   | 'work.py'
   | 'work.mjs'
   | 'relay.py'
-  | 'batch.py'
   | 'scan.py'
   | 'sdk.py'
   | 'print.py'
@@ -22,16 +21,24 @@ export async function firstCpus(count: number): Promise<readonly number[]> {
   return allowed.slice(0, count);
 }
 
+interface Launch {
+  /** The parent of the data directory. */
+  readonly root?: string;
+  /** A prefix that execs the daemon. */
+  readonly command?: readonly string[];
+}
+
 /** Starts one node that is confined to `cpus` CPUs, so that a scenario behaves the same on a larger machine. */
 export async function startNode(
-  { bundle }: Settings,
+  { bundle }: Pick<Settings, 'bundle'>,
   cpus: number,
   flags: readonly string[] = [],
+  { root, command = [] }: Launch = {},
 ): Promise<DaemonProcess & AsyncDisposable> {
   const taskset = ['taskset', '--cpu-list', (await firstCpus(cpus)).join()];
   await using stack = new AsyncDisposableStack();
   const cluster = stack.use(await TestCluster.create([...AS_SHIPPED, ...flags], bundle));
-  const node = await cluster.add([], undefined, taskset);
+  const node = await cluster.add([], root, [...command, ...taskset]);
   await cluster.untilVoters(1);
   const owned = stack.move();
   return Object.assign(node, { [Symbol.asyncDispose]: () => owned.disposeAsync() });

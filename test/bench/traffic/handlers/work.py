@@ -1,4 +1,4 @@
-"""Waits for `wait_ms`, computes for `cpu_ms` of CPU time, and then performs `steps` of fixed work."""
+"""Waits for `wait_ms`, and computes for `cpu_ms` of CPU time."""
 
 import os
 import time
@@ -14,5 +14,4 @@ def handler(event: dict[str, float]) -> dict[str, Any]:
     start = time.process_time()
     while time.process_time() < start + event.get("cpu_ms", 0) / 1000:
         sum(range(2000))
-    sum(range(int(event.get("steps", 0))))
     return {"process": PROCESS, "cpu": FIRST_CPU, "cpu_ms": 1000 * (time.process_time() - start)}

@@ -1,0 +1,159 @@
+/**
+ * Times a function, the victim, on an idle node and beside another tenant's work. The demo and `bench:neighbours` share
+ * this method.
+ *
+ * A host's speed drifts, so each round has a short block of calls for every condition, in random order. A call is
+ * slower after a longer pause, so all timed calls follow the same pause. A target is a setting of a version, so the
+ * victim runs as two processes, and each is compared with its own idle blocks.
+ */
+import { median } from '../../../protocols/schema/statistics.ts';
+
+/** No target; a target with cache time sharing off; a target with it on. */
+export const CASES = ['none', 'weights', 'full'] as const;
+export type Case = (typeof CASES)[number];
+
+export const TARGET = 1.1;
+export const IDLE = 'idle';
+const CALL_MS = 20;
+/** The victim is busy for a tenth of the time. */
+const PAUSE_PER_CALL = 9;
+const CALLS_PER_BLOCK = 4;
+
+export interface Call {
+  readonly clientMs: number;
+  readonly handlerMs: number;
+  readonly isTimeShared: boolean;
+}
+
+export interface Block {
+  /** The name of a neighbour, or `IDLE`. */
+  readonly beside: string;
+  /** Null if the neighbour runs without the victim. */
+  readonly case: Case | null;
+  /** The call that opens the block. It follows a pause of any length, so it is not among `calls`. */
+  readonly opening: Call | null;
+  readonly calls: readonly Call[];
+  readonly fromMs: number;
+  readonly toMs: number;
+  /** The units of work that the neighbour finished during the block. */
+  readonly work: number;
+}
+
+export type Round = readonly Block[];
+
+export interface Neighbour {
+  readonly name: string;
+  readonly clients: number;
+  /** The time from submitting the first jobs until they compute. */
+  readonly leadMs: number;
+  /** Runs one job, and returns the wall-clock time at which it finished each unit of work. */
+  job(client: number): Promise<readonly number[]>;
+}
+
+export interface Pace {
+  /** The amount of work in each call of the victim. */
+  readonly steps: number;
+  readonly pauseMs: number;
+}
+
+export interface Plan extends Pace {
+  readonly cases: readonly Case[];
+  readonly neighbours: readonly Neighbour[];
+}
+
+export interface Rig {
+  call(hasTarget: boolean, steps: number): Promise<Call>;
+  setTimeSharing(isOn: boolean): Promise<void>;
+  sleep(ms: number): Promise<void>;
+  nowMs(): number;
+}
+
+/** The case of the idle blocks with which a case is compared. Both cases with a target use one process. */
+export const baselineOf = (which: Case): Case => (which === 'none' ? 'none' : 'full');
+
+const shuffled = <T>(values: readonly T[], random: () => number): T[] =>
+  values
+    .map((value) => ({ value, key: random() }))
+    .sort((left, right) => left.key - right.key)
+    .map(({ value }) => value);
+
+/** Warms both processes, and finds the number of steps that takes about `CALL_MS` on this machine. */
+export async function calibrate(rig: Rig): Promise<Pace> {
+  const time = async (steps: number, pauseMs: number): Promise<number> => {
+    const timesMs: number[] = [];
+    for (let index = 0; index < 6; index++) {
+      await rig.sleep(pauseMs);
+      timesMs.push((await rig.call(index % 2 === 0, steps)).handlerMs);
+    }
+    return median(timesMs);
+  };
+  const usualPauseMs = PAUSE_PER_CALL * CALL_MS;
+  let steps = 10;
+  for (const pauseMs of [0, 0, usualPauseMs])
+    steps = Math.ceil((steps * CALL_MS) / (await time(steps, pauseMs)));
+  return { steps, pauseMs: PAUSE_PER_CALL * (await time(steps, usualPauseMs)) };
+}
+
+async function measureBlock(
+  { steps, pauseMs }: Pace,
+  rig: Rig,
+  beside: string,
+  which: Case | null,
+): Promise<Block> {
+  await rig.setTimeSharing(which !== 'weights');
+  const call = () => rig.call(which !== 'none', steps);
+  const opening = which === null ? null : await call();
+  const fromMs = rig.nowMs();
+  const calls: Call[] = [];
+  for (let index = 0; index < CALLS_PER_BLOCK; index++) {
+    await rig.sleep(pauseMs);
+    if (which !== null) calls.push(await call());
+  }
+  if (which !== 'full' && calls.some(({ isTimeShared }) => isTimeShared))
+    throw new Error(
+      `the node used cache time sharing in the case "${which}", so the cases cannot be compared`,
+    );
+  return { beside, case: which, opening, calls, fromMs, toMs: rig.nowMs(), work: 0 };
+}
+
+/** Keeps the neighbour busy during `measure`, and then waits for its last jobs. Rejects if a job fails. */
+async function whileBusy(neighbour: Neighbour, rig: Rig, measure: () => Promise<Block[]>): Promise<Block[]> {
+  let isDone = false;
+  const finishedMs: number[] = [];
+  const clients = Array.from({ length: neighbour.clients }, async (_, client) => {
+    while (!isDone) finishedMs.push(...(await neighbour.job(client)));
+  });
+  const measuring = rig
+    .sleep(neighbour.leadMs)
+    .then(measure)
+    .finally(() => {
+      isDone = true;
+    });
+  const [blocks] = await Promise.all([measuring, ...clients]);
+  return blocks.map((block) => ({
+    ...block,
+    work: finishedMs.filter((atMs) => atMs >= block.fromMs && atMs < block.toMs).length,
+  }));
+}
+
+/** Runs one job of each client, so that no round includes a neighbour's cold start. */
+export const warmUp = (neighbour: Neighbour): Promise<unknown> =>
+  Promise.all(Array.from({ length: neighbour.clients }, (_, client) => neighbour.job(client)));
+
+/** Measures every condition once. A neighbour is slow to start and stop, so its blocks follow each other. */
+export async function measureRound(plan: Plan, rig: Rig, random: () => number): Promise<Round> {
+  const measure = async (beside: string, cases: readonly (Case | null)[]): Promise<Block[]> => {
+    const blocks: Block[] = [];
+    for (const which of shuffled(cases, random)) blocks.push(await measureBlock(plan, rig, beside, which));
+    return blocks;
+  };
+  const phases = [
+    () => measure(IDLE, [...new Set(plan.cases.map(baselineOf))]),
+    ...plan.neighbours.map(
+      (neighbour) => () => whileBusy(neighbour, rig, () => measure(neighbour.name, [null, ...plan.cases])),
+    ),
+  ];
+  const round: Block[] = [];
+  for (const phase of shuffled(phases, random)) round.push(...(await phase()));
+  return round;
+}

@@ -1,0 +1,112 @@
+/** Deploys and calls the functions of an experiment on a real node. */
+import { writeFile } from 'node:fs/promises';
+import { json } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Deployment } from '../../../client/index.ts';
+import { ApiClient } from '../../api-client.ts';
+import { Encoded } from '../../api-request.ts';
+import type { DeployFields } from '../../deploy/deploy-code.ts';
+import { waitFor } from '../demo-cluster.ts';
+import { calibrate, type Neighbour, type Pace, type Rig, TARGET } from './experiment.ts';
+import { type Program, STREAM } from './programs.ts';
+
+const STREAMERS = 4;
+
+export interface MeasuredNode {
+  readonly rest: string;
+  readonly apiToken: string;
+  setTimeSharing(isOn: boolean): Promise<void>;
+}
+
+/** Returns a function that sets `--cache-time-sharing` in a node's `--config` file, and waits for the reload. */
+export function timeSharingSwitch(pid: number, configFile: string, readLog: () => string) {
+  const countReloads = () => readLog().split('configuration reloaded').length;
+  return async (isOn: boolean): Promise<void> => {
+    const before = countReloads();
+    await writeFile(configFile, JSON.stringify({ cacheTimeSharing: isOn ? 'on' : 'off' }));
+    process.kill(pid, 'SIGHUP');
+    await waitFor('the node to reload its configuration', async () => countReloads() > before || null);
+  };
+}
+
+/** Creates or updates a tenant, and returns a client that acts as it. */
+export async function addTenant(node: MeasuredNode, name: string, weight = 1): Promise<ApiClient> {
+  const token = async () => node.apiToken;
+  const options = { api: node.rest, token, caFile: null, traceparent: null, timeoutMs: null };
+  await new ApiClient({ ...options, tenant: null }).put('/tenants/{name}', {
+    path: { name },
+    body: { weight },
+  });
+  return new ApiClient({ ...options, tenant: name });
+}
+
+export async function deploy(client: ApiClient, program: Program, fields: DeployFields): Promise<Deployment> {
+  const file = new Encoded(Buffer.from(program.source), 'application/octet-stream');
+  const { sha256 } = await client.post('/files', { body: file });
+  const body = { sha256, file_name: program.fileName, ...fields };
+  const deployed = await client.post('/functions', { body });
+  if ('stage' in deployed) throw new Error(`the deployment of ${program.fileName} did not finish`);
+  return deployed;
+}
+
+export async function invoke<Value>(client: ApiClient, name: string, event: object, durable = false) {
+  const request = { path: { name }, query: durable ? { durable } : {}, body: event };
+  const startMs = performance.now();
+  const response = await client.open('post', '/functions/{name}/invoke', request);
+  const value = (await json(response)) as Value;
+  return { value, clientMs: performance.now() - startMs, headers: response.headers };
+}
+
+/** Deploys functions that stream through memory, each with one client that calls it directly or as durable runs. */
+export async function deployStreamers(client: ApiClient, name: 'calls' | 'runs'): Promise<Neighbour> {
+  for (let index = 0; index < STREAMERS; index++) await deploy(client, STREAM, { name: `${name}-${index}` });
+  const job = async (index: number) =>
+    (await invoke<number[]>(client, `${name}-${index}`, { cpu_ms: 300 }, name === 'runs')).value;
+  return { name, clients: STREAMERS, leadMs: 200, job };
+}
+
+export interface Victim {
+  readonly rig: Rig;
+  readonly pace: Pace;
+  /** The task of the copy that has a target. */
+  readonly taskId: string;
+}
+
+/**
+ * Deploys a victim without and with a target, and benchmarks the latter.
+ * @param program a handler that takes `{ steps }`, and returns its own duration as `{ ms }`
+ */
+export async function deployVictim(
+  node: MeasuredNode,
+  program: Program,
+  fields: DeployFields = {},
+): Promise<Victim> {
+  const client = await addTenant(node, 'victim');
+  const settings = { ...fields, max_instances: 1 };
+  await deploy(client, program, { ...settings, name: 'plain' });
+  const task = await deploy(client, program, { ...settings, name: 'target', max_slowdown: TARGET });
+  const rig: Rig = {
+    async call(hasTarget, steps) {
+      const name = hasTarget ? 'target' : 'plain';
+      const { value, clientMs, headers } = await invoke<{ ms: number }>(client, name, { steps });
+      return {
+        clientMs,
+        handlerMs: value.ms,
+        isTimeShared: String(headers['fsched-cache']).includes('time-shared'),
+      };
+    },
+    setTimeSharing: node.setTimeSharing,
+    sleep,
+    nowMs: Date.now,
+  };
+  const pace = await calibrate(rig);
+  await client.post('/controller/task/benchmark', {
+    body: {
+      task_id: task.task_id,
+      command: task.command ?? '',
+      parameters: { steps: pace.steps },
+      profiler: 'wallclock',
+    },
+  });
+  return { rig, pace, taskId: task.task_id };
+}

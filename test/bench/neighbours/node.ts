@@ -1,0 +1,52 @@
+/** Starts the node of a measurement. Like a service, it has a session of its own. */
+import { execFileSync } from 'node:child_process';
+import { chown, mkdtempDisposable, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type MeasuredNode, timeSharingSwitch } from '../../../cli/demo/neighbours/tenants.ts';
+import { discoverTopology } from '../../../node/llc/topology.ts';
+import { startNode } from '../traffic/testbed.ts';
+
+export const CPUS = 2;
+const UNPRIVILEGED_ID = 12345;
+
+export interface NodeOptions {
+  readonly bundle: string;
+  /** Whether root starts the daemon as an ordinary user. The load generator then still has priority. */
+  readonly dropsRoot: boolean;
+}
+
+export const hasTimeSharing = (bundle: string): boolean =>
+  execFileSync(process.execPath, [bundle, 'start', '--help']).includes('--cache-time-sharing');
+
+/** Starts a node, which `stack` stops and removes. */
+export async function startMeasuredNode(
+  { bundle, dropsRoot }: NodeOptions,
+  stack: AsyncDisposableStack,
+): Promise<MeasuredNode> {
+  const root = stack.use(await mkdtempDisposable(join(tmpdir(), 'fsched-neighbours-'))).path;
+  const configFile = join(root, 'config.json');
+  await writeFile(configFile, '{}');
+  const command = ['setsid', 'setpriv', '--pdeathsig=TERM'];
+  if (dropsRoot) {
+    await chown(root, UNPRIVILEGED_ID, UNPRIVILEGED_ID);
+    command.push(
+      `--reuid=${UNPRIVILEGED_ID}`,
+      `--regid=${UNPRIVILEGED_ID}`,
+      '--clear-groups',
+      'env',
+      `HOME=${root}`,
+    );
+  }
+  // The test bed's default is a fixed geometry, but sensitivity depends on the real cache.
+  const [domain] = (await discoverTopology()).domains;
+  const flags = ['--config', configFile, '--llc-geometry', `${domain?.ways}x${domain?.wayBytes}B`];
+  const node = stack.use(
+    await startNode({ bundle }, CPUS, [...flags, '--drain-timeout', '0ms'], { root, command }),
+  );
+  stack.defer(async () => void (await node.kill('SIGTERM')));
+  const setTimeSharing = hasTimeSharing(bundle)
+    ? timeSharingSwitch(node.pid, configFile, () => node.logs)
+    : async () => {};
+  return { rest: node.rest, apiToken: node.apiToken, setTimeSharing };
+}
