@@ -23,6 +23,10 @@ interface DemoNodeOptions {
   readonly folder: string;
   readonly flags: readonly string[];
   readonly environment: Environment;
+  /** Whether the node gets a session of its own, as a service does. @default false */
+  readonly detached?: boolean;
+  /** A prefix that execs the daemon, such as `taskset …`. */
+  readonly command?: readonly string[];
 }
 
 export class DemoNode {
@@ -41,6 +45,10 @@ export class DemoNode {
   }
   get logFile(): string {
     return join(this.#options.folder, `${this.name}.log`);
+  }
+  /** Makes the node read its configuration file again. */
+  reload(): void {
+    this.#child?.kill('SIGHUP');
   }
   get isUp(): boolean {
     return this.#ready !== null;
@@ -63,7 +71,7 @@ export class DemoNode {
 
   /** Resolves when the node is ready. `more` is appended to the constructor's flags. */
   async start(more: readonly string[] = []): Promise<void> {
-    const { flags, environment } = this.#options;
+    const { flags, environment, detached = false, command = [] } = this.#options;
     const own = ['start', '--name', this.name, '--data-dir', this.dataDir, ...flags, ...more];
     const program = process.argv[1];
     if (program === undefined) throw new Error('the demo cannot locate the fsched executable');
@@ -71,10 +79,14 @@ export class DemoNode {
     const env = Object.fromEntries(
       Object.entries(environment).filter(([variable]) => !variable.startsWith('FSCHED_')),
     );
-    const child = spawn(process.execPath, [...process.execArgv, program, ...own], {
+    const [file = '', ...args] = [...command, process.execPath, ...process.execArgv, program, ...own];
+    const child = spawn(file, args, {
       stdio: ['ignore', 'pipe', openSync(this.logFile, 'a')],
       env,
+      detached,
     });
+    // The terminal's signals do not reach another session, and a second Ctrl-C skips `stop`.
+    if (detached) process.once('exit', () => child.kill());
     this.#child = child;
     child.once('exit', () => {
       this.#ready = null;

@@ -219,7 +219,7 @@ async function tablesOf(node: DemoNode): Promise<Inspection['tables']> {
   return (answer.value.view as Inspection).tables;
 }
 
-async function lastLines(node: DemoNode): Promise<string> {
+export async function lastLines(node: DemoNode): Promise<string> {
   const log = await readFile(node.logFile, 'utf8').catch(() => '');
   return `--- last lines of ${node.name}:\n${log.trimEnd().split('\n').slice(-8).join('\n')}\n`;
 }

@@ -327,6 +327,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
     tests: ['images/*'],
   },
+  demo: {
+    sources: ['cli/demo/neighbours/{experiment,estimates,view}.ts'],
+    tests: ['bench/neighbours'],
+  },
   dashboard: {
     sources: ['node/ui/{plain-text,function-status,cpu-rates}.ts', 'node/master/functions/failed-deploys.ts'],
     tests: ['ui/{plain-text,function-status,cpu-rates}', 'master/functions/failed-deploys'],

@@ -24,11 +24,19 @@ function quantile(sample: readonly number[], level: number): number {
   return below + (above - below) * (position % 1);
 }
 
-/** A percentile bootstrap. It resamples whole rounds, because the calls of one round share the state of the host. */
-export function estimate(rounds: readonly Round[], statistic: Statistic): Estimate {
+/**
+ * A percentile bootstrap of a statistic's mean over one or more experiments. It resamples whole rounds, because the
+ * calls of one round share the state of the host.
+ */
+export function estimate(experiments: readonly (readonly Round[])[], statistic: Statistic): Estimate {
   const random = randomFrom(1);
-  const values = Array.from({ length: RESAMPLES }, () => statistic(rounds.map(() => pick(rounds, random))));
-  return { value: statistic(rounds), low: quantile(values, 0.025), high: quantile(values, 0.975) };
+  const resample = (rounds: readonly Round[]) => statistic(rounds.map(() => pick(rounds, random)));
+  const values = Array.from({ length: RESAMPLES }, () => mean(experiments.map(resample)));
+  return {
+    value: mean(experiments.map(statistic)),
+    low: quantile(values, 0.025),
+    high: quantile(values, 0.975),
+  };
 }
 
 const blocksOf = (rounds: readonly Round[], beside: string, which: Case | null): Block[] =>

@@ -43,11 +43,11 @@ export type Round = readonly Block[];
 
 export interface Neighbour {
   readonly name: string;
-  readonly clients: number;
-  /** The time from submitting the first jobs until they compute. */
-  readonly leadMs: number;
-  /** Runs one job, and returns the wall-clock time at which it finished each unit of work. */
-  job(client: number): Promise<readonly number[]>;
+  /**
+   * Resolves once the neighbour computes. The result stops it, and returns the wall-clock time at which it finished each
+   * unit of work.
+   */
+  start(): Promise<() => Promise<readonly number[]>>;
 }
 
 export interface Pace {
@@ -116,29 +116,15 @@ async function measureBlock(
   return { beside, case: which, opening, calls, fromMs, toMs: rig.nowMs(), work: 0 };
 }
 
-/** Keeps the neighbour busy during `measure`, and then waits for its last jobs. Rejects if a job fails. */
-async function whileBusy(neighbour: Neighbour, rig: Rig, measure: () => Promise<Block[]>): Promise<Block[]> {
-  let isDone = false;
-  const finishedMs: number[] = [];
-  const clients = Array.from({ length: neighbour.clients }, async (_, client) => {
-    while (!isDone) finishedMs.push(...(await neighbour.job(client)));
-  });
-  const measuring = rig
-    .sleep(neighbour.leadMs)
-    .then(measure)
-    .finally(() => {
-      isDone = true;
-    });
-  const [blocks] = await Promise.all([measuring, ...clients]);
+async function whileBusy(neighbour: Neighbour, measure: () => Promise<Block[]>): Promise<Block[]> {
+  const stop = await neighbour.start();
+  const blocks = await measure();
+  const finishedMs = await stop();
   return blocks.map((block) => ({
     ...block,
     work: finishedMs.filter((atMs) => atMs >= block.fromMs && atMs < block.toMs).length,
   }));
 }
-
-/** Runs one job of each client, so that no round includes a neighbour's cold start. */
-export const warmUp = (neighbour: Neighbour): Promise<unknown> =>
-  Promise.all(Array.from({ length: neighbour.clients }, (_, client) => neighbour.job(client)));
 
 /** Measures every condition once. A neighbour is slow to start and stop, so its blocks follow each other. */
 export async function measureRound(plan: Plan, rig: Rig, random: () => number): Promise<Round> {
@@ -150,7 +136,7 @@ export async function measureRound(plan: Plan, rig: Rig, random: () => number): 
   const phases = [
     () => measure(IDLE, [...new Set(plan.cases.map(baselineOf))]),
     ...plan.neighbours.map(
-      (neighbour) => () => whileBusy(neighbour, rig, () => measure(neighbour.name, [null, ...plan.cases])),
+      (neighbour) => () => whileBusy(neighbour, () => measure(neighbour.name, [null, ...plan.cases])),
     ),
   ];
   const round: Block[] = [];

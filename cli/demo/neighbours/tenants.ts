@@ -10,21 +10,28 @@ import { waitFor } from '../demo-cluster.ts';
 import { calibrate, type Neighbour, type Pace, type Rig, TARGET } from './experiment.ts';
 import { type Program, STREAM } from './programs.ts';
 
+/** The number of rounds that `fsched benchmark` advises on a noisy host. */
+export const BENCHMARK_ROUNDS = 50;
 const STREAMERS = 4;
+const STREAM_CPU_MS = 300;
+/** The time from the first requests until the streamers compute. */
+const LEAD_MS = 200;
 
 export interface MeasuredNode {
   readonly rest: string;
   readonly apiToken: string;
+  /** The `--rounds` of a victim's benchmark. With 0, the node chooses. */
+  readonly benchmarkRounds: number;
   setTimeSharing(isOn: boolean): Promise<void>;
 }
 
 /** Returns a function that sets `--cache-time-sharing` in a node's `--config` file, and waits for the reload. */
-export function timeSharingSwitch(pid: number, configFile: string, readLog: () => string) {
+export function timeSharingSwitch(configFile: string, reload: () => void, readLog: () => string) {
   const countReloads = () => readLog().split('configuration reloaded').length;
   return async (isOn: boolean): Promise<void> => {
     const before = countReloads();
     await writeFile(configFile, JSON.stringify({ cacheTimeSharing: isOn ? 'on' : 'off' }));
-    process.kill(pid, 'SIGHUP');
+    reload();
     await waitFor('the node to reload its configuration', async () => countReloads() > before || null);
   };
 }
@@ -59,13 +66,31 @@ export async function invoke<Value>(client: ApiClient, name: string, event: obje
 
 /** Deploys functions that stream through memory, each with one client that calls it directly or as durable runs. */
 export async function deployStreamers(client: ApiClient, name: 'calls' | 'runs'): Promise<Neighbour> {
-  for (let index = 0; index < STREAMERS; index++) await deploy(client, STREAM, { name: `${name}-${index}` });
-  const job = async (index: number) =>
-    (await invoke<number[]>(client, `${name}-${index}`, { cpu_ms: 300 }, name === 'runs')).value;
-  return { name, clients: STREAMERS, leadMs: 200, job };
+  const functions = Array.from({ length: STREAMERS }, (_, index) => `${name}-${index}`);
+  const stream = async (each: string) =>
+    (await invoke<number[]>(client, each, { cpu_ms: STREAM_CPU_MS }, name === 'runs')).value;
+  for (const each of functions) await deploy(client, STREAM, { name: each });
+  await Promise.all(functions.map(stream));
+  const start = async () => {
+    let isStopped = false;
+    const finishedMs: number[] = [];
+    const running = Promise.all(
+      functions.map(async (each) => {
+        while (!isStopped) finishedMs.push(...(await stream(each)));
+      }),
+    );
+    await Promise.race([running, sleep(LEAD_MS)]);
+    return async () => {
+      isStopped = true;
+      await running;
+      return finishedMs;
+    };
+  };
+  return { name, start };
 }
 
 export interface Victim {
+  readonly client: ApiClient;
   readonly rig: Rig;
   readonly pace: Pace;
   /** The task of the copy that has a target. */
@@ -106,7 +131,8 @@ export async function deployVictim(
       command: task.command ?? '',
       parameters: { steps: pace.steps },
       profiler: 'wallclock',
+      ...(node.benchmarkRounds > 0 && { rounds: node.benchmarkRounds }),
     },
   });
-  return { rig, pace, taskId: task.task_id };
+  return { client, rig, pace, taskId: task.task_id };
 }

@@ -5,8 +5,9 @@
  *
  *     npm run bench:neighbours -- [latency] [shares] [--victims dictionary,numpy,sqlite,onnx,compression,flask]
  *         [--neighbours calls,runs,builds] [--cases none,weights,full] [--rounds 8] [--seed 1]
- *         [--checkout DIRECTORY] [--non-root] [--json]
+ *         [--benchmark-rounds 50] [--checkout DIRECTORY] [--non-root] [--json]
  *
+ * `--benchmark-rounds` is the `--rounds` of each victim's `fsched benchmark`, and 0 is that command's default.
  * `--checkout` measures another built checkout. `--non-root` runs the daemon as an ordinary user, who must be able to
  * read the checkout. `--json` includes every call. The exit status is 1 if a measurement could not finish.
  */
@@ -14,20 +15,15 @@ import { existsSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import {
-  CASES,
-  measureRound,
-  type Neighbour,
-  type Round,
-  warmUp,
-} from '../../../cli/demo/neighbours/experiment.ts';
+import { CASES, measureRound, type Neighbour, type Round } from '../../../cli/demo/neighbours/experiment.ts';
 import { enterOwnSession, raisePriority } from '../../../cli/demo/neighbours/load-priority.ts';
-import { addTenant, type MeasuredNode } from '../../../cli/demo/neighbours/tenants.ts';
+import { addTenant, BENCHMARK_ROUNDS, type MeasuredNode } from '../../../cli/demo/neighbours/tenants.ts';
 import { EXIT } from '../../../cli/exit-codes.ts';
 import { onInterrupt } from '../../../cli/signals.ts';
 import { hash, randomFrom } from '../../../predictor/random.ts';
 import { BUNDLE } from '../../support/daemon-process.ts';
-import { hasTimeSharing, startMeasuredNode } from './node.ts';
+import { hasOption, hasTimeSharing, startMeasuredNode } from './node.ts';
+import { formatPrediction, readPrediction } from './prediction.ts';
 import { formatRows, formatShares, LEGEND, summarize } from './report.ts';
 import { measureShares } from './shares.ts';
 import { NEIGHBOURS, VICTIMS } from './workloads.ts';
@@ -55,6 +51,7 @@ const { values, positionals } = parseArgs({
     cases: { type: 'string' },
     rounds: { type: 'string', default: '8' },
     seed: { type: 'string', default: '1' },
+    'benchmark-rounds': { type: 'string' },
     checkout: { type: 'string' },
     'non-root': { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
@@ -74,6 +71,11 @@ if (!existsSync(bundle)) refuse(`${bundle} is missing: run "npm run build" in it
 if (!Number.isSafeInteger(seed)) refuse('--seed must be a whole number');
 if (!Number.isSafeInteger(roundCount) || roundCount < 2)
   refuse('--rounds must be a whole number of at least 2');
+const benchmarkRounds = Number(
+  values['benchmark-rounds'] ?? (hasOption(bundle, 'benchmark', '--rounds') ? BENCHMARK_ROUNDS : 0),
+);
+if (!Number.isSafeInteger(benchmarkRounds) || benchmarkRounds < 0)
+  refuse('--benchmark-rounds must be a whole number');
 
 await enterOwnSession();
 const interrupted = Promise.withResolvers<'interrupted'>();
@@ -81,12 +83,17 @@ onInterrupt(() => interrupted.resolve('interrupted'));
 // With --json, the tables show progress on standard error.
 const print = values.json ? console.error : console.log;
 const results: Record<string, object> = {};
+/** The rounds of each victim that finished. */
+const measured: Round[][] = [];
+
+const rowsOf = (some: readonly Round[][]) =>
+  kinds.flatMap((kind) => cases.map((which) => summarize(some, kind, which)));
 
 /** Runs a measurement on a fresh node, and records its result or its failure. */
 async function record(name: string, measure: (node: MeasuredNode) => Promise<object>): Promise<void> {
   await using stack = new AsyncDisposableStack();
   try {
-    const node = await startMeasuredNode({ bundle, dropsRoot }, stack);
+    const node = await startMeasuredNode({ bundle, dropsRoot, benchmarkRounds }, stack);
     const hasPriority = stack.use(raisePriority()) !== null;
     if (!hasPriority) print('\nThe load generator has no priority, so its own waits count as latency.');
     const result = await Promise.race([measure(node), interrupted.promise]);
@@ -103,22 +110,25 @@ async function record(name: string, measure: (node: MeasuredNode) => Promise<obj
 }
 
 async function latency(node: MeasuredNode, name: keyof typeof VICTIMS): Promise<object> {
-  const { rig, pace } = await VICTIMS[name](node);
+  const victim = await VICTIMS[name](node);
+  const { rig, pace } = victim;
+  const prediction = await readPrediction(victim);
   const client = await addTenant(node, 'neighbour');
   const neighbours: Neighbour[] = [];
   for (const kind of kinds) neighbours.push(await NEIGHBOURS[kind](client));
-  for (const neighbour of neighbours) await warmUp(neighbour);
 
   const random = randomFrom(hash(seed, name));
   const rounds: Round[] = [];
   while (rounds.length < roundCount)
     rounds.push(await measureRound({ ...pace, cases, neighbours }, rig, random));
 
-  const rows = kinds.flatMap((kind) => cases.map((which) => summarize(rounds, kind, which)));
+  measured.push(rounds);
+  const rows = rowsOf([rounds]);
   print(
     `\n${name}: ${pace.steps} steps a call, after pauses of ${Math.round(pace.pauseMs)} ms\n${formatRows(rows)}`,
   );
-  return { ...pace, rows, rounds };
+  print(formatPrediction(prediction, rows));
+  return { ...pace, prediction, rows, rounds };
 }
 
 async function shares(node: MeasuredNode): Promise<object> {
@@ -135,6 +145,11 @@ if (scenarios.includes('latency')) {
   if (!hasTimeSharing(bundle))
     print('This build has no cache time sharing, so "weights" and "full" are the same.');
   for (const name of victims) await record(name, (node) => latency(node, name));
+}
+if (measured.length > 1) {
+  const rows = rowsOf(measured);
+  results.all = { rows };
+  print(`\nmean of ${measured.length} victims\n${formatRows(rows)}`);
 }
 if (scenarios.includes('shares')) await record('shares', shares);
 print(`\n${Math.round(process.uptime())} s in all`);

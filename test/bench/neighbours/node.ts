@@ -14,14 +14,17 @@ export interface NodeOptions {
   readonly bundle: string;
   /** Whether root starts the daemon as an ordinary user. The load generator then still has priority. */
   readonly dropsRoot: boolean;
+  readonly benchmarkRounds: number;
 }
 
-export const hasTimeSharing = (bundle: string): boolean =>
-  execFileSync(process.execPath, [bundle, 'start', '--help']).includes('--cache-time-sharing');
+export const hasOption = (bundle: string, command: string, option: string): boolean =>
+  execFileSync(process.execPath, [bundle, command, '--help']).includes(option);
+
+export const hasTimeSharing = (bundle: string): boolean => hasOption(bundle, 'start', '--cache-time-sharing');
 
 /** Starts a node, which `stack` stops and removes. */
 export async function startMeasuredNode(
-  { bundle, dropsRoot }: NodeOptions,
+  { bundle, dropsRoot, benchmarkRounds }: NodeOptions,
   stack: AsyncDisposableStack,
 ): Promise<MeasuredNode> {
   const root = stack.use(await mkdtempDisposable(join(tmpdir(), 'fsched-neighbours-'))).path;
@@ -46,7 +49,11 @@ export async function startMeasuredNode(
   );
   stack.defer(async () => void (await node.kill('SIGTERM')));
   const setTimeSharing = hasTimeSharing(bundle)
-    ? timeSharingSwitch(node.pid, configFile, () => node.logs)
+    ? timeSharingSwitch(
+        configFile,
+        () => process.kill(node.pid, 'SIGHUP'),
+        () => node.logs,
+      )
     : async () => {};
-  return { rest: node.rest, apiToken: node.apiToken, setTimeSharing };
+  return { rest: node.rest, apiToken: node.apiToken, benchmarkRounds, setTimeSharing };
 }

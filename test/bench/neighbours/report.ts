@@ -13,7 +13,9 @@ import type { Share } from './shares.ts';
 const P90_GOAL = 1.25;
 const THROUGHPUT_GOAL = 0.85;
 
-export function summarize(rounds: readonly Round[], beside: string, which: Case) {
+/** @param victims the rounds of each victim */
+export function summarize(victims: readonly Round[][], beside: string, which: Case) {
+  const rounds = victims.flat();
   const calls = callsOf(rounds, beside, which);
   return {
     beside,
@@ -21,11 +23,11 @@ export function summarize(rounds: readonly Round[], beside: string, which: Case)
     calls: calls.length,
     timeShared: calls.filter(({ isTimeShared }) => isTimeShared).length,
     idleMs: latencyMs(callsOf(rounds, IDLE, baselineOf(which)), 0.5),
-    median: estimate(rounds, slowdown(beside, which, 0.5)),
-    p90: estimate(rounds, slowdown(beside, which, 0.9)),
-    handlerMedian: estimate(rounds, slowdown(beside, which, 0.5, 'handlerMs')),
-    handlerP90: estimate(rounds, slowdown(beside, which, 0.9, 'handlerMs')),
-    throughput: estimate(rounds, throughput(beside, which)),
+    median: estimate(victims, slowdown(beside, which, 0.5)),
+    p90: estimate(victims, slowdown(beside, which, 0.9)),
+    handlerMedian: estimate(victims, slowdown(beside, which, 0.5, 'handlerMs')),
+    handlerP90: estimate(victims, slowdown(beside, which, 0.9, 'handlerMs')),
+    throughput: estimate(victims, throughput(beside, which)),
   };
 }
 

@@ -1,8 +1,9 @@
 /** The victims and neighbours of the benchmark. */
-import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiClient } from '../../../cli/api-client.ts';
+import { waitFor } from '../../../cli/demo/demo-cluster.ts';
 import type { Neighbour } from '../../../cli/demo/neighbours/experiment.ts';
 import type { Program } from '../../../cli/demo/neighbours/programs.ts';
 import {
@@ -31,20 +32,39 @@ export const VICTIMS = {
   flask: victim('web.py', { serve: 'gunicorn web:app' }),
 };
 
+/** Runs one endless build per CPU. The gaps between short builds would make the load differ from block to block. */
 function builds(client: ApiClient): Neighbour {
   const program = readProgram('build.py');
-  let count = 0;
-  const job = async (index: number): Promise<number[]> => {
-    // The node would reuse the result of an identical command.
-    const build = `python3 build.py ${count++}`;
-    const deployed = await deploy(client, program, { name: `builds-${index}`, build, verify: false });
-    const path = { run_id: deployed.command_runs?.[0]?.run_id ?? '' };
-    const output = JSON.stringify(await client.get('/runs/{run_id}', { path }));
-    const finished = /finished (\[.*?\])/.exec(output)?.[1];
-    assert.ok(finished, `a build did not report its work: ${output}`);
-    return JSON.parse(finished);
+  const readWork = async (runId: string): Promise<number[]> => {
+    const output = await client.text('/runs/{run_id}/output', { path: { run_id: runId }, query: { stream: 'stderr' } });
+    return (output.match(/\b\d{13}\b/g) ?? []).map(Number);
   };
-  return { name: 'builds', clients: CPUS, leadMs: 400, job };
+  const findComputing = async (): Promise<string[] | null> => {
+    const { runs } = await client.get('/runs', { query: { state: 'running' } });
+    const ids = runs.map(({ run_id }) => run_id);
+    const work = await Promise.all(ids.map(readWork));
+    return work.filter(({ length }) => length > 0).length === CPUS ? ids : null;
+  };
+  const start = async () => {
+    // Identical commands would share one build. Each deployment fails when its build is cancelled.
+    const deployments = Promise.allSettled(
+      Array.from({ length: CPUS }, (_, index) =>
+        deploy(client, program, { name: `builds-${index}`, build: `python3 build.py ${randomUUID()}` }),
+      ),
+    );
+    const ids = await waitFor(`${CPUS} builds that compute`, findComputing);
+    return async () => {
+      const stoppedMs = Date.now();
+      const work = await waitFor('the output of the builds', async () => {
+        const lists = await Promise.all(ids.map(readWork));
+        return lists.every((list) => list.some((atMs) => atMs > stoppedMs)) ? lists.flat() : null;
+      });
+      await client.post('/runs/cancel', { body: { run_ids: ids } });
+      await deployments;
+      return work;
+    };
+  };
+  return { name: 'builds', start };
 }
 
 export const NEIGHBOURS = {

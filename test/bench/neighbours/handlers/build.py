@@ -1,18 +1,16 @@
-"""As a build command, compiles a module for a second of CPU time, and prints when it finished each compilation."""
+"""A build command that compiles a module until it is cancelled, and prints when it finished each compilation."""
 
 import inspect
 import textwrap
 import time
 
-
-def handler(event: object) -> None:
-    pass
+SOURCE = inspect.getsource(textwrap)
 
 
-if __name__ == "__main__":
-    source = inspect.getsource(textwrap)
-    finished = []
-    while time.process_time() < 1:
-        compile(source, "textwrap.py", "exec")
-        finished.append(round(1000 * time.time()))
-    print("finished", finished)
+def compile_once() -> int:
+    compile(SOURCE, "textwrap.py", "exec")
+    return round(1000 * time.time())
+
+
+while True:
+    print([compile_once() for _ in range(50)], flush=True)

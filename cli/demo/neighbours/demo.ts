@@ -1,0 +1,98 @@
+/** Measures a function beside another tenant's noisy neighbour on a temporary node, without and with a target. */
+
+import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { mkdtempDisposable, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Environment } from '../../../node/config/config.ts';
+import { readAllowedCpus } from '../../../node/llc/cpu-list.ts';
+import { readCpus } from '../../../node/llc/sysfs.ts';
+import { randomFrom } from '../../../predictor/random.ts';
+import { printableLines } from '../../../protocols/schema/text.ts';
+import { readToken } from '../../api-token.ts';
+import { EXIT, type ExitCode, messageOf } from '../../exit-codes.ts';
+import { note, print, showProgress } from '../../output.ts';
+import { onInterrupt } from '../../signals.ts';
+import { wrap } from '../../table.ts';
+import { lastLines } from '../demo.ts';
+import { DemoNode } from '../demo-node.ts';
+import { CASES, measureRound, type Round } from './experiment.ts';
+import { enterOwnSession, raisePriority } from './load-priority.ts';
+import { LOOKUP } from './programs.ts';
+import { addTenant, BENCHMARK_ROUNDS, deployStreamers, deployVictim, timeSharingSwitch } from './tenants.ts';
+import { describeRounds } from './view.ts';
+
+const ROUNDS = 8;
+
+export async function runNeighbourDemo(environment: Environment): Promise<ExitCode> {
+  await enterOwnSession();
+  const interrupted = Promise.withResolvers<ExitCode>();
+  onInterrupt(() => interrupted.resolve(EXIT.INTERRUPTED));
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'fsched-demo-'));
+  const configFile = join(folder.path, 'config.json');
+  await writeFile(configFile, '{}');
+  const flags = [
+    ...['--listen', '127.0.0.1:0', '--rest', '127.0.0.1:0', '--config', configFile],
+    // The demo must not touch the partitions of a real node on this machine.
+    ...['--llc', 'unenforced', '--drain-timeout', '0ms'],
+  ];
+  const command = await onTwoCores();
+  const node = new DemoNode('alpha', { folder: folder.path, flags, environment, command, detached: true });
+  try {
+    return await Promise.race([measure(node, configFile), interrupted.promise]);
+  } catch (error) {
+    note(`the demo failed: ${messageOf(error)}`);
+    process.stderr.write(printableLines(await lastLines(node)));
+    return EXIT.FAILED;
+  } finally {
+    await node.stop();
+  }
+}
+
+/** Returns a prefix that confines a command to two cores, because four neighbours do not fill a larger machine. */
+async function onTwoCores(): Promise<string[]> {
+  const cpus = await readCpus('/sys', await readAllowedCpus());
+  const cores = [...Map.groupBy(cpus, ({ siblings }) => siblings[0]).values()];
+  const list = cores
+    .slice(0, 2)
+    .map(([cpu]) => cpu?.id)
+    .join();
+  if (spawnSync('taskset', ['-c', list, 'true']).status === 0) return ['taskset', '-c', list];
+  note('taskset cannot confine the node to two cores, so the neighbour may leave CPUs idle');
+  return [];
+}
+
+async function measure(daemon: DemoNode, configFile: string): Promise<ExitCode> {
+  print(
+    wrap(
+      'One tenant looks up entries in a table, for a tenth of the time. Another keeps four functions streaming ' +
+        'through memory on the same CPUs. Measuring on a temporary node takes about a minute.',
+    ),
+  );
+  await daemon.start();
+  if (raisePriority() === null) note("without root, the client's own waits for a CPU count as latency");
+  const readLog = () => readFileSync(daemon.logFile, 'utf8');
+  const node = {
+    rest: daemon.ready.rest,
+    benchmarkRounds: BENCHMARK_ROUNDS,
+    apiToken: readToken('the demo', join(daemon.dataDir, 'api-token')),
+    setTimeSharing: timeSharingSwitch(configFile, () => daemon.reload(), readLog),
+  };
+  let stage = 'deploying and benchmarking';
+  const endProgress = showProgress(() => stage);
+  const rounds: Round[] = [];
+  try {
+    const { rig, pace } = await deployVictim(node, LOOKUP);
+    const neighbours = [await deployStreamers(await addTenant(node, 'neighbour'), 'calls')];
+    const random = randomFrom(1);
+    while (rounds.length < ROUNDS) {
+      stage = `round ${rounds.length + 1} of ${ROUNDS}`;
+      rounds.push(await measureRound({ ...pace, cases: CASES, neighbours }, rig, random));
+    }
+  } finally {
+    endProgress();
+  }
+  print(['', ...describeRounds(rounds, 'calls')]);
+  return EXIT.OK;
+}
