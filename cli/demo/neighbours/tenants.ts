@@ -6,6 +6,7 @@ import type { Deployment } from '../../../client/index.ts';
 import { ApiClient } from '../../api-client.ts';
 import { Encoded } from '../../api-request.ts';
 import type { DeployFields } from '../../deploy/deploy-code.ts';
+import { note } from '../../output.ts';
 import { waitFor } from '../demo-cluster.ts';
 import { calibrate, type Neighbour, type Pace, type Rig, TARGET } from './experiment.ts';
 import { type Program, STREAM } from './programs.ts';
@@ -93,6 +94,8 @@ export interface Victim {
   readonly client: ApiClient;
   readonly rig: Rig;
   readonly pace: Pace;
+  /** The benchmark's measurements beside neighbours, as the API returns them. */
+  readonly trials: unknown;
   /** The task of the copy that has a target. */
   readonly taskId: string;
 }
@@ -134,5 +137,11 @@ export async function deployVictim(
       ...(node.benchmarkRounds > 0 && { rounds: node.benchmarkRounds }),
     },
   });
-  return { client, rig, pace, taskId: task.task_id };
+  const { profiles } = JSON.parse(await client.text('/tasks/{task_id}', { path: { task_id: task.task_id } }));
+  const trials = profiles[0]?.interference ?? null;
+  if (trials?.obstacle)
+    note(
+      `the benchmark could not measure sensitivity (${trials.obstacle}), so the node will pause no neighbour`,
+    );
+  return { client, rig, pace, trials, taskId: task.task_id };
 }

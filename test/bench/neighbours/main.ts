@@ -23,7 +23,7 @@ import { onInterrupt } from '../../../cli/signals.ts';
 import { hash, randomFrom } from '../../../predictor/random.ts';
 import { BUNDLE } from '../../support/daemon-process.ts';
 import { hasOption, hasTimeSharing, startMeasuredNode } from './node.ts';
-import { formatPrediction, readPrediction } from './prediction.ts';
+import { formatPrediction, readSensitivity } from './prediction.ts';
 import { formatRows, formatShares, LEGEND, summarize } from './report.ts';
 import { measureShares } from './shares.ts';
 import { NEIGHBOURS, VICTIMS } from './workloads.ts';
@@ -111,8 +111,8 @@ async function record(name: string, measure: (node: MeasuredNode) => Promise<obj
 
 async function latency(node: MeasuredNode, name: keyof typeof VICTIMS): Promise<object> {
   const victim = await VICTIMS[name](node);
-  const { rig, pace } = victim;
-  const prediction = await readPrediction(victim);
+  const { rig, pace, trials } = victim;
+  const sensitivity = await readSensitivity(victim);
   const client = await addTenant(node, 'neighbour');
   const neighbours: Neighbour[] = [];
   for (const kind of kinds) neighbours.push(await NEIGHBOURS[kind](client));
@@ -127,8 +127,8 @@ async function latency(node: MeasuredNode, name: keyof typeof VICTIMS): Promise<
   print(
     `\n${name}: ${pace.steps} steps a call, after pauses of ${Math.round(pace.pauseMs)} ms\n${formatRows(rows)}`,
   );
-  print(formatPrediction(prediction, rows));
-  return { ...pace, prediction, rows, rounds };
+  print(formatPrediction(sensitivity, rows));
+  return { ...pace, sensitivity, trials, rows, rounds };
 }
 
 async function shares(node: MeasuredNode): Promise<object> {

@@ -36,7 +36,10 @@ export const VICTIMS = {
 function builds(client: ApiClient): Neighbour {
   const program = readProgram('build.py');
   const readWork = async (runId: string): Promise<number[]> => {
-    const output = await client.text('/runs/{run_id}/output', { path: { run_id: runId }, query: { stream: 'stderr' } });
+    const output = await client.text('/runs/{run_id}/output', {
+      path: { run_id: runId },
+      query: { stream: 'stderr' },
+    });
     return (output.match(/\b\d{13}\b/g) ?? []).map(Number);
   };
   const findComputing = async (): Promise<string[] | null> => {
