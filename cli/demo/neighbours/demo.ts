@@ -19,7 +19,7 @@ import { lastLines } from '../demo.ts';
 import { DemoNode } from '../demo-node.ts';
 import { CASES, measureRound, type Round } from './experiment.ts';
 import { enterOwnSession, raisePriority } from './load-priority.ts';
-import { LOOKUP } from './programs.ts';
+import { SEARCH } from './programs.ts';
 import { addTenant, BENCHMARK_ROUNDS, deployStreamers, deployVictim, timeSharingSwitch } from './tenants.ts';
 import { describeRounds } from './view.ts';
 
@@ -66,7 +66,7 @@ async function onTwoCores(): Promise<string[]> {
 async function measure(daemon: DemoNode, configFile: string): Promise<ExitCode> {
   print(
     wrap(
-      'One tenant looks up entries in a table, for a tenth of the time. Another keeps four functions streaming ' +
+      'One tenant searches 16 MiB of data for a tenth of the time. Another keeps four functions streaming ' +
         'through memory on the same CPUs. Measuring on a temporary node takes about a minute.',
     ),
   );
@@ -83,7 +83,7 @@ async function measure(daemon: DemoNode, configFile: string): Promise<ExitCode> 
   const endProgress = showProgress(() => stage);
   const rounds: Round[] = [];
   try {
-    const { rig, pace } = await deployVictim(node, LOOKUP);
+    const { rig, pace } = await deployVictim(node, SEARCH);
     const neighbours = [await deployStreamers(await addTenant(node, 'neighbour'), 'calls')];
     const random = randomFrom(1);
     while (rounds.length < ROUNDS) {

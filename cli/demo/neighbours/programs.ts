@@ -5,23 +5,15 @@ export interface Program {
   readonly source: string;
 }
 
-/** Each step follows pointers through a table that fits in a last-level cache, but not in the caches of one core. */
-export const LOOKUP: Program = {
-  fileName: 'lookup.mjs',
-  source: `const LINE = 16;
-const LINES = (4 << 20) / 64;
-const next = new Int32Array(LINES * LINE).map((_, index) => index);
-// Sattolo's shuffle links all cache lines into one cycle.
-for (let line = LINES - 1; line > 0; line--) {
-  const other = Math.floor(Math.random() * line);
-  [next[line * LINE], next[other * LINE]] = [next[other * LINE], next[line * LINE]];
-}
+/** Each step searches 16 MiB, which needs the last-level cache, or memory bandwidth where it does not fit. */
+export const SEARCH: Program = {
+  fileName: 'search.mjs',
+  source: `const data = Buffer.alloc(16 << 20, 1);
 
 export async function handler({ steps }) {
   const startMs = performance.now();
-  let at = 0;
-  for (let count = 10_000 * steps; count > 0; count--) at = next[at];
-  return { ms: performance.now() - startMs, at };
+  for (let step = 0; step < steps; step++) data.indexOf(2);
+  return { ms: performance.now() - startMs };
 }
 `,
 };
