@@ -1,5 +1,10 @@
 import type { Command } from 'commander';
 import type { Environment } from '../../node/config/config.ts';
+import { wholeNumber } from '../api-command.ts';
+import { CliError, EXIT } from '../exit-codes.ts';
+
+/** Fewer rounds give no useful confidence interval. */
+const MIN_ROUNDS = 8;
 
 export function registerDemo(program: Command, environment: Environment): void {
   program
@@ -10,10 +15,20 @@ export function registerDemo(program: Command, environment: Environment): void {
       '--noisy-neighbour',
       'instead, measure a function beside a noisy neighbour, without and with a slowdown target',
     )
-    .action(async (flags: { once?: boolean; noisyNeighbour?: boolean }) => {
+    .option(
+      '--rounds <count>',
+      `rounds of --noisy-neighbour; more give narrower intervals (default: ${MIN_ROUNDS})`,
+      (count) => wholeNumber('--rounds', count),
+    )
+    .action(async (flags: { once?: boolean; noisyNeighbour?: boolean; rounds?: number }) => {
+      if (flags.rounds !== undefined && (!flags.noisyNeighbour || flags.rounds < MIN_ROUNDS))
+        throw new CliError(
+          EXIT.USAGE,
+          `--rounds needs --noisy-neighbour, and must be at least ${MIN_ROUNDS}`,
+        );
       if (flags.noisyNeighbour) {
         const { runNeighbourDemo } = await import('../demo/neighbours/demo.ts');
-        process.exitCode = await runNeighbourDemo(environment);
+        process.exitCode = await runNeighbourDemo(flags.rounds ?? MIN_ROUNDS, environment);
       } else {
         const { runDemo } = await import('../demo/demo.ts');
         process.exitCode = await runDemo({ once: flags.once ?? false, environment });

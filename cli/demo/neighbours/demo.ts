@@ -23,9 +23,7 @@ import { SEARCH } from './programs.ts';
 import { addTenant, BENCHMARK_ROUNDS, deployStreamers, deployVictim, timeSharingSwitch } from './tenants.ts';
 import { describeRounds } from './view.ts';
 
-const ROUNDS = 8;
-
-export async function runNeighbourDemo(environment: Environment): Promise<ExitCode> {
+export async function runNeighbourDemo(roundCount: number, environment: Environment): Promise<ExitCode> {
   await enterOwnSession();
   const interrupted = Promise.withResolvers<ExitCode>();
   onInterrupt(() => interrupted.resolve(EXIT.INTERRUPTED));
@@ -40,7 +38,7 @@ export async function runNeighbourDemo(environment: Environment): Promise<ExitCo
   const command = await onTwoCores();
   const node = new DemoNode('alpha', { folder: folder.path, flags, environment, command, detached: true });
   try {
-    return await Promise.race([measure(node, configFile), interrupted.promise]);
+    return await Promise.race([measure(node, configFile, roundCount), interrupted.promise]);
   } catch (error) {
     note(`the demo failed: ${messageOf(error)}`);
     process.stderr.write(printableLines(await lastLines(node)));
@@ -63,11 +61,11 @@ async function onTwoCores(): Promise<string[]> {
   return [];
 }
 
-async function measure(daemon: DemoNode, configFile: string): Promise<ExitCode> {
+async function measure(daemon: DemoNode, configFile: string, roundCount: number): Promise<ExitCode> {
   print(
     wrap(
       'One tenant searches 16 MiB of data for a tenth of the time. Another keeps four functions streaming ' +
-        'through memory on the same CPUs. Measuring on a temporary node takes about a minute.',
+        'through memory on the same CPUs. Eight rounds on a temporary node take about a minute.',
     ),
   );
   await daemon.start();
@@ -86,8 +84,8 @@ async function measure(daemon: DemoNode, configFile: string): Promise<ExitCode> 
     const { rig, pace } = await deployVictim(node, SEARCH);
     const neighbours = [await deployStreamers(await addTenant(node, 'neighbour'), 'calls')];
     const random = randomFrom(1);
-    while (rounds.length < ROUNDS) {
-      stage = `round ${rounds.length + 1} of ${ROUNDS}`;
+    while (rounds.length < roundCount) {
+      stage = `round ${rounds.length + 1} of ${roundCount}`;
       rounds.push(await measureRound({ ...pace, cases: CASES, neighbours }, rig, random));
     }
   } finally {

@@ -5,9 +5,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
-import { getPriority, setPriority } from 'node:os';
+import { constants, getPriority, setPriority } from 'node:os';
 import { readProcess } from '../../../node/os/procfs.ts';
-import { EXIT } from '../../exit-codes.ts';
 
 const AUTOGROUP = '/proc/self/autogroup';
 const HIGHEST_NICE = -20;
@@ -27,8 +26,8 @@ export async function enterOwnSession(): Promise<void> {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
   });
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => child.kill(signal));
-  const [code] = await once(child, 'exit');
-  process.exit(code ?? EXIT.FAILED);
+  const [code, signal] = await once(child, 'exit');
+  process.exit(code ?? 128 + constants.signals[signal as NodeJS.Signals]);
 }
 
 /**

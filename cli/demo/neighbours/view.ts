@@ -48,7 +48,7 @@ export function describeRounds(rounds: readonly Round[], beside: string): string
   const bar = (label: string, value: number): string =>
     label.padEnd(LABEL_COLUMNS) + '█'.repeat(Math.round((BAR_COLUMNS * value) / longest)).padEnd(BAR_COLUMNS);
   const idleMs = latencyMs(callsOf(rounds, IDLE, 'full'), 0.5);
-  const kept = Math.round(100 * throughput(beside, 'full')(rounds));
+  const kept = formatEstimate(estimate([rounds], throughput(beside, 'full')));
   return [
     `${'Latency over that on the idle node'.padEnd(LABEL_COLUMNS + BAR_COLUMNS)} median (95 % CI)  p90`,
     `${bar(`idle (${Math.round(idleMs)} ms)`, 1)} 1.00              1.00`,
@@ -60,7 +60,7 @@ export function describeRounds(rounds: readonly Round[], beside: string): string
     '',
     ...wrap(
       `The last row is --max-slowdown ${TARGET} after a benchmark, without cache partitions. ` +
-        `${describeGain(attributeGain(rounds, beside))} The neighbour retained ${kept} % of its throughput.`,
+        `${describeGain(attributeGain(rounds, beside))} The neighbour retained ${kept} of its throughput.`,
     ),
   ];
 }

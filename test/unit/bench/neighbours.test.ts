@@ -148,7 +148,8 @@ test('the plot is to scale, and fits 80 columns', () => {
       ?.map(({ length }) => length),
     [7, 28, 14, 7],
   );
-  assert.deepEqual(lines.join(' ').match(/\d+(?= %)/g), ['95', '67', '33', '90']);
+  assert.deepEqual(lines.join(' ').match(/\d+(?= %)/g), ['95', '67', '33']);
+  assert.match(lines.join(' '), /0\.90 \(0\.90-0\.90\)/);
   assert.ok(lines.every(({ length }) => length <= 80));
 });
 
