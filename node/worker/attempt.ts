@@ -138,7 +138,11 @@ export class Attempt {
     const { enter } = this.allocation;
     if (maxCalls !== undefined)
       this.#trials = await Trials.plan({ maxCalls, domain: this.domain, enter }, this.#deps);
-    const placement = { cpus: this.#trials?.cpus.own ?? this.domain.cpus, enter };
+    const placement = {
+      cpus: this.#trials?.cpus.own ?? this.domain.cpus,
+      domainCpus: this.domain.cpus,
+      enter,
+    };
     this.#borrowed = new BorrowedRun(this.dispatch, placement, pool, clock);
     return this.#borrowed.acquireUser();
   }

@@ -9,6 +9,7 @@ import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import type { Frame } from '../../runtimes/protocol.ts';
 import { type Executor, type LaunchFailure, notStarted, type ProcessEnd } from '../exec/executor.ts';
+import type { ManagedOrder } from '../isolation/priority/managed-process.ts';
 import type { UidLease } from '../isolation/types.ts';
 import { messageOf } from '../workspace/step.ts';
 import { explainAbort, type Fault } from './faults.ts';
@@ -23,7 +24,7 @@ import { Session } from './session.ts';
  */
 const FREEZE_AFTER_MS = { runs: 50, calls: 1000 };
 
-export interface Placement {
+export interface Placement extends Pick<ManagedOrder, 'domainCpus'> {
   readonly cpus: readonly number[];
   /** Moves a process into its cache partition or cache class. Null if no cache ways are enforced. */
   readonly enter: ((pid: number) => Promise<void>) | null;

@@ -22,6 +22,8 @@ const PROTECTION_MEMORY_MS = 2000;
 export interface ManagedOrder extends PriorityOrder, Partial<Pick<Dispatch, 'measure'>> {
   /** Whether the process is started for direct calls. @default false */
   readonly forCalls?: boolean;
+  /** The CPUs of its LLC domain, if the process may be pinned to only some of them. */
+  readonly domainCpus?: readonly number[];
 }
 
 interface ManagedDependencies {

@@ -73,7 +73,8 @@ export class NodePriority {
     order: ManagedOrder & { readonly cpus: readonly number[] },
     program: ControlledProgram,
   ): PrioritizedProgram {
-    const domain = this.#domains.get(order.cpus.join()) ?? this.#openDomain(order.cpus);
+    const cpus = order.domainCpus ?? order.cpus;
+    const domain = this.#domains.get(cpus.join()) ?? this.#openDomain(cpus);
     const priority = domain.add(order, new KernelControl(program, this.#tools));
     return {
       priority,
