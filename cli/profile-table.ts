@@ -67,8 +67,9 @@ function plotInterference({
 export function describeRecommendation({
   notes,
   message,
-  command,
+  ...commands
 }: NonNullable<Explanation['recommendation']>): readonly string[] {
+  const command = commands.full_command ?? commands.command;
   return [
     ...(notes.length === 0 ? [] : ['', ...wrap(notes.join(' '))]),
     '',

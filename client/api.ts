@@ -1333,6 +1333,8 @@ export type Explanation = {
     /** The verdict of real calls beside neighbours, without the curve. */
     measured_verdict?: "cache-matters" | "cache-does-not-matter" | "cannot-tell" | undefined;
     message: string;
+    /** The command that applies all of the advice, if it changes anything. */
+    full_command?: string | undefined;
     command: string | null;
     max_slowdown: number | null;
     /** The recommended memory, if warm calls were timed. */

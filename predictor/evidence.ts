@@ -141,12 +141,12 @@ function driftOf(
   { inputSize, change, warm, isCpuTime, series }: GroupedRuns,
   profiles: readonly EvidenceProfile[],
 ): Drift | null {
-  // The warm calls of a wallclock profile had only a part of the domain's CPUs, so they are not comparable.
+  // The times of trials beside neighbours had only a part of the domain's CPUs, so they are not comparable.
   const ofSize = profiles.filter(
     (profile) =>
       profile.inputSize === inputSize &&
       (profile.calls !== undefined) === warm &&
-      (!warm || seesCache(profile)),
+      (seesCache(profile) || !('interference' in profile)),
   );
   const compared = isCpuTime || ofSize.length === 0 ? [] : series.map((each) => changeSince(each, ofSize));
   const drifts = [change, ...compared].flatMap((found) => (found ? [{ ...found, inputSize }] : []));

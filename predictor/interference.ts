@@ -115,3 +115,19 @@ export function slowdownBesideStreams(slowdown: readonly number[], count: number
   ];
   return 1 / (progressTogether(members, slowdown.length) - count);
 }
+
+/** The part of a target's margin that cache and memory may use up. The rest is for waits and prediction errors. */
+const CACHE_OF_MARGIN = 0.5;
+
+/** The summed pressure of neighbours beside which a call keeps its target. Infinite if even the heaviest do no harm. */
+export function toleratedPressure({
+  maxSlowdown,
+  sensitivity = 1,
+}: {
+  readonly maxSlowdown?: number;
+  readonly sensitivity?: number;
+}): number {
+  if (maxSlowdown === undefined) return Number.POSITIVE_INFINITY;
+  const margin = CACHE_OF_MARGIN * (maxSlowdown - 1);
+  return sensitivity - 1 <= margin ? Number.POSITIVE_INFINITY : margin / (sensitivity - 1);
+}

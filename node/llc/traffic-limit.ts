@@ -4,12 +4,11 @@
  * is not used, because it applies to whole resctrl groups, which heavy and light runs share. Deterministic.
  * `npm run bench:policy -- --calls` measures the constants.
  */
+import { STREAMING_BYTES_PER_SECOND } from '../../predictor/interference.ts';
 import type { Dispatch } from '../../protocols/schema/attempt.ts';
 import type { LlcDomain } from './types.ts';
 
 export const TRAFFIC_ROUND_MS = 100;
-/** The memory traffic of one CPU that only streams, in bytes per second. */
-export const STREAMING_BYTES_PER_SECOND = 4e9;
 /** Memory latency rises steeply above this share of the peak bandwidth. */
 const MAX_LOAD = 0.7;
 /** Each round in which a run is not paused allows this many in which it is, up to the maximum in a row. */

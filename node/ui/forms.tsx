@@ -199,7 +199,9 @@ async function describeBenchmark(
     return (
       <>
         {[done, ...recommendation.notes].join(' ')} <strong>{recommendation.message}</strong>{' '}
-        {recommendation.command !== null && <code>{recommendation.command}</code>}
+        {(recommendation.full_command ?? recommendation.command) && (
+          <code>{recommendation.full_command ?? recommendation.command}</code>
+        )}
       </>
     );
   } catch (error) {

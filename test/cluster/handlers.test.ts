@@ -176,7 +176,7 @@ test('a benchmark times warm calls within its executions, and its advice keeps t
     [3, 'few-calls', 2],
   );
   assert.ok(profile.points[0].mean_seconds < 1);
-  const updated = await user.json(...recommendation.command.split(' ').slice(1));
+  const updated = await user.json(...recommendation.full_command.split(' ').slice(1));
   assert.deepEqual((await node.get(`/tasks/${updated.task_id}`)).json.profiles, [profile]);
 });
 

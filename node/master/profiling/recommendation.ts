@@ -1,7 +1,7 @@
 /** Turns what is known about a function into one piece of advice: its slowdown limit, memory and concurrency. Pure. */
 
 import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
-import { nearestTrials } from '../../../predictor/interference.ts';
+import { nearestTrials, toleratedPressure } from '../../../predictor/interference.ts';
 import { isSimulated, seesCache } from '../../../predictor/types.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import { plural } from '../../lib/format.ts';
@@ -17,7 +17,9 @@ export interface Recommendation {
   readonly memoryBytes?: number;
   readonly concurrency?: number;
   readonly message: string;
-  /** The CLI command that applies the advice. Null if there is nothing to change. */
+  /** The CLI command that applies all of the advice. Absent if there is nothing to change. */
+  readonly fullCommand?: string;
+  /** The CLI command that sets the limit. Null unless cache matters and the function lacks this limit. */
   readonly command: string | null;
   /**
    * The recommended slowdown limit, and the cache ways that the limit needs for one call at a time. Null unless cache
@@ -84,7 +86,8 @@ export function recommend(input: RecommendationInput): Recommendation {
     ...(measured && { measuredVerdict: measured.verdict }),
     ...resources?.settings,
     message: [measured, byCurve, target, resources].flatMap((part) => part?.text || []).join(' '),
-    command: flags === '' ? null : `${command} ${flags}`,
+    ...(flags !== '' && { fullCommand: `${command} ${flags}` }),
+    command: matters && target.flags.length > 0 ? `${command} ${target.flags.join(' ')}` : null,
     maxSlowdown: matters ? target.maxSlowdown : null,
     ways: matters ? target.ways : null,
     simulated,
@@ -121,7 +124,7 @@ function protectionOf(
   const partition = `a partition of ${plural(ways, 'way')}`;
   if (!isHandler(task)) return `each run ${partition}`;
   if (enforced) return `each call CPU priority and ${partition}`;
-  return (sensitivity ?? 1) > limit
+  return Number.isFinite(toleratedPressure({ maxSlowdown: limit, sensitivity: sensitivity ?? 1 }))
     ? 'its calls CPU priority, and lets nodes pause heavy neighbours while it computes (cache time sharing)'
     : 'its calls CPU priority on a busy node, without cache time sharing';
 }

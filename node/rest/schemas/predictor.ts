@@ -181,9 +181,12 @@ const Recommendation = Type.Object(
       Type.Enum(VERDICTS, { description: 'The verdict of real calls beside neighbours, without the curve.' }),
     ),
     message: Type.String(),
+    full_command: Type.Optional(
+      Type.String({ description: 'The command that applies all of the advice, if it changes anything.' }),
+    ),
     command: nullable(
       Type.String({
-        description: 'The command that applies the advice. Null if there is nothing to change.',
+        description: 'The command that sets the limit. Null unless cache matters and the function lacks it.',
       }),
     ),
     max_slowdown: nullable(Type.Number({ description: 'The recommended limit. Null unless cache matters.' })),

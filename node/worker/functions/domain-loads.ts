@@ -2,7 +2,6 @@
 import { STREAMING_BYTES_PER_SECOND } from '../../../predictor/interference.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
-import { STREAMING_BYTES_PER_SECOND } from '../../llc/traffic-limit.ts';
 import { claimPath, divideCpus } from '../isolation/priority/cpu-shares.ts';
 
 /** Runs last seconds, so their traffic is read at most this often. */

@@ -45,6 +45,8 @@ describe('run times', () => {
     };
     assert.equal(evidenceOf([profile], of(), 20_000).drift, null);
     assert.notEqual(evidenceOf([{ ...profile, calls: 3 }], of(), 20_000).drift, null);
+    const fromTrials = { ...profile, calls: 3, interference: {} };
+    assert.equal(evidenceOf([fromTrials], of(), 20_000).drift, null);
   });
 
   test('a successful run records its duration, its number of cache ways and its cache geometry', () => {

@@ -5,9 +5,10 @@
  * Two budgets bound the pauses. The CPUs that they leave idle are paid from the share of the protected tenant, and
  * the domain is without a pause for at least half of the time.
  */
+import { toleratedPressure } from '../../../../predictor/interference.ts';
 import type { Cancel, Clock } from '../../../lib/ports.ts';
 import type { ManagedProcess } from './managed-process.ts';
-import { choosePauses, PauseBudget, type PauseChoice, toleratedPressure } from './pause-choice.ts';
+import { choosePauses, PauseBudget, type PauseChoice } from './pause-choice.ts';
 import { accountOf, isUrgent, type Load, type Owner, type ShareLevels } from './share-levels.ts';
 
 export const LONGEST_PAUSE_MS = 500;

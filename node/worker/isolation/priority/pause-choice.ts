@@ -1,19 +1,10 @@
 /** Decides which neighbours are paused while calls with a target compute, and for how long they may be. Pure. */
 import type { PriorityOrder } from './types.ts';
 
-/** The part of a target's margin that cache and memory may use up. The rest is for waits and prediction errors. */
-const CACHE_OF_MARGIN = 0.5;
 /** Measured loads are slightly above or below a whole number of CPUs. */
 const CPU_TOLERANCE = 0.25;
 /** An empty budget is used again once it is this full, because many short pauses would protect no whole call. */
 const RESUME_OF_CAPACITY = 0.25;
-
-/** The summed pressure of neighbours beside which a call keeps its target. Infinite if even the heaviest do no harm. */
-export function toleratedPressure({ maxSlowdown, sensitivity = 1 }: PriorityOrder): number {
-  if (maxSlowdown === undefined) return Number.POSITIVE_INFINITY;
-  const margin = CACHE_OF_MARGIN * (maxSlowdown - 1);
-  return sensitivity - 1 <= margin ? Number.POSITIVE_INFINITY : margin / (sensitivity - 1);
-}
 
 export interface Neighbour {
   readonly order: PriorityOrder;

@@ -68,10 +68,10 @@ test("the recommendation raises a slowdown limit that cannot be met without the 
 });
 
 test('the verdict is cache-does-not-matter for a flat curve, but a handler must have been measured warm', () => {
-  const { verdict, command, ways } = advice(FLAT);
+  const { verdict, command, fullCommand, ways } = advice(FLAT);
   assert.deepEqual(
-    [verdict, command, ways],
-    ['cache-does-not-matter', 'fsched update f --max-slowdown 1.05', null],
+    [verdict, command, fullCommand, ways],
+    ['cache-does-not-matter', null, 'fsched update f --max-slowdown 1.05', null],
   );
   const profiles = [profileOf({ taskId: 't', profiler: 'cachegrind', inputSize: 5 })];
   assert.match(advice(FLAT, { profiles }).message, /start-up/);
@@ -133,7 +133,8 @@ test('a limit is advised only where it has an effect, and the advice names that 
   });
   assert.equal(command, 'fsched update f --max-slowdown 1.05');
   assert.match(message, /CPU priority.*pause/);
-  assert.doesNotMatch(advice(STEEP, { enforced: false, sensitivity: 1.05 }).message, /pause/);
+  assert.match(advice(STEEP, { enforced: false, sensitivity: 1.04 }).message, /pause/);
+  assert.doesNotMatch(advice(STEEP, { enforced: false, sensitivity: 1.02 }).message, /pause/);
   assert.match(advice(STEEP).message, /CPU priority.*3 ways/);
   assert.equal(advice(STEEP, { enforced: false, task: { name: 'plain' } }).command, null);
   assert.equal(advice(FLAT, { task: { name: 'plain' } }).command, null);
@@ -142,7 +143,7 @@ test('a limit is advised only where it has an effect, and the advice names that 
 test('the advice raises memory to fit, and the concurrency of a handler that mostly waits', () => {
   const settings = { maxSlowdown: 1.1 };
   const flags = (trials: Partial<Interference>, task: Partial<RecommendationInput['task']> = {}) =>
-    timed({ ...BUSY, ...trials }, { task: { ...TASK, settings, ...task } }).command?.replace(
+    timed({ ...BUSY, ...trials }, { task: { ...TASK, settings, ...task } }).fullCommand?.replace(
       'fsched update f ',
       '',
     );
