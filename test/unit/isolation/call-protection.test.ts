@@ -161,3 +161,22 @@ test('a time limit excludes the pauses since it began, and may exceed the range 
   clock.advance(2 ** 33);
   assert.deepEqual(fired, [1350, 2 ** 32 + 1250]);
 });
+
+test('a benchmark is not paused', () => {
+  const { start } = modelNode();
+  const [benchmark, build] = [
+    start('reserved', 1, { measure: { profiler: 'resctrl', ways: 3, wayBytes: 1 } }),
+    start('reserved', 1),
+  ];
+  start('call', 1, SENSITIVE);
+  assert.deepEqual([benchmark.isPaused, build.isPaused], [false, true]);
+});
+
+test('the most sensitive of several calls decides who is paused', () => {
+  const { start } = modelNode({ cpus: 4 });
+  const other = start('call', 1, { pressure: 0.2 });
+  start('call', 1, { ...SENSITIVE, sensitivity: 1.1 });
+  assert.equal(other.isPaused, false);
+  start('call', 1, SENSITIVE);
+  assert.equal(other.isPaused, true);
+});

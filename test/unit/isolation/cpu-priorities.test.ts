@@ -304,3 +304,15 @@ test('the idle time of a domain is that of its CPUs, including waits for I/O', (
     100,
   );
 });
+
+test('new calls of a tenant that is held to its share wait for a turn', async () => {
+  const { start, many, pass } = modelNode({ canRaise: false });
+  many(8, 'call', 1, tenant('greedy'));
+  start('call', 1, tenant('modest'));
+  await pass(10_000);
+  const calls = ['greedy', 'modest'].map((name) => start('call', 1, tenant(name)));
+  assert.deepEqual(
+    calls.map(({ isPaused }) => isPaused),
+    [true, false],
+  );
+});

@@ -5,7 +5,8 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
+import { KernelControl } from '../../../node/worker/isolation/priority/kernel-control.ts';
 import { canRaisePriority } from '../../../node/worker/isolation/priority/thread-priority.ts';
 import { eventually } from '../../support/eventually.ts';
 import { residentBench } from './resident-bench.ts';
@@ -98,4 +99,25 @@ process.stdin.resume();`;
   await eventually('both are stopped', () => states() === 'true,true');
   daemon.kill('SIGKILL');
   await eventually('one continues', () => states() === 'false,true');
+});
+
+/** Starts a Python program, and waits until it has printed a number. */
+async function controlled(t: TestContext, source: string) {
+  const program = spawn('/usr/bin/python3', ['-uc', source], { detached: true });
+  t.after(() => program.kill('SIGKILL'));
+  const printed = Number(String(await once(program.stdout, 'data')));
+  assert.ok(program.pid);
+  const tools = { launcher: null, chrt: null, isPrivileged: false, startNice: 0, hasCgroups: false };
+  const control = new KernelControl(
+    { pid: program.pid, group: null, owner: null },
+    { ...tools, guard: null, clock: { monotonicMs: () => 0 } },
+  );
+  return { control, input: program.stdin, printed };
+}
+
+test('a program is runnable while it computes, and not while it waits', async (t) => {
+  const { control, input } = await controlled(t, 'print(0)\ninput()\nwhile True: pass');
+  await eventually('it waits', () => !control.isRunnable());
+  input.write('\n');
+  await eventually('it computes', () => control.isRunnable());
 });
