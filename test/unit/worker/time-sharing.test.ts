@@ -121,3 +121,22 @@ test('a program is runnable while it computes, and not while it waits', async (t
   input.write('\n');
   await eventually('it computes', () => control.isRunnable());
 });
+
+test('a child that left its process group as a pause began continues after the next sample', async (t) => {
+  // The child's own signal stands for one that was sent to its old group during setsid(2).
+  const source = `import os, signal
+if os.fork() == 0:
+    print(os.getpid())
+    input()
+    os.setsid()
+    os.kill(os.getpid(), signal.SIGSTOP)
+signal.pause()`;
+  const { control, input, printed: child } = await controlled(t, source);
+  t.after(() => process.kill(child, 'SIGKILL'));
+  control.setPaused(true);
+  control.setPaused(false);
+  input.write('\n');
+  await eventually('the child is stopped', () => isStopped(child));
+  await control.sample();
+  assert.equal(isStopped(child), false);
+});

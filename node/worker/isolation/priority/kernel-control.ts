@@ -31,6 +31,8 @@ import {
 const MAX_THREADS = 96;
 /** Process groups that were seen longer ago are not signalled, because their ids may have been reused. */
 const GROUPS_VALID_MS = 1500;
+/** After a pause, this many readings look for strays, because the first may have begun before it. */
+const STRAY_READINGS = 2;
 
 export interface ControlledProgram {
   readonly pid: number;
@@ -55,6 +57,7 @@ export class KernelControl implements PriorityControl {
   #priority = NORMAL;
   #groups = { ids: [] as readonly number[], atMs: Number.NEGATIVE_INFINITY };
   #stopped: readonly number[] = [];
+  #strayReadings = 0;
 
   constructor(program: ControlledProgram, dependencies: ControlDependencies) {
     this.#program = program;
@@ -112,12 +115,16 @@ export class KernelControl implements PriorityControl {
       this.#stopped = this.#groups.ids;
       guard?.cover(pid, this.#stopped);
     }
+    this.#strayReadings = STRAY_READINGS;
     for (const id of this.#stopped) orNull(() => process.kill(-id, isPaused ? 'SIGSTOP' : 'SIGCONT'));
   }
 
   #noteGroups(threads: readonly Thread[]): void {
     // An exiting process shows -1 or 0, and kill(2) gives those ids and 1 special meanings.
     const ids = [...new Set(threads.map(({ processGroup }) => processGroup))].filter((id) => id > 1);
+    // A stray got SIGSTOP while it was moving to a new group, and so misses the SIGCONT for its old one.
+    if (this.#strayReadings-- > 0)
+      for (const id of ids) if (!this.#groups.ids.includes(id)) orNull(() => process.kill(-id, 'SIGCONT'));
     this.#groups = { ids, atMs: this.#deps.clock.monotonicMs() };
   }
 
