@@ -4,6 +4,7 @@ import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
 import { nearestTrials, toleratedPressure } from '../../../predictor/interference.ts';
 import { isSimulated, seesCache } from '../../../predictor/types.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
+import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { plural } from '../../lib/format.ts';
 import { profilesFor } from '../functions/input-size.ts';
 import type { WayPlan } from '../sizing/way-planner.ts';
@@ -38,7 +39,7 @@ export interface Recommendation {
 type Plan = Pick<WayPlan, 'mode' | 'choice' | 'prediction' | 'evidence' | 'geometry'>;
 
 export interface RecommendationInput {
-  readonly task: Pick<Task, 'name' | 'deployment' | 'settings' | 'needs'>;
+  readonly task: Pick<Task, 'name' | 'deployment' | 'settings' | 'needs' | 'tenant'>;
   readonly inputSize: number;
   /** The slowdown limit to evaluate. Null selects the function's own limit, or else the default. */
   readonly maxSlowdown: number | null;
@@ -79,7 +80,8 @@ export function recommend(input: RecommendationInput): Recommendation {
   const target = adviseTarget(input, plan, limit, matters);
   const resources = trials && adviseResources(task, trials);
   const flags = [...target.flags, ...(resources?.flags ?? [])].join(' ');
-  const name = quoted(task.name);
+  const tenant = tenantOf(task);
+  const name = quoted(task.name) + (tenant === DEFAULT_TENANT ? '' : ` --tenant ${tenant}`);
   const command = isHandler(task) ? `fsched update ${name}` : `fsched run ${name} ${input.inputSize}`;
   return {
     verdict,

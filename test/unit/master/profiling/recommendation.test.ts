@@ -161,3 +161,8 @@ test('the advice raises memory to fit, and the concurrency of a handler that mos
   assert.equal(flags({}, { needs: { memoryBytes: 200 * 2 ** 20 } }), undefined);
   assert.equal(flags({ cpuShare: null }), undefined);
 });
+
+test("the advised command names the function's tenant", () => {
+  const { fullCommand } = advice(STEEP, { task: { ...TASK, tenant: 'acme' } });
+  assert.equal(fullCommand, 'fsched update f --tenant acme --max-slowdown 1.05');
+});
