@@ -278,17 +278,26 @@ test('calls with a target that fill the CPUs lose their priority over the host, 
   assert.deepEqual(call.priority, { nice: -20, policy: 'urgent' });
 });
 
-test('where the daemon cannot be raised, other work is lowered while a function with a target is loaded', async () => {
-  const { start, pass, node, domain } = modelNode({ canRaiseDaemon: false });
+test('where the daemon cannot be raised, other work is lowered beside calls with a target, unless the host is busy', async () => {
+  const { start, pass, node, domain, addProgram } = modelNode({ canRaiseDaemon: false });
   const [other, call] = [start('call', 1), start('call', 0, TARGET)];
-  assert.deepEqual(
-    [other.priority.nice, call.priority.nice, domain.hasTargets, node.changes],
-    [10, -10, true, 1],
-  );
-  call.exit();
-  assert.deepEqual([domain.hasTargets, node.changes], [false, 2]);
-  await pass(250);
+  assert.deepEqual([domain.hasTargets, node.changes], [true, 1]);
+  const host = addProgram(0);
+  for (const [demand, nices] of [
+    [0, [10, -10]],
+    [2, [0, -20]],
+    [0, [10, -10]],
+  ] as const) {
+    host.demand = demand;
+    await pass(500);
+    assert.deepEqual([other.priority.nice, call.priority.nice], nices);
+  }
+  call.end();
+  await pass(2000);
   assert.equal(other.priority.nice, 0);
+  node.changes = 0;
+  call.exit();
+  assert.deepEqual([domain.hasTargets, node.changes], [false, 1]);
 });
 
 test("the daemon's priority follows the busiest domain, and is urgent beside calls with a target", () => {

@@ -17,7 +17,10 @@ const MAX_TICK_MS = 1000;
 const LINGER_MS = 30_000;
 /** A process is measured for this long after its work, because it can compute until it is frozen. */
 const ACTIVE_MS = 1500;
-/** Where the daemon cannot be raised above the neighbours of calls with a target, they are lowered by this much. */
+/**
+ * Where the daemon cannot be raised above the neighbours of calls with a target, they are lowered by this much. That
+ * stops while other programs of the host compete, which would get the CPU time instead.
+ */
 const BELOW_DAEMON = 10;
 
 export interface DomainOptions extends ProtectionOptions {
@@ -44,6 +47,7 @@ export class CpuDomain {
   readonly #turns: Turns;
   readonly #protection: CallProtection;
   readonly #ended: ((intervalMs: number) => Load)[] = [];
+  #offset = 0;
   #lastCallAtMs = Number.NEGATIVE_INFINITY;
   #last = { atMs: 0, idleMs: 0 };
   /** Cancels the next tick. It is set from the moment a tick is scheduled until that tick has ended. */
@@ -102,7 +106,7 @@ export class CpuDomain {
     if (process.cpuClass === 'target') this.#targets.add(process);
     this.#active.add(process);
     if (isFirstTarget) this.#deps.onChange();
-    if (this.#levels.setHasCalls(nowMs - this.#lastCallAtMs < LINGER_MS) || isFirstTarget)
+    if (this.#levels.setHasCalls(nowMs - this.#lastCallAtMs < LINGER_MS))
       for (const each of this.#active) this.#prioritize(each);
     else this.#prioritize(process);
     this.#turns.onBegin(process);
@@ -113,9 +117,7 @@ export class CpuDomain {
   }
 
   #prioritize(process: ManagedProcess): void {
-    const { canRaise, canRaiseDaemon } = this.#options;
-    const offset = this.hasTargets && !canRaiseDaemon ? BELOW_DAEMON : 0;
-    process.setPriority(this.#levels.priorityOf(process, canRaise, offset));
+    process.setPriority(this.#levels.priorityOf(process, this.#options.canRaise, this.#offset));
   }
 
   #schedule(delayMs: number): void {
@@ -135,7 +137,7 @@ export class CpuDomain {
   }
 
   async #tick(nowMs: number): Promise<void> {
-    const { cpus } = this.#options;
+    const { cpus, canRaiseDaemon } = this.#options;
     const before = this.#last;
     this.#last = { atMs: nowMs, idleMs: this.#deps.readIdleMs() };
     const intervalMs = nowMs - before.atMs;
@@ -150,14 +152,17 @@ export class CpuDomain {
       ...this.#protection.takeLoads(intervalMs),
       ...this.#ended.splice(0).map((rest) => rest(intervalMs)),
     ];
+    const hasTargetCalls = active.some(({ cpuClass }) => cpuClass === 'target');
     const hasRivals = new Set([...loads, ...active].map(accountOf)).size > 1;
     // Measuring costs several reads per thread, and changes nothing for equals with CPUs to spare.
     const isNeeded =
+      hasTargetCalls ||
       (hasRivals && idleCpus < cpus / 2) ||
-      active.some((each) => each.cpuClass === 'target' || this.#levels.levelOf(each) !== 0);
+      active.some((each) => this.#levels.levelOf(each) !== 0);
     for (const each of active)
       if (isNeeded && this.#active.has(each)) loads.push(await each.measure(intervalMs));
     this.#levels.update(isNeeded ? loads : [], idleCpus);
+    this.#offset = hasTargetCalls && !canRaiseDaemon && !this.#levels.isHostBusy ? BELOW_DAEMON : 0;
     for (const each of this.#active) {
       this.#prioritize(each);
       each.recheck();

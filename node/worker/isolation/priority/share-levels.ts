@@ -74,6 +74,8 @@ const sum = (loads: readonly Load[], field: 'usedCpus' | 'wantedCpus'): number =
   loads.reduce((total, load) => total + load[field], 0);
 
 export class ShareLevels {
+  /** Whether other programs of the host took much of the CPUs at the last update. */
+  isHostBusy = false;
   readonly #cpus: number;
   #accounts = new Map<string, Standing>();
   #hasCalls = false;
@@ -109,7 +111,7 @@ export class ShareLevels {
     if (this.#yields(owner) && level >= (canRaise ? LOWEST_NICE : 1))
       return { nice: LOWEST_NICE, policy: 'idle' };
     const policy = isUrgent(level) ? 'urgent' : 'normal';
-    if (!canRaise) return { nice: isUrgent(level) ? 0 : offset, policy };
+    if (!canRaise) return { nice: 0, policy };
     return { nice: clampNice(Math.round(level) + offset), policy };
   }
 
@@ -117,6 +119,7 @@ export class ShareLevels {
   update(loads: readonly Load[], idleCpus: number): void {
     const accounts = accountsOf(loads);
     const capacity = Math.min(this.#cpus, sum(loads, 'usedCpus') + idleCpus);
+    this.isHostBusy = capacity < MIN_OWN_CPUS * this.#cpus;
     const nominal = divideCpus(Math.max(capacity, MIN_OWN_CPUS * this.#cpus), accounts);
     const claims = [...nominal].map(([account, nominalCpus]) => {
       const floorCpus = clamp(
