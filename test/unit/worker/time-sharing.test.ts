@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { type TestContext, test } from 'node:test';
+import { readProcess } from '../../../node/os/procfs.ts';
 import { KernelControl } from '../../../node/worker/isolation/priority/kernel-control.ts';
 import { canRaisePriority } from '../../../node/worker/isolation/priority/thread-priority.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -139,4 +140,20 @@ signal.pause()`;
   await eventually('the child is stopped', () => isStopped(child));
   await control.sample();
   assert.equal(isStopped(child), false);
+});
+
+test("a shell's job is not stopped, because the shell would go on as if it had failed", async (t) => {
+  const source = `import os, signal
+if os.fork() == 0:
+    os.setpgid(0, 0)
+    print(os.getpid())
+signal.pause()`;
+  const { control, printed: job } = await controlled(t, source);
+  t.after(() => process.kill(job, 'SIGKILL'));
+  const kill = t.mock.method(process, 'kill');
+  control.setPaused(true);
+  assert.deepEqual(
+    kill.mock.calls.map((call) => call.arguments),
+    [[-(readProcess(job)?.parent ?? 0), 'SIGSTOP']],
+  );
 });

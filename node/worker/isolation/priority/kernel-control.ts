@@ -55,7 +55,11 @@ export class KernelControl implements PriorityControl {
   readonly #waits = new Map<number, number>();
   #foundRoot: TreeRoot | undefined;
   #priority = NORMAL;
-  #groups = { ids: [] as readonly number[], atMs: Number.NEGATIVE_INFINITY };
+  #groups = {
+    ids: [] as readonly number[],
+    pausable: [] as readonly number[],
+    atMs: Number.NEGATIVE_INFINITY,
+  };
   #stopped: readonly number[] = [];
   #strayReadings = 0;
 
@@ -112,7 +116,7 @@ export class KernelControl implements PriorityControl {
     if (isPaused) {
       if (clock.monotonicMs() - this.#groups.atMs > GROUPS_VALID_MS)
         this.#noteGroups(walkThreads(this.#root).take(MAX_THREADS).toArray());
-      this.#stopped = this.#groups.ids;
+      this.#stopped = this.#groups.pausable;
       guard?.cover(pid, this.#stopped);
     }
     this.#strayReadings = STRAY_READINGS;
@@ -125,7 +129,13 @@ export class KernelControl implements PriorityControl {
     // A stray got SIGSTOP while it was moving to a new group, and so misses the SIGCONT for its old one.
     if (this.#strayReadings-- > 0)
       for (const id of ids) if (!this.#groups.ids.includes(id)) orNull(() => process.kill(-id, 'SIGCONT'));
-    this.#groups = { ids, atMs: this.#deps.clock.monotonicMs() };
+    // A group that does not lead its session may be a job, and a shell takes a stopped job for one that has ended.
+    const sessions = new Set(threads.map(({ session }) => session));
+    this.#groups = {
+      ids,
+      pausable: ids.filter((id) => sessions.has(id)),
+      atMs: this.#deps.clock.monotonicMs(),
+    };
   }
 
   /**

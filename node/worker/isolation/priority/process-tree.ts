@@ -14,6 +14,7 @@ export interface Thread {
   readonly pid: number;
   readonly tid: number;
   readonly processGroup: number;
+  readonly session: number;
   readonly isRunnable: boolean;
   readonly nice: number;
   /** The scheduling policy, as in sched_setscheduler(2). */
@@ -58,6 +59,7 @@ export function* walkThreads(root: TreeRoot): Generator<Thread> {
           pid,
           tid: Number(tid),
           processGroup: Number(stat(5)),
+          session: Number(stat(6)),
           isRunnable: stat(3) === 'R',
           nice: Number(stat(19)),
           policy: Number(stat(41)),
