@@ -101,10 +101,11 @@ test('the CLI and the API work behind nginx', { skip: WITHOUT_NGINX }, async (t)
       '--executions',
       '2',
     );
-    const runs: { purpose: string; state: string }[] = (await node.get('/runs')).json.runs;
+    const runs: { purpose: string; state: string; measure: { trials: number } }[] = (await node.get('/runs'))
+      .json.runs;
     assert.deepEqual(
-      runs.filter((run) => run.purpose === 'benchmark').map((run) => run.state),
-      ['succeeded', 'succeeded', 'succeeded'],
+      runs.filter((run) => run.purpose === 'benchmark').map((run) => [run.state, run.measure.trials]),
+      [['succeeded', 2]],
     );
   });
 

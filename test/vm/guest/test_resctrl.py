@@ -240,7 +240,8 @@ class Resctrl(unittest.TestCase):
         for tenant in tenants:
             benchmarked_in(tenant)
             is_sized = lambda: invoke("benchmarked", {}, tenant=tenant)["ways"] == "2"
-            wait_until("a need from the curve", is_sized, seconds=120)
+            explained = request("/predictor/explain?function=benchmarked&input_size=1", tenant=tenant)
+            wait_until(f"a need from the curve in {explained}", is_sized, seconds=120)
         await_all_ways()
         with ExitStack() as stack:
             calls = [stack.enter_context(HeldCall("benchmarked", tenant=each)) for each in tenants]
