@@ -16,6 +16,8 @@ const VAGUE_PRESSURE = 0.75;
 const NEAR_FACTOR = 4;
 /** The memory traffic of one core that streams. */
 export const STREAMING_BYTES_PER_SECOND = 4e9;
+/** Work without a benchmark may be heavy, so the choice of a domain assumes this pressure. */
+export const UNKNOWN_PRESSURE = 0.25;
 
 export const BASES = ['measurement', 'curve'] as const;
 

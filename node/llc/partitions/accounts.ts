@@ -3,6 +3,7 @@
  * rules: a cache-insensitive run uses its share of a pool, and any other run uses the ways that it requested.
  * Unenforced leases must consume capacity, or their number would be unbounded.
  */
+import { STREAMING_BYTES_PER_SECOND, UNKNOWN_PRESSURE } from '../../../predictor/interference.ts';
 import { largestAllocation } from '../allocation/allocator.ts';
 import { holdersOf, unreservedWays } from '../allocation/domain.ts';
 import { poolCapacity, sharedWays } from '../allocation/pool.ts';
@@ -66,8 +67,10 @@ export class Accounts {
 
   traffic(): ReadonlyMap<number, number> {
     const traffic = new Map<number, number>();
-    for (const { domain, neededBandwidth } of this.leases)
-      traffic.set(domain, (traffic.get(domain) ?? 0) + (neededBandwidth ?? 0));
+    for (const { domain, neededBandwidth, pressure } of this.leases) {
+      const own = neededBandwidth ?? (pressure ?? UNKNOWN_PRESSURE) * STREAMING_BYTES_PER_SECOND;
+      traffic.set(domain, (traffic.get(domain) ?? 0) + own);
+    }
     return traffic;
   }
 

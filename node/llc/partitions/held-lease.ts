@@ -34,6 +34,7 @@ export class HeldLease implements Lease {
   readonly sensitive: boolean;
   /** The memory bandwidth that the run is expected to need, in bytes per second, or null if unknown. */
   readonly neededBandwidth: number | null;
+  readonly pressure: number | null;
   /** The run's predicted slowdown curve. Null if the run may not borrow free cache ways. */
   readonly slowdowns: Slowdowns | null;
   /** Whether the partition may borrow adjacent free cache ways. False once the kernel has refused a wider mask. */
@@ -89,6 +90,7 @@ export class HeldLease implements Lease {
     this.ways = request.ways;
     this.sensitive = request.sensitive;
     this.neededBandwidth = request.bandwidthBytesPerSecond ?? null;
+    this.pressure = request.pressure ?? null;
     this.slowdowns = request.slowdowns ?? null;
     this.yields = request.yields ?? null;
     this.exclusive = request.exclusive === true;

@@ -34,6 +34,8 @@ export interface PartitionRequest {
    * @default unknown
    */
   readonly bandwidthBytesPerSecond?: number | undefined;
+  /** See `Dispatch`. It stands in for an unknown bandwidth. */
+  readonly pressure?: number | undefined;
   /**
    * The predicted slowdown with 1, 2, … ways, relative to the whole cache. If absent, the run may not borrow free
    * cache ways.

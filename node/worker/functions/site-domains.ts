@@ -1,4 +1,5 @@
 /** The LLC domains on which one site may run its processes: their cache classes, and the choice among them. */
+import { UNKNOWN_PRESSURE } from '../../../predictor/interference.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Cancel, Clock } from '../../lib/ports.ts';
 import { extraWaysFor } from '../../llc/classes/claim.ts';
@@ -38,8 +39,6 @@ export interface CallingProcess {
 
 /** A call with a slowdown limit that nothing enforces weighs as much as this many best-effort calls. */
 const UNENFORCED_LIMIT_WEIGHT = 30;
-/** A function without a benchmark may be heavy, so it avoids the domains on which it would be paused. */
-const UNKNOWN_PRESSURE = 0.25;
 
 type Measured = Pick<Estimate, 'cpuShare' | 'callMs' | 'startMs'>;
 

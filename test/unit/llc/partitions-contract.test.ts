@@ -87,6 +87,25 @@ for (const { name, open, own, shared, why } of IMPLEMENTATIONS) {
       return answer.value;
     };
 
+    check(
+      "a domain's traffic includes runs with only a pressure, or without a benchmark",
+      async (partitions) => {
+        const traffic = [];
+        for (const known of [
+          { bandwidthBytesPerSecond: 1e8, pressure: 1 },
+          { pressure: 0.5 },
+          { pressure: 0 },
+          {},
+        ]) {
+          const lease = await partitions.acquire({ ...request, ...known });
+          assert.ok(lease.ok);
+          traffic.push(partitions.runTraffic().get(0));
+          await partitions.release(lease.value);
+        }
+        assert.deepEqual(traffic, [1e8, 2e9, 0, 1e9]);
+      },
+    );
+
     check('partitions allocate and count ways, and release is idempotent', async (partitions, rig) => {
       assert.equal(freeWaysOf(partitions, 0), 10);
       const lease = await allocate(partitions);
