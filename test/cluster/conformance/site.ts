@@ -4,6 +4,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { Authority } from '../../support/certificates.ts';
 import { type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
+import { eventually } from '../../support/eventually.ts';
 import { TraceCollector } from '../../support/trace-collector.ts';
 import { Connection } from './connection.ts';
 import { bytesOf, type Entry, nameOf, OTHER_TENANT, TENANT, type Token } from './entries.ts';
@@ -54,10 +55,16 @@ export class Site implements AsyncDisposable {
     const modules = ['./clocks.mjs', ...(this.place.path === 'borrowed' ? ['./eager.mjs'] : [])];
     const preload = `NODE_OPTIONS=${modules.map((each) => `--import=${import.meta.resolve(each)}`).join(' ')}`;
     this.node = await cluster.add(flags, undefined, ['env', preload, `CLOCKS_FILE=${this.#files}.clock`]);
+    await this.#untilReady();
     const witnessPort = await this.#stack.use(this.witness).listen();
     for (const tenant of [TENANT, OTHER_TENANT]) await this.#deploy(tenant, witnessPort);
     this.token = await this.newToken();
     return this;
+  }
+
+  /** A daemon listens before it is elected. */
+  async #untilReady(): Promise<void> {
+    await eventually('a master', async () => (await this.api('GET', '/healthz')).role === 'master');
   }
 
   async #deploy(tenant: string, witnessPort: number): Promise<void> {
