@@ -188,6 +188,8 @@ export interface Executor {
    * pressure.
    */
   readMemory?(): NodeMemory;
+  /** Gives a helper of the daemon only the CPU time that no program wants, or throws. */
+  moveToBackground?(pid: number): void;
   /** How many more resident processes the node's descriptors and process ids allow, beside `resident` of them. */
   readFreeSlots?(resident: number): number;
   /** How many users this node should release, because another node of the machine has too few. */

@@ -160,6 +160,10 @@ export class ProcessExecutor implements Executor {
     return this.#ready?.isolator.priority.processesOn(cpus) ?? [];
   }
 
+  moveToBackground(pid: number): void {
+    this.#ready?.isolator.priority.moveToBackground(pid);
+  }
+
   get sandboxed(): boolean {
     return this.#ready?.isolator.sandboxed ?? false;
   }

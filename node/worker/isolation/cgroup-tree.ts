@@ -11,7 +11,7 @@ import { pause } from '../../lib/pause.ts';
 import type { Clock } from '../../lib/ports.ts';
 import { findOwnCgroup } from '../../os/own-cgroup.ts';
 import { readCgroupMembers } from './cgroup-members.ts';
-import type { KernelPriority } from './priority/types.ts';
+import { IDLE, type KernelPriority } from './priority/types.ts';
 import { RunCgroup } from './run-cgroup.ts';
 import type { RunLimits } from './types.ts';
 
@@ -91,6 +91,15 @@ export class CgroupTree {
    */
   setDaemonPriority({ nice, policy }: KernelPriority): void {
     new RunCgroup(this.#leaf, this.#clock).setPriority({ nice: nice / 2, policy });
+  }
+
+  /** Moves a helper of the daemon to an idle cgroup beside the runs, or throws. */
+  moveToBackground(pid: number): void {
+    const directory = join(this.#runs, 'background');
+    mkdirSync(directory, { recursive: true });
+    const group = new RunCgroup(directory, this.#clock);
+    group.setPriority(IDLE);
+    group.enter(pid);
   }
 
   /** Creates an empty cgroup with these limits, or throws. */

@@ -36,6 +36,11 @@ describe('cgroup limits', () => {
       const read = (name: string) => readFileSync(join(directory, name), 'utf8');
       assert.equal(read('cgroup.subtree_control'), '+pids +cpu +io');
       assert.equal(read('fsched-x.runs/cgroup.subtree_control'), '+memory +pids +cpu +io');
+      for (const pid of [41, 42]) {
+        opened.value.moveToBackground(pid);
+        assert.equal(read('fsched-x.runs/background/cgroup.procs'), `${pid}`);
+        assert.equal(read('fsched-x.runs/background/cpu.idle'), '1');
+      }
       const group = opened.value.create('r-1', { ...UNLIMITED, memoryBytes: 1e9, processes: 7, cpus: 1.5 });
       const written = readdirSync(join(directory, 'fsched-x.runs/r-1')).map((name) => [
         name,

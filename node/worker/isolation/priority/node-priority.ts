@@ -10,12 +10,12 @@ import { type ControlDependencies, type ControlledProgram, KernelControl } from 
 import type { ManagedOrder, ManagedProcess } from './managed-process.ts';
 import { idleMsOf } from './process-tree.ts';
 import { ResumeGuard } from './resume-guard.ts';
-import { canRaisePriority, type ThreadTools } from './thread-priority.ts';
-import { NORMAL } from './types.ts';
+import { canRaisePriority, setAutogroupNice, type ThreadTools } from './thread-priority.ts';
+import { IDLE, NORMAL } from './types.ts';
 
 export interface NodePriorityOptions extends Pick<ThreadTools, 'launcher' | 'chrt'> {
   /** Null unless each program has a cgroup with the cpu controller. */
-  readonly cgroups: Pick<CgroupTree, 'setDaemonPriority'> | null;
+  readonly cgroups: Pick<CgroupTree, 'setDaemonPriority' | 'moveToBackground'> | null;
   readonly isSandboxed: boolean;
   readonly sharesCacheInTime: () => boolean;
 }
@@ -83,6 +83,16 @@ export class NodePriority {
         this.#guard?.cover(program.pid, []);
       },
     };
+  }
+
+  /**
+   * Gives a helper of the daemon only the CPU time that no program wants, or throws. The helper must lead a session.
+   * Its own policy is not enough, because that counts only within its cgroup or autogroup.
+   */
+  moveToBackground(pid: number): void {
+    const { cgroups } = this.#options;
+    if (cgroups === null) setAutogroupNice(pid, IDLE.nice);
+    else cgroups.moveToBackground(pid);
   }
 
   /** The processes with current or recent work on the CPUs of one LLC domain. */

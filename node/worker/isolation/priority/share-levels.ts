@@ -9,10 +9,10 @@
  *      19 to 32  where weights are not enough, the account's processes take turns and are otherwise paused
  */
 import { type Claim, claimPath, divideCpus, tenantNameOf } from './cpu-shares.ts';
-import type { CpuClass, KernelPriority, PriorityOrder } from './types.ts';
+import { type CpuClass, IDLE, type KernelPriority, type PriorityOrder } from './types.ts';
 
 export const HIGHEST_NICE = -20;
-const LOWEST_NICE = 19;
+const LOWEST_NICE = IDLE.nice;
 const MAX_LEVEL = 32;
 /** One nice level changes the kernel's weight by this factor. */
 export const WEIGHT_PER_LEVEL = 1.25;
@@ -108,8 +108,7 @@ export class ShareLevels {
    */
   priorityOf(owner: Owner, canRaise: boolean, offset: number): KernelPriority {
     const level = this.levelOf(owner);
-    if (this.#yields(owner) && level >= (canRaise ? LOWEST_NICE : 1))
-      return { nice: LOWEST_NICE, policy: 'idle' };
+    if (this.#yields(owner) && level >= (canRaise ? LOWEST_NICE : 1)) return IDLE;
     const policy = isUrgent(level) ? 'urgent' : 'normal';
     if (!canRaise) return { nice: 0, policy };
     return { nice: clampNice(Math.round(level) + offset), policy };

@@ -56,6 +56,7 @@ export interface KernelPriority {
 }
 
 export const NORMAL: KernelPriority = { nice: 0, policy: 'normal' };
+export const IDLE: KernelPriority = { nice: 19, policy: 'idle' };
 
 export const isSamePriority = (one: KernelPriority, other: KernelPriority): boolean =>
   one.nice === other.nice && one.policy === other.policy;

@@ -7,6 +7,7 @@ import { orNull } from '../../../lib/or-null.ts';
 import { pause } from '../../../lib/pause.ts';
 import type { Clock, Random } from '../../../lib/ports.ts';
 import type { LlcDomain } from '../../../llc/types.ts';
+import type { Executor } from '../../exec/executor.ts';
 import { readUsage } from '../../exec/resident/usage.ts';
 import type { Repetition } from '../../handlers/borrowed-run.ts';
 import type { Placement } from '../../handlers/handler-process.ts';
@@ -28,6 +29,7 @@ interface TrialsOptions extends Pick<Placement, 'enter'> {
 }
 
 interface TrialsDependencies {
+  readonly executor: Pick<Executor, 'moveToBackground'>;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -116,8 +118,13 @@ export class Trials implements Pick<Instrument, 'reading'> {
       const neighbour = stack.use(
         await this.#await(startNeighbour({ cpu, ...sizes, limitMs: MAX_CALL_MS, signal })),
       );
-      // They compete inside the function's partition, which would otherwise protect the function.
-      await enter?.(neighbour.pid).catch(() => Promise.reject(new TrialError('no-neighbours')));
+      try {
+        this.#deps.executor.moveToBackground?.(neighbour.pid);
+        // They compete inside the function's partition, which would otherwise protect the function.
+        await enter?.(neighbour.pid);
+      } catch {
+        throw new TrialError('no-neighbours');
+      }
       await this.#set([neighbour], 'alone');
       return neighbour;
     };
