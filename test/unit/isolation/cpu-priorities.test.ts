@@ -325,3 +325,14 @@ test('new calls of a tenant that is held to its share wait for a turn', async ()
     [true, false],
   );
 });
+
+test('without weights, a tenant is near its share after two seconds', async () => {
+  const { many, pass } = modelNode({ canRaise: false });
+  const modest = many(2, 'call', 1, tenant('modest'));
+  many(8, 'call', 1, tenant('greedy'));
+  const usedMs = () => modest.reduce((sum, { cpuMs }) => sum + cpuMs, 0);
+  await pass(2000);
+  const beforeMs = usedMs();
+  await pass(1000);
+  assert.ok(usedMs() - beforeMs > 850, `${usedMs() - beforeMs} of 1000 ms`);
+});

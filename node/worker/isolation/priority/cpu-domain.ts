@@ -56,7 +56,7 @@ export class CpuDomain {
   constructor(options: DomainOptions, dependencies: DomainDependencies) {
     this.#options = options;
     this.#deps = dependencies;
-    this.#levels = new ShareLevels(options.cpus);
+    this.#levels = new ShareLevels(options);
     const parts = { processes: this.#active, levels: this.#levels, clock: dependencies.clock };
     this.#turns = new Turns(parts);
     this.#protection = new CallProtection(options, parts);
@@ -117,7 +117,7 @@ export class CpuDomain {
   }
 
   #prioritize(process: ManagedProcess): void {
-    process.setPriority(this.#levels.priorityOf(process, this.#options.canRaise, this.#offset));
+    process.setPriority(this.#levels.priorityOf(process, this.#offset));
   }
 
   #schedule(delayMs: number): void {

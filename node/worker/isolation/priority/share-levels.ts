@@ -20,6 +20,8 @@ export const WEIGHT_PER_LEVEL = 1.25;
 const GAIN = 4;
 /** Above normal priority, a level hardly changes what an account gets, so the steps can be larger. */
 const TARGET_GAIN = 12;
+/** Without weights, the levels before the pauses only filter out a burst of one update. */
+const UNWEIGHTED_GAIN = 18;
 /** An account may exceed its share by this much, so that levels drift back, and brief waits of others pause nobody. */
 const SLACK_CPUS = { weights: 0.02, pauses: 0.04 };
 /** A smaller demand of the other accounts counts as this much, because it is mostly noise. */
@@ -77,10 +79,13 @@ export class ShareLevels {
   /** Whether other programs of the host took much of the CPUs at the last update. */
   isHostBusy = false;
   readonly #cpus: number;
+  /** Whether priorities can be raised. If not, the kernel allows few changes, so most levels are equal. */
+  readonly #canRaise: boolean;
   #accounts = new Map<string, Standing>();
   #hasCalls = false;
 
-  constructor(cpus: number) {
+  constructor({ cpus, canRaise }: { readonly cpus: number; readonly canRaise: boolean }) {
+    this.#canRaise = canRaise;
     this.#cpus = cpus;
   }
 
@@ -102,15 +107,12 @@ export class ShareLevels {
     return this.#accounts.get(accountOf(owner))?.spareCpus ?? this.#cpus;
   }
 
-  /**
-   * @param canRaise whether priorities can be raised. If not, the kernel allows few changes, so most levels are equal.
-   * @param offset the nice value that stands for level 0
-   */
-  priorityOf(owner: Owner, canRaise: boolean, offset: number): KernelPriority {
+  /** @param offset the nice value that stands for level 0 */
+  priorityOf(owner: Owner, offset: number): KernelPriority {
     const level = this.levelOf(owner);
-    if (this.#yields(owner) && level >= (canRaise ? LOWEST_NICE : 1)) return IDLE;
+    if (this.#yields(owner) && level >= (this.#canRaise ? LOWEST_NICE : 1)) return IDLE;
     const policy = isUrgent(level) ? 'urgent' : 'normal';
-    if (!canRaise) return { nice: 0, policy };
+    if (!this.#canRaise) return { nice: 0, policy };
     return { nice: clampNice(Math.round(level) + offset), policy };
   }
 
@@ -160,7 +162,11 @@ export class ShareLevels {
     const dueCpus = Math.max(shareCpus, nominalCpus / 2) + SLACK_CPUS.weights;
     // A level moves CPU time in proportion to the smaller of the two sides.
     return clamp(
-      step(GAIN, dueCpus, Math.min(dueCpus, Math.max(othersCpus, MIN_OTHERS_CPUS))),
+      step(
+        this.#canRaise ? GAIN : UNWEIGHTED_GAIN,
+        dueCpus,
+        Math.min(dueCpus, Math.max(othersCpus, MIN_OTHERS_CPUS)),
+      ),
       0,
       LOWEST_NICE,
     );
