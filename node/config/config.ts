@@ -1,6 +1,7 @@
 import { hostname } from 'node:os';
 import { isAbsolute, join } from 'node:path';
 import type { LogLevel } from '../../protocols/schema/fields.ts';
+import type { BuildNetwork } from '../environments/proxy/build-network.ts';
 import { DEFAULT_MESH_PORT } from '../net/addresses.ts';
 import type { ReserveSize } from '../os/disk-reserve.ts';
 import { homeDirectory } from '../os/home.ts';
@@ -105,7 +106,7 @@ export interface NodeConfig {
    * The network that builds can reach. `auto` uses the proxy, unless the node has no sandbox or the cluster was
    * created by an earlier release. @default auto
    */
-  readonly buildNetwork: 'auto' | 'proxy' | 'host';
+  readonly buildNetwork: BuildNetwork;
   /** Time limit of each step of a dependency build. @default 900000 */
   readonly buildTimeLimitMs: number;
   /** The maximum number of queued runs. @default 1024 */

@@ -20,7 +20,7 @@ export async function openInvocations(
   parts: StorageParts & ClusterParts & MasterParts & WorkerParts,
 ): Promise<InvocationParts> {
   const { config, stack, log, ports } = context;
-  const { common, consensus, digests, traces, master, worker, shutdown, reserve } = parts;
+  const { common, consensus, digests, traces, master, sites, shutdown, reserve } = parts;
   const staleMs = (): number | null => (master() === null ? digests.staleMs() : 0);
   const history = new FunctionHistory(join(config.dataDir, 'function-logs'), config, {
     ...ports,
@@ -42,7 +42,7 @@ export async function openInvocations(
     leader: () => consensus.status().leader,
     staleMs,
     history,
-    sites: worker.sites,
+    sites,
     cpus: parts.topology.domains.reduce((sum, { cpus }) => sum + cpus.length, 0),
     random: ports.random,
     sizeOf: sampleSize,

@@ -1,4 +1,5 @@
 /** Builds and starts the worker, with its cache partitions and profilers. */
+
 import { join } from 'node:path';
 import type { NodeEnforcement } from '../../protocols/schema/capacity.ts';
 import type { NodeConfig } from '../config/config.ts';
@@ -10,6 +11,7 @@ import { discoverTopology } from '../llc/topology.ts';
 import { TRAFFIC_ROUND_MS, TrafficLimit } from '../llc/traffic-limit.ts';
 import { COMMON_INTERPRETERS } from '../master/runs/submission.ts';
 import { systemClock } from '../os/adapters.ts';
+import { SiteSet } from '../worker/functions/site-set.ts';
 import { Interpreters } from '../worker/interpreters.ts';
 import { CachegrindProfiler } from '../worker/profilers/cachegrind.ts';
 import { ProfilerSet, resctrlProfiler, wallclockProfiler } from '../worker/profilers/profiler-set.ts';
@@ -66,7 +68,6 @@ export async function openWorker(
         shortage: () => reserve.shortage,
         instrument: (measure) => profilers.instrument(measure),
         partitions,
-        isSaturated: (domain) => traffic.isSaturated(domain),
         taskFile: async ({ sha256 }) =>
           (await blobSync.ensureDespiteOutage(sha256)) ? blobStore.path(sha256) : null,
         onChange,
@@ -74,6 +75,9 @@ export async function openWorker(
         deliverReport: (report) => deliverReport(report, common),
       },
     ),
+  );
+  const sites = worker.attach(
+    (resources) => new SiteSet({ ...resources, isSaturated: (domain) => traffic.isSaturated(domain) }),
   );
 
   stateStore.onApplied((command, { ok }) => {
@@ -96,7 +100,7 @@ export async function openWorker(
   });
   health.add(() => worker.healthWarning);
   health.addFirst(() => shutdown.healthWarning);
-  return { worker, topology, profilers, interpreters, enforcement, shutdown };
+  return { worker, sites, topology, profilers, interpreters, enforcement, shutdown };
 }
 
 export async function startWorker(context: Context, parts: StorageParts & WorkerParts): Promise<void> {

@@ -3,13 +3,13 @@ import type { Socket } from 'node:net';
 import type { NodeId } from '../../protocols/schema/fields.ts';
 import { pause } from '../lib/pause.ts';
 import type { Clock } from '../lib/ports.ts';
-import type { CallListeners, HandedConnection } from '../rest/handoff.ts';
 import {
   GatewayService,
   LEASE_MS,
   type NodeDependencies,
   type ServiceDependencies,
 } from './gateway-service.ts';
+import type { CallListeners, HandedConnection } from './handoff.ts';
 import { MessageBatch } from './message-batch.ts';
 import type { ChannelName, FromGateway, GatewaySettings, RequestGroup, ToGateway } from './messages.ts';
 

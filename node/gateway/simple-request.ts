@@ -14,7 +14,7 @@ import type { HttpHead } from '../http/exchange.ts';
 import { isValidHost } from '../http/http-headers.ts';
 import { isWebSocketHandshake } from '../http/upgrades.ts';
 import { orNull } from '../lib/or-null.ts';
-import type { ListenerName } from '../rest/handoff.ts';
+import type { ListenerName } from './handoff.ts';
 
 export const MAX_HEAD_BYTES = 8192;
 export const MAX_BODY_BYTES = 256 * 1024;

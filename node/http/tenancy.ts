@@ -6,8 +6,13 @@
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { expected, isValid } from '../../protocols/schema/check.ts';
-import { DEFAULT_TENANT, isWithin, TenantName, tenantOf } from '../../protocols/schema/tenant.ts';
-import type { QualifiedName } from '../master/names.ts';
+import {
+  DEFAULT_TENANT,
+  isWithin,
+  type QualifiedName,
+  TenantName,
+  tenantOf,
+} from '../../protocols/schema/tenant.ts';
 import { ApiError } from './errors.ts';
 import type { Principal, RouteScope } from './principal.ts';
 

@@ -6,15 +6,10 @@ import { parseAlias, selectsCanary } from '../../protocols/schema/alias.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import type { ScheduleState } from '../../protocols/schema/schedule.ts';
 import type { Task } from '../../protocols/schema/task.ts';
-import { tenantOf } from '../../protocols/schema/tenant.ts';
+import { type QualifiedName, tenantOf } from '../../protocols/schema/tenant.ts';
 import type { WebhookState } from '../../protocols/schema/webhook.ts';
 import type { Random } from '../lib/ports.ts';
 import type { StateStore } from '../state/state-store.ts';
-
-export interface QualifiedName {
-  readonly tenant: string;
-  readonly name: string;
-}
 
 /** Resolves NAME to the newest version, NAME@VERSION to that version, and NAME@ALIAS to the alias's main version. */
 export function resolveFunction(

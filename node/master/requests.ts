@@ -8,11 +8,11 @@ import type { RunOptions } from '../../protocols/schema/run-options.ts';
 import type { Schedule } from '../../protocols/schema/schedule.ts';
 import type { Secret } from '../../protocols/schema/secret.ts';
 import type { ProfilerName, Variable } from '../../protocols/schema/task.ts';
+import type { QualifiedName } from '../../protocols/schema/tenant.ts';
 import type { AuditEntry, MemberRole, Scope } from '../../protocols/schema/token.ts';
 import type { TraceParent } from '../../protocols/schema/trace.ts';
 import type { Webhook } from '../../protocols/schema/webhook.ts';
 import type { CallRequest } from './functions/function-call.ts';
-import type { QualifiedName } from './names.ts';
 
 export interface UploadFields {
   readonly name: string | null;

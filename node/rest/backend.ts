@@ -22,7 +22,7 @@ import type { RegistryLogin } from '../../protocols/schema/registry-login.ts';
 import type { RouteSet } from '../../protocols/schema/route-set.ts';
 import type { Mode, Run, RunState } from '../../protocols/schema/run.ts';
 import type { Profile, Task } from '../../protocols/schema/task.ts';
-import type { Tenant } from '../../protocols/schema/tenant.ts';
+import type { QualifiedName, Tenant } from '../../protocols/schema/tenant.ts';
 import type { AuditEntry, TokenId } from '../../protocols/schema/token.ts';
 import type { ClusterView, ConsensusView, DriftView } from '../../protocols/schema/views.ts';
 import type { Principals } from '../http/principal.ts';
@@ -41,7 +41,6 @@ import type { FailedDeploy } from '../master/functions/failed-deploys.ts';
 import type { Functions } from '../master/functions/index.ts';
 import type { RouteService } from '../master/functions/route-service.ts';
 import type { LambdaService } from '../master/lambda/service.ts';
-import type { QualifiedName } from '../master/names.ts';
 import type { Recommendation } from '../master/profiling/recommendation.ts';
 import type { ProjectView } from '../master/projects/types.ts';
 import type {

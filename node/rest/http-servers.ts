@@ -10,6 +10,7 @@ import {
 } from 'node:http';
 import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https';
 import type { Duplex } from 'node:stream';
+import { type HandedConnection, handOff } from '../gateway/handoff.ts';
 import type { LocalUser } from '../http/auth.ts';
 import { Connections } from '../http/connections.ts';
 import { ApiError, respondAndClose } from '../http/errors.ts';
@@ -19,7 +20,6 @@ import type { TlsPair } from '../http/tls.ts';
 import { isWebSocketHandshake, responseToHandshake } from '../http/upgrades.ts';
 import type { Clock } from '../lib/ports.ts';
 import { isOversized } from './body-limits.ts';
-import { type HandedConnection, handOff } from './handoff.ts';
 import { framingError, normalizeTarget } from './request-target.ts';
 
 /** The maximum number of pipelined requests that may wait on one connection. Few clients pipeline at all. */

@@ -1,10 +1,10 @@
 /** Prometheus metrics of one node, in a registry of its own. Names follow the glossary and the log. */
 
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+import type { CallGateways } from '../gateway/handoff.ts';
 import type { Cancel } from '../lib/ports.ts';
 import type { RestBackend } from './backend.ts';
 import { blobMetrics } from './blob-metrics.ts';
-import type { CallGateways } from './handoff.ts';
 import { InvocationMetrics } from './invocation-metrics.ts';
 import { countRuns } from './run-metrics.ts';
 import { sourceMetrics } from './source-metrics.ts';

@@ -21,8 +21,6 @@ import { describeCapacity, type WorkerCapacity } from './capacity.ts';
 import { CoRunnerTracker } from './co-runners.ts';
 import { type Executor, usesBundle } from './exec/executor.ts';
 import { Fences, isNewer } from './fences.ts';
-import { SiteSet } from './functions/site-set.ts';
-import type { Sites } from './functions/types.ts';
 import { ProcessPool } from './handlers/process-pool.ts';
 import { Lanes } from './lanes.ts';
 import { type Delivery, Outbox } from './outbox.ts';
@@ -41,8 +39,6 @@ export interface WorkerDependencies {
   readonly executor: Executor;
   /** Allocates cache ways. The worker starts and stops it. */
   readonly partitions: Partitions;
-  /** See `TrafficLimit`. @default never */
-  readonly isSaturated?: (domain: number) => boolean;
   /** Finds the profiler for a profiling run. A failure says why it is unavailable on this node. */
   readonly instrument: (measure: Measure) => Outcome<Instrument, string>;
   /** Why the disk is too full to start runs, or null if it has enough space. */
@@ -60,6 +56,17 @@ export interface WorkerDependencies {
   readonly deliverReport: (report: AttemptReport) => Promise<Delivery>;
 }
 
+/** What durable runs share with other work on the node. */
+interface SharedResources extends Pick<WorkerDependencies, 'clock' | 'topology' | 'partitions'> {
+  readonly pool: ProcessPool;
+  readonly coRunners: CoRunnerTracker;
+}
+
+interface Attachment {
+  start(): void;
+  stop(): Promise<void>;
+}
+
 /** The number of runs whose newest dispatch is remembered. */
 const MAX_FENCES = 65536;
 const DEFAULT_OUTPUT_LIMIT_BYTES = 1024 * 1024;
@@ -74,7 +81,7 @@ export class Worker implements AsyncDisposable {
   readonly #lanes: Lanes;
   readonly #coRunners: CoRunnerTracker;
   readonly #pool: ProcessPool;
-  readonly #sites: SiteSet;
+  readonly #attachments: Attachment[] = [];
   readonly #attempts = new Set<Attempt>();
   /** The attempts that were killed because this node is leaving. */
   #handedBack: readonly HeldAttempt[] = [];
@@ -90,15 +97,17 @@ export class Worker implements AsyncDisposable {
     const { clock, random, logger, deliverReport } = dependencies;
     this.#outbox = new Outbox({ clock, random, logger, deliver: deliverReport });
     this.#pool = new ProcessPool(dependencies);
-    this.#sites = new SiteSet({ ...dependencies, pool: this.#pool, coRunners: this.#coRunners });
   }
 
   get healthWarning(): string | null {
     return this.#pool.healthWarning;
   }
 
-  get sites(): Sites {
-    return this.#sites;
+  /** Adds a user of the worker's resources, which then starts and stops with it. Call this before `start`. */
+  attach<T extends Attachment>(create: (resources: SharedResources) => T): T {
+    const attachment = create({ ...this.#deps, pool: this.#pool, coRunners: this.#coRunners });
+    this.#attachments.push(attachment);
+    return attachment;
   }
 
   /** Cleans up after the previous daemon process, and only then accepts dispatches. */
@@ -107,7 +116,7 @@ export class Worker implements AsyncDisposable {
     await this.#deps.partitions.start();
     if (this.#state !== 'new') return;
     this.#state = 'running';
-    this.#sites.start();
+    for (const each of this.#attachments) each.start();
   }
 
   /** Stops the resident processes of a deleted function once their calls have ended. */
@@ -325,7 +334,7 @@ export class Worker implements AsyncDisposable {
     this.#outbox.stop();
     this.abandonAll();
     await Promise.all([...this.#attempts].map((attempt) => attempt.gone));
-    await this.#sites.stop();
+    for (const each of this.#attachments) await each.stop();
     await this.#pool.stop();
     await this.#deps.partitions.stop();
     await this.#deps.executor.stop();

@@ -90,3 +90,9 @@ export function lineageOf(name: string): readonly string[] {
 /** Whether the tenant `name` is `ancestor` or one of the sub-tenants of `ancestor`. */
 export const isWithin = (name: string, ancestor: string): boolean =>
   name === ancestor || name.startsWith(`${ancestor}.`);
+
+/** A name, with the tenant in which it is looked up. */
+export interface QualifiedName {
+  readonly tenant: string;
+  readonly name: string;
+}

@@ -1,5 +1,6 @@
 /** Decides whether a node's builds go through the proxy, and builds the operator's warning if they do not. */
-import type { NodeConfig } from '../../config/config.ts';
+
+export type BuildNetwork = 'auto' | 'proxy' | 'host';
 
 /** With `preferred`, builds use the proxy if the node has a sandbox, and the host's network otherwise. */
 export type ProxyUse = 'off' | 'preferred' | 'required';
@@ -9,7 +10,7 @@ export type ProxyUse = 'off' | 'preferred' | 'required';
  * @param predatesProxy whether the cluster was created by a release without the proxy. The builds of such a cluster
  * may rely on the host's network.
  */
-export function proxyUseOf(setting: NodeConfig['buildNetwork'], predatesProxy: boolean): ProxyUse {
+export function proxyUseOf(setting: BuildNetwork, predatesProxy: boolean): ProxyUse {
   if (setting === 'auto') return predatesProxy ? 'off' : 'preferred';
   return setting === 'proxy' ? 'required' : 'off';
 }
@@ -18,7 +19,7 @@ export const NEEDS_SANDBOX =
   'dependency builds are refused, because --build-network proxy needs a sandbox and this node has none; start it with --sandbox on, or with --build-network host';
 
 export function buildNetworkWarning(
-  { builds, buildNetwork }: Pick<NodeConfig, 'builds' | 'buildNetwork'>,
+  { builds, buildNetwork }: { readonly builds: boolean; readonly buildNetwork: BuildNetwork },
   { predatesProxy, sandboxed }: { readonly predatesProxy: boolean; readonly sandboxed: boolean },
 ): string | null {
   if (!builds || buildNetwork === 'host') return null;

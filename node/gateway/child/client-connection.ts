@@ -8,7 +8,7 @@ import { clientOf } from '../../http/client.ts';
 import { ApiError, respondAndClose } from '../../http/errors.ts';
 import type { Exchange } from '../../http/exchange.ts';
 import type { Clock } from '../../lib/ports.ts';
-import type { ListenerName } from '../../rest/handoff.ts';
+import type { ListenerName } from '../handoff.ts';
 import type { GatewaySettings, Notice } from '../messages.ts';
 import { MAX_HEAD_BYTES, RequestReader } from '../simple-request.ts';
 import { type ExchangeOwner, SocketExchange } from './socket-exchange.ts';

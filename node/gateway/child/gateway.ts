@@ -7,7 +7,7 @@ import { OpenResponses } from '../../http/open-responses.ts';
 import { SlowClientGuard } from '../../http/pace.ts';
 import { NodeLoads } from '../../invoke/node-loads.ts';
 import type { Logger } from '../../lib/ports.ts';
-import type { ListenerName } from '../../rest/handoff.ts';
+import type { ListenerName } from '../handoff.ts';
 import { Borrower, type BorrowerDependencies } from '../loans/borrower.ts';
 import type { ChannelName, FromGateway, GatewaySettings, ToGateway } from '../messages.ts';
 import type { IssuedPass } from '../peers/link-passes.ts';

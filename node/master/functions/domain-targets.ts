@@ -2,10 +2,11 @@
  * Resolves a custom domain to the URL of its target. The domain is then served exactly as that URL is, so it has no
  * access rule of its own that could differ. Pure.
  */
+
 import { hostLabelOf, referenceOf, urlAccessOf } from '../../../protocols/schema/alias.ts';
 import type { Domain } from '../../../protocols/schema/domain.ts';
+import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../state/state-store.ts';
-import type { QualifiedName } from '../names.ts';
 import type { HostState } from './host-names.ts';
 
 export type DomainState = HostState & Pick<StateStore, 'domains' | 'aliasNamed'>;

@@ -1,8 +1,9 @@
 /** Route sets, function URLs and alias URLs share the host names of a tenant. One name never has two owners. */
+
 import { hostLabelOf, referenceOf } from '../../../protocols/schema/alias.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../state/state-store.ts';
-import type { QualifiedName } from '../names.ts';
 
 export type HostState = Pick<StateStore, 'routeSets' | 'taskNamed' | 'aliases' | 'lambdaResources'>;
 

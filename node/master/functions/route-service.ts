@@ -1,4 +1,5 @@
 /** Stores and deletes HTTP route sets. */
+
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import {
   calleesOf,
@@ -7,9 +8,10 @@ import {
   type RouteSet,
   routeSetProblem,
 } from '../../../protocols/schema/route-set.ts';
+import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../lib/ports.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
-import { type QualifiedName, resolveFunction, unknownName } from '../names.ts';
+import { resolveFunction, unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { type HostState, requireFreeHost } from './host-names.ts';
 

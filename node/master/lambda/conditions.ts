@@ -3,12 +3,13 @@
  * operation's checks and its commit. So each command carries the state that was checked, and an operation whose
  * command is refused starts again. Its checks then give the right error.
  */
+
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
 import { conditions } from '../cluster/feature-level.ts';
 import type { WriteVersions } from '../functions/deploy-types.ts';
-import type { QualifiedName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
 
 const MAX_ROUNDS = 5;

@@ -4,9 +4,8 @@ import type { Alias } from '../../../protocols/schema/alias.ts';
 import { isUnpublished, type LambdaResource } from '../../../protocols/schema/lambda.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../state/state-store.ts';
-import type { QualifiedName } from '../names.ts';
 
 export const LATEST = '$LATEST';
 

@@ -9,6 +9,7 @@ import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/
 import type { Project } from '../../../protocols/schema/project.ts';
 import { calleesOf, newestFeatureOf } from '../../../protocols/schema/route-set.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
 import { encodeCommand } from '../../state/commands.ts';
 import type { StateStore } from '../../state/state-store.ts';
@@ -16,7 +17,7 @@ import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import type { DeployService } from '../functions/deploy-service.ts';
 import type { OnProgress, Prepared } from '../functions/deploy-types.ts';
 import { prepareCall } from '../functions/function-call.ts';
-import { type QualifiedName, unknownName } from '../names.ts';
+import { unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { SourceService } from '../sources/service.ts';
 import { routeChanges, urlChanges } from './access-changes.ts';

@@ -10,13 +10,13 @@ import {
 import { describeBroker, toSourceFields } from '../../../protocols/schema/event-source-fields.ts';
 import type { TagList } from '../../../protocols/schema/lambda.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { isWithin } from '../../../protocols/schema/tenant.ts';
+import { isWithin, type QualifiedName } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
 import type { SourceAccess } from '../../sources/host.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
-import { type QualifiedName, resolveFunction, unknownName } from '../names.ts';
+import { resolveFunction, unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { SourceCoordinator } from './coordinator.ts';
 import { credentialsOf, toSecrets, type Variables, variablesOf } from './credentials.ts';

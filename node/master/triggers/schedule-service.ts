@@ -9,14 +9,14 @@ import {
   type Schedule,
   type ScheduleState,
 } from '../../../protocols/schema/schedule.ts';
-import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { isRate, parseCron } from '../../lib/cron.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { prepareCall } from '../functions/function-call.ts';
-import { type QualifiedName, resolveFunction, resolveSchedule, unknownName } from '../names.ts';
+import { resolveFunction, resolveSchedule, unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { ScheduleRequest } from '../requests.ts';
 import { requireOptions } from '../runs/option-checks.ts';

@@ -1,7 +1,7 @@
 /** Creates, shows and deletes webhooks. `WebhookSender` delivers their events. */
 
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { WebhookState } from '../../../protocols/schema/webhook.ts';
 import type { Clock, Random } from '../../lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
@@ -9,7 +9,7 @@ import type { StateStore } from '../../state/state-store.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
 import { isTenant, unknownTenant } from '../access/tenant-service.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
-import { type QualifiedName, resolveFunction, resolveWebhook } from '../names.ts';
+import { resolveFunction, resolveWebhook } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { WebhookRequest } from '../requests.ts';
 import type { WebhookSender } from './webhook-sender.ts';

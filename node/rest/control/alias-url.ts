@@ -1,7 +1,8 @@
 /** Finds the alias behind the host label NAME--ALIAS. */
+
 import { hostLabelOf, referenceOf } from '../../../protocols/schema/alias.ts';
+import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 import type { ResolvedTask } from '../../invoke/types.ts';
-import type { QualifiedName } from '../../master/names.ts';
 import type { RestBackend } from '../backend.ts';
 
 /** Resolves the alias. Returns null unless the host name label names an alias that has a URL. */

@@ -1,17 +1,18 @@
 /** The daemon's side of the call path: it answers from this node's state and routes calls itself. */
-import type { Task } from '../../../protocols/schema/task.ts';
+
 import { traceIdOf } from '../../../protocols/schema/trace.ts';
 import { Authorizers } from '../../calls/authorizers/authorizers.ts';
 import { KEY_FETCH_LIMITS, SigningKeys } from '../../calls/authorizers/signing-keys.ts';
 import type { Control, LookUp, Lookups } from '../../calls/control.ts';
 import { RetryGuard } from '../../calls/lambda/retry-guard.ts';
-import { type Client, proxiedAddress } from '../../http/client.ts';
+import type { LocalControl } from '../../gateway/handoff.ts';
+import { proxiedAddress } from '../../http/client.ts';
 import { ConnectionShares, holderOf, overShare } from '../../http/connection-shares.ts';
 import type { Exchange } from '../../http/exchange.ts';
 import { loggable } from '../../http/http-headers.ts';
 import type { RestOptions } from '../../http/options.ts';
 import { RateLimits } from '../../http/rate-limits.ts';
-import type { Cancel, Logger } from '../../lib/ports.ts';
+import type { Logger } from '../../lib/ports.ts';
 import { DialRules } from '../../net/dial-rules.ts';
 import { getJsonBy } from '../../net/http-client.ts';
 import type { RestBackend } from '../backend.ts';
@@ -23,19 +24,6 @@ export interface LocalControlDependencies
   readonly backend: RestBackend;
   readonly logger: Pick<Logger, 'error' | 'warn' | 'debug'>;
   readonly metrics: Pick<RestMetrics, 'observeRequest'>;
-}
-
-export interface LocalControl extends Control {
-  readonly signingKeys: SigningKeys;
-  readonly rates: RateLimits;
-  readonly shares: ConnectionShares;
-  /**
-   * Takes a connection from a function's share. The returned function gives it back. A refusal is recorded in the
-   * function's statistics.
-   * @param mayClose whether a refusal may close the connection
-   * @throws ApiError QUEUE_FULL
-   */
-  takeShare(task: Task, client: Pick<Client, 'address'>, mayClose: boolean): Cancel;
 }
 
 export function createLocalControl(

@@ -1,13 +1,14 @@
 /** Requests that deploy, update and roll back functions. */
+
 import Type, { type Static } from 'typebox';
 import { isValid } from '../../../protocols/schema/check.ts';
 import { FileName, FunctionName, nullable, Sha256, whole } from '../../../protocols/schema/fields.ts';
 import { FunctionConfig, SettingsPatch } from '../../../protocols/schema/function-config.ts';
 import { type Secret, secretNameOf, secretVariable } from '../../../protocols/schema/secret.ts';
 import { VARIABLE_RULE, Variable } from '../../../protocols/schema/task.ts';
+import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 import { ApiError } from '../../http/errors.ts';
 import type { DeployRequest, UpdateRequest } from '../../master/functions/deploy-types.ts';
-import type { QualifiedName } from '../../master/names.ts';
 import { SecretsField, toSecrets } from './secrets.ts';
 import { TaskAnswer } from './tasks.ts';
 

@@ -1,11 +1,12 @@
 /** HTTP route sets as JSON. */
+
 import Type, { type Static } from 'typebox';
 import { AuthorizerFields, toAuthorizer, toAuthorizerFields } from '../../../protocols/schema/authorizer.ts';
 import { CorsFields, toCors, toCorsFields } from '../../../protocols/schema/cors.ts';
 import { listOf, nullable } from '../../../protocols/schema/fields.ts';
 import { MAX_ROUTES, Route, RouteSet } from '../../../protocols/schema/route-set.ts';
+import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 import type { RouteSetRequest } from '../../master/functions/route-service.ts';
-import type { QualifiedName } from '../../master/names.ts';
 import { timestamp } from '../json.ts';
 import { named, Timestamp } from './fields.ts';
 

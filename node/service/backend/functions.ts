@@ -3,10 +3,10 @@
 import { isSuperseded } from '../../../protocols/schema/lambda.ts';
 import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { viewAlias } from '../../master/functions/alias-service.ts';
 import { viewDomain } from '../../master/functions/domain-targets.ts';
-import { type QualifiedName, resolveFunction } from '../../master/names.ts';
+import { resolveFunction } from '../../master/names.ts';
 import { viewProject } from '../../master/projects/project-service.ts';
 import type { Upload } from '../../master/requests.ts';
 import { taskEvidence, viewDrift } from '../../master/sizing/way-planner.ts';

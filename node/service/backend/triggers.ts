@@ -1,7 +1,8 @@
 /** Schedules, webhooks and triggers. */
 
 import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
-import { type QualifiedName, resolveSchedule } from '../../master/names.ts';
+import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
+import { resolveSchedule } from '../../master/names.ts';
 import { type ScheduleView, viewSchedule } from '../../master/triggers/schedule-service.ts';
 import { viewWebhooks } from '../../master/triggers/webhook-service.ts';
 import type { RestBackend } from '../../rest/backend.ts';

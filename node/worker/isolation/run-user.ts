@@ -3,7 +3,6 @@ import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { promisify } from 'node:util';
-import type { NodeConfig } from '../../config/config.ts';
 import { orNull } from '../../lib/or-null.ts';
 import {
   chooseDefaultRange,
@@ -25,7 +24,10 @@ export type Identity =
 export function chooseRunAs({
   runAs,
   runUids,
-}: Pick<NodeConfig, 'runAs' | 'runUids'>): IsolationOptions['runAs'] {
+}: {
+  readonly runAs: string | null;
+  readonly runUids: UidRange | null;
+}): IsolationOptions['runAs'] {
   return runAs ?? runUids ?? (process.geteuid?.() === 0 ? WIDE_RUN_UIDS : null);
 }
 

@@ -17,6 +17,7 @@ import { RunWatch } from '../../../node/service/run-watch.ts';
 import { StateStore } from '../../../node/state/state-store.ts';
 import type { ApplyResult } from '../../../node/state/types.ts';
 import { RunHistory } from '../../../node/store/history/run-history.ts';
+import { SiteSet } from '../../../node/worker/functions/site-set.ts';
 import { Worker } from '../../../node/worker/worker.ts';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
@@ -192,7 +193,7 @@ export class WholeNode implements Listener {
       leader: () => consensus.status().leader,
       // The master's gossiped digests are not simulated, so the state counts as fresh whenever a leader is known.
       staleMs: () => (consensus.status().leader === null ? null : 0),
-      sites: this.#worker.sites,
+      sites: this.#worker.attach((resources) => new SiteSet(resources)),
       cpus: TOPOLOGY.domains.flatMap(({ cpus }) => cpus).length,
       sizeOf: () => 0,
       random: dice,

@@ -9,7 +9,7 @@ import { Signal } from '../../../node/lib/signal.ts';
 import type { TenantView } from '../../../node/master/access/tenant-service.ts';
 import type { IssuedToken, TokenView } from '../../../node/master/access/token-service.ts';
 import type { DeletedTask } from '../../../node/master/functions/delete-task.ts';
-import { type QualifiedName, unknownName } from '../../../node/master/names.ts';
+import { unknownName } from '../../../node/master/names.ts';
 import type {
   AuditEvent,
   BenchmarkRequest,
@@ -46,7 +46,7 @@ import { type Answer, fail, type Outcome, succeed } from '../../../protocols/sch
 import type { Mode, Run } from '../../../protocols/schema/run.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
-import type { Tenant } from '../../../protocols/schema/tenant.ts';
+import type { QualifiedName, Tenant } from '../../../protocols/schema/tenant.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { AuditEntry, Scope } from '../../../protocols/schema/token.ts';
 import type { ClusterView, DriftView } from '../../../protocols/schema/views.ts';

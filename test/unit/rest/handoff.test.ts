@@ -5,8 +5,8 @@ import { createServer } from 'node:https';
 import { type AddressInfo, connect, Socket } from 'node:net';
 import { test } from 'node:test';
 import { NodeExchange } from '../../../node/calls/node-exchange.ts';
+import { type HandedConnection, handOff } from '../../../node/gateway/handoff.ts';
 import { Connections } from '../../../node/http/connections.ts';
-import { type HandedConnection, handOff } from '../../../node/rest/handoff.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 /** A TLS listener that admits one connection, plus those of trusted users, and hands each to a gateway. */

@@ -15,6 +15,7 @@ import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
 import { readSpace } from '../../../node/os/disk-space.ts';
 import { listProcesses, readEnvironment, readProcess } from '../../../node/os/procfs.ts';
 import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
+import { SiteSet } from '../../../node/worker/functions/site-set.ts';
 import { type IsolationOptions, PLAIN } from '../../../node/worker/isolation/types.ts';
 import type { Instrument } from '../../../node/worker/profilers/types.ts';
 import { type DiskLimits, DiskWatch } from '../../../node/worker/quota/disk-watch.ts';
@@ -49,6 +50,7 @@ export class LaunchBench implements AsyncDisposable {
   readonly directory: string;
   readonly domain: LlcDomain;
   readonly worker: Worker;
+  readonly sites: SiteSet;
   readonly executor: ProcessExecutor;
   readonly native = LAUNCHER_PATH === null ? null : new LauncherClient(LAUNCHER_PATH, silentLogger);
   readonly #reports = new Map<string, PromiseWithResolvers<AttemptReport>>();
@@ -91,6 +93,7 @@ export class LaunchBench implements AsyncDisposable {
         return 'accepted';
       },
     });
+    this.sites = this.worker.attach((resources) => new SiteSet(resources));
   }
 
   static async create(options: LaunchBenchOptions = {}): Promise<LaunchBench> {

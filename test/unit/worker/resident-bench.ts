@@ -68,7 +68,7 @@ export async function residentBench(options: LaunchBenchOptions) {
 
   async function open(order: Dispatch) {
     const logs: LogChunk[] = [];
-    const site = openSite(node.bench.worker.sites, order, (chunk) => logs.push(chunk));
+    const site = openSite(node.bench.sites, order, (chunk) => logs.push(chunk));
     /** Makes a call. Like a router, this resends a call that was queued but not started. */
     const call = async (code: string, requestId: string = randomUUID()): ReturnType<Site['call']> => {
       const result = await site.call({

@@ -45,7 +45,7 @@ async function setUp(loaded = 0, order = ORDER) {
     enter: async (pid) => void moves.push(`+${pid}`),
     leave: (pid) => void moves.push(`-${pid}`),
   });
-  const site = openSite(bench.worker.sites, order, undefined, { loaded });
+  const site = openSite(bench.sites, order, undefined, { loaded });
   await settled();
   return {
     ...{ bench, executor, processes, memory, behaviour, site, moves },

@@ -1,6 +1,8 @@
 /** A real worker with fake programs, files and master. */
+
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import type { Topology } from '../../../node/llc/types.ts';
+import { SiteSet } from '../../../node/worker/functions/site-set.ts';
 import type { Delivery } from '../../../node/worker/outbox.ts';
 import { Worker } from '../../../node/worker/worker.ts';
 import type { AttemptReport, Dispatch, StartedNotice } from '../../../protocols/schema/attempt.ts';
@@ -51,6 +53,7 @@ export class WorkerBench implements AsyncDisposable {
       },
     },
   );
+  readonly sites = this.worker.attach((resources) => new SiteSet(resources));
 
   static async create(): Promise<WorkerBench> {
     const bench = new WorkerBench();

@@ -2,14 +2,14 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
-import { isWithin } from '../../../../protocols/schema/tenant.ts';
+import { isWithin, type QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import type { Trigger, TriggerSettings } from '../../../../protocols/schema/trigger.ts';
 import type { Cancel } from '../../../lib/ports.ts';
 import type { NodeStatusCache } from '../../../membership/node-status-cache.ts';
 import { type Credentials, reasonOf } from '../../../net/broker.ts';
 import { type SecretService, STALE_KEY } from '../../access/secret-service.ts';
 import { requireFeature } from '../../cluster/feature-level.ts';
-import { type QualifiedName, resolveFunction, unknownName } from '../../names.ts';
+import { resolveFunction, unknownName } from '../../names.ts';
 import { type Propose, unavailable } from '../../propose.ts';
 import { requireOptions } from '../../runs/option-checks.ts';
 import { type ConsumerDependencies, type ConsumerStatus, QueueConsumer } from './consumer.ts';

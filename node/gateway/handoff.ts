@@ -1,16 +1,21 @@
 /**
- * Lets gateway processes (node/gateway/) serve the connections of both listeners. The daemon still accepts every
+ * Lets gateway processes serve the connections of both listeners. The daemon still accepts every
  * connection and retains its descriptor, so connection limits hold for the node, and a gateway can hand a connection
  * back to the daemon.
  */
+
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
+import type { Task } from '../../protocols/schema/task.ts';
+import type { SigningKeys } from '../calls/authorizers/signing-keys.ts';
+import type { Control } from '../calls/control.ts';
+import type { Client } from '../http/client.ts';
+import type { ConnectionShares } from '../http/connection-shares.ts';
 import type { Connections } from '../http/connections.ts';
 import type { RestOptions } from '../http/options.ts';
+import type { RateLimits } from '../http/rate-limits.ts';
 import type { TlsPair } from '../http/tls.ts';
 import type { Cancel } from '../lib/ports.ts';
-import type { LocalControl } from './control/local-control.ts';
-import type { RestMetrics } from './metrics.ts';
 
 export interface HandedConnection {
   /**
@@ -31,11 +36,27 @@ export interface HandedConnection {
 /** The REST listener, or the listener for function URLs. */
 export type ListenerName = 'api' | 'urls';
 
+/** The daemon's own `Control`, with the parts that it shares with its gateways. */
+export interface LocalControl extends Control {
+  readonly signingKeys: SigningKeys;
+  readonly rates: RateLimits;
+  readonly shares: ConnectionShares;
+  /**
+   * Takes a connection from a function's share. The returned function gives it back. A refusal is recorded in the
+   * function's statistics.
+   * @param mayClose whether a refusal may close the connection
+   * @throws ApiError QUEUE_FULL
+   */
+  takeShare(task: Task, client: Pick<Client, 'address'>, mayClose: boolean): Cancel;
+}
+
 /** The state of the listeners that the gateway processes share. */
 export interface CallListeners {
   readonly options: RestOptions;
   readonly controls: Readonly<Record<ListenerName, LocalControl>>;
-  readonly metrics: Pick<RestMetrics, 'observeRequest'>;
+  readonly metrics: {
+    observeRequest(method: string, route: string, status: number, seconds: number, count?: number): void;
+  };
   readonly tls: () => TlsPair | null;
 }
 
