@@ -8,7 +8,7 @@ import { openLauncher } from '../launcher/open-launcher.ts';
 import { DEFAULT_POOL_LIMITS } from '../llc/allocation/types.ts';
 import { type ChoiceOptions, type ChosenPartitions, choosePartitions } from '../llc/choose-partitions.ts';
 import type { LlcGeometry } from '../llc/geometry.ts';
-import { GroupNames } from '../llc/partitions/group-names.ts';
+import { GroupNames } from '../llc/groups/group-names.ts';
 import type { PartitionRequest, Partitions } from '../llc/partitions/types.ts';
 import { detectResctrl } from '../llc/resctrl/detect.ts';
 import { discoverTopology } from '../llc/topology.ts';

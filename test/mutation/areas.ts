@@ -278,7 +278,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
   },
   classes: {
-    sources: ['node/llc/classes/*.ts', 'node/llc/partitions/unowned-ways.ts', 'node/llc/traffic-limit.ts'],
+    sources: ['node/llc/classes/*.ts', 'node/llc/classes/unowned-ways.ts', 'node/llc/traffic-limit.ts'],
     tests: [
       'llc/{class-*,classes,classes-property,guaranteed-class,partitions-coexistence,sleeping-calls,traffic-limit}',
     ],

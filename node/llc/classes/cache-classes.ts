@@ -6,21 +6,20 @@
 import type { CallCache } from '../../../protocols/schema/invocation.ts';
 import { pause } from '../../lib/pause.ts';
 import type { Clock, Logger } from '../../lib/ports.ts';
-import type { Mount } from '../partitions/mount.ts';
-import type { MountMonitor } from '../partitions/mount-monitor.ts';
-import { isAbsent } from '../partitions/survey.ts';
-import type { CallDemand, Functions } from '../partitions/unowned-ways.ts';
+import { isAbsent } from '../groups/survey.ts';
 import type { Topology } from '../types.ts';
 import { cacheOf } from './call-cache.ts';
 import { DomainCalls } from './domain-calls.ts';
 import { type Home, Member, type MemberHost } from './member.ts';
+import type { ClassMount, MountAccess } from './mount-port.ts';
 import { findStrays, groupOf, moveFamilies, moveInto, type PlacementParts } from './placement.ts';
 import { classOf, guaranteeKey } from './plan.ts';
 import type { ClassMember, ClassRequest, GuaranteeRoom, Occupant } from './types.ts';
 import { unenforcedCache } from './unenforced.ts';
+import type { CallDemand, Functions } from './unowned-ways.ts';
 
 export interface CacheClassesDependencies extends PlacementParts {
-  readonly monitor: () => MountMonitor;
+  readonly monitor: () => MountAccess;
   readonly topology: Topology;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -175,7 +174,7 @@ export class CacheClasses implements Functions, MemberHost {
   }
 
   /** Lets claims shrink, repairs the faults found in the previous maintenance round, and verifies the cache classes. */
-  async maintain(mount: Mount): Promise<void> {
+  async maintain(mount: ClassMount): Promise<void> {
     const nowMs = this.#deps.clock.monotonicMs();
     for (const calls of this.#domains.values()) calls.age(nowMs);
     for (const member of [...this.#members])
@@ -209,7 +208,7 @@ export class CacheClasses implements Functions, MemberHost {
     this.#callsOn(member.request.domain).active.delete(member);
   }
 
-  async #homeOf(mount: Mount, { request, isActive, isClosed }: Member): Promise<Home> {
+  async #homeOf(mount: ClassMount, { request, isActive, isClosed }: Member): Promise<Home> {
     if (isClosed) return null;
     const key = guaranteeKey(request);
     const own =
@@ -222,7 +221,7 @@ export class CacheClasses implements Functions, MemberHost {
     return new Set(active.map(({ request }) => guaranteeKey(request)));
   }
 
-  async #settle(mount: Mount, member: Member): Promise<void> {
+  async #settle(mount: ClassMount, member: Member): Promise<void> {
     const { domain } = member.request;
     const home = await this.#homeOf(mount, member);
     if (home === member.home && !member.hasStrays && !member.isClosed) return;

@@ -4,8 +4,8 @@
  */
 import type { CacheClass, CallCache } from '../../../protocols/schema/invocation.ts';
 import { intersect, popCount } from '../masks.ts';
-import type { UnownedWays } from '../partitions/unowned-ways.ts';
 import { type Home, least, type Member } from './member.ts';
+import type { UnownedWays } from './unowned-ways.ts';
 
 /**
  * Returns the cache allocation that a function's calls get. Returns null if the allocation is unknown because another

@@ -6,8 +6,8 @@
  */
 import type { CacheClass } from '../../../protocols/schema/invocation.ts';
 import type { Logger } from '../../lib/ports.ts';
-import type { GroupNames } from '../partitions/group-names.ts';
-import { isAbsent, type Masks, readMasks, removeGroup, schemataOf } from '../partitions/survey.ts';
+import type { GroupNames } from '../groups/group-names.ts';
+import { isAbsent, type Masks, readMasks, removeGroup, schemataOf } from '../groups/survey.ts';
 import { nullIf, type ResctrlFs } from '../resctrl/port.ts';
 import type { ResctrlTopology } from '../resctrl/resctrl-topology.ts';
 

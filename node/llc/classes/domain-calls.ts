@@ -1,8 +1,9 @@
 /** The functions that are being called on one LLC domain, and the claims of their guaranteed classes. Pure. */
-import type { CallDemand } from '../partitions/unowned-ways.ts';
+
 import { Claim } from './claim.ts';
 import type { Member } from './member.ts';
 import type { Curve } from './plan.ts';
+import type { CallDemand } from './unowned-ways.ts';
 
 export class DomainCalls implements CallDemand {
   /** The functions that have been called within the last `IDLE_MS`. */

@@ -2,8 +2,8 @@
  * Moves a function's processes into its cache class, and checks that the processes stay in the class. Runs under the
  * resctrl lock.
  */
-import { unlessVanished } from '../partitions/survey.ts';
-import { type ListFamilies, moveProcess, strayThreads, type ThreadsOf } from '../partitions/tasks.ts';
+import { unlessVanished } from '../groups/survey.ts';
+import { type ListFamilies, moveProcess, strayThreads, type ThreadsOf } from '../groups/tasks.ts';
 import type { ResctrlFs } from '../resctrl/port.ts';
 import type { Home, Member } from './member.ts';
 

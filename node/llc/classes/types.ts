@@ -5,7 +5,6 @@
 import type { CallCache, FinishedCache } from '../../../protocols/schema/invocation.ts';
 import type { Cancel } from '../../lib/ports.ts';
 import type { Slowdowns } from '../allocation/spare.ts';
-import type { BestEffortRequest } from '../partitions/types.ts';
 
 export interface ClassRequest {
   readonly taskId: string;
@@ -69,4 +68,12 @@ export interface ClassMember {
   update(request: ClassRequest): Promise<void>;
   /** Releases the function's cache ways. Call this after its processes have ended or left the class. Idempotent. */
   close(): Promise<void>;
+}
+
+/** Describes a best-effort run, which gives up cache ways when there are too few ways for all runs. */
+export interface BestEffortRequest {
+  /** The number of ways that the run would get if ways were not scarce. */
+  readonly wanted: number;
+  /** The share of the run's time that is spent waiting for memory, even with the whole cache. */
+  readonly waiting: number;
 }

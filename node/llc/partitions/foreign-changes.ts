@@ -1,9 +1,9 @@
 /** Follows what other programs and CPU hotplug change in a resctrl mount. */
 import { release } from '../allocation/allocator.ts';
 import { rebase } from '../allocation/rebase.ts';
+import { openState, removeGroup, type Survey, survey } from '../groups/survey.ts';
 import { leaveGroup } from './lease-changes.ts';
 import type { Mount } from './mount.ts';
-import { openState, removeGroup, type Survey, survey } from './survey.ts';
 
 /** Adapts to other programs' changes: ways and CLOSIDs that they took, and groups of ours that they removed. */
 export async function refresh(mount: Mount): Promise<void> {

@@ -4,12 +4,12 @@ import type { Logger } from '../../lib/ports.ts';
 import { nominalSpan } from '../allocation/domain.ts';
 import { type Span, sameSpan, spanMask } from '../allocation/spans.ts';
 import type { DomainState, PoolLimits, Step, WayState } from '../allocation/types.ts';
+import { isAbsent, type Masks, removeGroup, schemataOf } from '../groups/survey.ts';
 import { inGroup, nullIf, ResctrlError, type ResctrlFs } from '../resctrl/port.ts';
 import type { ResctrlTopology } from '../resctrl/resctrl-topology.ts';
 import { formatSchemata, parseSchemata } from '../resctrl/schemata.ts';
 import { GroupTable } from './group-table.ts';
 import type { HeldLease } from './held-lease.ts';
-import { isAbsent, type Masks, removeGroup, schemataOf } from './survey.ts';
 
 /**
  * Why the kernel cannot create a group: no CLOSID, no monitoring id (RMID), or all free RMIDs are in limbo (not yet

@@ -2,20 +2,16 @@
  * The partition manager's mutable record of a lease of cache ways: its current state, and the weakest cache isolation
  * that the lease has had.
  */
+
 import type { Hold } from '../../../protocols/schema/capacity.ts';
 import type { Enforcement } from '../../../protocols/schema/run.ts';
 import { hasMemberYielded } from '../allocation/pool.ts';
 import { type Span, spanMask } from '../allocation/spans.ts';
 import type { Slowdowns } from '../allocation/spare.ts';
 import type { DomainState, WayState } from '../allocation/types.ts';
+import type { BestEffortRequest } from '../classes/types.ts';
 import { CounterHistory } from './counter-history.ts';
-import {
-  type BestEffortRequest,
-  ENFORCED,
-  type EnforcementStatus,
-  type Lease,
-  type PartitionRequest,
-} from './types.ts';
+import { ENFORCED, type EnforcementStatus, type Lease, type PartitionRequest } from './types.ts';
 
 /**
  * A run's time is attributed to a partition size (in cache ways) only if at least this share of the samples had that

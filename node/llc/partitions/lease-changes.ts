@@ -1,13 +1,13 @@
 /** Gives leases their groups and ways in a resctrl mount, and takes them back. */
 import { allocate, promote, release, shareAll, transfer } from '../allocation/allocator.ts';
 import type { Refusal, Step, WayState } from '../allocation/types.ts';
+import { removeGroup } from '../groups/survey.ts';
+import { emptyInto, evict } from '../groups/tasks.ts';
 import type { Shortage } from './groups.ts';
 import { chooseHost, guestsOf } from './guests.ts';
 import type { HeldLease } from './held-lease.ts';
 import type { Mount } from './mount.ts';
 import { distributeSpare, shareLeftovers, unconfine } from './rebalance.ts';
-import { removeGroup } from './survey.ts';
-import { emptyInto, evict } from './tasks.ts';
 import { ENFORCED, unenforced } from './types.ts';
 
 export type AllocationOutcome =

@@ -1,12 +1,13 @@
 /** Moves the processes of leases into their groups, and checks the leases against the kernel's state. */
+
+import { type Masks, readMasks, unlessVanished } from '../groups/survey.ts';
+import { moveProcess, strayThreads, type ThreadsOf } from '../groups/tasks.ts';
 import { formatMask } from '../masks.ts';
 import type { ResctrlFs } from '../resctrl/port.ts';
 import { refresh } from './foreign-changes.ts';
 import type { HeldLease } from './held-lease.ts';
 import type { Mount } from './mount.ts';
-import { type Masks, readMasks, unlessVanished } from './survey.ts';
-import { moveProcess, outside, strayThreads, type ThreadsOf } from './tasks.ts';
-import { unenforced } from './types.ts';
+import { type EnforcementStatus, unenforced } from './types.ts';
 
 const SHARED_PROCESS = 'it shares its process with another run';
 
@@ -80,4 +81,8 @@ async function compare(
   // monitor group.
   const strays = await strayThreads(fs, group, pids, threadsOf);
   if (strays.length > 0) lease.setStatus(outside(strays));
+}
+
+function outside(tids: readonly number[]): EnforcementStatus {
+  return unenforced(`threads ${tids.join(', ')} of the run are outside of its group`);
 }

@@ -1,10 +1,11 @@
 /** Finds the groups and masks that a node left in resctrl when it did not stop cleanly. Read-only. */
+
+import type { RootMaskStore } from '../classes/root-group.ts';
+import type { GroupNames } from '../groups/group-names.ts';
+import { listGroups, type Masks, readMasks } from '../groups/survey.ts';
 import { formatMask, popCount } from '../masks.ts';
 import { type ResctrlFs, readIfThere } from '../resctrl/port.ts';
 import { parseSchemata } from '../resctrl/schemata.ts';
-import type { GroupNames } from './group-names.ts';
-import type { RootMaskStore } from './root-group.ts';
-import { listGroups, type Masks, readMasks } from './survey.ts';
 
 export interface Leftovers {
   readonly groups: readonly string[];

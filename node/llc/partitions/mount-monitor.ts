@@ -3,11 +3,12 @@
  * the filesystem's `ResctrlLock`. Operations take the lock through `alone`, so each operation sees the mount as the
  * previous operation left it. Accounting for leases that are not enforced is synchronous and needs no lock.
  */
+
+import { isAbsent, messageOf } from '../groups/survey.ts';
 import { readIfThere } from '../resctrl/port.ts';
 import { readResctrlTopology } from '../resctrl/resctrl-topology.ts';
 import type { Topology } from '../types.ts';
 import { Mount, type MountParts } from './mount.ts';
-import { isAbsent, messageOf } from './survey.ts';
 
 export interface MountMonitorOptions extends Pick<MountParts, 'reserveWays' | 'limits' | 'runBandwidth'> {
   readonly emulated: boolean;

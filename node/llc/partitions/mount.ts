@@ -10,18 +10,18 @@ import { mayKeepSpare } from '../allocation/spare.ts';
 import type { DomainState, PoolLimits, Step, WayState } from '../allocation/types.ts';
 import type { ClassGroup } from '../classes/class-groups.ts';
 import type { BestEffortClass } from '../classes/plan.ts';
+import { RootGroup, type RootMaskStore } from '../classes/root-group.ts';
+import { type Functions, UnownedWays } from '../classes/unowned-ways.ts';
+import type { GroupNames } from '../groups/group-names.ts';
+import { isAbsent, messageOf, openState, removeGroup, type Survey, survey } from '../groups/survey.ts';
+import { type ListFamilies, readTasks, type ThreadsOf } from '../groups/tasks.ts';
 import { intersect, unite } from '../masks.ts';
 import { ResctrlError, type ResctrlFs } from '../resctrl/port.ts';
 import type { ResctrlTopology } from '../resctrl/resctrl-topology.ts';
-import type { GroupNames } from './group-names.ts';
 import { enforceableLimits, OwnGroups, type OwnGroupsParts } from './groups.ts';
 import { type HeldLease, updateMasks } from './held-lease.ts';
 import { distributeSpare, unconfine } from './rebalance.ts';
-import { RootGroup, type RootMaskStore } from './root-group.ts';
-import { isAbsent, messageOf, openState, removeGroup, type Survey, survey } from './survey.ts';
-import { type ListFamilies, readTasks, type ThreadsOf } from './tasks.ts';
 import { unenforced } from './types.ts';
-import { type Functions, UnownedWays } from './unowned-ways.ts';
 
 export interface MountParts extends Pick<OwnGroupsParts, 'runBandwidth'> {
   readonly fs: ResctrlFs;

@@ -2,10 +2,10 @@
 import { compact } from '../allocation/rearrange.ts';
 import { type Span, sameSpan } from '../allocation/spans.ts';
 import { isPoolSharing } from '../allocation/yielding.ts';
+import { isAbsent } from '../groups/survey.ts';
 import type { HeldLease } from './held-lease.ts';
 import type { Mount } from './mount.ts';
 import { spareOf, whyShared } from './spare-of.ts';
-import { isAbsent } from './survey.ts';
 
 /** Gives best-effort work that has yielded its share of the unowned ways now, not in the next maintenance round. */
 export async function shareLeftovers(mount: Mount, id: number): Promise<void> {

@@ -11,15 +11,7 @@ import type { DomainCapacity, Hold, RunShare } from '../../../protocols/schema/c
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { CacheUse, Enforcement } from '../../../protocols/schema/run.ts';
 import type { Slowdowns } from '../allocation/spare.ts';
-import type { ClassMember, ClassRequest } from '../classes/types.ts';
-
-/** Describes a best-effort run, which gives up cache ways when there are too few ways for all runs. */
-export interface BestEffortRequest {
-  /** The number of ways that the run would get if ways were not scarce. */
-  readonly wanted: number;
-  /** The share of the run's time that is spent waiting for memory, even with the whole cache. */
-  readonly waiting: number;
-}
+import type { BestEffortRequest, ClassMember, ClassRequest } from '../classes/types.ts';
 
 export interface PartitionRequest {
   readonly runId: string;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { divideGuaranteed } from '../../../node/llc/classes/guaranteed-ways.ts';
 import { classOf, divideClasses, ownedMask, unownedSpan } from '../../../node/llc/classes/plan.ts';
-import { UnownedWays } from '../../../node/llc/partitions/unowned-ways.ts';
+import { UnownedWays } from '../../../node/llc/classes/unowned-ways.ts';
 import { FLAT, SENSITIVE, STREAMING } from './classes-rig.ts';
 
 const span = (start: number, count: number) => ({ start, count });
@@ -77,7 +77,7 @@ test('calls share what best-effort work has borrowed, unless another node uses t
     { domain: 0, ways: 1 },
     { domain: 0, ways: 2, isBestEffort: true },
     { domain: 1, ways: 3 },
-  ] as never;
+  ].map((each) => ({ mask: null, isBestEffort: false, ...each }));
   const ownedOf = (...spans: object[]) => domainOf({ partitions: spans.map((each) => ({ span: each })) });
   const seen = () => [
     unowned.ownedIn(BUSY),

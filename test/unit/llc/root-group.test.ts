@@ -7,7 +7,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { fileMaskStore } from '../../../node/llc/partitions/root-group.ts';
+import { fileMaskStore } from '../../../node/llc/classes/root-group.ts';
 import { Rig, take } from './partitions-rig.ts';
 
 const theirs = async (rig: Rig): Promise<void> => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { GroupNames } from '../../../node/llc/partitions/group-names.ts';
-import { isAbsent, messageOf, survey, unlessVanished } from '../../../node/llc/partitions/survey.ts';
+import { GroupNames } from '../../../node/llc/groups/group-names.ts';
+import { isAbsent, messageOf, survey, unlessVanished } from '../../../node/llc/groups/survey.ts';
 import { ResctrlError, type ResctrlFs } from '../../../node/llc/resctrl/port.ts';
 import type { ResctrlTopology } from '../../../node/llc/resctrl/resctrl-topology.ts';
 

@@ -5,11 +5,17 @@ import type { DomainState, Step } from '../allocation/types.ts';
 import { type ClassGroup, ClassGroups, type ClassGroupsParts } from '../classes/class-groups.ts';
 import { type Claims, divideGuaranteed, type GuaranteedWays, regionOf } from '../classes/guaranteed-ways.ts';
 import { type BestEffortClass, type Curve, divideClasses, ownedMask, unownedSpan } from '../classes/plan.ts';
+import { Overlaps } from '../groups/overlaps.ts';
+import type { Masks } from '../groups/survey.ts';
 import { fullMask, intersect, popCount, unite, without } from '../masks.ts';
-import type { HeldLease } from './held-lease.ts';
-import { Overlaps } from './overlaps.ts';
 import type { RootGroup } from './root-group.ts';
-import type { Masks } from './survey.ts';
+
+/** What the classes need to know of a run's lease. */
+export interface LeasedWays {
+  readonly domain: number;
+  readonly mask: number | null;
+  readonly isBestEffort: boolean;
+}
 
 export interface CallDemand {
   /** Whether functions are being called. They then share the ways of best-effort runs and of the pool. */
@@ -71,10 +77,10 @@ export class UnownedWays {
    * Returns the free cache ways of a domain that partitions have borrowed. The root group and the cache classes must
    * not use those ways.
    */
-  ownedSpare(
+  ownedSpare<Lease extends LeasedWays>(
     domain: number,
-    leases: readonly HeldLease[],
-    wideOf: (lease: HeldLease) => Span | null | undefined,
+    leases: readonly Lease[],
+    wideOf: (lease: Lease) => Span | null | undefined,
     pool?: Span | null,
   ): number {
     const { hasCalls } = this.demandOf(domain);
@@ -84,7 +90,7 @@ export class UnownedWays {
   }
 
   /** Says what, apart from other runs, can fill the cache ways of a lease. Returns null if nothing can. */
-  whyShared({ isBestEffort, mask, domain }: HeldLease): string | null {
+  whyShared({ isBestEffort, mask, domain }: LeasedWays): string | null {
     const group = this.overlaps.groupIn(domain, mask ?? 0);
     if (group !== null) return `another program's resctrl group ${group} can fill its ways`;
     if (!isBestEffort || intersect(mask ?? 0, this.filledIn(domain)) === 0) return null;

@@ -10,11 +10,11 @@ import { readBootId } from '../../os/procfs.ts';
 import { spanMask } from '../allocation/spans.ts';
 import type { DomainState } from '../allocation/types.ts';
 import { unownedSpan } from '../classes/plan.ts';
+import { type Masks, schemataOf } from '../groups/survey.ts';
 import { fullMask } from '../masks.ts';
 import type { ResctrlFs } from '../resctrl/port.ts';
 import type { ResctrlTopology } from '../resctrl/resctrl-topology.ts';
 import { parseSchemata } from '../resctrl/schemata.ts';
-import { type Masks, schemataOf } from './survey.ts';
 
 /** Stores text that survives a crash of the node but not a reboot. */
 export interface RootMaskStore {

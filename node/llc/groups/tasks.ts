@@ -1,6 +1,5 @@
 /** Moves threads between groups. A write to `tasks` moves one thread, and its later children inherit the group. */
 import { inGroup, nullIf, type ResctrlFs } from '../resctrl/port.ts';
-import { type EnforcementStatus, unenforced } from './types.ts';
 
 /** Returns the ids of a process's living threads, or an empty list if the process is gone. */
 export type ThreadsOf = (pid: number) => Promise<readonly number[]>;
@@ -80,8 +79,4 @@ export async function emptyInto(fs: ResctrlFs, from: string, to: string): Promis
     for (const tid of inside) await moveThread(fs, to, tid);
   }
   return false;
-}
-
-export function outside(tids: readonly number[]): EnforcementStatus {
-  return unenforced(`threads ${tids.join(', ')} of the run are outside of its group`);
 }
