@@ -7,7 +7,7 @@ import { uploadImage } from '../deploy/image.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { settingsOf, withSettingsOptions } from '../function-settings.ts';
 import { note, show } from '../output.ts';
-import type { ProjectFlags } from '../projects/deploy-project.ts';
+import type { ProjectFlags } from '../projects/deploy/deploy-project.ts';
 import { projectFileOf } from '../projects/detect.ts';
 import { serviceDirectoryWarning } from '../projects/serverless/script.ts';
 import { readFunctionSecrets, type SecretFlags, secretEnvOption, secretOption } from '../secrets.ts';
@@ -106,7 +106,7 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
   };
   try {
     if (project !== null) {
-      const { deployProject } = await import('../projects/deploy-project.ts');
+      const { deployProject } = await import('../projects/deploy/deploy-project.ts');
       return await deployProject(project, fields, flags, onStart);
     }
     const client = makeClient(flags);

@@ -14,10 +14,17 @@ import { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import { namesArchive } from '../../protocols/schema/oci-image.ts';
 import { Route } from '../../protocols/schema/route-set.ts';
 import { Schedule } from '../../protocols/schema/schedule.ts';
-import { ProjectError } from './document.ts';
-import { assemble, labelOf } from './lambda-parts.ts';
-import { type Api, IN_REGISTRY, type Plan, type PlannedSource, referenceTo, type Unit } from './plan.ts';
-import type { Reading } from './reading.ts';
+import { assemble, labelOf } from './aws/lambda-parts.ts';
+import { ProjectError } from './reading/document.ts';
+import {
+  type Api,
+  IN_REGISTRY,
+  type Plan,
+  type PlannedSource,
+  referenceTo,
+  type Unit,
+} from './reading/plan.ts';
+import type { Reading } from './reading/reading.ts';
 
 const { name: _name, ...settings } = FunctionConfig.properties;
 const { method, path, access, payload, authorizer, scopes } = Route.properties;

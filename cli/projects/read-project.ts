@@ -5,17 +5,17 @@ import { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import { RouteSet, routeSetProblem } from '../../protocols/schema/route-set.ts';
 import { isTooOld, parseRuntimeName, RuntimeName } from '../../protocols/schema/runtime-version.ts';
 import { DEFAULT_TENANT } from '../../protocols/schema/tenant.ts';
-import { withLayerBuilds, withRecipe } from './builds.ts';
-import { fieldOf, ProjectError } from './document.ts';
-import { withLayerHandler } from './layer-handler.ts';
+import { withLayerHandler } from './aws/layer-handler.ts';
+import { asServer, detectWebAdapter } from './aws/web-adapter.ts';
 import { readNative } from './native.ts';
-import { type Plan, type PlannedFunction, referenceTo } from './plan.ts';
-import { treeOf } from './project-tree.ts';
-import { type Finding, type Inputs, type Question, Reading } from './reading.ts';
+import { withLayerBuilds, withRecipe } from './packaging/builds.ts';
+import { fieldOf, ProjectError } from './reading/document.ts';
+import { type Plan, type PlannedFunction, referenceTo } from './reading/plan.ts';
+import { treeOf } from './reading/project-tree.ts';
+import { type Finding, type Inputs, type Question, Reading } from './reading/reading.ts';
+import { parseYaml } from './reading/yaml.ts';
 import { readTemplate } from './sam/read.ts';
 import { readServerless } from './serverless/read.ts';
-import { asServer, detectWebAdapter } from './web-adapter.ts';
-import { parseYaml } from './yaml.ts';
 
 export interface ProjectReading {
   /** The plan. While `questions` is not empty, the plan has placeholders and may be incomplete or null. */

@@ -192,7 +192,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
   },
   serverless: {
-    sources: ['cli/projects/serverless/*.ts', 'cli/projects/patterns.ts'],
+    sources: ['cli/projects/serverless/*.ts', 'cli/projects/reading/patterns.ts'],
     tests: ['projects/{serverless*,authorizers,event-sources,values}'],
   },
   projects: {

@@ -1,7 +1,7 @@
 /** Walks a tool's JSON schema together with a table of verdicts, or with a sample file. */
 import assert from 'node:assert/strict';
-import { ProjectError } from '../../cli/projects/document.ts';
-import { type Verdict, verdictIn } from '../../cli/projects/verdicts.ts';
+import { ProjectError } from '../../cli/projects/reading/document.ts';
+import { type Verdict, verdictIn } from '../../cli/projects/reading/verdicts.ts';
 import { read } from '../unit/projects/read.ts';
 import { withValue } from './project-samples.ts';
 

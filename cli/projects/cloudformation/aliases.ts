@@ -2,10 +2,10 @@
 import { toCorsFields } from '../../../protocols/schema/cors.ts';
 import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import { isHostLabel } from '../../../protocols/schema/function-url.ts';
-import { EFFECTS, readCors } from '../lambda-parts.ts';
-import { defined, type PlannedFunction } from '../plan.ts';
-import type { Section } from '../section.ts';
-import { hasValue } from '../verdicts.ts';
+import { EFFECTS, readCors } from '../aws/lambda-parts.ts';
+import { defined, type PlannedFunction } from '../reading/plan.ts';
+import type { Section } from '../reading/section.ts';
+import { hasValue } from '../reading/verdicts.ts';
 import type { Draft } from './draft.ts';
 import type { Resources } from './resources.ts';
 import { ALIAS, URL_CONFIG, VERSION } from './template.ts';

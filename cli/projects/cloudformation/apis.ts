@@ -1,8 +1,8 @@
 /** API Gateway's REST APIs (AWS::ApiGateway) and HTTP APIs (AWS::ApiGatewayV2). */
 import { DEFAULT_ROUTE } from '../../../protocols/schema/route-set.ts';
-import { readCors, routeOf } from '../lambda-parts.ts';
-import { Section } from '../section.ts';
-import { hasValue } from '../verdicts.ts';
+import { readCors, routeOf } from '../aws/lambda-parts.ts';
+import { Section } from '../reading/section.ts';
+import { hasValue } from '../reading/verdicts.ts';
 import { CORS_KEYS } from './aliases.ts';
 import { describeResource, HTTP_AUTHORIZER, REST_AUTHORIZER } from './authorizers.ts';
 import type { Draft } from './draft.ts';

@@ -1,6 +1,6 @@
 /** Authorizers that are resources of their own, or security schemes of an OpenAPI definition. */
-import { type Described, requireKnownKeys } from '../authorizers.ts';
-import type { Section } from '../section.ts';
+import { type Described, requireKnownKeys } from '../aws/authorizers.ts';
+import type { Section } from '../reading/section.ts';
 
 export const REST_AUTHORIZER = 'AWS::ApiGateway::Authorizer';
 export const HTTP_AUTHORIZER = 'AWS::ApiGatewayV2::Authorizer';

@@ -2,7 +2,7 @@
 
 import { shapeOf } from '../../../node/lib/route-fallback.ts';
 import { routeKeyOf, routeSetProblem } from '../../../protocols/schema/route-set.ts';
-import { labelOf } from '../lambda-parts.ts';
+import { labelOf } from '../aws/lambda-parts.ts';
 import {
   type PlannedFunction,
   type PlannedRoute,
@@ -10,8 +10,8 @@ import {
   type PlannedSource,
   referenceTo,
   type Unit,
-} from '../plan.ts';
-import type { Section } from '../section.ts';
+} from '../reading/plan.ts';
+import type { Section } from '../reading/section.ts';
 
 /** A function's name, its ARN or API Gateway's URI for it, each with an optional qualifier. */
 const FUNCTION_REFERENCE =

@@ -1,14 +1,14 @@
 /** The properties that AWS::Lambda::Function and AWS::Serverless::Function share, and their code. */
 import { posix } from 'node:path';
-import { readBuildRequest } from '../builds.ts';
-import { type Data, fieldOf, isList } from '../document.ts';
-import { imageFor, imageSettings, UNBUILT_IMAGE } from '../image-settings.ts';
-import { EFFECTS, readLimits, readVariables } from '../lambda-parts.ts';
-import { type Code, defined, IN_REGISTRY, type Layer, type PlannedFunction } from '../plan.ts';
+import { imageFor, imageSettings, UNBUILT_IMAGE } from '../aws/image-settings.ts';
+import { EFFECTS, readLimits, readVariables } from '../aws/lambda-parts.ts';
+import { isAdapterLayer } from '../aws/web-adapter.ts';
+import { readBuildRequest } from '../packaging/builds.ts';
+import { type Data, fieldOf, isList } from '../reading/document.ts';
+import { type Code, defined, IN_REGISTRY, type Layer, type PlannedFunction } from '../reading/plan.ts';
+import type { Section } from '../reading/section.ts';
+import { hasValue } from '../reading/verdicts.ts';
 import { readEsbuild } from '../sam/esbuild.ts';
-import type { Section } from '../section.ts';
-import { hasValue } from '../verdicts.ts';
-import { isAdapterLayer } from '../web-adapter.ts';
 import { mentionsIn, type Resources } from './resources.ts';
 import { SAM_FUNCTION, type Template } from './template.ts';
 

@@ -6,12 +6,12 @@
 import { fallbackOf } from '../../../node/lib/route-fallback.ts';
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import { type Route, routeKeyOf } from '../../../protocols/schema/route-set.ts';
-import { type Claim, guardOf } from '../authorizers.ts';
-import { isMapping } from '../document.ts';
-import { readCorsList } from '../lambda-parts.ts';
-import { type Api, defined } from '../plan.ts';
-import type { Section } from '../section.ts';
-import { hasValue } from '../verdicts.ts';
+import { type Claim, guardOf } from '../aws/authorizers.ts';
+import { readCorsList } from '../aws/lambda-parts.ts';
+import { isMapping } from '../reading/document.ts';
+import { type Api, defined } from '../reading/plan.ts';
+import type { Section } from '../reading/section.ts';
+import { hasValue } from '../reading/verdicts.ts';
 import type { Draft } from './draft.ts';
 import type { Resources } from './resources.ts';
 

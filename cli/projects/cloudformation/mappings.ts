@@ -1,6 +1,6 @@
 /** AWS::Lambda::EventSourceMapping. */
-import { connect, readKafkaConfig, readSharedKeys } from '../event-sources.ts';
-import { EFFECTS, labelOf } from '../lambda-parts.ts';
+import { connect, readKafkaConfig, readSharedKeys } from '../aws/event-sources.ts';
+import { EFFECTS, labelOf } from '../aws/lambda-parts.ts';
 import type { Draft } from './draft.ts';
 import type { Resources } from './resources.ts';
 

@@ -1,12 +1,12 @@
 /** The operations of an OpenAPI definition with API Gateway's extensions. */
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import { DEFAULT_ROUTE } from '../../../protocols/schema/route-set.ts';
-import type { Described } from '../authorizers.ts';
-import { ProjectError } from '../document.ts';
-import { readCors, routeOf } from '../lambda-parts.ts';
-import type { Section } from '../section.ts';
-import { judgeValues } from '../values.ts';
-import { hasValue } from '../verdicts.ts';
+import type { Described } from '../aws/authorizers.ts';
+import { readCors, routeOf } from '../aws/lambda-parts.ts';
+import { ProjectError } from '../reading/document.ts';
+import type { Section } from '../reading/section.ts';
+import { judgeValues } from '../reading/values.ts';
+import { hasValue } from '../reading/verdicts.ts';
 import { describeScheme } from './authorizers.ts';
 import type { Draft } from './draft.ts';
 import { type Integration, type Operation, payloadOf, proxyTo, readMediaTypes, readMock } from './gateway.ts';

@@ -1,8 +1,8 @@
 /** What `cdk synth` and `serverless package` write beside a template: its name, its region and its code. */
 import { posix } from 'node:path';
 import { readJson } from '../../../protocols/input/text.ts';
-import { type Data, fieldOf, isMapping, ProjectError } from '../document.ts';
-import type { Inputs } from '../reading.ts';
+import { type Data, fieldOf, isMapping, ProjectError } from '../reading/document.ts';
+import type { Inputs } from '../reading/reading.ts';
 
 export interface Packaged {
   readonly stackName: string | undefined;

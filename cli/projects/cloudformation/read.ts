@@ -3,7 +3,7 @@
 import { explain, isValid } from '../../../protocols/schema/check.ts';
 import { FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import { isTooOld, parseRuntimeName } from '../../../protocols/schema/runtime-version.ts';
-import type { Unit } from '../plan.ts';
+import type { Unit } from '../reading/plan.ts';
 import { readAliases, readUrls } from './aliases.ts';
 import { readApis } from './apis.ts';
 import type { Draft } from './draft.ts';

@@ -1,9 +1,9 @@
 /** The `Resources` of a template. It remembers which ones the readers used, and lists all others. */
-import { type Data, fieldOf, isList, isMapping, ProjectError } from '../document.ts';
-import type { Deployed, Reading } from '../reading.ts';
-import type { Section } from '../section.ts';
-import { judgeValues } from '../values.ts';
-import { judge, type Table } from '../verdicts.ts';
+import { type Data, fieldOf, isList, isMapping, ProjectError } from '../reading/document.ts';
+import type { Deployed, Reading } from '../reading/reading.ts';
+import type { Section } from '../reading/section.ts';
+import { judgeValues } from '../reading/values.ts';
+import { judge, type Table } from '../reading/verdicts.ts';
 import { RESOURCE_VALUES } from './values.ts';
 import { unusedVerdict } from './verdicts.ts';
 

@@ -1,7 +1,7 @@
 /** EventBridge's rules and EventBridge Scheduler's schedules. */
-import { EFFECTS, labelOf, readCron, readInput } from '../lambda-parts.ts';
-import type { PlannedSchedule } from '../plan.ts';
-import type { Section } from '../section.ts';
+import { EFFECTS, labelOf, readCron, readInput } from '../aws/lambda-parts.ts';
+import type { PlannedSchedule } from '../reading/plan.ts';
+import type { Section } from '../reading/section.ts';
 import type { Draft } from './draft.ts';
 import type { Resources } from './resources.ts';
 

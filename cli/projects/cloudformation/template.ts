@@ -1,11 +1,12 @@
 /** A CloudFormation template with its references resolved on demand. */
-import { type Data, fieldOf, ProjectError } from '../document.ts';
-import { Intrinsics } from '../intrinsics.ts';
-import { labelOf } from '../lambda-parts.ts';
-import type { Reading } from '../reading.ts';
-import { functionArn, resolveReference } from '../references.ts';
-import { Section } from '../section.ts';
-import type { Table } from '../verdicts.ts';
+
+import { Intrinsics } from '../aws/intrinsics.ts';
+import { labelOf } from '../aws/lambda-parts.ts';
+import { functionArn, resolveReference } from '../aws/references.ts';
+import { type Data, fieldOf, ProjectError } from '../reading/document.ts';
+import type { Reading } from '../reading/reading.ts';
+import { Section } from '../reading/section.ts';
+import type { Table } from '../reading/verdicts.ts';
 import type { Packaged } from './packaged.ts';
 import { Resources } from './resources.ts';
 

@@ -1,5 +1,5 @@
 /** The allowed values of the resources that fsched reads, SAM's among them, and of OpenAPI definitions. */
-import { ENDPOINT_TYPE, FLAG, INVOKE_MODE, oneOf, PAYLOAD, under, type Values } from '../values.ts';
+import { ENDPOINT_TYPE, FLAG, INVOKE_MODE, oneOf, PAYLOAD, under, type Values } from '../reading/values.ts';
 
 const AUTH_TYPE = oneOf('NONE AWS_IAM');
 const RULE_STATE = oneOf('ENABLED DISABLED ENABLED_WITH_ALL_CLOUDTRAIL_MANAGEMENT_EVENTS');

@@ -1,5 +1,5 @@
 /** The verdict for each key of the CloudFormation resources that fsched reads. */
-import { EFFECTS, UNSUPPORTED } from '../lambda-parts.ts';
+import { EFFECTS, UNSUPPORTED } from '../aws/lambda-parts.ts';
 import {
   all,
   byValue,
@@ -10,7 +10,7 @@ import {
   type Table,
   TRANSLATED,
   type Verdict,
-} from '../verdicts.ts';
+} from '../reading/verdicts.ts';
 
 /** The keys beside `Properties`. Tools other than SAM and CDK use `Metadata` only for their own bookkeeping. */
 export const resource = (properties: Table, others: Table = {}): Verdict =>

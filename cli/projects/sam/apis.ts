@@ -1,6 +1,7 @@
 /** SAM's REST and HTTP APIs, whose routes come from the events of functions and from an OpenAPI definition. */
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import { DEFAULT_ROUTE } from '../../../protocols/schema/route-set.ts';
+import { readCors, readCorsList, routeOf } from '../aws/lambda-parts.ts';
 import { CORS_KEYS } from '../cloudformation/aliases.ts';
 import { attachedTo, HTTP_API, REST_API } from '../cloudformation/apis.ts';
 import type { Draft } from '../cloudformation/draft.ts';
@@ -14,10 +15,9 @@ import {
 } from '../cloudformation/gateway.ts';
 import { type DefinedOperation, readDefinition } from '../cloudformation/openapi.ts';
 import type { Resources } from '../cloudformation/resources.ts';
-import { fieldOf, isMapping } from '../document.ts';
-import { readCors, readCorsList, routeOf } from '../lambda-parts.ts';
-import { defined } from '../plan.ts';
-import { Section } from '../section.ts';
+import { fieldOf, isMapping } from '../reading/document.ts';
+import { defined } from '../reading/plan.ts';
+import { Section } from '../reading/section.ts';
 import { apiGuards, routeGuards } from './auth.ts';
 import { describeSamAuthorizer } from './authorizers.ts';
 import { IMPLICIT_APIS } from './globals.ts';

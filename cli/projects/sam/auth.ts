@@ -1,8 +1,8 @@
 /** Which of SAM's `Auth` settings restrict a route. An unknown setting counts as a restriction. */
 import type { Route } from '../../../protocols/schema/route-set.ts';
-import type { Claim, Described } from '../authorizers.ts';
-import type { Section } from '../section.ts';
-import { hasValue } from '../verdicts.ts';
+import type { Claim, Described } from '../aws/authorizers.ts';
+import type { Section } from '../reading/section.ts';
+import { hasValue } from '../reading/verdicts.ts';
 
 const PER_ROUTE =
   /^(?:Authorizers?|DefaultAuthorizer|ApiKeyRequired|EnableIamAuthorizer|Add(?:DefaultAuthorizer|ApiKeyRequired)ToCorsPreflight|InvokeRole|AuthorizationScopes|OverrideApiAuth|UsagePlan)$/;

@@ -1,7 +1,7 @@
 /** The entries of `Auth.Authorizers` in SAM's APIs. */
-import { type Described, requireKnownKeys } from '../authorizers.ts';
+import { type Described, requireKnownKeys } from '../aws/authorizers.ts';
 import type { FindFunction } from '../cloudformation/authorizers.ts';
-import type { Section } from '../section.ts';
+import type { Section } from '../reading/section.ts';
 
 const SOURCES = {
   Headers: 'request.header',

@@ -3,7 +3,7 @@
  * bundle. Options that only shape the bundle are reported, and options that change the code's behaviour are rejected.
  */
 import { posix } from 'node:path';
-import type { Section } from '../section.ts';
+import type { Section } from '../reading/section.ts';
 
 const UNBUNDLED = 'nothing is bundled; the sources run as they are';
 const MODULE_FORMAT = "each file's extension and package.json decide its module format";

@@ -6,9 +6,9 @@ import {
   isNotDisabled,
   readKafkaConfig,
   readSharedKeys,
-} from '../event-sources.ts';
-import type { PlannedSource } from '../plan.ts';
-import type { Section } from '../section.ts';
+} from '../aws/event-sources.ts';
+import type { PlannedSource } from '../reading/plan.ts';
+import type { Section } from '../reading/section.ts';
 
 export function readSourceEvent(type: string, event: Section, connection: Connection): PlannedSource[] {
   const settings = event.get('Properties');

@@ -1,5 +1,5 @@
 /** Applies a SAM template's `Globals` to its resources, as SAM's translator does before anything else. */
-import { type Data, fieldOf, isList, isMapping, type Mapping, ProjectError } from '../document.ts';
+import { type Data, fieldOf, isList, isMapping, type Mapping, ProjectError } from '../reading/document.ts';
 
 /** The APIs that SAM creates for events which name none, by logical id. They have only the global properties. */
 export const IMPLICIT_APIS = { Api: 'ServerlessRestApi', HttpApi: 'ServerlessHttpApi' } as const;

@@ -1,5 +1,6 @@
 /** Turns a template into a plan. A plain CloudFormation template is a SAM template without SAM's resource types. */
 
+import { assemble, labelOf } from '../aws/lambda-parts.ts';
 import { readUrl } from '../cloudformation/aliases.ts';
 import { Draft } from '../cloudformation/draft.ts';
 import { readFunction } from '../cloudformation/functions.ts';
@@ -7,11 +8,16 @@ import { readPackaged } from '../cloudformation/packaged.ts';
 import { readCallers, readPlainFunctions } from '../cloudformation/read.ts';
 import { readTiming } from '../cloudformation/schedules.ts';
 import { SAM_FUNCTION, Template } from '../cloudformation/template.ts';
-import { type Data, fieldOf } from '../document.ts';
-import { assemble, labelOf } from '../lambda-parts.ts';
-import { type Plan, type PlannedSchedule, type PlannedSource, referenceTo, type Unit } from '../plan.ts';
-import type { Reading } from '../reading.ts';
-import { judge } from '../verdicts.ts';
+import { type Data, fieldOf } from '../reading/document.ts';
+import {
+  type Plan,
+  type PlannedSchedule,
+  type PlannedSource,
+  referenceTo,
+  type Unit,
+} from '../reading/plan.ts';
+import type { Reading } from '../reading/reading.ts';
+import { judge } from '../reading/verdicts.ts';
 import { type ApiEvent, readApiEvent, readSamApis } from './apis.ts';
 import { readSourceEvent } from './event-sources.ts';
 import { applyGlobals, IMPLICIT_APIS } from './globals.ts';

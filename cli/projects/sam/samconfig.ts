@@ -2,9 +2,9 @@
 import { parse as parseToml } from 'smol-toml';
 import { readText } from '../../../protocols/input/text.ts';
 import { messageOf } from '../../exit-codes.ts';
-import { type Data, fieldOf, isScalar, ProjectError, textOf } from '../document.ts';
-import type { Inputs } from '../reading.ts';
-import { parseYaml } from '../yaml.ts';
+import { type Data, fieldOf, isScalar, ProjectError, textOf } from '../reading/document.ts';
+import type { Inputs } from '../reading/reading.ts';
+import { parseYaml } from '../reading/yaml.ts';
 
 export interface SamConfig {
   readonly stackName: string | undefined;

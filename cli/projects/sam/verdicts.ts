@@ -1,4 +1,6 @@
 /** The verdict for each key of the resources that SAM adds to CloudFormation. */
+
+import { EFFECTS } from '../aws/lambda-parts.ts';
 import {
   API_TIMEOUT,
   BUILD_METADATA,
@@ -22,7 +24,6 @@ import {
   URL_KEYS,
   unsupportedKeys,
 } from '../cloudformation/verdicts.ts';
-import { EFFECTS } from '../lambda-parts.ts';
 import {
   all,
   keys,
@@ -34,7 +35,7 @@ import {
   types,
   type Verdict,
   warned,
-} from '../verdicts.ts';
+} from '../reading/verdicts.ts';
 
 const event = (properties: Table): Verdict => keys({ Type: TRANSLATED, Properties: keys(properties) });
 

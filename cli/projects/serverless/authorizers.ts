@@ -1,10 +1,10 @@
 /** The `authorizer` of `http` and `httpApi` events in serverless.yml. */
-import { type Claim, type Described, requireKnownKeys } from '../authorizers.ts';
+import { type Claim, type Described, requireKnownKeys } from '../aws/authorizers.ts';
 import { describeResource, type FindFunction, REST_AUTHORIZER } from '../cloudformation/authorizers.ts';
 import { functionIn } from '../cloudformation/draft.ts';
-import { fieldOf, isMapping } from '../document.ts';
-import { defined, type PlannedRoute, type Unit } from '../plan.ts';
-import type { Section } from '../section.ts';
+import { fieldOf, isMapping } from '../reading/document.ts';
+import { defined, type PlannedRoute, type Unit } from '../reading/plan.ts';
+import type { Section } from '../reading/section.ts';
 import { logicalNameOf, type Service } from './service.ts';
 
 const isIam = (type: Section): boolean => type.text()?.toUpperCase() === 'AWS_IAM';

@@ -1,15 +1,15 @@
 /** The code of a function in serverless.yml: its directory or artifact, package patterns and layers. */
 import { posix } from 'node:path';
-import { type Data, fieldOf, isList, isMapping } from '../document.ts';
-import { EFFECTS } from '../lambda-parts.ts';
-import { reachesOutside } from '../outside-files.ts';
-import { selectedBy, withSearchEffects } from '../patterns.ts';
-import type { Code, Layer } from '../plan.ts';
-import { treeOf } from '../project-tree.ts';
-import { goMakeRecipe } from '../recipes.ts';
-import type { Section } from '../section.ts';
-import { hasValue } from '../verdicts.ts';
-import { isAdapterLayer } from '../web-adapter.ts';
+import { EFFECTS } from '../aws/lambda-parts.ts';
+import { isAdapterLayer } from '../aws/web-adapter.ts';
+import { reachesOutside } from '../packaging/outside-files.ts';
+import { goMakeRecipe } from '../packaging/recipes.ts';
+import { type Data, fieldOf, isList, isMapping } from '../reading/document.ts';
+import { selectedBy, withSearchEffects } from '../reading/patterns.ts';
+import type { Code, Layer } from '../reading/plan.ts';
+import { treeOf } from '../reading/project-tree.ts';
+import type { Section } from '../reading/section.ts';
+import { hasValue } from '../reading/verdicts.ts';
 import { textAt } from './files.ts';
 import { checkGeneratedHandler, type Entry, isBundled } from './plugins.ts';
 import { readPythonModule } from './python.ts';

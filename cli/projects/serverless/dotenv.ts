@@ -1,9 +1,9 @@
 /** Loads `.env` files as the Serverless Framework and serverless-dotenv-plugin do, with the libraries that they use. */
 import { parse } from 'dotenv';
 import { expand } from 'dotenv-expand';
-import { ProjectError } from '../document.ts';
-import type { Inputs, Reading } from '../reading.ts';
-import { Section } from '../section.ts';
+import { ProjectError } from '../reading/document.ts';
+import type { Inputs, Reading } from '../reading/reading.ts';
+import { Section } from '../reading/section.ts';
 import { textAt } from './files.ts';
 
 export type Environment = Inputs['environment'];

@@ -7,9 +7,9 @@ import {
   isLongForm,
   isNotDisabled,
   kafkaKeys,
-} from '../event-sources.ts';
-import { defined, type PlannedSource } from '../plan.ts';
-import type { Section } from '../section.ts';
+} from '../aws/event-sources.ts';
+import { defined, type PlannedSource } from '../reading/plan.ts';
+import type { Section } from '../reading/section.ts';
 
 const NOTIFICATIONS = new Map<string, 's3' | 'sns' | 'eventbridge'>([
   ['s3', 's3'],

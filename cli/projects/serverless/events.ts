@@ -1,10 +1,10 @@
 /** The events of a function in serverless.yml: routes, schedules and event sources. */
 
 import { parseJson } from '../../../protocols/input/text.ts';
-import { isMapping } from '../document.ts';
-import { EFFECTS, labelOf, readCron, readInput } from '../lambda-parts.ts';
-import type { PlannedFunction, PlannedRoute, PlannedSchedule, PlannedSource, Unit } from '../plan.ts';
-import type { Section } from '../section.ts';
+import { EFFECTS, labelOf, readCron, readInput } from '../aws/lambda-parts.ts';
+import { isMapping } from '../reading/document.ts';
+import type { PlannedFunction, PlannedRoute, PlannedSchedule, PlannedSource, Unit } from '../reading/plan.ts';
+import type { Section } from '../reading/section.ts';
 import { readSourceEvent } from './event-sources.ts';
 import type { Generated } from './generated.ts';
 import { readHttpRoute, readRestRoute } from './routes.ts';

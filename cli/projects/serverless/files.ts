@@ -1,7 +1,7 @@
 /** Reads the optional files beside a serverless.yml. */
 import { readText } from '../../../protocols/input/text.ts';
-import { ProjectError } from '../document.ts';
-import type { Inputs } from '../reading.ts';
+import { ProjectError } from '../reading/document.ts';
+import type { Inputs } from '../reading/reading.ts';
 
 /** Returns a file's text, or undefined if there is no such file. A directory, such as a `.env` of Python, is none. */
 export function textAt({ read }: Inputs, path: string): string | undefined {

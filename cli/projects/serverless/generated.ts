@@ -1,5 +1,5 @@
 /** A resource that the framework generates, with the changes that `resources` makes to it. */
-import type { Section } from '../section.ts';
+import type { Section } from '../reading/section.ts';
 
 export type GeneratedKind = 'function' | 'url' | 'schedule' | 'layer';
 

@@ -1,7 +1,16 @@
 /** The verdicts for plugins, and for their settings under `custom`. Version 4 has two of these plugins built in. */
-import { isMapping } from '../document.ts';
-import type { Section } from '../section.ts';
-import { all, byValue, keys, listed, NO_EFFECT, TRANSLATED, type Verdict, warned } from '../verdicts.ts';
+import { isMapping } from '../reading/document.ts';
+import type { Section } from '../reading/section.ts';
+import {
+  all,
+  byValue,
+  keys,
+  listed,
+  NO_EFFECT,
+  TRANSLATED,
+  type Verdict,
+  warned,
+} from '../reading/verdicts.ts';
 import { textAt } from './files.ts';
 import { PACKAGE_FIRST } from './script.ts';
 

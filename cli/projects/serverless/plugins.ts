@@ -1,6 +1,6 @@
 /** The effects of plugins on a function's code. No plugin is run: fsched reproduces the effect or refuses the file. */
-import { fieldOf } from '../document.ts';
-import type { Section } from '../section.ts';
+import { fieldOf } from '../reading/document.ts';
+import type { Section } from '../reading/section.ts';
 import { BUNDLERS } from './plugin-verdicts.ts';
 import { PACKAGE_FIRST } from './script.ts';
 import type { Service } from './service.ts';

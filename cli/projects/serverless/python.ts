@@ -1,8 +1,8 @@
 /** The effects of serverless-python-requirements: a function's directory, and the file that declares its packages. */
 import { posix } from 'node:path';
-import { joinText, ProjectError } from '../document.ts';
-import type { Reading } from '../reading.ts';
-import type { Section } from '../section.ts';
+import { joinText, ProjectError } from '../reading/document.ts';
+import type { Reading } from '../reading/reading.ts';
+import type { Section } from '../reading/section.ts';
 import { textAt } from './files.ts';
 import { readPipOptions } from './pip-options.ts';
 import type { Entry } from './plugins.ts';

@@ -1,12 +1,12 @@
 /** Turns a serverless.yml into a plan. */
 import { toCorsFields } from '../../../protocols/schema/cors.ts';
-import { type Data, isMapping } from '../document.ts';
-import { imageFor, imageSettings, UNBUILT_IMAGE } from '../image-settings.ts';
-import { assemble, labelOf, readLimits, readVariables } from '../lambda-parts.ts';
-import { defined, IN_REGISTRY, type Plan, type Unit } from '../plan.ts';
-import type { Reading } from '../reading.ts';
-import type { Section } from '../section.ts';
-import { judge } from '../verdicts.ts';
+import { imageFor, imageSettings, UNBUILT_IMAGE } from '../aws/image-settings.ts';
+import { assemble, labelOf, readLimits, readVariables } from '../aws/lambda-parts.ts';
+import { type Data, isMapping } from '../reading/document.ts';
+import { defined, IN_REGISTRY, type Plan, type Unit } from '../reading/plan.ts';
+import type { Reading } from '../reading/reading.ts';
+import type { Section } from '../reading/section.ts';
+import { judge } from '../reading/verdicts.ts';
 import { withMergedAuthorizers } from './authorizers.ts';
 import { checkLayerOverride, hasAdapterLayer, readCode } from './code.ts';
 import { readDotenvPlugin } from './dotenv.ts';

@@ -3,8 +3,8 @@ import { Draft } from '../cloudformation/draft.ts';
 import { readCallers } from '../cloudformation/read.ts';
 import { Resources } from '../cloudformation/resources.ts';
 import { RESOURCES } from '../cloudformation/verdicts.ts';
-import { fieldOf } from '../document.ts';
-import type { Unit } from '../plan.ts';
+import { fieldOf } from '../reading/document.ts';
+import type { Unit } from '../reading/plan.ts';
 import type { Service } from './service.ts';
 
 /** The framework generates resources with these ids, and the provider's settings may restrict access to them. */

@@ -1,7 +1,7 @@
 /** Plugins that rewrite the service while it is packaged. Each gets a warning if its settings can change a function. */
-import { fieldOf } from '../document.ts';
-import type { Section } from '../section.ts';
-import { hasValue, refused, type Verdict, warned } from '../verdicts.ts';
+import { fieldOf } from '../reading/document.ts';
+import type { Section } from '../reading/section.ts';
+import { hasValue, refused, type Verdict, warned } from '../reading/verdicts.ts';
 import { textAt } from './files.ts';
 import { PLUGIN, unless } from './plugin-verdicts.ts';
 import { PACKAGE_FIRST } from './script.ts';

@@ -6,11 +6,11 @@
 import { fallbackOf } from '../../../node/lib/route-fallback.ts';
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import { DEFAULT_ROUTE } from '../../../protocols/schema/route-set.ts';
-import { type Claim, guardOf } from '../authorizers.ts';
-import { isMapping } from '../document.ts';
-import { readCors, readCorsList, routeOf } from '../lambda-parts.ts';
-import { defined, type PlannedRoute, type Unit } from '../plan.ts';
-import type { Section } from '../section.ts';
+import { type Claim, guardOf } from '../aws/authorizers.ts';
+import { readCors, readCorsList, routeOf } from '../aws/lambda-parts.ts';
+import { isMapping } from '../reading/document.ts';
+import { defined, type PlannedRoute, type Unit } from '../reading/plan.ts';
+import type { Section } from '../reading/section.ts';
 import { httpClaim, restClaim } from './authorizers.ts';
 import type { Service } from './service.ts';
 

@@ -1,10 +1,11 @@
 /** A serverless.yml with its variables and CloudFormation references resolved on demand. */
-import { type Data, fieldOf, isMapping } from '../document.ts';
-import { Intrinsics } from '../intrinsics.ts';
-import { labelOf } from '../lambda-parts.ts';
-import type { Deployed, Reading } from '../reading.ts';
-import { functionArn, resolveReference } from '../references.ts';
-import { Section } from '../section.ts';
+
+import { Intrinsics } from '../aws/intrinsics.ts';
+import { labelOf } from '../aws/lambda-parts.ts';
+import { functionArn, resolveReference } from '../aws/references.ts';
+import { type Data, fieldOf, isMapping } from '../reading/document.ts';
+import type { Deployed, Reading } from '../reading/reading.ts';
+import { Section } from '../reading/section.ts';
 import { Generated, type GeneratedKind } from './generated.ts';
 import { Variables } from './variables.ts';
 

@@ -10,7 +10,7 @@ import {
   PAYLOAD,
   under,
   type Values,
-} from '../values.ts';
+} from '../reading/values.ts';
 import type { Service } from './service.ts';
 
 const EVENTS: Values = {

@@ -1,8 +1,8 @@
 /** The Serverless Framework's `${source:address, fallback}` variables, as version 3 defines them. */
 import { parseJson, readText } from '../../../protocols/input/text.ts';
-import { type Data, fieldOf, isList, isScalar, joinText, ProjectError, textOf } from '../document.ts';
-import type { Reading } from '../reading.ts';
-import { parseYaml } from '../yaml.ts';
+import { type Data, fieldOf, isList, isScalar, joinText, ProjectError, textOf } from '../reading/document.ts';
+import type { Reading } from '../reading/reading.ts';
+import { parseYaml } from '../reading/yaml.ts';
 import { type Environment, environmentOfVersion3, environmentOfVersion4 } from './dotenv.ts';
 import { versionOf } from './version.ts';
 

@@ -1,5 +1,5 @@
 /** What fsched does with each key of serverless.yml, in versions 3 and 4 of the framework. */
-import { EFFECTS, UNSUPPORTED } from '../lambda-parts.ts';
+import { EFFECTS, UNSUPPORTED } from '../aws/lambda-parts.ts';
 import {
   all,
   byValue,
@@ -11,7 +11,7 @@ import {
   TRANSLATED,
   type Verdict,
   warned,
-} from '../verdicts.ts';
+} from '../reading/verdicts.ts';
 import type { GeneratedKind } from './generated.ts';
 import {
   BUNDLE,

@@ -2,8 +2,8 @@
 import intersects from 'semver/ranges/intersects.js';
 import validRange from 'semver/ranges/valid.js';
 import { parseJson } from '../../../protocols/input/text.ts';
-import { type Data, fieldOf, isList, isScalar, textOf } from '../document.ts';
-import type { Inputs } from '../reading.ts';
+import { type Data, fieldOf, isList, isScalar, textOf } from '../reading/document.ts';
+import type { Inputs } from '../reading/reading.ts';
 import { textAt } from './files.ts';
 
 /** Returns 3 for any earlier version too, and undefined if neither the file nor package.json rules one out. */

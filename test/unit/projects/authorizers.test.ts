@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { guardOf } from '../../../cli/projects/authorizers.ts';
-import { describePlan, eventFieldsOf } from '../../../cli/projects/plan-view.ts';
+import { guardOf } from '../../../cli/projects/aws/authorizers.ts';
+import { describePlan, eventFieldsOf } from '../../../cli/projects/deploy/plan-view.ts';
 import { routeKeyOf } from '../../../protocols/schema/route-set.ts';
 import { deployed } from './fake-cluster.ts';
 import { planOf, read, refusal } from './read.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { translateSchedule } from '../../../cli/projects/aws-schedule.ts';
+import { translateSchedule } from '../../../cli/projects/aws/aws-schedule.ts';
 import { parseCron } from '../../../node/lib/cron.ts';
 import { scheduledEvent } from '../../../node/lib/scheduled-event.ts';
 

@@ -3,12 +3,12 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { buildSettingOf, bundleCode } from '../../../cli/projects/bundles.ts';
-import { layerBuildOf } from '../../../cli/projects/layer-builds.ts';
-import type { Plan } from '../../../cli/projects/plan.ts';
-import { projectTree, treeOf } from '../../../cli/projects/project-tree.ts';
-import { gradleRecipe, mavenRecipe } from '../../../cli/projects/recipes.ts';
-import { unpack } from '../../../cli/projects/staging.ts';
+import { buildSettingOf, bundleCode } from '../../../cli/projects/packaging/bundles.ts';
+import { layerBuildOf } from '../../../cli/projects/packaging/layer-builds.ts';
+import { gradleRecipe, mavenRecipe } from '../../../cli/projects/packaging/recipes.ts';
+import { unpack } from '../../../cli/projects/packaging/staging.ts';
+import type { Plan } from '../../../cli/projects/reading/plan.ts';
+import { projectTree, treeOf } from '../../../cli/projects/reading/project-tree.ts';
 import { directoryWith } from '../../builders/directories.ts';
 import { planOf, read, refusal, serverless, warningsOf } from './read.ts';
 

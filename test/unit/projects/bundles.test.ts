@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { bundleCode } from '../../../cli/projects/bundles.ts';
 import { projectFileOf } from '../../../cli/projects/detect.ts';
+import { bundleCode } from '../../../cli/projects/packaging/bundles.ts';
 import { scratch } from '../../builders/directories.ts';
 
 /** Bundles a project and returns the bundle's files. Also checks that packing twice gives the same bytes. */

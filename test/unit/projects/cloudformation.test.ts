@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { PlannedFunction } from '../../../cli/projects/plan.ts';
+import type { PlannedFunction } from '../../../cli/projects/reading/plan.ts';
 import { planOf, read, refusal, warningsOf } from './read.ts';
 import { arn, lambda, listedIn, NEVER, ref, resource, samFunction, template } from './templates.ts';
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { EXIT } from '../../../cli/exit-codes.ts';
-import { answersOf, flagFor } from '../../../cli/projects/questions.ts';
+import { answersOf, flagFor } from '../../../cli/projects/deploy/questions.ts';
 import { scratch } from '../../builders/directories.ts';
 import { deployed } from './fake-cluster.ts';
 import { planOf, read, sam, samWith, serverless } from './read.ts';

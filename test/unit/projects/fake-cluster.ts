@@ -8,7 +8,7 @@ import { buffer } from 'node:stream/consumers';
 import { mock } from 'node:test';
 import type { DeployFields } from '../../../cli/deploy/deploy-code.ts';
 import type { CliError } from '../../../cli/exit-codes.ts';
-import { deployProject, type ProjectFlags } from '../../../cli/projects/deploy-project.ts';
+import { deployProject, type ProjectFlags } from '../../../cli/projects/deploy/deploy-project.ts';
 import type { ProjectRequest } from '../../../client/index.ts';
 import { scratch } from '../../builders/directories.ts';
 import type { Files } from './on-disk.ts';

@@ -12,9 +12,9 @@ import {
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { projectFileOf } from '../../../cli/projects/detect.ts';
-import { copyOutsideFiles, reachesOutside } from '../../../cli/projects/outside-files.ts';
-import { projectTree } from '../../../cli/projects/project-tree.ts';
-import { copyFile, copyInto, unpack, writeGenerated } from '../../../cli/projects/staging.ts';
+import { copyOutsideFiles, reachesOutside } from '../../../cli/projects/packaging/outside-files.ts';
+import { copyFile, copyInto, unpack, writeGenerated } from '../../../cli/projects/packaging/staging.ts';
+import { projectTree } from '../../../cli/projects/reading/project-tree.ts';
 import { scratch } from '../../builders/directories.ts';
 
 const GENERATED_MS = Date.UTC(2000, 0);

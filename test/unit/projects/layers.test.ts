@@ -8,10 +8,10 @@ import {
   buildSettingOf,
   bundleCode,
   inspectCode,
-} from '../../../cli/projects/bundles.ts';
-import { buildOf, stageLayer } from '../../../cli/projects/layers.ts';
-import type { Layer } from '../../../cli/projects/plan.ts';
-import { unpack } from '../../../cli/projects/staging.ts';
+} from '../../../cli/projects/packaging/bundles.ts';
+import { buildOf, stageLayer } from '../../../cli/projects/packaging/layers.ts';
+import { unpack } from '../../../cli/projects/packaging/staging.ts';
+import type { Layer } from '../../../cli/projects/reading/plan.ts';
 import { openBundleFiles } from '../../../node/bundle/files.ts';
 import { directoryWith } from '../../builders/directories.ts';
 import { planOf, sam } from './read.ts';

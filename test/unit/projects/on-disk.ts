@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { bundleCode } from '../../../cli/projects/bundles.ts';
-import { type LoadOptions, loadProject } from '../../../cli/projects/load.ts';
+import { type LoadOptions, loadProject } from '../../../cli/projects/deploy/load.ts';
+import { bundleCode } from '../../../cli/projects/packaging/bundles.ts';
 import { scratch } from '../../builders/directories.ts';
 
 export type Files = Readonly<Record<string, string>>;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Plan } from '../../../cli/projects/plan.ts';
-import { describePlan, eventFieldsOf } from '../../../cli/projects/plan-view.ts';
+import { describePlan, eventFieldsOf } from '../../../cli/projects/deploy/plan-view.ts';
+import type { Plan } from '../../../cli/projects/reading/plan.ts';
 import { aRoute } from '../../builders/routes.ts';
 import { planOf, sam } from './read.ts';
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { PassThrough } from 'node:stream';
 import { type TestContext, test } from 'node:test';
-import { answersOf, flagFor, prompt } from '../../../cli/projects/questions.ts';
+import { answersOf, flagFor, prompt } from '../../../cli/projects/deploy/questions.ts';
 import { scratch } from '../../builders/directories.ts';
 import { settled } from '../../support/fake-clock.ts';
 import { loadService } from './on-disk.ts';

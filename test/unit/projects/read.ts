@@ -1,9 +1,9 @@
 /** Reads project files that exist only in memory. */
 import assert from 'node:assert/strict';
-import type { Plan } from '../../../cli/projects/plan.ts';
-import { warningsIn } from '../../../cli/projects/plan-view.ts';
+import { warningsIn } from '../../../cli/projects/deploy/plan-view.ts';
 import { type ProjectReading, readProject } from '../../../cli/projects/read-project.ts';
-import type { Inputs } from '../../../cli/projects/reading.ts';
+import type { Plan } from '../../../cli/projects/reading/plan.ts';
+import type { Inputs } from '../../../cli/projects/reading/reading.ts';
 
 interface Options extends Partial<Omit<Inputs, 'answers'>> {
   readonly files?: Readonly<Record<string, string>>;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { PlannedSource } from '../../../cli/projects/plan.ts';
-import { eventFieldsOf } from '../../../cli/projects/plan-view.ts';
+import { eventFieldsOf } from '../../../cli/projects/deploy/plan-view.ts';
+import type { PlannedSource } from '../../../cli/projects/reading/plan.ts';
 
 test("a project's request has its event sources", () => {
   const sources = [{ name: 'jobs', function_name: 'f' } as PlannedSource];

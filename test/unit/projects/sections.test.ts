@@ -1,9 +1,9 @@
 /** Reading the values of a project file, whatever its format. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Data, joinText, ProjectError, Spelling } from '../../../cli/projects/document.ts';
-import { type Inputs, Reading } from '../../../cli/projects/reading.ts';
-import { Section } from '../../../cli/projects/section.ts';
+import { type Data, joinText, ProjectError, Spelling } from '../../../cli/projects/reading/document.ts';
+import { type Inputs, Reading } from '../../../cli/projects/reading/reading.ts';
+import { Section } from '../../../cli/projects/reading/section.ts';
 
 /** The text "?KEY" is a reference to a value that the user must give, and "!" one that fails. */
 function sectionOf(raw: Data) {

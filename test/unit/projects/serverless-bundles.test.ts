@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { selectedBy } from '../../../cli/projects/patterns.ts';
+import { selectedBy } from '../../../cli/projects/reading/patterns.ts';
 import { bundledFiles } from './on-disk.ts';
 import { planOf, refusal, serverless, warningsOf } from './read.ts';
 

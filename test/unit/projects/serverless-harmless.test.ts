@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { bundleCode } from '../../../cli/projects/bundles.ts';
+import { bundleCode } from '../../../cli/projects/packaging/bundles.ts';
 import { scratch } from '../../builders/directories.ts';
 import { contentsOf, type Files, loadService } from './on-disk.ts';
 import { planOf, read, refusal, serverless, warningsOf } from './read.ts';

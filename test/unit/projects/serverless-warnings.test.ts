@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { warningsIn } from '../../../cli/projects/plan-view.ts';
+import { warningsIn } from '../../../cli/projects/deploy/plan-view.ts';
 import { scratch } from '../../builders/directories.ts';
 import { loadService } from './on-disk.ts';
 import { serverless, warningsOf } from './read.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Data } from '../../../cli/projects/document.ts';
-import { type Inputs, Reading } from '../../../cli/projects/reading.ts';
-import { Section } from '../../../cli/projects/section.ts';
-import { judge, keys, listed, refused, TRANSLATED } from '../../../cli/projects/verdicts.ts';
+import type { Data } from '../../../cli/projects/reading/document.ts';
+import { type Inputs, Reading } from '../../../cli/projects/reading/reading.ts';
+import { Section } from '../../../cli/projects/reading/section.ts';
+import { judge, keys, listed, refused, TRANSLATED } from '../../../cli/projects/reading/verdicts.ts';
 import { planOf, read, refusal, serverless } from './read.ts';
 
 const TABLE = keys({ fn: keys({ role: listed('no role'), unread: TRANSLATED, disk: refused('no disk') }) });

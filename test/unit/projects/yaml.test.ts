@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseYaml, YAML_LIMITS } from '../../../cli/projects/yaml.ts';
+import { parseYaml, YAML_LIMITS } from '../../../cli/projects/reading/yaml.ts';
 import { planOf, refusal, sam, samWith, serverless, variablesOf } from './read.ts';
 
 const parse = (text: string) => parseYaml(Buffer.from(text), 'a.yaml', '1.1');

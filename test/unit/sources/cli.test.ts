@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { removedTriggers } from '../../../cli/projects/removed-triggers.ts';
+import { removedTriggers } from '../../../cli/projects/deploy/removed-triggers.ts';
 import { droppedFlags } from '../../../cli/triggers/dropped-flags.ts';
 import { type SourceFields, toSourceFields } from '../../../protocols/schema/event-source-fields.ts';
 import { KAFKA, SQS, settingsOf, TARGET } from './fixtures.ts';

@@ -1,14 +1,20 @@
 /** Turns the code of a planned function into a file to upload. */
 import { existsSync, mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
-import { ArchiveError } from '../../node/bundle/member.ts';
-import { ignoreRules, packDirectory } from '../../node/bundle/pack.ts';
-import { writeTar } from '../../node/bundle/write-tar.ts';
-import { checkEnclosingWorkspace } from '../../node/environments/enclosing-workspace.ts';
-import { orNull } from '../../node/lib/or-null.ts';
-import { parseJson } from '../../protocols/input/text.ts';
-import { LAYERS_DIRECTORY } from '../../protocols/schema/function.ts';
-import { CONFIG_FILE } from '../../protocols/schema/function-config.ts';
+import { ArchiveError } from '../../../node/bundle/member.ts';
+import { ignoreRules, packDirectory } from '../../../node/bundle/pack.ts';
+import { writeTar } from '../../../node/bundle/write-tar.ts';
+import { checkEnclosingWorkspace } from '../../../node/environments/enclosing-workspace.ts';
+import { orNull } from '../../../node/lib/or-null.ts';
+import { parseJson } from '../../../protocols/input/text.ts';
+import { LAYERS_DIRECTORY } from '../../../protocols/schema/function.ts';
+import { CONFIG_FILE } from '../../../protocols/schema/function-config.ts';
+import { ProjectError } from '../reading/document.ts';
+import { MANIFEST, selectedBy } from '../reading/patterns.ts';
+import type { Code, PlannedFunction, Recipe } from '../reading/plan.ts';
+import { projectTree } from '../reading/project-tree.ts';
+import type { Finding } from '../reading/reading.ts';
+import { SAM_CONFIG_FILES } from '../sam/samconfig.ts';
 import {
   buildCommand,
   buildScript,
@@ -19,14 +25,8 @@ import {
   type Steps,
 } from './build-script.ts';
 import { copyLayers } from './copied-layers.ts';
-import { ProjectError } from './document.ts';
 import { buildOf, inspectLayer, keepModuleFormat, stageLayer } from './layers.ts';
 import { copyOutsideFiles, reachesOutside } from './outside-files.ts';
-import { MANIFEST, selectedBy } from './patterns.ts';
-import type { Code, PlannedFunction, Recipe } from './plan.ts';
-import { projectTree } from './project-tree.ts';
-import type { Finding } from './reading.ts';
-import { SAM_CONFIG_FILES } from './sam/samconfig.ts';
 import { copyInto, type Excludes, unpack, writeGenerated } from './staging.ts';
 
 export interface ProjectFiles {

@@ -1,6 +1,6 @@
 /** Translates EventBridge schedule expressions to fsched schedules that fire at the same times, or rejects them. */
-import { parseCron } from '../../node/lib/cron.ts';
-import { ProjectError } from './document.ts';
+import { parseCron } from '../../../node/lib/cron.ts';
+import { ProjectError } from '../reading/document.ts';
 
 interface Field {
   readonly title: string;

@@ -1,15 +1,15 @@
 /** Prepares a function's layers for the directory of its bundle that nodes show at /opt. */
 import { existsSync, statSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
-import { readEntries } from '../../node/bundle/entries.ts';
-import { archiveFaultOf, BUNDLE_LIMITS, formatOf } from '../../node/bundle/member.ts';
-import { ignoreRules } from '../../node/bundle/pack.ts';
-import { ProjectError } from './document.ts';
+import { readEntries } from '../../../node/bundle/entries.ts';
+import { archiveFaultOf, BUNDLE_LIMITS, formatOf } from '../../../node/bundle/member.ts';
+import { ignoreRules } from '../../../node/bundle/pack.ts';
+import { ProjectError } from '../reading/document.ts';
+import { selectedBy } from '../reading/patterns.ts';
+import type { Layer } from '../reading/plan.ts';
+import { projectTree } from '../reading/project-tree.ts';
+import type { Finding } from '../reading/reading.ts';
 import { type LayerBuild, layerBuildOf } from './layer-builds.ts';
-import { selectedBy } from './patterns.ts';
-import type { Layer } from './plan.ts';
-import { projectTree } from './project-tree.ts';
-import type { Finding } from './reading.ts';
 import { copyInto, type Excludes, unpack, writeGenerated } from './staging.ts';
 
 const TOOL_DIRECTORIES = ['__pycache__', '.aws-sam', '.serverless'];

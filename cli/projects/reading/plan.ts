@@ -1,10 +1,10 @@
 /** The deployment plan: what a project file specifies, independent of the file's format. */
 
-import type { Authorizer } from '../../protocols/schema/authorizer.ts';
-import type { Cors } from '../../protocols/schema/cors.ts';
-import type { SourceFields } from '../../protocols/schema/event-source-fields.ts';
-import type { FunctionConfig } from '../../protocols/schema/function-config.ts';
-import type { Route, RouteSet } from '../../protocols/schema/route-set.ts';
+import type { Authorizer } from '../../../protocols/schema/authorizer.ts';
+import type { Cors } from '../../../protocols/schema/cors.ts';
+import type { SourceFields } from '../../../protocols/schema/event-source-fields.ts';
+import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
+import type { Route, RouteSet } from '../../../protocols/schema/route-set.ts';
 
 /** What the `Metadata` of a SAM function or layer says about its build. Paths are relative to the project file. */
 export interface BuildRequest {

@@ -1,15 +1,15 @@
 /** Reads a project from the disk, and asks for the values that it lacks. */
 import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
-import { messageOf } from '../exit-codes.ts';
-import type { ProjectFiles } from './bundles.ts';
-import { ProjectError } from './document.ts';
-import { fileSearch } from './file-search.ts';
-import { projectTree } from './project-tree.ts';
+import { messageOf } from '../../exit-codes.ts';
+import type { ProjectFiles } from '../packaging/bundles.ts';
+import { type ProjectReading, readProject } from '../read-project.ts';
+import { ProjectError } from '../reading/document.ts';
+import { fileSearch } from '../reading/file-search.ts';
+import { projectTree } from '../reading/project-tree.ts';
+import type { Inputs } from '../reading/reading.ts';
+import { YAML_LIMITS } from '../reading/yaml.ts';
 import { prompt } from './questions.ts';
-import { type ProjectReading, readProject } from './read-project.ts';
-import type { Inputs } from './reading.ts';
-import { YAML_LIMITS } from './yaml.ts';
 
 export interface LoadOptions
   extends Pick<

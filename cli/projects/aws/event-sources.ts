@@ -2,14 +2,14 @@
  * Events that come from a queue or a topic. A function deploys without them, so an event that cannot be connected is
  * listed with the reason, and never refused.
  */
-import { explain, isValid } from '../../protocols/schema/check.ts';
-import type { SqsQueue } from '../../protocols/schema/event-source.ts';
-import { SourceFields, toSourceSettings } from '../../protocols/schema/event-source-fields.ts';
-import { fromMapping, type Mapping } from '../../protocols/schema/event-source-mapping.ts';
-import { isMapping, ProjectError } from './document.ts';
+import { explain, isValid } from '../../../protocols/schema/check.ts';
+import type { SqsQueue } from '../../../protocols/schema/event-source.ts';
+import { SourceFields, toSourceSettings } from '../../../protocols/schema/event-source-fields.ts';
+import { fromMapping, type Mapping } from '../../../protocols/schema/event-source-mapping.ts';
+import { isMapping, ProjectError } from '../reading/document.ts';
+import { defined, type PlannedFunction, type PlannedSource } from '../reading/plan.ts';
+import type { Section } from '../reading/section.ts';
 import { EFFECTS } from './lambda-parts.ts';
-import { defined, type PlannedFunction, type PlannedSource } from './plan.ts';
-import type { Section } from './section.ts';
 
 export interface Connection {
   /** The trigger's name. */

@@ -1,7 +1,7 @@
 /** Decides how a layer's sources become the files under /opt, as `sam build` does. */
 import { join } from 'node:path/posix';
-import { defined, type Layer, type Recipe } from './plan.ts';
-import type { ProjectTree } from './project-tree.ts';
+import { defined, type Layer, type Recipe } from '../reading/plan.ts';
+import type { ProjectTree } from '../reading/project-tree.ts';
 import { javaRecipe, makefileOf, makeRecipe, npmLayerRecipe, pipLayerRecipe } from './recipes.ts';
 
 export interface LayerBuild {

@@ -1,7 +1,7 @@
 /** On Lambda, the module of a Python handler may be in a layer, typically as a wrapper of the function's own code. */
 import { join } from 'node:path/posix';
-import type { PlannedFunction } from './plan.ts';
-import type { ProjectTree } from './project-tree.ts';
+import type { PlannedFunction } from '../reading/plan.ts';
+import type { ProjectTree } from '../reading/project-tree.ts';
 
 const MODULE = 'layer_handler';
 /** The versions of Python for which a layer may have a site-packages directory. */

@@ -3,12 +3,12 @@
  * deploy: its routes need an fsched token, and the finding says what to set.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { Authorizer, authorizerProblem, Scopes, verifiesJwts } from '../../protocols/schema/authorizer.ts';
-import { explain, isValid } from '../../protocols/schema/check.ts';
-import type { Route } from '../../protocols/schema/route-set.ts';
-import { ProjectError } from './document.ts';
-import { defined, type Guard, type PlannedRoute } from './plan.ts';
-import type { Section } from './section.ts';
+import { Authorizer, authorizerProblem, Scopes, verifiesJwts } from '../../../protocols/schema/authorizer.ts';
+import { explain, isValid } from '../../../protocols/schema/check.ts';
+import type { Route } from '../../../protocols/schema/route-set.ts';
+import { ProjectError } from '../reading/document.ts';
+import { defined, type Guard, type PlannedRoute } from '../reading/plan.ts';
+import type { Section } from '../reading/section.ts';
 
 /** An authorizer as a file describes it. */
 export interface Described extends Pick<Guard, 'generatedId'> {

@@ -3,12 +3,12 @@
  * starts the function's server and passes requests to it, which is what fsched does for a server.
  */
 import { posix } from 'node:path';
-import { shellQuoted } from '../../node/lib/shell-quote.ts';
-import type { FunctionConfig } from '../../protocols/schema/function-config.ts';
-import { type Data, ProjectError } from './document.ts';
-import type { PlannedFunction } from './plan.ts';
-import type { ProjectTree } from './project-tree.ts';
-import type { Reading } from './reading.ts';
+import { shellQuoted } from '../../../node/lib/shell-quote.ts';
+import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
+import { type Data, ProjectError } from '../reading/document.ts';
+import type { PlannedFunction } from '../reading/plan.ts';
+import type { ProjectTree } from '../reading/project-tree.ts';
+import type { Reading } from '../reading/reading.ts';
 
 const WRAPPER = 'AWS_LAMBDA_EXEC_WRAPPER';
 const PREFIX = 'AWS_LWA_';

@@ -1,6 +1,6 @@
 /** Joins the recipes of a function and its layers into one build command. Pure. */
-import { LAYERS_DIRECTORY } from '../../protocols/schema/function.ts';
-import type { Recipe } from './plan.ts';
+import { LAYERS_DIRECTORY } from '../../../protocols/schema/function.ts';
+import type { Recipe } from '../reading/plan.ts';
 
 /** The directory of the bundle that holds the sources of all recipes. The build removes it. */
 const BUILD_DIRECTORY = '.fsched-build';

@@ -1,14 +1,14 @@
 /** Formats a plan for `--dry-run`. The values of secret variables are never shown. */
 
-import type { ProjectRequest } from '../../client/index.ts';
-import { describeAccess, describeAuthorizer } from '../../node/ui/shared/routes.ts';
-import { toAuthorizerFields } from '../../protocols/schema/authorizer.ts';
-import { toCorsFields } from '../../protocols/schema/cors.ts';
-import { describeBroker } from '../../protocols/schema/event-source-fields.ts';
-import { routeKeyOf } from '../../protocols/schema/route-set.ts';
-import { formatPairs, type Pair, wrap } from '../table.ts';
-import { defined, type Plan, type PlannedFunction, referenceTo } from './plan.ts';
-import type { Finding } from './reading.ts';
+import type { ProjectRequest } from '../../../client/index.ts';
+import { describeAccess, describeAuthorizer } from '../../../node/ui/shared/routes.ts';
+import { toAuthorizerFields } from '../../../protocols/schema/authorizer.ts';
+import { toCorsFields } from '../../../protocols/schema/cors.ts';
+import { describeBroker } from '../../../protocols/schema/event-source-fields.ts';
+import { routeKeyOf } from '../../../protocols/schema/route-set.ts';
+import { formatPairs, type Pair, wrap } from '../../table.ts';
+import { defined, type Plan, type PlannedFunction, referenceTo } from '../reading/plan.ts';
+import type { Finding } from '../reading/reading.ts';
 
 /** Returns the plan's routes, schedules and event sources as REST request fields. */
 export function eventFieldsOf({ http, schedules, sources }: Plan) {

@@ -9,28 +9,35 @@ import type {
   Project,
   ProjectDeployment,
   ProjectRequest,
-} from '../../client/index.ts';
-import { BASE_LEVEL, supports } from '../../protocols/schema/features.ts';
-import { type ApiClient, ApiFailure, ifFound } from '../api-client.ts';
-import { type ApiFlags, makeClient } from '../api-command.ts';
-import { awaitDeployment, type Report, reportFor, summarize } from '../deploy/await-deployment.ts';
+} from '../../../client/index.ts';
+import { BASE_LEVEL, supports } from '../../../protocols/schema/features.ts';
+import { type ApiClient, ApiFailure, ifFound } from '../../api-client.ts';
+import { type ApiFlags, makeClient } from '../../api-command.ts';
+import { awaitDeployment, type Report, reportFor, summarize } from '../../deploy/await-deployment.ts';
 import {
   confirmDrops,
   type DeployFields,
   type DeployOptions,
   planDeployment,
-} from '../deploy/deploy-code.ts';
-import { uploadImage } from '../deploy/image.ts';
-import { CliError, EXIT } from '../exit-codes.ts';
-import { plural } from '../format.ts';
-import { note, show } from '../output.ts';
-import { wrap } from '../table.ts';
-import { uploadFile } from '../upload.ts';
-import { buildSettingOf, bundleCode, imageArchiveOf, inspectCode, type ProjectFiles } from './bundles.ts';
+} from '../../deploy/deploy-code.ts';
+import { uploadImage } from '../../deploy/image.ts';
+import { CliError, EXIT } from '../../exit-codes.ts';
+import { plural } from '../../format.ts';
+import { note, show } from '../../output.ts';
+import { wrap } from '../../table.ts';
+import { uploadFile } from '../../upload.ts';
+import {
+  buildSettingOf,
+  bundleCode,
+  imageArchiveOf,
+  inspectCode,
+  type ProjectFiles,
+} from '../packaging/bundles.ts';
+import { ProjectError } from '../reading/document.ts';
+import { defined, type Plan, type PlannedFunction } from '../reading/plan.ts';
+import type { Finding, Inputs, Question } from '../reading/reading.ts';
 import { deployedOf } from './deployed.ts';
-import { ProjectError } from './document.ts';
 import { loadProject } from './load.ts';
-import { defined, type Plan, type PlannedFunction } from './plan.ts';
 import {
   describeFindings,
   describePlan,
@@ -40,7 +47,6 @@ import {
   warningsIn,
 } from './plan-view.ts';
 import { type AnswerFlags, answersOf, flagFor } from './questions.ts';
-import type { Finding, Inputs, Question } from './reading.ts';
 import { removedTriggers } from './removed-triggers.ts';
 import { dispensableParts } from './unprivileged.ts';
 

@@ -1,8 +1,8 @@
 /** Decides what happens to a project's running triggers that its new plan does not have. Pure. */
-import type { EventSource } from '../../client/index.ts';
-import { ProjectError } from './document.ts';
-import { queueParameterOf } from './event-sources.ts';
-import type { Plan } from './plan.ts';
+import type { EventSource } from '../../../client/index.ts';
+import { queueParameterOf } from '../aws/event-sources.ts';
+import { ProjectError } from '../reading/document.ts';
+import type { Plan } from '../reading/plan.ts';
 
 /**
  * Returns the triggers whose events are gone from the file.

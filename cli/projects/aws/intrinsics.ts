@@ -9,10 +9,10 @@ import {
   ProjectError,
   Spelling,
   textOf,
-} from './document.ts';
-import type { Reading } from './reading.ts';
-import { Section } from './section.ts';
-import { parseYaml } from './yaml.ts';
+} from '../reading/document.ts';
+import type { Reading } from '../reading/reading.ts';
+import { Section } from '../reading/section.ts';
+import { parseYaml } from '../reading/yaml.ts';
 
 export interface Scope {
   /** The value of `Ref: NAME`, or of `Fn::GetAtt` for NAME.ATTRIBUTE. */

@@ -1,6 +1,6 @@
 /** Lets a token without the scope `operate` deploy a project whose aliases and triggers were never created. Pure. */
-import type { Alias, EventSource } from '../../client/index.ts';
-import { type Plan, referenceTo } from './plan.ts';
+import type { Alias, EventSource } from '../../../client/index.ts';
+import { type Plan, referenceTo } from '../reading/plan.ts';
 
 /** Returns the aliases and triggers to leave out. Returns none if one of them exists, or if something calls an alias. */
 export function dispensableParts(

@@ -1,16 +1,16 @@
 /** The parts of a plan that SAM and the Serverless Framework describe alike. */
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { parseJson } from '../../protocols/input/text.ts';
-import type { Cors } from '../../protocols/schema/cors.ts';
-import type { FunctionConfig } from '../../protocols/schema/function-config.ts';
-import { DEFAULT_ROUTE, type Route } from '../../protocols/schema/route-set.ts';
+import { parseJson } from '../../../protocols/input/text.ts';
+import type { Cors } from '../../../protocols/schema/cors.ts';
+import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
+import { DEFAULT_ROUTE, type Route } from '../../../protocols/schema/route-set.ts';
+import { ProjectError } from '../reading/document.ts';
+import { type Api, defined, type Plan, type PlannedFunction, type Unit } from '../reading/plan.ts';
+import type { Reading } from '../reading/reading.ts';
+import type { Section } from '../reading/section.ts';
 import { NEEDS_TOKEN, nameAuthorizers } from './authorizers.ts';
 import { translateSchedule } from './aws-schedule.ts';
-import { ProjectError } from './document.ts';
-import { type Api, defined, type Plan, type PlannedFunction, type Unit } from './plan.ts';
-import type { Reading } from './reading.ts';
-import type { Section } from './section.ts';
 
 export const EFFECTS = {
   brokerAccess: "not read; the nodes connect from their own network, with the function's KAFKA_ variables",

@@ -1,10 +1,12 @@
 /** Decides which functions of a project the cluster builds, and with which recipe. */
 import { posix } from 'node:path';
-import { LATEST_REVISION, revisionHas } from '../../protocols/schema/runtime-revision.ts';
+import { LATEST_REVISION, revisionHas } from '../../../protocols/schema/runtime-revision.ts';
+import { type BuildRequest, defined, type PlannedFunction, type Recipe } from '../reading/plan.ts';
+import type { ProjectTree } from '../reading/project-tree.ts';
+import type { Reading } from '../reading/reading.ts';
+import type { Section } from '../reading/section.ts';
+import { all, judge, keys, NO_EFFECT, TRANSLATED, warned } from '../reading/verdicts.ts';
 import { layerBuildOf } from './layer-builds.ts';
-import { type BuildRequest, defined, type PlannedFunction, type Recipe } from './plan.ts';
-import type { ProjectTree } from './project-tree.ts';
-import type { Reading } from './reading.ts';
 import {
   bootstrapRecipe,
   cargoRecipe,
@@ -18,8 +20,6 @@ import {
   mavenRecipe,
   mavenRoot,
 } from './recipes.ts';
-import type { Section } from './section.ts';
-import { all, judge, keys, NO_EFFECT, TRANSLATED, warned } from './verdicts.ts';
 
 const { join } = posix;
 const GO = 'go1.x';

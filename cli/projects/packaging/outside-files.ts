@@ -1,9 +1,9 @@
 /** Package patterns that start with `../`. The Serverless Framework packs `../shared/a.js` as `shared/a.js`. */
 import { existsSync, mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { ignoreRules } from '../../node/bundle/pack.ts';
-import { orNull } from '../../node/lib/or-null.ts';
-import { selectedBy } from './patterns.ts';
+import { ignoreRules } from '../../../node/bundle/pack.ts';
+import { orNull } from '../../../node/lib/or-null.ts';
+import { selectedBy } from '../reading/patterns.ts';
 import { copyFile } from './staging.ts';
 
 /** The leading `../` parts of a pattern. It is empty for `node_modules`, because the nodes install the packages. */

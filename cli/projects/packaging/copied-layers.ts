@@ -4,11 +4,11 @@
  */
 import { globSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { parseJson } from '../../protocols/input/text.ts';
-import { ProjectError } from './document.ts';
+import { parseJson } from '../../../protocols/input/text.ts';
+import { ProjectError } from '../reading/document.ts';
+import type { Layer } from '../reading/plan.ts';
+import { type ProjectTree, projectTree } from '../reading/project-tree.ts';
 import { buildOf, stageLayer } from './layers.ts';
-import type { Layer } from './plan.ts';
-import { type ProjectTree, projectTree } from './project-tree.ts';
 import { copyInto, writeGenerated } from './staging.ts';
 
 const PYTHON_MANIFEST = 'requirements.txt';

@@ -1,9 +1,9 @@
 /** Looks up what a project has deployed, so that a repeated deploy can leave it as it is. */
-import type { Project, TaskDetail } from '../../client/index.ts';
-import { revisionHas } from '../../protocols/schema/runtime-revision.ts';
-import { type ApiClient, ifFound } from '../api-client.ts';
-import { runsMake } from './build-script.ts';
-import type { Deployed } from './reading.ts';
+import type { Project, TaskDetail } from '../../../client/index.ts';
+import { revisionHas } from '../../../protocols/schema/runtime-revision.ts';
+import { type ApiClient, ifFound } from '../../api-client.ts';
+import { runsMake } from '../packaging/build-script.ts';
+import type { Deployed } from '../reading/reading.ts';
 
 export async function deployedOf(client: ApiClient, project: Project | null): Promise<Deployed> {
   const tasks: TaskDetail[] = [];

@@ -1,6 +1,6 @@
 /** Parses a project file within fixed limits. CloudFormation's short tags, such as `!Ref`, become their long forms. */
 import * as YAML from 'yaml';
-import { parseJson, readText } from '../../protocols/input/text.ts';
+import { parseJson, readText } from '../../../protocols/input/text.ts';
 import { type Data, isList, isMapping, type Mapping, ProjectError, Spelling } from './document.ts';
 
 /**

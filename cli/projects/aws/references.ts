@@ -1,7 +1,7 @@
 /** What `Ref` and `Fn::GetAtt` give for parameters, pseudo parameters and resources. */
-import { type Data, fieldOf, ProjectError } from './document.ts';
-import type { Reading } from './reading.ts';
-import type { Section } from './section.ts';
+import { type Data, fieldOf, ProjectError } from '../reading/document.ts';
+import type { Reading } from '../reading/reading.ts';
+import type { Section } from '../reading/section.ts';
 
 export interface Stack {
   /** Returns the template section that contains Parameters and Resources. */

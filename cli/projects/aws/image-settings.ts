@@ -1,6 +1,6 @@
 /** Reads the settings of a Lambda function that is packaged as a container image, for both SAM and Serverless. */
-import { defined } from './plan.ts';
-import type { Section } from './section.ts';
+import { defined } from '../reading/plan.ts';
+import type { Section } from '../reading/section.ts';
 
 /** Returns the image settings. `unsupported` lists the image overrides that fsched rejects if they are set. */
 export function imageSettings(uri: Section, command: Section | null, unsupported: readonly Section[]) {
