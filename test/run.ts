@@ -1,14 +1,16 @@
 /**
- * Runs suites with node:test: `node test/run.ts [--list] [--concurrency N] SUITE...`. Unlike `node --test`, it
+ * Runs tests with node:test: `node test/run.ts [--list] [--concurrency N] SUITE|PATH...`. Unlike `node --test`, it
  * keeps the start order of `suites.ts`. Test processes inherit Node's options, such as `--import tsx`.
  */
 import { spawnSync } from 'node:child_process';
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { delimiter, dirname, join, relative } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
 import { parseArgs } from 'node:util';
-import { filesOf, SUITES, testsOf } from './suites.ts';
+import { processesOf, ROOT, SUITES, testsOf } from './suites.ts';
 
 const SLOWEST_SHOWN = 10;
 
@@ -23,37 +25,61 @@ function bypassPythonShim(): void {
   process.env.PATH = directories.join(delimiter);
 }
 
+/** Returns the file that a test process starts with. That of a directory is generated in `scratch`. */
+function entryOf(name: string, files: readonly string[], scratch: string): string {
+  if (files.includes(name)) return join(ROOT, name);
+  const entry = join(scratch, `${name.replaceAll('/', '.')}.mjs`);
+  const loader = JSON.stringify(import.meta.resolve('./support/test-module.ts'));
+  const words = JSON.stringify([name, files.map((file) => join(ROOT, file))]);
+  writeFileSync(entry, `import { testModule } from ${loader};\ntestModule(...${words});\n`);
+  return entry;
+}
+
 async function runFiles(files: readonly string[], concurrency: number): Promise<boolean> {
   // This cache holds type-stripped sources and bytecode for tests and their child processes. Entries are validated by
   // content.
   process.env.NODE_COMPILE_CACHE ??= join(import.meta.dirname, '../node_modules/.cache/tests');
   bypassPythonShim();
+  using scratch = mkdtempDisposableSync(join(tmpdir(), 'fsched-entries-'));
+  const names = new Map(
+    Array.from(processesOf(files), ([name, own]) => [entryOf(name, own, scratch.path), name]),
+  );
   const durations: { file: string; ms: number }[] = [];
   let passed = false;
-  const events = run({ files, concurrency }).on('test:summary', ({ file, duration_ms: ms, success }) => {
+  const events = run({ files: [...names.keys()], concurrency });
+  events.on('test:summary', ({ file, duration_ms: ms, success }) => {
     if (file === undefined) passed = success;
     else durations.push({ file, ms });
   });
   await pipeline(events, new spec(), process.stdout, { end: false });
   process.stdout.write('\nSlowest files:\n');
   for (const { file, ms } of durations.sort((a, b) => b.ms - a.ms).slice(0, SLOWEST_SHOWN))
-    process.stdout.write(`${(ms / 1000).toFixed(0).padStart(5)} s  ${relative('.', file)}\n`);
+    process.stdout.write(`${(ms / 1000).toFixed(0).padStart(5)} s  ${names.get(file)}\n`);
   return passed;
 }
 
-const { values, positionals: suites } = parseArgs({
-  allowPositionals: true,
-  // Tests often wait for timeouts and disks, so it takes several files to keep a core busy.
-  options: { list: { type: 'boolean' }, concurrency: { type: 'string', default: '7' } },
-});
-if (suites.length === 0 || suites.some((suite) => !SUITES.includes(suite))) {
-  process.stderr.write(
-    `Expected one or more of the suites ${SUITES.join(', ')}; got "${suites.join(' ')}".\n`,
-  );
-  process.exitCode = 2;
-} else if (values.list) {
-  for (const file of testsOf(suites)) process.stdout.write(`${file}\n`);
-} else {
-  process.env.TEST_SUITES = suites.join(',');
-  process.exitCode = (await runFiles(filesOf(suites), Number(values.concurrency))) ? 0 : 1;
+/** Returns the files of a suite, a test file itself, or the test files under a directory. */
+function select(name: string): string[] {
+  if (SUITES.includes(name)) return testsOf([name]);
+  const path = relative(ROOT, name);
+  const files = testsOf(SUITES).filter((file) => file === path || file.startsWith(`${path}/`));
+  return files.length > 0 ? files : refuse(name);
 }
+
+function refuse(name: string): never {
+  process.stderr.write(`Expected the suites ${SUITES.join(', ')}, or paths with tests; got "${name}".\n`);
+  process.exit(2);
+}
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    list: { type: 'boolean' },
+    // Tests often wait for timeouts and disks, so it takes several files to keep a core busy.
+    concurrency: { type: 'string', default: '7' },
+  },
+});
+if (positionals.length === 0) refuse('');
+const files = [...new Set(positionals.flatMap(select))].sort();
+if (values.list) for (const file of files) process.stdout.write(`${file}\n`);
+else process.exitCode = (await runFiles(files, Number(values.concurrency))) ? 0 : 1;

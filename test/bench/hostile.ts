@@ -1,5 +1,5 @@
 /**
- * Measures the latency of `GET /healthz` on three daemons under the attacks of `test/hostile`:
+ * Measures the latency of `GET /healthz` on three daemons under the attacks of `test/system/hostile`:
  *
  *     npm run bench:hostile [-- --seconds 5 --only 'large frames']
  *
@@ -10,9 +10,9 @@ import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
 import { Worker } from 'node:worker_threads';
-import { assertHealthy, prepare } from '../hostile/attack-target.ts';
-import { ATTACKS, type Attack, type AttackTarget } from '../hostile/attacks.ts';
 import { AS_SHIPPED } from '../support/daemon-process.ts';
+import { assertHealthy, prepare } from '../system/hostile/attack-target.ts';
+import { ATTACKS, type Attack, type AttackTarget } from '../system/hostile/attacks.ts';
 import { quantile } from './statistics.ts';
 
 const { values } = parseArgs({

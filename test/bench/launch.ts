@@ -20,7 +20,7 @@ import { type IsolationOptions, PLAIN, UNLIMITED } from '../../node/worker/isola
 import { Worker } from '../../node/worker/worker.ts';
 import type { AttemptReport } from '../../protocols/schema/attempt.ts';
 import { fail } from '../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../builders/entities.ts';
+import { dispatchOf } from '../support/builders/entities.ts';
 import { silentLogger } from '../support/silent-logger.ts';
 import { printHead, printRow, summarize } from './statistics.ts';
 

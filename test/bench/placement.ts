@@ -19,8 +19,8 @@ import { Scheduler } from '../../node/scheduler/scheduler.ts';
 import { createRun } from '../../node/state/run-lifecycle.ts';
 import { nameOfFunction } from '../../node/state/task-versions.ts';
 import type { Run } from '../../protocols/schema/run.ts';
-import { specOf } from '../builders/entities.ts';
-import { type Prng, prng } from '../simulation/prng.ts';
+import { type Prng, prng } from '../model/simulation/prng.ts';
+import { specOf } from '../support/builders/entities.ts';
 
 const WAYS = 16;
 const CPUS = 8;

@@ -13,7 +13,7 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import type { Invoker } from '../../node/invoke/types.ts';
 import { succeed } from '../../protocols/schema/outcome.ts';
-import { aRoute, aRouteSet } from '../builders/routes.ts';
+import { aRoute, aRouteSet } from '../support/builders/routes.ts';
 import { requestUrl } from '../support/lambda/url-request.ts';
 import { FakeBackend } from '../unit/rest/fake-backend.ts';
 import { aTask } from '../unit/rest/fixtures.ts';

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { searchPathOf } from '../../node/os/search-path.ts';
 import { programPath } from '../../node/runtimes/programs.ts';
-import { directoryWith, type FileContents } from '../builders/directories.ts';
+import { directoryWith, type FileContents } from '../support/builders/directories.ts';
 import { PASSWORD, startRegistry } from '../support/package-registry.ts';
 import { committedFiles, deployed, output } from '../support/projects.ts';
 

@@ -7,7 +7,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { searchPathOf } from '../../node/os/search-path.ts';
-import { directoryWith, type FileContents } from '../builders/directories.ts';
+import { directoryWith, type FileContents } from '../support/builders/directories.ts';
 import { startRegistry, wheel, wheelName } from '../support/package-registry.ts';
 import { committedFiles, deployed, output } from '../support/projects.ts';
 import { findRuntimes } from '../support/runtimes.ts';

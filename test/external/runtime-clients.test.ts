@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { directoryWith } from '../builders/directories.ts';
+import { directoryWith } from '../support/builders/directories.ts';
 import { answersOfAws, installClients } from '../support/runtime-clients/aws-clients.ts';
 import { RECORDING } from '../support/runtime-clients/case.ts';
 import { NODE_CASES } from '../support/runtime-clients/node-cases.ts';

@@ -15,7 +15,7 @@ import { SAM_RESOURCES, SAM_SECTIONS } from '../../cli/projects/sam/verdicts.ts'
 import { PLAIN, SAM } from '../support/project-samples.ts';
 import { expectedOf, type Json, samTemplates, summaryOf } from '../support/sam-templates.ts';
 import { keysWithoutVerdict, misreadValues } from '../support/schema-verdicts.ts';
-import { planOf } from '../unit/projects/read.ts';
+import { planOf } from '../unit/cli/projects/read.ts';
 
 const SEED = 20_261;
 const CASES = 600;

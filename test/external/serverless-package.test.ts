@@ -10,7 +10,7 @@ import { after, before, describe, test } from 'node:test';
 import fc from 'fast-check';
 import { stringify } from 'yaml';
 import { serviceVerdicts } from '../../cli/projects/serverless/verdicts.ts';
-import { scratch } from '../builders/directories.ts';
+import { scratch } from '../support/builders/directories.ts';
 import { SERVICE } from '../support/project-samples.ts';
 import { keysWithoutVerdict, misreadValues } from '../support/schema-verdicts.ts';
 import { CASES, type Case, COMBINATIONS } from '../support/serverless/cases.ts';

@@ -4,7 +4,7 @@ import type { TSchema } from 'typebox';
 import { isValid } from '../../protocols/schema/check.ts';
 import { PeerId, type Value } from '../../protocols/schema/fields.ts';
 import { NOT_BLANK, PLAIN_FILE } from '../../protocols/schema/text.ts';
-import { peerId } from '../builders/entities.ts';
+import { peerId } from './builders/entities.ts';
 
 interface Shape {
   readonly type?: string;

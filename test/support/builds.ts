@@ -13,7 +13,7 @@ import {
   LOCK_FILE,
   type Runtime,
 } from '../../protocols/schema/function.ts';
-import { directoryWith, type FileContents } from '../builders/directories.ts';
+import { directoryWith, type FileContents } from './builders/directories.ts';
 
 /**
  * Returns functions that run the build steps of a project. Each step gets new directories, as it would on another

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import type { TestContext } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { packTar } from 'modern-tar';
-import { storedZip } from '../builders/archives.ts';
+import { storedZip } from './builders/archives.ts';
 
 export const PASSWORD = 'registry-password';
 

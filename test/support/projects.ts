@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 import { openBundleFiles } from '../../node/bundle/files.ts';
 import type { BuilderOptions } from '../../node/environments/builder.ts';
 import { detectDependencies } from '../../node/environments/detect.ts';
-import { directoryWith, type FileContents } from '../builders/directories.ts';
+import { directoryWith, type FileContents } from './builders/directories.ts';
 import { buildOf } from './builds.ts';
 
 export async function output(

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { ProjectError } from '../../cli/projects/reading/document.ts';
 import { type Verdict, verdictIn } from '../../cli/projects/reading/verdicts.ts';
-import { read } from '../unit/projects/read.ts';
+import { read } from '../unit/cli/projects/read.ts';
 import { withValue } from './project-samples.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: a JSON schema has no types here.

@@ -1,5 +1,5 @@
 /** The direct calls and batch runs that every policy faces. Changing them invalidates the published results. */
-import { type Prng, prng } from '../../simulation/prng.ts';
+import { type Prng, prng } from '../../model/simulation/prng.ts';
 import { type Program, STREAMER } from './programs.ts';
 import { type Job, MEAN_WORK_MS, type Scenario, sensitiveOf, TARGETS } from './scenarios.ts';
 

@@ -15,8 +15,8 @@ import { usefulProcesses } from '../../../node/worker/functions/local-scaling.ts
 import { SiteDomains } from '../../../node/worker/functions/site-domains.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { type FunctionUse, fenceOf } from '../../../protocols/schema/instance.ts';
-import { specOf } from '../../builders/entities.ts';
-import { prng } from '../../simulation/prng.ts';
+import { prng } from '../../model/simulation/prng.ts';
+import { specOf } from '../../support/builders/entities.ts';
 import type { CalledFunction } from './call-scenarios.ts';
 import { NODE, startCluster, type Variant } from './cluster.ts';
 import type { Job } from './scenarios.ts';

@@ -1,5 +1,5 @@
 /** The servers and arrivals that every policy faces. Changing them invalidates the published results. */
-import { prng } from '../../simulation/prng.ts';
+import { prng } from '../../model/simulation/prng.ts';
 import { type Program, STREAMER } from './programs.ts';
 
 const MIB = 2 ** 20;

@@ -3,7 +3,7 @@
  * priority over runs, calls with a target go first, and the tasks of one priority take turns on the cores of their
  * domain.
  */
-import { EventClock } from '../../simulation/at-scale/event-clock.ts';
+import { EventClock } from '../../model/simulation/at-scale/event-clock.ts';
 import { settled } from '../../support/fake-clock.ts';
 import type { Call, CalledFunction, Traffic } from './call-scenarios.ts';
 import { occupancyAcross } from './contention.ts';

@@ -2,7 +2,7 @@
  * Simulates arriving runs under one policy in virtual time. A run's speed changes whenever its cache ways change, or
  * the set of runs that share them.
  */
-import { EventClock } from '../../simulation/at-scale/event-clock.ts';
+import { EventClock } from '../../model/simulation/at-scale/event-clock.ts';
 import { settled } from '../../support/fake-clock.ts';
 import { slowdownsIn } from './contention.ts';
 import type { Job, Server } from './scenarios.ts';

@@ -8,7 +8,7 @@ import { PartitionManager } from '../../../node/llc/partitions/manager.ts';
 import type { Partitions } from '../../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import type { Topology } from '../../../node/llc/types.ts';
-import { SimulatedProcesses } from '../../resctrl/simulated-machine.ts';
+import { SimulatedProcesses } from '../../external/resctrl/simulated-machine.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { CLOSIDS, type Server, socketOf } from './scenarios.ts';
 

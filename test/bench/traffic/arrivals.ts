@@ -1,5 +1,5 @@
 /** Seeded schedules of calls. The same seed gives the same calls to every build. */
-import type { Prng } from '../../simulation/prng.ts';
+import type { Prng } from '../../model/simulation/prng.ts';
 import type { Arrival } from './calls.ts';
 
 type Request = Omit<Arrival, 'atMs'>;

@@ -3,7 +3,7 @@
  * s, and the others compute for 2 to 10 ms. Every five seconds, a random function gets 10 to 30 calls at once.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Prng, prng } from '../../simulation/prng.ts';
+import { type Prng, prng } from '../../model/simulation/prng.ts';
 import { AS_SHIPPED, TestCluster } from '../../support/daemon-process.ts';
 import { quantile } from '../statistics.ts';
 import { byTime, poisson } from './arrivals.ts';

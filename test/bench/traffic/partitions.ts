@@ -4,7 +4,7 @@
  * resctrl.
  */
 import assert from 'node:assert/strict';
-import { prng } from '../../simulation/prng.ts';
+import { prng } from '../../model/simulation/prng.ts';
 import { findProgram } from '../peers/tools.ts';
 import { periodic } from './arrivals.ts';
 import { call, isServed, type Outcome, type ReportedCache, repeatFor, replay, tally } from './calls.ts';

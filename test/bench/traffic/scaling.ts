@@ -1,7 +1,7 @@
 /** Scenarios on one node that test how many processes a function gets. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { prng } from '../../simulation/prng.ts';
+import { prng } from '../../model/simulation/prng.ts';
 import { periodic } from './arrivals.ts';
 import { call, countProcesses, isServed, latencyAt, repeatFor, replay, tally } from './calls.ts';
 import { figure, NONE, type Scenario, scaled } from './scenario.ts';

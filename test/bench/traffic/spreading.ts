@@ -3,7 +3,7 @@
  * enter at the first node, in an open loop.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { prng } from '../../simulation/prng.ts';
+import { prng } from '../../model/simulation/prng.ts';
 import { AS_SHIPPED, type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { byTime, poisson } from './arrivals.ts';
 import { type Arrival, countProcesses, isServed, latencyAt, type Outcome, replay, tally } from './calls.ts';

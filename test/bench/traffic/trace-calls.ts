@@ -1,5 +1,5 @@
 /** Turns the minutes of a trace into seeded calls, and computes each function's slowdown. Pure. */
-import type { Prng } from '../../simulation/prng.ts';
+import type { Prng } from '../../model/simulation/prng.ts';
 import { byTime } from './arrivals.ts';
 import type { Arrival } from './calls.ts';
 import type { TracedFunction } from './trace-file.ts';

@@ -13,7 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import pMap from 'p-map';
 import { readInteger } from '../../../protocols/input/number.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { prng } from '../../simulation/prng.ts';
+import { prng } from '../../model/simulation/prng.ts';
 import { AS_SHIPPED, TestCluster } from '../../support/daemon-process.ts';
 import { quantile } from '../statistics.ts';
 import { countProcesses, isServed, replay, tally } from './calls.ts';

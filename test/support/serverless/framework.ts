@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { scratch } from '../../builders/directories.ts';
+import { scratch } from '../builders/directories.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: the framework's schema and templates have no types here.
 export type Json = any;

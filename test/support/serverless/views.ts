@@ -9,8 +9,8 @@ import { readProject } from '../../../cli/projects/read-project.ts';
 import { MANIFEST } from '../../../cli/projects/reading/patterns.ts';
 import { projectTree } from '../../../cli/projects/reading/project-tree.ts';
 import { LAYERS_DIRECTORY } from '../../../protocols/schema/function.ts';
-import { scratch } from '../../builders/directories.ts';
-import { contentsOf, type Files } from '../../unit/projects/on-disk.ts';
+import { contentsOf, type Files } from '../../unit/cli/projects/on-disk.ts';
+import { scratch } from '../builders/directories.ts';
 import type { Flags, Json } from './framework.ts';
 
 const sorted = (items: readonly unknown[]): string[] => items.map((item) => JSON.stringify(item)).sort();

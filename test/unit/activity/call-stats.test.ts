@@ -12,7 +12,7 @@ import {
   INTERVAL_MS as STEP,
 } from '../../../protocols/schema/function-activity.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 
 const f = { ...handlerTask('f'), settings: { maxSlowdown: 1.1 } };
 const KEY = keyOfFunction(f);

@@ -15,7 +15,7 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import type { Task } from '../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
 import { decode, encode } from '../../../protocols/wire/codec.ts';
-import { memberOf, peerId } from '../../builders/entities.ts';
+import { memberOf, peerId } from '../../support/builders/entities.ts';
 import { assignment, spec, stateWithTask, TASK } from '../state/fixtures.ts';
 
 const SHARED: CallCache = { class: 'shared', ways: 10, mask: 0xffc0, enforcement: 'shared' };

@@ -13,7 +13,7 @@ import {
   type NodeLog,
 } from '../../../protocols/schema/function-activity.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { memberOf, peerId } from '../../builders/entities.ts';
+import { memberOf, peerId } from '../../support/builders/entities.ts';
 import { stateWithTask, TASK } from '../state/fixtures.ts';
 
 const entry = (sequence: number, more = {}) =>

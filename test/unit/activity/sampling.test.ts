@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { CallSampler } from '../../../node/worker/functions/sampling/call-sampler.ts';
 import { type Observation, splitHandlerTime } from '../../../node/worker/functions/sampling/handler-time.ts';
 import { Measurement } from '../../../node/worker/functions/sampling/measurement.ts';
-import { threadTimes } from '../../builders/thread-times.ts';
+import { threadTimes } from '../../support/builders/thread-times.ts';
 
 /** Draws calls after the given gaps, and returns the weights: 0 for a call that is not sampled. */
 function draws(calls: number, gapMs: (at: number) => number, taskOf = (_at: number) => 'f', threads = 1) {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { durationAt, slowdownsOf, traceArrivals } from '../../bench/traffic/trace-calls.ts';
 import { readTrace } from '../../bench/traffic/trace-file.ts';
-import { prng } from '../../simulation/prng.ts';
+import { prng } from '../../model/simulation/prng.ts';
 
 const TRACE = `function,trigger,ms_p0,ms_p50,ms_p100,calls_minute_9,calls_minute_10
 f0,timer,0,10,1010,2,1

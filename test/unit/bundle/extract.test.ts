@@ -7,8 +7,8 @@ import { gzipSync } from 'node:zlib';
 import { packTar, type TarEntry } from 'modern-tar';
 import { extract } from '../../../node/bundle/extract.ts';
 import { openBundleFiles } from '../../../node/bundle/files.ts';
-import { storedZip } from '../../builders/archives.ts';
-import { directoryWith } from '../../builders/directories.ts';
+import { storedZip } from '../../support/builders/archives.ts';
+import { directoryWith } from '../../support/builders/directories.ts';
 
 const file = (name: string, body: string, more = {}): TarEntry => ({
   header: { name, size: body.length, ...more },

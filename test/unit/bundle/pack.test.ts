@@ -5,7 +5,7 @@ import { describe, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { unpackTar } from 'modern-tar';
 import { packDirectory } from '../../../node/bundle/pack.ts';
-import { directoryWith } from '../../builders/directories.ts';
+import { directoryWith } from '../../support/builders/directories.ts';
 
 async function pack(directory: string, onProgress?: () => void) {
   const target = join(directory, 'bundle.tgz');

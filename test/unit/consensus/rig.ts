@@ -6,7 +6,7 @@ import type { ConsensusOptions } from '../../../node/consensus/options.ts';
 import type { SnapshotChunk } from '../../../node/consensus/snapshotter.ts';
 import type { NodeId, Restoration, StateMachine } from '../../../node/consensus/types.ts';
 import type { Random } from '../../../node/lib/ports.ts';
-import { prng } from '../../simulation/prng.ts';
+import { prng } from '../../model/simulation/prng.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { MemoryLogStore } from '../../support/memory-log-store.ts';
 import { silentLogger } from '../../support/silent-logger.ts';

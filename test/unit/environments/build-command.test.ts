@@ -8,7 +8,7 @@ import { developmentRequirements } from '../../../node/environments/command/pyth
 import { commandVariables } from '../../../node/environments/command/shell.ts';
 import { addToolchainSettings, missingToolchain } from '../../../node/environments/command/toolchains.ts';
 import { OperatorSettings } from '../../../node/environments/settings.ts';
-import { directoryWith } from '../../builders/directories.ts';
+import { directoryWith } from '../../support/builders/directories.ts';
 
 test("a build command gets the operator's toolchains and mirrors, and no other settings", (t) => {
   const HOME = directoryWith(t, {

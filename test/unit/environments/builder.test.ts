@@ -6,7 +6,7 @@ import { parse } from 'smol-toml';
 import { openBuilder } from '../../../node/environments/builder.ts';
 import { type InstallerSettings, SETTINGS_VARIABLE } from '../../../node/environments/job.ts';
 import type { Runtime } from '../../../protocols/schema/function.ts';
-import { directoryWith, type FileContents } from '../../builders/directories.ts';
+import { directoryWith, type FileContents } from '../../support/builders/directories.ts';
 
 async function commandFor(
   t: TestContext,

@@ -1,7 +1,7 @@
 /** Detects dependencies in a bundle that is held in memory. */
 import type { BundleFiles } from '../../../node/bundle/types.ts';
 import { detectDependencies } from '../../../node/environments/detect.ts';
-import type { FileContents } from '../../builders/directories.ts';
+import type { FileContents } from '../../support/builders/directories.ts';
 
 export const bundleOf = (contents: FileContents): BundleFiles => ({
   paths: Object.keys(contents),

@@ -8,7 +8,7 @@ import { memberTest } from '../../../node/manifests/members.ts';
 import { readPythonDeclaration } from '../../../node/manifests/python/declaration.ts';
 import { poetryClauses } from '../../../node/manifests/python/formats/poetry.ts';
 import { warningsIn } from '../../../node/master/functions/build-warnings.ts';
-import { directoryWith, type FileContents } from '../../builders/directories.ts';
+import { directoryWith, type FileContents } from '../../support/builders/directories.ts';
 import { bundleOf, detect } from './detection.ts';
 
 const json = JSON.stringify;

@@ -10,7 +10,7 @@ import { Dialer } from '../../../node/environments/proxy/dialer.ts';
 import { PROBLEMS_PATH } from '../../../node/environments/proxy/relay-address.ts';
 import { BuildProxy } from '../../../node/environments/proxy/server.ts';
 import { DialRules } from '../../../node/net/dial-rules.ts';
-import { directoryWith } from '../../builders/directories.ts';
+import { directoryWith } from '../../support/builders/directories.ts';
 
 /**
  * Starts a build proxy that uses `upstream`, and returns a client function. The client returns the response status and

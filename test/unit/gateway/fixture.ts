@@ -12,7 +12,7 @@ import type { Invoker } from '../../../node/invoke/types.ts';
 import { TimerScope } from '../../../node/mesh/timer-scope.ts';
 import { systemRandom as random, systemClock } from '../../../node/os/adapters.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
 import { FakeBackend } from '../rest/fake-backend.ts';
 import { startRest, until } from '../rest/harness.ts';

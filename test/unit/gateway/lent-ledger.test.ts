@@ -7,7 +7,7 @@ import { PausedTime } from '../../../node/lib/paused-time.ts';
 import { CEILING_MS, LOAN_WAIT_MS, SiteLoans } from '../../../node/worker/functions/site-loans.ts';
 import type { Borrower, Loan, LoanUse } from '../../../node/worker/functions/types.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 
 const cache = { class: 'shared', ways: 16, mask: null, enforcement: 'unenforced' } as const;

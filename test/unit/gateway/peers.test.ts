@@ -16,7 +16,7 @@ import { systemClock } from '../../../node/os/adapters.ts';
 import { HANDSHAKE_MS } from '../../../protocols/call-link/index.ts';
 import { type Call, type CallResult, NODE_LOST, notStarted } from '../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { until } from '../rest/harness.ts';
 import { assignment } from '../state/fixtures.ts';

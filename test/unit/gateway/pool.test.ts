@@ -15,7 +15,7 @@ import type { FromGateway, ToGateway } from '../../../node/gateway/messages.ts';
 import { ConnectionShares } from '../../../node/http/connection-shares.ts';
 import { restDefaults } from '../../../node/http/options.ts';
 import type { Borrower } from '../../../node/worker/functions/types.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
 

@@ -6,7 +6,7 @@ import { createRemoteControl } from '../../../node/gateway/child/remote-control.
 import { COALESCING } from '../../../node/gateway/child/remote-retries.ts';
 import type { Lease } from '../../../node/gateway/messages.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 async function setUp() {

@@ -7,7 +7,7 @@ import { obtainPass } from '../../../node/gateway/peers/link-passes.ts';
 import { ApiError } from '../../../node/http/errors.ts';
 import type { Call } from '../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 
 const CALL = { requestId: 'r', event: Buffer.from('1') };

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { missingImages } from '../../../node/recovery/missing-images.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 
 test('a backup lacks the image of a version unless it has every layer, and staged versions do not count', () => {
   const layersOf = (names: string) => [...names].map((sha256) => ({ sha256, diffId: sha256, size: 1 }));

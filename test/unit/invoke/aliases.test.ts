@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { drawVersion, Resolver } from '../../../node/invoke/resolver.ts';
 import type { Alias } from '../../../protocols/schema/alias.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { aliasOf } from '../../builders/entities.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { aliasOf } from '../../support/builders/entities.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { stateWithTask } from '../state/fixtures.ts';
 import { cluster } from './fixture.ts';
 

@@ -7,7 +7,7 @@ import { RecentCalls } from '../../../node/invoke/recent-calls.ts';
 import type { Instance } from '../../../protocols/schema/instance.ts';
 import type { CallResult } from '../../../protocols/schema/invocation.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { assignment } from '../state/fixtures.ts';
 
 const REFUSED: CallResult = { type: 'not-started', message: '' };

@@ -17,7 +17,7 @@ import { processesOf } from '../../../protocols/schema/instance.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { lineageOf, NO_LIMITS, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { dispatchOf } from '../../builders/entities.ts';
+import { dispatchOf } from '../../support/builders/entities.ts';
 import { FakeResident } from '../../support/fake-resident.ts';
 import { invokeByName } from '../../support/invoke-by-name.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';

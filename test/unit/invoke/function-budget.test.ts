@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { FunctionBudget } from '../../../node/master/instances/function-budget.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 test("a guarantee is sized for the block's own cache, and needs a curve where nothing is partitioned", () => {

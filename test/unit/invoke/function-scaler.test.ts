@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { FunctionScaler } from '../../../node/master/instances/function-scaler.ts';
 import { NodeConditions } from '../../../node/master/instances/node-conditions.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { masterRig } from './master-rig.ts';
 
 /** A scaler of its own for a function that has a block if it was called. */

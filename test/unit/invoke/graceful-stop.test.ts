@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HandlerProcess } from '../../../node/worker/handlers/handler-process.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../builders/entities.ts';
+import { dispatchOf } from '../../support/builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { FakeResident } from '../../support/fake-resident.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PEAK_MS, PeakSize } from '../../../node/master/instances/block-ways.ts';
 import { fenceOf } from '../../../protocols/schema/instance.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { assignment, spec } from '../state/fixtures.ts';
 import { masterRig } from './master-rig.ts';
 

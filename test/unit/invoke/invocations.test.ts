@@ -8,7 +8,7 @@ import { Invocations, LEASE_MS } from '../../../node/invoke/invocations.ts';
 import type { FinishedCall } from '../../../node/invoke/types.ts';
 import type { Call } from '../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
 import { NODE_A } from '../master/runs/scheduling-fixture.ts';

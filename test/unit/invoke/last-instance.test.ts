@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../../../protocols/schema/function.ts';
 import { toSettings } from '../../../protocols/schema/function-config.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { NODE_A } from '../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { InstanceLedger } from '../../../node/master/instances/ledger.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { masterRig } from './master-rig.ts';
 
 /** A ledger of a new master, which has inherited one block. */

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { CEILING_MS, LOAN_WAIT_MS } from '../../../node/worker/functions/site-loans.ts';
 import type { LoanEnd } from '../../../node/worker/functions/types.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { NODE_A, NODE_B } from '../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';
 

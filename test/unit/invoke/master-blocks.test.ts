@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BATCH_MS } from '../../../node/master/instances/call-evidence.ts';
 import { fenceOf } from '../../../protocols/schema/instance.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { settled } from '../../support/fake-clock.ts';
 import { notice } from '../master/runs/scheduling-fixture.ts';
 import { masterRig } from './master-rig.ts';

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { masterRig } from './master-rig.ts';
 
 const reserving = (name: string, more = {}) => ({ ...handlerTask(name), needs: { cpus: 1 }, ...more });

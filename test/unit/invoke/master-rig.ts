@@ -13,7 +13,7 @@ import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { NO_LIMITS, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { profileOf } from '../../builders/entities.ts';
+import { profileOf } from '../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
 import { spec, stateWithTask } from '../state/fixtures.ts';

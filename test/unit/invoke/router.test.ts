@@ -11,7 +11,7 @@ import {
   type Shortage,
 } from '../../../protocols/schema/instance.ts';
 import type { CallResult } from '../../../protocols/schema/invocation.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { assignment, spec, stateWithTask } from '../state/fixtures.ts';
 

@@ -9,7 +9,7 @@ import { CallQueue, MAX_QUEUED_BYTES, MAX_QUEUED_CALLS } from '../../../node/lib
 import { keyOfFunction } from '../../../node/state/task-versions.ts';
 import { NODE_LOST } from '../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { NODE_A, NODE_B } from '../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';

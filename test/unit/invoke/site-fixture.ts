@@ -8,7 +8,7 @@ import { CallSampler } from '../../../node/worker/functions/sampling/call-sample
 import type { LogChunk } from '../../../node/worker/functions/types.ts';
 import { ProcessPool } from '../../../node/worker/handlers/process-pool.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../builders/entities.ts';
+import { dispatchOf } from '../../support/builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { FakeResident } from '../../support/fake-resident.ts';
 import { FakeExecutor } from '../worker/fakes.ts';

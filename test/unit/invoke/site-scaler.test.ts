@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { processesToStart, type Situation } from '../../../node/worker/functions/local-scaling.ts';
 import { SiteScaler } from '../../../node/worker/functions/site-scaler.ts';
 import type { Budget } from '../../../node/worker/functions/types.ts';
-import { dispatchOf } from '../../builders/entities.ts';
+import { dispatchOf } from '../../support/builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 const WAITING = { cpuShare: 0.01, callMs: 100, startMs: 100, startShare: 1 };

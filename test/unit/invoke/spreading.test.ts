@@ -7,7 +7,7 @@ import { blocksToMove, couldAbsorb, isClearlyBusier } from '../../../node/master
 import { Loads } from '../../../node/master/instances/loads.ts';
 import { MAX_SPREAD_PER_NODE, rebalance } from '../../../node/master/instances/rebalance.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { NODE_A, NODE_B } from '../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';
 import { masterRig } from './master-rig.ts';

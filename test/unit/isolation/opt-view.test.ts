@@ -3,7 +3,7 @@ import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { optMounts } from '../../../node/worker/isolation/opt-view.ts';
-import { directoryWith } from '../../builders/directories.ts';
+import { directoryWith } from '../../support/builders/directories.ts';
 
 test("layers are mounted around the node's own paths under /opt, or not at all", (t) => {
   const source = directoryWith(t, { bootstrap: '', 'java/lib/a.jar': '', 'python/a.py': '' });

@@ -5,7 +5,7 @@ import type { Isolator } from '../../../node/worker/isolation/isolator.ts';
 import { type ProbeContext, probeIsolation, probeLacks } from '../../../node/worker/isolation/probe.ts';
 import type { RunAccess, UidLease } from '../../../node/worker/isolation/types.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { scratch } from '../../builders/directories.ts';
+import { scratch } from '../../support/builders/directories.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
 const WORKS = succeed(undefined);

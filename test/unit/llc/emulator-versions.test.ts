@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { KernelVersion } from '../../../node/llc/emulator/versions.ts';
-import { refusal } from '../../resctrl/fixture.ts';
-import { emulate, SimulatedProcesses } from '../../resctrl/simulated-machine.ts';
+import { refusal } from '../../external/resctrl/fixture.ts';
+import { emulate, SimulatedProcesses } from '../../external/resctrl/simulated-machine.ts';
 import { Rig, take } from './partitions-rig.ts';
 
 const open = (kernel: KernelVersion, processes = new SimulatedProcesses()) =>

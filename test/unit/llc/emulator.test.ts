@@ -10,8 +10,8 @@ import { machineLike } from '../../../node/llc/emulator/machine.ts';
 import { fileMemory } from '../../../node/llc/emulator/memory.ts';
 import type { ThreadInfo } from '../../../node/llc/emulator/processes.ts';
 import { fullMask, isContiguous, lowestRun, popCount } from '../../../node/llc/masks.ts';
-import { refusal } from '../../resctrl/fixture.ts';
-import { emulate, groupsOf, SimulatedProcesses } from '../../resctrl/simulated-machine.ts';
+import { refusal } from '../../external/resctrl/fixture.ts';
+import { emulate, groupsOf, SimulatedProcesses } from '../../external/resctrl/simulated-machine.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 const twoDomains = [

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { listFamilies } from '../../../node/llc/emulator/processes.ts';
 import { readProcess } from '../../../node/os/procfs.ts';
-import { spawnProcess } from '../../resctrl/processes.ts';
+import { spawnProcess } from '../../external/resctrl/processes.ts';
 
 test('a process family consists of a process and all its descendants', async () => {
   const [first, second] = [await spawnProcess(), await spawnProcess()];

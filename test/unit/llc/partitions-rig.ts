@@ -14,7 +14,7 @@ import type {
 import type { ResctrlFs } from '../../../node/llc/resctrl/port.ts';
 import { parseSchemata } from '../../../node/llc/resctrl/schemata.ts';
 import type { Topology } from '../../../node/llc/types.ts';
-import { SimulatedProcesses } from '../../resctrl/simulated-machine.ts';
+import { SimulatedProcesses } from '../../external/resctrl/simulated-machine.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 
 export interface RigOptions {

@@ -1,10 +1,10 @@
-/** Runs the conformance suite in test/resctrl on several kinds of emulated machine. */
+/** Runs the conformance suite in test/external/resctrl on several kinds of emulated machine. */
 import type { EmulatorOptions } from '../../../node/llc/emulator/emulator.ts';
 import { ProcProcesses } from '../../../node/llc/emulator/processes.ts';
-import { describeResctrl } from '../../resctrl/conformance.ts';
-import type { Subject } from '../../resctrl/fixture.ts';
-import { spawnProcess } from '../../resctrl/processes.ts';
-import { emulate, SimulatedProcesses } from '../../resctrl/simulated-machine.ts';
+import { describeResctrl } from '../../external/resctrl/conformance.ts';
+import type { Subject } from '../../external/resctrl/fixture.ts';
+import { spawnProcess } from '../../external/resctrl/processes.ts';
+import { emulate, SimulatedProcesses } from '../../external/resctrl/simulated-machine.ts';
 
 const KIB = 1024;
 const twoSockets = [

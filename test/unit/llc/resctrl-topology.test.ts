@@ -5,8 +5,8 @@ import fc from 'fast-check';
 import { readOccupancy } from '../../../node/llc/resctrl/occupancy.ts';
 import { readResctrlTopology } from '../../../node/llc/resctrl/resctrl-topology.ts';
 import { formatSchemata, parseSchemata, parseSizes } from '../../../node/llc/resctrl/schemata.ts';
-import { refusal } from '../../resctrl/fixture.ts';
-import { emulate } from '../../resctrl/simulated-machine.ts';
+import { refusal } from '../../external/resctrl/fixture.ts';
+import { emulate } from '../../external/resctrl/simulated-machine.ts';
 
 const MIB = 1024 * 1024;
 const amd = {

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { Replay } from '../../resctrl/replay.ts';
-import { parseTranscript } from '../../resctrl/transcript.ts';
+import { Replay } from '../../external/resctrl/replay.ts';
+import { parseTranscript } from '../../external/resctrl/transcript.ts';
 
-const FACTS = fileURLToPath(new URL('../../resctrl/transcripts/', import.meta.url));
+const FACTS = fileURLToPath(new URL('../../external/resctrl/transcripts/', import.meta.url));
 const NAMES = [
   ...['intel.txt', 'intel-shareable-4-closids.txt', 'amd.txt', 'cdp.txt'],
   ...['6.1-amd-4ccx', '6.1-intel-mba', '6.12-amd', '6.12-intel', '6.12-intel-cdp'].map(

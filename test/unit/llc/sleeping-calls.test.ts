@@ -6,7 +6,7 @@ import { popCount } from '../../../node/llc/masks.ts';
 import { DomainLoads } from '../../../node/worker/functions/domain-loads.ts';
 import { SiteDomains } from '../../../node/worker/functions/site-domains.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
-import { dispatchOf } from '../../builders/entities.ts';
+import { dispatchOf } from '../../support/builders/entities.ts';
 import { settled } from '../../support/fake-clock.ts';
 import { SENSITIVE } from './classes-rig.ts';
 import { Rig, take } from './partitions-rig.ts';

@@ -13,7 +13,7 @@ import { type LogSelection, MAX_LOG_TEXT } from '../../../protocols/schema/funct
 import { NODE_LOST } from '../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { stateWithTask } from '../state/fixtures.ts';
 

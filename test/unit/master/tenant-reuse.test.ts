@@ -13,7 +13,7 @@ import { decodeRows } from '../../../node/state/snapshot.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
-import { peerId } from '../../builders/entities.ts';
+import { peerId } from '../../support/builders/entities.ts';
 import { finish, TASK } from '../state/fixtures.ts';
 import { setUp as withArchive } from '../store/history/rig.ts';
 import { setUp as withDeploys } from './functions/deploy-fixture.ts';

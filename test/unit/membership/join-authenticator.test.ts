@@ -6,7 +6,7 @@ import { describe, test } from 'node:test';
 import { JoinAuthenticator } from '../../../node/membership/join-authenticator.ts';
 import { JoinTokenWatch } from '../../../node/membership/join-token-watch.ts';
 import { joinKey, tokenId } from '../../../protocols/proof/token-keys.ts';
-import { joinTokenOf, memberOf, peerId } from '../../builders/entities.ts';
+import { joinTokenOf, memberOf, peerId } from '../../support/builders/entities.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';

@@ -19,7 +19,7 @@ import type {
   ShownProof,
 } from '../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { apiTokenOf, joinTokenOf, memberOf, newMemberOf, peerId } from '../../builders/entities.ts';
+import { apiTokenOf, joinTokenOf, memberOf, newMemberOf, peerId } from '../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { stateWithTask } from '../state/fixtures.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
-import { domainOf, noticeOf } from '../../builders/entities.ts';
+import { domainOf, noticeOf } from '../../support/builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 

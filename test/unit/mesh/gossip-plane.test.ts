@@ -10,7 +10,7 @@ import { PeerTable } from '../../../node/mesh/peer-table.ts';
 import { capacityTopic } from '../../../protocols/gossip/index.ts';
 import { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import { encode } from '../../../protocols/wire/codec.ts';
-import { noticeOf } from '../../builders/entities.ts';
+import { noticeOf } from '../../support/builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 

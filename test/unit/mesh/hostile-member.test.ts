@@ -11,7 +11,7 @@ import { ControlResponse } from '../../../protocols/schema/messages.ts';
 import { readMessage } from '../../../protocols/wire/codec.ts';
 import { StreamReader } from '../../../protocols/wire/reader.ts';
 import { writeFrame } from '../../../protocols/wire/writer.ts';
-import { dispatchOf, peerId } from '../../builders/entities.ts';
+import { dispatchOf, peerId } from '../../support/builders/entities.ts';
 import { Fleet } from './fleet.ts';
 
 const dispatch = dispatchOf();

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { chmodSync, statSync, symlinkSync } from 'node:fs';
 import { test } from 'node:test';
 import { makeDirectory } from '../../../node/os/make-directory.ts';
-import { scratch } from '../../builders/directories.ts';
+import { scratch } from '../../support/builders/directories.ts';
 
 test('concurrent callers create private directories, and leave an existing parent as it is', async () => {
   using root = scratch();

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { findOwnCgroup } from '../../../node/os/own-cgroup.ts';
-import { scratch } from '../../builders/directories.ts';
+import { scratch } from '../../support/builders/directories.ts';
 
 const mount = (root: string, point: string, type = 'cgroup2') =>
   `35 24 0:30 ${root} ${point} rw,nosuid shared:9 master:1 - ${type} none rw\n`;

@@ -4,7 +4,7 @@ import { type InterferenceEvidence, predictInterference } from '../../../predict
 import { medianInterval, pressureInterval, slowdownInterval } from '../../../predictor/intervals.ts';
 import { normalFrom, randomFrom } from '../../../predictor/random.ts';
 import type { Interference } from '../../../protocols/schema/interference.ts';
-import { BUSY, trialsOf } from '../../builders/interference.ts';
+import { BUSY, trialsOf } from '../../support/builders/interference.ts';
 
 const STEEP = [3, 2.5, 2, 1];
 const profile = (interference: Interference, inputSize = 100, measuredAtMs = 1) => ({

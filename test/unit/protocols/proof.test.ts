@@ -33,7 +33,7 @@ import {
 import { decode, encode, readMessage, sendMessage } from '../../../protocols/wire/codec.ts';
 import { StreamReader } from '../../../protocols/wire/reader.ts';
 import { frame, writeFrame } from '../../../protocols/wire/writer.ts';
-import { newMemberOf, peerId } from '../../builders/entities.ts';
+import { newMemberOf, peerId } from '../../support/builders/entities.ts';
 
 const [TOKEN, WRONG] = ['the join token of a cluster', 'another join token'];
 const BEARER = joinCredential(TOKEN);

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { type BackupFile, writeBackup } from '../../../node/recovery/backup-file.ts';
 import type { StateStore } from '../../../node/state/state-store.ts';
-import { memberOf, peerId } from '../../builders/entities.ts';
+import { memberOf, peerId } from '../../support/builders/entities.ts';
 import { assignment, spec, stateWithTask, TASK } from '../state/fixtures.ts';
 
 /** Blobs, as pairs of SHA-256 and content. */

@@ -10,7 +10,7 @@ import { systemRandom } from '../../../node/os/adapters.ts';
 import type { Authorizer } from '../../../protocols/schema/authorizer.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { newestFeatureOf } from '../../../protocols/schema/route-set.ts';
-import { aRoute, aRouteSet } from '../../builders/routes.ts';
+import { aRoute, aRouteSet } from '../../support/builders/routes.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { aTask } from './fixtures.ts';
 

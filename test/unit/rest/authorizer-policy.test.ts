@@ -5,7 +5,7 @@ import { allows, policyProblem, type Statement } from '../../../node/calls/autho
 import type { Authorizer } from '../../../protocols/schema/authorizer.ts';
 import { linearPattern } from '../../../protocols/schema/linear-pattern.ts';
 import { type Route, routeSetProblem } from '../../../protocols/schema/route-set.ts';
-import { aRoute } from '../../builders/routes.ts';
+import { aRoute } from '../../support/builders/routes.ts';
 
 const API = 'arn:aws:execute-api:local:000000000000:shop';
 const ARN = `${API}/Prod/GET/pets/1`;

@@ -15,7 +15,7 @@ import { resolveAliasHost } from '../../../node/rest/control/alias-url.ts';
 import { configuredHost } from '../../../node/rest/control/configured-url.ts';
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { aliasOf } from '../../builders/entities.ts';
+import { aliasOf } from '../../support/builders/entities.ts';
 
 function requestOf(
   url: string,

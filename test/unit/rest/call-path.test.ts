@@ -15,7 +15,7 @@ import type { Header } from '../../../protocols/schema/call-stream.ts';
 import type { Call } from '../../../protocols/schema/invocation.ts';
 import { MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 
 const TASK = handlerTask('f');

@@ -50,7 +50,7 @@ import type { QualifiedName, Tenant } from '../../../protocols/schema/tenant.ts'
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { AuditEntry, Scope } from '../../../protocols/schema/token.ts';
 import type { ClusterView, DriftView } from '../../../protocols/schema/views.ts';
-import { apiTokenOf, joinTokenOf } from '../../builders/entities.ts';
+import { apiTokenOf, joinTokenOf } from '../../support/builders/entities.ts';
 import { stateWithTask } from '../state/fixtures.ts';
 import { FakeInvoker } from './fake-invoker.ts';
 import {

@@ -7,7 +7,14 @@ import type { ModelVersion } from '../../../protocols/schema/model.ts';
 import type { Run, RunResult } from '../../../protocols/schema/run.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import type { MemberView } from '../../../protocols/schema/views.ts';
-import { memberOf, resultOf, scheduleOf, shareOf, specOf, webhookOf } from '../../builders/entities.ts';
+import {
+  memberOf,
+  resultOf,
+  scheduleOf,
+  shareOf,
+  specOf,
+  webhookOf,
+} from '../../support/builders/entities.ts';
 import { candidate } from '../state/fixtures.ts';
 
 export const SECRET_TOKEN = `fsa_${'5'.repeat(64)}`;

@@ -6,7 +6,7 @@ import { CHANGED, repeatIfChanged, writeIfNewest } from '../../../node/master/la
 import type { Propose } from '../../../node/master/propose.ts';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { stateWithTask } from '../state/fixtures.ts';
 
 test('an operation that is overtaken starts five times, and one that fails otherwise only once', async (t) => {

@@ -1,4 +1,4 @@
-/** The parsing of management requests. test/cluster/lambda-management.test.ts uses a real client. */
+/** The parsing of management requests. test/system/cluster/lambda-management.test.ts uses a real client. */
 
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';

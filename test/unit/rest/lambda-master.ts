@@ -12,7 +12,7 @@ import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { handlerTask } from '../../builders/handler-task.ts';
+import { handlerTask } from '../../support/builders/handler-task.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { stateWithTask } from '../state/fixtures.ts';
 import { FakeBackend } from './fake-backend.ts';

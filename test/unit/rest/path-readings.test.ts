@@ -6,7 +6,7 @@ import { resourceOf } from '../../../node/calls/authorizers/request.ts';
 import { destinationOf } from '../../../node/calls/urls/destination.ts';
 import { readingsOf } from '../../../node/calls/urls/path-readings.ts';
 import type { Route } from '../../../protocols/schema/route-set.ts';
-import { aRoute, aRouteSet } from '../../builders/routes.ts';
+import { aRoute, aRouteSet } from '../../support/builders/routes.ts';
 
 const FORMATS = ['1.0', '2.0'] as const;
 const TOKEN = { access: 'token' } as const;

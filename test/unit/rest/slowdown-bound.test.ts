@@ -6,7 +6,7 @@ import { drawExplanation, presentExplanation } from '../../../node/rest/schemas/
 import { presentRunDetail } from '../../../node/rest/schemas/run-detail.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
 import type { Enforcement, RunSpec } from '../../../protocols/schema/run.ts';
-import { resultOf, specOf } from '../../builders/entities.ts';
+import { resultOf, specOf } from '../../support/builders/entities.ts';
 import { anExplanation } from './fixtures.ts';
 
 const submitted = {

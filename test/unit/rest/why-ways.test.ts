@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { whyWays } from '../../../node/rest/why-ways.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
 import type { RunResult, RunSpec } from '../../../protocols/schema/run.ts';
-import { resultOf, specOf } from '../../builders/entities.ts';
+import { resultOf, specOf } from '../../support/builders/entities.ts';
 
 const choice = {
   needed: 8,

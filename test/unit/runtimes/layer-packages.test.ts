@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import Module from 'node:module';
 import { test } from 'node:test';
 import { importFromNodePath } from '../../../node/runtimes/javascript/layer-packages.ts';
-import { scratch } from '../../builders/directories.ts';
+import { scratch } from '../../support/builders/directories.ts';
 
 test('an import falls back to the first layer that has the package, but never mixes two copies of one', async (t) => {
   const modules = [

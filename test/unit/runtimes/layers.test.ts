@@ -7,7 +7,7 @@ import { packageDirectories, withLayerPaths } from '../../../node/runtimes/layer
 import { detectBootstrap } from '../../../node/runtimes/provided/detect.ts';
 import { lambdaLayersStep } from '../../../node/worker/workspace/lambda-layers.ts';
 import type { Plan } from '../../../node/worker/workspace/step.ts';
-import { directoryWith } from '../../builders/directories.ts';
+import { directoryWith } from '../../support/builders/directories.ts';
 import { bundleOf, detect } from '../environments/detection.ts';
 
 test("a layer's packages for the interpreter's version come first, and those for other versions last", () => {

@@ -1,4 +1,4 @@
-/** The stream that a JavaScript handler writes to. test/cluster/streaming.test.ts has real processes. */
+/** The stream that a JavaScript handler writes to. test/system/cluster/streaming.test.ts has real processes. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { Channel, ReceivedCall } from '../../../node/runtimes/javascript/channel.ts';

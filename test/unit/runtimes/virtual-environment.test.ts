@@ -5,7 +5,7 @@ import { javascript } from '../../../node/runtimes/javascript/runtime.ts';
 import { python } from '../../../node/runtimes/python/runtime.ts';
 import { virtualEnvironmentOf } from '../../../node/runtimes/python/virtual-environment.ts';
 import { writeEntries } from '../../../node/worker/workspace/virtual-environment.ts';
-import { scratch } from '../../builders/directories.ts';
+import { scratch } from '../../support/builders/directories.ts';
 
 const SITE = 'lib/python3.13/site-packages';
 const installed = { executable: '/venv/bin/python', platform: 'cpython-313-x86_64', version: '3.13.1' };

@@ -8,7 +8,7 @@ import { Scheduler } from '../../../node/scheduler/scheduler.ts';
 import { AllocatedWays, type Holder, holderOf } from '../../../node/state/allocated-ways.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
-import { domainOf, noticeOf, specOf } from '../../builders/entities.ts';
+import { domainOf, noticeOf, specOf } from '../../support/builders/entities.ts';
 
 const WAYS = 16;
 /** Each task's slowdown with 1, 2, … cache ways. */

@@ -21,7 +21,7 @@ import { AllocatedWays, type Holder, holderOf } from '../../../node/state/alloca
 import { createRun } from '../../../node/state/run-lifecycle.ts';
 import { StateStore } from '../../../node/state/state-store.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
-import { domainOf, noticeOf, shareOf, specOf } from '../../builders/entities.ts';
+import { domainOf, noticeOf, shareOf, specOf } from '../../support/builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { spec } from '../state/fixtures.ts';

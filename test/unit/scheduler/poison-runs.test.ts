@@ -10,7 +10,7 @@ import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
 import type { Mesh } from '../../../node/mesh/types.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { domainOf, memberOf, noticeOf, peerId } from '../../builders/entities.ts';
+import { domainOf, memberOf, noticeOf, peerId } from '../../support/builders/entities.ts';
 import { emptySecretService } from '../../support/empty-secret-service.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';

@@ -10,7 +10,7 @@ import { createRun } from '../../../node/state/run-lifecycle.ts';
 import { type FunctionKey, keyOfFunction } from '../../../node/state/task-versions.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import { NO_LIMITS, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { specOf } from '../../builders/entities.ts';
+import { specOf } from '../../support/builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 const TENANTS = ['a', 'b', 'c'];

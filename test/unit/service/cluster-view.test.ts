@@ -5,7 +5,7 @@ import { emptyStatus } from '../../../node/consensus/status-view.ts';
 import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
 import { viewCluster } from '../../../node/service/cluster-view.ts';
 import type { PeerView } from '../../../protocols/schema/views.ts';
-import { memberOf, noticeOf, peerId, shareOf } from '../../builders/entities.ts';
+import { memberOf, noticeOf, peerId, shareOf } from '../../support/builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { assignment, spec, stateWithTask } from '../state/fixtures.ts';

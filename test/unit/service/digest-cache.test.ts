@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DigestCache } from '../../../node/service/status/digest-cache.ts';
-import { peerId } from '../../builders/entities.ts';
+import { peerId } from '../../support/builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 const [MASTER, OTHER] = ['master', 'other'].map(peerId) as [string, string];

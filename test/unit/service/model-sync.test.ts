@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ModelSync } from '../../../node/service/sync/model-sync.ts';
-import { profileOf } from '../../builders/entities.ts';
+import { profileOf } from '../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { FakeModelHost } from '../../support/fake-model-host.ts';
 import { silentLogger } from '../../support/silent-logger.ts';

@@ -8,7 +8,7 @@ import { Attempt, type LogLevel, RunId } from '../../../protocols/schema/fields.
 import { ControlRequest } from '../../../protocols/schema/messages.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { decode, encode } from '../../../protocols/wire/codec.ts';
-import { dispatchOf, peerId } from '../../builders/entities.ts';
+import { dispatchOf, peerId } from '../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 
 const [SELF, MASTER, LIAR] = ['self', 'master', 'liar'].map(peerId) as [string, string, string];

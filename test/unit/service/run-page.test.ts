@@ -4,7 +4,7 @@ import type { Cursor } from '../../../node/rest/schemas/pages.ts';
 import { pageOfRuns } from '../../../node/service/run-page.ts';
 import { createRun } from '../../../node/state/run-lifecycle.ts';
 import type { Run, RunState } from '../../../protocols/schema/run.ts';
-import { specOf } from '../../builders/entities.ts';
+import { specOf } from '../../support/builders/entities.ts';
 
 /** Pairs of runs share a creation millisecond, as the runs of a batch do. */
 const RUNS = Array.from({ length: 7 }, (_, index) =>

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { StateCheck } from '../../../node/service/status/state-check.ts';
 import type { ClusterDigest } from '../../../protocols/schema/capacity.ts';
-import { peerId } from '../../builders/entities.ts';
+import { peerId } from '../../support/builders/entities.ts';
 import { eventually } from '../../support/eventually.ts';
 import { spec, stateWithTask } from '../state/fixtures.ts';
 

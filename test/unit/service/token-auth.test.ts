@@ -7,7 +7,7 @@ import { issueAccessKey } from '../../../protocols/proof/access-keys.ts';
 import { apiTokenHash, tokenId } from '../../../protocols/proof/token-keys.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { apiTokenOf, joinTokenOf, memberOf, peerId } from '../../builders/entities.ts';
+import { apiTokenOf, joinTokenOf, memberOf, peerId } from '../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 
 const [SELF, PEER, WORKER] = [peerId('self'), peerId('peer'), peerId('worker')];

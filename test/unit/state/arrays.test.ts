@@ -8,7 +8,7 @@ import { createRun } from '../../../node/state/run-lifecycle.ts';
 import { StateStore } from '../../../node/state/state-store.ts';
 import type { ArrayCommand, ArraySpec } from '../../../protocols/schema/array.ts';
 import type { RunState } from '../../../protocols/schema/run.ts';
-import { specOf } from '../../builders/entities.ts';
+import { specOf } from '../../support/builders/entities.ts';
 
 const digest = 'a'.repeat(64);
 const target = { arrayId: 'a', atMs: 10 };

@@ -3,7 +3,7 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import { parseTarget } from '../../../protocols/schema/domain.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
-import { aRoute, aRouteSet } from '../../builders/routes.ts';
+import { aRoute, aRouteSet } from '../../support/builders/routes.ts';
 import { stateWithTask, TASK } from './fixtures.ts';
 
 export function domainState(level = 5) {

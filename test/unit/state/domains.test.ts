@@ -4,8 +4,8 @@ import { labelOf } from '../../../node/master/functions/domain-targets.ts';
 import { StateStore } from '../../../node/state/state-store.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { MAX_DOMAINS_PER_TENANT, MAX_GRANTS_PER_TENANT } from '../../../protocols/schema/domain.ts';
-import { aliasOf } from '../../builders/entities.ts';
-import { aRoute, aRouteSet } from '../../builders/routes.ts';
+import { aliasOf } from '../../support/builders/entities.ts';
+import { aRoute, aRouteSet } from '../../support/builders/routes.ts';
 import { domainState } from './domain-fixtures.ts';
 
 test('a grant needs feature level 5 and a tenant, and overlaps no grant of another tenant', () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { memberOf, peerId } from '../../builders/entities.ts';
+import { memberOf, peerId } from '../../support/builders/entities.ts';
 import { stateWithTask } from './fixtures.ts';
 
 test('a member stays drained until it is undrained or removed', () => {

@@ -4,7 +4,7 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import type { ModelVersion } from '../../../protocols/schema/model.ts';
 import type { Assignment, RunResult, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { resultOf, specOf } from '../../builders/entities.ts';
+import { resultOf, specOf } from '../../support/builders/entities.ts';
 
 export const TASK: Task = {
   id: 'task-1',

@@ -7,7 +7,7 @@ import { StateStore } from '../../../node/state/state-store.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import type { LambdaResource, LambdaVersion } from '../../../protocols/schema/lambda.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { aliasOf } from '../../builders/entities.ts';
+import { aliasOf } from '../../support/builders/entities.ts';
 import { TASK } from './fixtures.ts';
 
 const deployment = {

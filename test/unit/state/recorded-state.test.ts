@@ -18,7 +18,7 @@ import {
   profileOf,
   scheduleOf,
   webhookOf,
-} from '../../builders/entities.ts';
+} from '../../support/builders/entities.ts';
 import { assignment, candidate, finish, LLC, spec, stateWithTask, TASK } from './fixtures.ts';
 
 const [a, b, c] = [peerId('a'), peerId('b'), peerId('c')];

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { StateStore } from '../../../node/state/state-store.ts';
 import type { RouteSet } from '../../../protocols/schema/route-set.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
-import { aRoute, aRouteSet } from '../../builders/routes.ts';
+import { aRoute, aRouteSet } from '../../support/builders/routes.ts';
 import { stateWithTask, TASK } from './fixtures.ts';
 
 function setUp(level = 4) {

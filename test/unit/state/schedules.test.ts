@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { occurrenceKey } from '../../../protocols/schema/schedule.ts';
-import { scheduleOf } from '../../builders/entities.ts';
+import { scheduleOf } from '../../support/builders/entities.ts';
 import { spec, stateWithTask } from './fixtures.ts';
 
 const SCHEDULE = scheduleOf('nightly', { createdAtMs: 100 });

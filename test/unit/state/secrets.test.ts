@@ -4,7 +4,7 @@ import { encode as encodeCbor } from 'cborg';
 import { hasSecrets } from '../../../node/state/inputs.ts';
 import { StateStore } from '../../../node/state/state-store.ts';
 import type { SealedSecret } from '../../../protocols/schema/secret.ts';
-import { memberOf, peerId } from '../../builders/entities.ts';
+import { memberOf, peerId } from '../../support/builders/entities.ts';
 import { assignment, finish, spec, stateWithTask, TASK } from './fixtures.ts';
 
 const [K1, K2] = ['1'.repeat(32), '2'.repeat(32)];

@@ -5,7 +5,7 @@ import { StateStore } from '../../../node/state/state-store.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { isPlaced, isTerminal, type RunSpec } from '../../../protocols/schema/run.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
-import { webhookOf } from '../../builders/entities.ts';
+import { webhookOf } from '../../support/builders/entities.ts';
 import { assignment, finish, LLC, spec, stateWithTask, TASK } from './fixtures.ts';
 
 const FIRST = assignment({ node: 'node-a', ways: 4, atMs: 1_000 });

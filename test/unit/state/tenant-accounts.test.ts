@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { TenantTable } from '../../../node/state/tenants.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
-import { resultOf } from '../../builders/entities.ts';
+import { resultOf } from '../../support/builders/entities.ts';
 import { assignment, spec, stateWithTask } from './fixtures.ts';
 
 const tenantNamed = (name: string) => ({ name, weight: 1, limits: NO_LIMITS, createdAtMs: 0 });

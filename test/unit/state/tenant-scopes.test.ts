@@ -11,7 +11,7 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import { MAX_PROJECTS_PER_TENANT } from '../../../protocols/schema/project.ts';
 import { MAX_ROUTE_SETS_PER_TENANT } from '../../../protocols/schema/route-set.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
-import { aliasOf, scheduleOf, webhookOf } from '../../builders/entities.ts';
+import { aliasOf, scheduleOf, webhookOf } from '../../support/builders/entities.ts';
 import { SETTINGS } from '../master/triggers/queue-fixture.ts';
 import { assignment, finish, spec, stateWithTask, TASK } from './fixtures.ts';
 

@@ -4,7 +4,7 @@ import { encode as encodeCbor } from 'cborg';
 import { KEPT_AUDIT_ENTRIES } from '../../../node/state/audit-trail.ts';
 import { encodeCommand } from '../../../node/state/commands.ts';
 import { tokenId } from '../../../protocols/proof/token-keys.ts';
-import { apiTokenOf, joinTokenOf, memberOf, peerId } from '../../builders/entities.ts';
+import { apiTokenOf, joinTokenOf, memberOf, peerId } from '../../support/builders/entities.ts';
 import { stateWithTask } from './fixtures.ts';
 
 const [A, B] = [peerId('a'), peerId('b')];

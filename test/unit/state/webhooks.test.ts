@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { keyIdOf } from '../../../node/secrets/sealing.ts';
-import { webhookOf } from '../../builders/entities.ts';
+import { webhookOf } from '../../support/builders/entities.ts';
 import { assignment, finish, spec, stateWithTask, TASK } from './fixtures.ts';
 
 function setUp() {

@@ -8,7 +8,7 @@ import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { systemRandom } from '../../../node/os/adapters.ts';
 import { BlobStore } from '../../../node/store/blobs/blob-store.ts';
-import { directoryWith } from '../../builders/directories.ts';
+import { directoryWith } from '../../support/builders/directories.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 

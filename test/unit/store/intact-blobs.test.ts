@@ -7,7 +7,7 @@ import { type TestContext, test } from 'node:test';
 import { INLINE_HASH_BYTES } from '../../../node/store/blobs/blob-file.ts';
 import { HashError } from '../../../node/store/blobs/hash-pool.ts';
 import { IntactBlobs } from '../../../node/store/blobs/intact-blobs.ts';
-import { directoryWith } from '../../builders/directories.ts';
+import { directoryWith } from '../../support/builders/directories.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 

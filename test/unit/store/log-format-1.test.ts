@@ -8,7 +8,7 @@ import { loadIdentity } from '../../../node/membership/cluster-identity.ts';
 import { StateStore } from '../../../node/state/state-store.ts';
 import { openLevelLogStore } from '../../../node/store/level-log-store.ts';
 import { type Database, entryKey, LOG_END, LOG_PREFIX } from '../../../node/store/log-keys.ts';
-import { unpack } from '../../compat/fixture.ts';
+import { unpack } from '../../release/compat/fixture.ts';
 
 const openRaw = (directory: string): Database => new Level(directory, { valueEncoding: 'view' });
 

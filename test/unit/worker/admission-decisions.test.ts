@@ -8,7 +8,7 @@ import { Families } from '../../../node/worker/handlers/families.ts';
 import { LoadGate } from '../../../node/worker/handlers/load-gate.ts';
 import { ScarceResource } from '../../../node/worker/handlers/scarce-resource.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../builders/entities.ts';
+import { dispatchOf } from '../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 
 const MIB = 1024 ** 2;

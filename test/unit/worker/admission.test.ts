@@ -10,7 +10,7 @@ import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../../../protocols/schema/function.ts';
 import { configOf, toSettings } from '../../../protocols/schema/function-config.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../builders/entities.ts';
+import { dispatchOf } from '../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { FakeResident } from '../../support/fake-resident.ts';
 import { FakeExecutor } from './fakes.ts';

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { type AttemptContext, attemptReport } from '../../../node/worker/attempt-report.ts';
 import type { ProcessEnd } from '../../../node/worker/exec/executor.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
-import { dispatchOf } from '../../builders/entities.ts';
+import { dispatchOf } from '../../support/builders/entities.ts';
 
 const output = (text: string, truncated = false) => ({ bytes: Buffer.from(text), truncated });
 const KILLED = { exitStatus: 137, signal: 'SIGKILL', killed: true };

@@ -7,7 +7,7 @@ import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
 import { PLAIN } from '../../../node/worker/isolation/types.ts';
 import { Worker } from '../../../node/worker/worker.ts';
 import { fail } from '../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../builders/entities.ts';
+import { dispatchOf } from '../../support/builders/entities.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 
 /** The optional `range` is a range of uids, which gives each run its own user. */

@@ -1,4 +1,4 @@
-/** The order, window and cancellation of a handler's stream. test/cluster/streaming.test.ts has real processes. */
+/** The order, window and cancellation of a handler's stream. test/system/cluster/streaming.test.ts has real processes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StreamSignal } from '../../../node/runtimes/protocol.ts';

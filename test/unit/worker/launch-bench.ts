@@ -23,7 +23,7 @@ import { Worker } from '../../../node/worker/worker.ts';
 import type { FunctionServices } from '../../../node/worker/workspace/step.ts';
 import type { AttemptReport, Dispatch, StartedNotice } from '../../../protocols/schema/attempt.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../builders/entities.ts';
+import { dispatchOf } from '../../support/builders/entities.ts';
 import { LAUNCHER_PATH } from '../../support/launcher.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 

@@ -4,7 +4,7 @@ import { mock, test } from 'node:test';
 import { openBundleFiles } from '../../../node/bundle/files.ts';
 import { withLayerCopies } from '../../../node/worker/workspace/layer-copies.ts';
 import { LAYERS_DIRECTORY, type LayerCopies } from '../../../protocols/schema/function.ts';
-import { scratch } from '../../builders/directories.ts';
+import { scratch } from '../../support/builders/directories.ts';
 
 const SOURCE = { sha256: 'a', fileName: 'code.zip' };
 

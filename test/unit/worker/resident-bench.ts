@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import type { Budget, LogChunk, Site, Sites } from '../../../node/worker/functions/types.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { DEFAULT_SCALING, type Scaling } from '../../../protocols/schema/function.ts';
-import { dispatchOf } from '../../builders/entities.ts';
+import { dispatchOf } from '../../support/builders/entities.ts';
 import { functionBench } from './function-bench.ts';
 import type { LaunchBenchOptions } from './launch-bench.ts';
 

@@ -8,7 +8,7 @@ import { SiteSet } from '../../../node/worker/functions/site-set.ts';
 import { ProcessPool } from '../../../node/worker/handlers/process-pool.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../builders/entities.ts';
+import { dispatchOf } from '../../support/builders/entities.ts';
 import { settled } from '../../support/fake-clock.ts';
 import { FakeResident } from '../../support/fake-resident.ts';
 import { Rig } from '../llc/partitions-rig.ts';

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import type { ClassRequest, Occupant } from '../../../node/llc/classes/types.ts';
 import { DomainLoads } from '../../../node/worker/functions/domain-loads.ts';
 import { SiteDomains } from '../../../node/worker/functions/site-domains.ts';
-import { dispatchOf } from '../../builders/entities.ts';
+import { dispatchOf } from '../../support/builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 
 const DOMAINS = [0, 1, 2].map((id) => ({ id, cpus: [0, 1, 2, 3], ways: 12, wayBytes: 1 }));

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import type { LaunchSpec } from '../../../node/worker/exec/executor.ts';
 import type { NativeProcess } from '../../../node/worker/exec/native-driver.ts';
 import { WarmPool, type WarmPoolOptions } from '../../../node/worker/warm/warm-pool.ts';
-import { dispatchOf } from '../../builders/entities.ts';
+import { dispatchOf } from '../../support/builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { START_NOTICE_DELAY_MS } from '../../../node/worker/attempt.ts';
 import type { Delivery } from '../../../node/worker/outbox.ts';
-import { dispatchOf } from '../../builders/entities.ts';
+import { dispatchOf } from '../../support/builders/entities.ts';
 import { settled } from '../../support/fake-clock.ts';
 import { FAKE_ISOLATION, USAGE } from './fakes.ts';
 import { WorkerBench } from './worker-bench.ts';

@@ -20,7 +20,7 @@ import type {
   WorkspaceServices,
 } from '../../../node/worker/workspace/step.ts';
 import { virtualEnvironmentStep } from '../../../node/worker/workspace/virtual-environment.ts';
-import { scratch } from '../../builders/directories.ts';
+import { scratch } from '../../support/builders/directories.ts';
 
 const deployed = (handler: object | null, more = {}) => ({ deployment: { handler, revision: 3, ...more } });
 const HANDLER = deployed({ runtime: 'python', file: 'app/main.py' });

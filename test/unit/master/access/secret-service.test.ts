@@ -13,7 +13,7 @@ import { KeySync } from '../../../../node/service/sync/key-sync.ts';
 import type { ControlRequest } from '../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../../protocols/schema/secret.ts';
-import { joinTokenOf, memberOf, peerId, webhookOf } from '../../../builders/entities.ts';
+import { joinTokenOf, memberOf, peerId, webhookOf } from '../../../support/builders/entities.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';

@@ -11,7 +11,7 @@ import type { Command } from '../../../../protocols/schema/command.ts';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { MAX_LOGINS_PER_TENANT } from '../../../../protocols/schema/registry-login.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
-import { apiTokenOf, scheduleOf, webhookOf } from '../../../builders/entities.ts';
+import { apiTokenOf, scheduleOf, webhookOf } from '../../../support/builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { stateWithTask, TASK } from '../../state/fixtures.ts';
 

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { TenantService } from '../../../../node/master/access/tenant-service.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
-import { memberOf, peerId } from '../../../builders/entities.ts';
+import { memberOf, peerId } from '../../../support/builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { stateWithTask, TASK } from '../../state/fixtures.ts';
 

@@ -9,7 +9,7 @@ import { StateStore } from '../../../../node/state/state-store.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
-import { memberOf, noticeOf, peerId } from '../../../builders/entities.ts';
+import { memberOf, noticeOf, peerId } from '../../../support/builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../support/silent-logger.ts';
 import { stateWithTask } from '../../state/fixtures.ts';

@@ -11,7 +11,7 @@ import { MAX_MEMBERS } from '../../../../protocols/schema/fields.ts';
 import { NewMember } from '../../../../protocols/schema/member.ts';
 import type { ControlRequest, ShownProof } from '../../../../protocols/schema/messages.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
-import { joinTokenOf, memberOf, peerId, newMemberOf as row } from '../../../builders/entities.ts';
+import { joinTokenOf, memberOf, peerId, newMemberOf as row } from '../../../support/builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../support/silent-logger.ts';
 import { stateWithTask } from '../../state/fixtures.ts';

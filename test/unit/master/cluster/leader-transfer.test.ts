@@ -5,7 +5,7 @@ import type { ConsensusStatus, NodeId } from '../../../../node/consensus/types.t
 import { LeaderTransfer } from '../../../../node/master/cluster/leader-transfer.ts';
 import { NodeStatusCache } from '../../../../node/membership/node-status-cache.ts';
 import { fail } from '../../../../protocols/schema/outcome.ts';
-import { memberOf, noticeOf, peerId } from '../../../builders/entities.ts';
+import { memberOf, noticeOf, peerId } from '../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { stateWithTask } from '../../state/fixtures.ts';

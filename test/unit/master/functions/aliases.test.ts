@@ -9,9 +9,9 @@ import { StateStore } from '../../../../node/state/state-store.ts';
 import { MAX_ALIASES_PER_FUNCTION } from '../../../../protocols/schema/alias.ts';
 import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
-import { aliasOf } from '../../../builders/entities.ts';
-import { handlerTask } from '../../../builders/handler-task.ts';
-import { aRouteSet } from '../../../builders/routes.ts';
+import { aliasOf } from '../../../support/builders/entities.ts';
+import { handlerTask } from '../../../support/builders/handler-task.ts';
+import { aRouteSet } from '../../../support/builders/routes.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { spec, stateWithTask, TASK } from '../../state/fixtures.ts';
 

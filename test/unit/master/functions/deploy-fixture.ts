@@ -16,7 +16,7 @@ import { RunWatch } from '../../../../node/service/run-watch.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { configOf } from '../../../../protocols/schema/function-config.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
-import { noticeOf, peerId } from '../../../builders/entities.ts';
+import { noticeOf, peerId } from '../../../support/builders/entities.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { NO_IMAGES } from '../../../support/no-images.ts';

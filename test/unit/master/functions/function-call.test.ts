@@ -8,7 +8,7 @@ import { type CallRequest, prepareCall } from '../../../../node/master/functions
 import { predictedSize, profilesFor } from '../../../../node/master/functions/input-size.ts';
 import type { FunctionSettings } from '../../../../protocols/schema/function-settings.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
-import { profileOf } from '../../../builders/entities.ts';
+import { profileOf } from '../../../support/builders/entities.ts';
 import { assignment, finish, LLC, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const HANDLER = {

@@ -7,7 +7,7 @@ import { stageSpec } from '../../../../node/master/functions/stage-spec.ts';
 import { systemRandom } from '../../../../node/os/adapters.ts';
 import type { FunctionConfig } from '../../../../protocols/schema/function-config.ts';
 import { secretVariable } from '../../../../protocols/schema/secret.ts';
-import { memberOf } from '../../../builders/entities.ts';
+import { memberOf } from '../../../support/builders/entities.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { TASK } from '../../state/fixtures.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sandboxWarnings } from '../../../../node/master/functions/sandbox-warnings.ts';
-import { handlerTask } from '../../../builders/handler-task.ts';
+import { handlerTask } from '../../../support/builders/handler-task.ts';
 
 const sandboxLacks = { writableLayer: 'no overlay', privatePort: 'no ptrace' };
 const NODES = [

@@ -13,8 +13,8 @@ import type { Needs } from '../../../../protocols/schema/fields.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../../protocols/schema/secret.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
-import { storedZip } from '../../../builders/archives.ts';
-import { memberOf, peerId } from '../../../builders/entities.ts';
+import { storedZip } from '../../../support/builders/archives.ts';
+import { memberOf, peerId } from '../../../support/builders/entities.ts';
 import { aProfile } from '../../rest/fixtures.ts';
 import { stateWithTask } from '../../state/fixtures.ts';
 

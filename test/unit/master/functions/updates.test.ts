@@ -5,7 +5,7 @@ import type { UpdateRequest } from '../../../../node/master/functions/deploy-typ
 import { configOf, type SettingsPatch } from '../../../../protocols/schema/function-config.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { secretVariable } from '../../../../protocols/schema/secret.ts';
-import { aliasOf, profileOf } from '../../../builders/entities.ts';
+import { aliasOf, profileOf } from '../../../support/builders/entities.ts';
 import { setUp } from './deploy-fixture.ts';
 
 function atLevel4(t: TestContext) {

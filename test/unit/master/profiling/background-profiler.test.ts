@@ -8,7 +8,7 @@ import { RunWatch } from '../../../../node/service/run-watch.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Run, RunResult, RunSpec } from '../../../../protocols/schema/run.ts';
 import type { Profile } from '../../../../protocols/schema/task.ts';
-import { memberOf, noticeOf, peerId, resultOf } from '../../../builders/entities.ts';
+import { memberOf, noticeOf, peerId, resultOf } from '../../../support/builders/entities.ts';
 import { CurveFitHost } from '../../../support/curve-fit-host.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';

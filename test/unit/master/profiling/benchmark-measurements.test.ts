@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Measure } from '../../../../protocols/schema/task.ts';
-import { memberOf, peerId } from '../../../builders/entities.ts';
+import { memberOf, peerId } from '../../../support/builders/entities.ts';
 import { TASK } from '../../state/fixtures.ts';
 import { Bench, CACHEGRIND, DOMAIN, message, type RunOutcome, withCurve } from './benchmark-fixture.ts';
 

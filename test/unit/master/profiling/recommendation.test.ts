@@ -6,8 +6,8 @@ import type { Prediction } from '../../../../predictor/types.ts';
 import { DEFAULT_SCALING } from '../../../../protocols/schema/function.ts';
 import type { Interference } from '../../../../protocols/schema/interference.ts';
 import type { ProfilerName } from '../../../../protocols/schema/task.ts';
-import { profileOf } from '../../../builders/entities.ts';
-import { BUSY, trialsOf } from '../../../builders/interference.ts';
+import { profileOf } from '../../../support/builders/entities.ts';
+import { BUSY, trialsOf } from '../../../support/builders/interference.ts';
 
 const handler = { runtime: 'python', file: 'app.py', name: 'handler' } as const;
 const TASK = { name: 'f', deployment: { handler, dependencies: null } };

@@ -4,7 +4,7 @@ import { withCpuShare } from '../../../../node/master/runs/cpu-share.ts';
 import { requireOptions } from '../../../../node/master/runs/option-checks.ts';
 import { reservedCpus } from '../../../../node/state/cpus.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
-import { handlerTask } from '../../../builders/handler-task.ts';
+import { handlerTask } from '../../../support/builders/handler-task.ts';
 import { finish, spec, TASK } from '../../state/fixtures.ts';
 import { NODE_A, notice, setUp } from './scheduling-fixture.ts';
 

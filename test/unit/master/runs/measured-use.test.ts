@@ -5,7 +5,7 @@ import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
 import type { FunctionUse } from '../../../../protocols/schema/instance.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
-import { handlerTask } from '../../../builders/handler-task.ts';
+import { handlerTask } from '../../../support/builders/handler-task.ts';
 import { finish, spec, TASK } from '../../state/fixtures.ts';
 import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { nodeReason } from '../../../../node/scheduler/explanation-text.ts';
 import { isPlaced, type RunSpec } from '../../../../protocols/schema/run.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
-import { handlerTask } from '../../../builders/handler-task.ts';
+import { handlerTask } from '../../../support/builders/handler-task.ts';
 import { finish, spec, TASK } from '../../state/fixtures.ts';
 import { NODE_A, notice, setUp } from './scheduling-fixture.ts';
 

@@ -9,7 +9,7 @@ import type { AttemptReport } from '../../../../protocols/schema/attempt.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { RunResult } from '../../../../protocols/schema/run.ts';
-import { dispatchOf, peerId, resultOf } from '../../../builders/entities.ts';
+import { dispatchOf, peerId, resultOf } from '../../../support/builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { spec, stateWithTask } from '../../state/fixtures.ts';

@@ -8,7 +8,7 @@ import { succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../../protocols/schema/secret.ts';
 import type { ProfilerName } from '../../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
-import { aliasOf, profileOf } from '../../../builders/entities.ts';
+import { aliasOf, profileOf } from '../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../support/memory-archive.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';

@@ -5,7 +5,7 @@ import type { SchedulingLoopDependencies } from '../../../../node/master/runs/sc
 import type { CapacityNotice, DomainCapacity } from '../../../../protocols/schema/capacity.ts';
 import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
 import { isPlaced, type RunSpec } from '../../../../protocols/schema/run.ts';
-import { domainOf, noticeOf } from '../../../builders/entities.ts';
+import { domainOf, noticeOf } from '../../../support/builders/entities.ts';
 import { finish, spec } from '../../state/fixtures.ts';
 import { NODE_A, NODE_B, setUp } from './scheduling-fixture.ts';
 

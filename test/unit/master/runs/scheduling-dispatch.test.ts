@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { keyIdOf, open, seal } from '../../../../node/secrets/sealing.ts';
 import type { ControlResponse } from '../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
-import { peerId } from '../../../builders/entities.ts';
+import { peerId } from '../../../support/builders/entities.ts';
 import type { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { settled } from '../../../support/fake-clock.ts';
 import { finish, spec, TASK } from '../../state/fixtures.ts';

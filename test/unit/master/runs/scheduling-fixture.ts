@@ -12,7 +12,7 @@ import type { Mesh } from '../../../../node/mesh/types.ts';
 import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import type { ControlRequest, ControlResponse } from '../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
-import { domainOf, memberOf, noticeOf, peerId } from '../../../builders/entities.ts';
+import { domainOf, memberOf, noticeOf, peerId } from '../../../support/builders/entities.ts';
 import { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';

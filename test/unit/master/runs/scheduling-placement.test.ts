@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
-import { memberOf, peerId, profileOf, resultOf } from '../../../builders/entities.ts';
+import { memberOf, peerId, profileOf, resultOf } from '../../../support/builders/entities.ts';
 import { settled } from '../../../support/fake-clock.ts';
 import { finish, spec, TASK } from '../../state/fixtures.ts';
 import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';

@@ -10,7 +10,7 @@ import { usualSeconds } from '../../../../node/scheduler/scores/expected-duratio
 import type { ControlRequest } from '../../../../protocols/schema/messages.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
-import { domainOf, memberOf, noticeOf, peerId } from '../../../builders/entities.ts';
+import { domainOf, memberOf, noticeOf, peerId } from '../../../support/builders/entities.ts';
 import { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';

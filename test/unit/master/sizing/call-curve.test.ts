@@ -7,9 +7,9 @@ import { CurveFitPredictor } from '../../../../predictor/research/eval/baselines
 import { type MeasuredCurve, NOTHING_KNOWN, type Prediction } from '../../../../predictor/types.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
 import type { Profile } from '../../../../protocols/schema/task.ts';
-import { profileOf } from '../../../builders/entities.ts';
-import { handlerTask } from '../../../builders/handler-task.ts';
-import { trialsOf } from '../../../builders/interference.ts';
+import { profileOf } from '../../../support/builders/entities.ts';
+import { handlerTask } from '../../../support/builders/handler-task.ts';
+import { trialsOf } from '../../../support/builders/interference.ts';
 import { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { silentLogger as logger } from '../../../support/silent-logger.ts';
 import { assignment, spec } from '../../state/fixtures.ts';

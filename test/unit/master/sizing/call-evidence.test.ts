@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { BATCH_MS, CallEvidence } from '../../../../node/master/instances/call-evidence.ts';
 import { type CallTimes, MAX_CALL_SERIES, MAX_CALL_TIMES } from '../../../../protocols/schema/call-times.ts';
 import type { CallSample, FunctionUse } from '../../../../protocols/schema/instance.ts';
-import { profileOf } from '../../../builders/entities.ts';
+import { profileOf } from '../../../support/builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { notice } from '../runs/scheduling-fixture.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { missingForGuarantee } from '../../../../node/master/sizing/guarantee-needs.ts';
-import { BUSY, trialsOf } from '../../../builders/interference.ts';
+import { BUSY, trialsOf } from '../../../support/builders/interference.ts';
 
 const TASK = { name: 'f', settings: { maxSlowdown: 1.05 } };
 const READY = {

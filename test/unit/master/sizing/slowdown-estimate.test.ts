@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { estimateSlowdown } from '../../../../node/master/sizing/slowdown-estimate.ts';
 import { createRun } from '../../../../node/state/run-lifecycle.ts';
 import type { Run, RunResult } from '../../../../protocols/schema/run.ts';
-import { resultOf, specOf } from '../../../builders/entities.ts';
+import { resultOf, specOf } from '../../../support/builders/entities.ts';
 
 const CURVE = {
   slowdown: [4, 2, 1.5, 1],

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { type Post, WebhookSender } from '../../../../node/master/triggers/webhook-sender.ts';
 import type { PostFailure } from '../../../../node/net/http-client.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
-import { webhookOf } from '../../../builders/entities.ts';
+import { webhookOf } from '../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';

@@ -18,7 +18,7 @@ const SLOWDOWNS: Readonly<Record<number, string>> = {
 
 function load(version: number): ModelPredictor {
   const weights = decodeWeights(
-    readFileSync(`${import.meta.dirname}/../../../compat/fixtures/features-${version}.weights`),
+    readFileSync(`${import.meta.dirname}/../../../release/compat/fixtures/features-${version}.weights`),
   );
   assert.ok(weights.ok);
   return new ModelPredictor(weights.value);

@@ -1,0 +1,57 @@
+/** Copies the sources that the simulator needs, plants a mutant in the copy, and runs the simulator there. */
+import { execFile } from 'node:child_process';
+import { cp, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import type { Mutant } from './mutants.ts';
+
+const run = promisify(execFile);
+const ROOT = join(import.meta.dirname, '../../..');
+const COPIED = ['node', 'predictor', 'protocols', 'test', 'package.json'];
+
+/** A temporary copy of the sources, in which one mutant at a time is planted. */
+export class MutantWorkspace implements AsyncDisposable {
+  readonly #directory: string;
+
+  private constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  static async open(): Promise<MutantWorkspace> {
+    const directory = await mkdtemp(join(tmpdir(), 'fsched-mutants-'));
+    for (const path of COPIED) await cp(join(ROOT, path), join(directory, path), { recursive: true });
+    await symlink(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
+    return new MutantWorkspace(directory);
+  }
+
+  /** Returns the simulator's failure output, or null if it did not find the mutant within `seeds`. */
+  async hunt(mutant: Mutant, seeds: number): Promise<string | null> {
+    const hostile = mutant.hostility === undefined ? [] : ['--hostile', mutant.hostility];
+    const from = ['--from', String(mutant.from ?? 1)];
+    const world = mutant.isWhole === true ? ['--nodes'] : [];
+    const path = join(this.#directory, mutant.file);
+    const source = await readFile(path, 'utf8');
+    if (source.split(mutant.find).length !== 2) {
+      throw new Error(`${mutant.file} doesn't hold exactly once: ${mutant.find}`);
+    }
+    await writeFile(
+      path,
+      source.replace(mutant.find, () => mutant.replace),
+    );
+    try {
+      // Node runs TypeScript natively here, because tsx would double the start-up time.
+      const hunt = ['test/model/simulation/main.ts', '--seeds', String(seeds), ...from, ...hostile, ...world];
+      await run(process.execPath, hunt, { cwd: this.#directory });
+      return null;
+    } catch (error) {
+      return String((error as { stderr?: unknown }).stderr ?? error);
+    } finally {
+      await writeFile(path, source);
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await rm(this.#directory, { recursive: true, force: true });
+  }
+}

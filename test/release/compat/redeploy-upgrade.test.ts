@@ -1,0 +1,49 @@
+/** Repeats each release's deploy commands after the upgrade, with its CLI and with this one, and compares the answers. */
+import assert from 'node:assert/strict';
+import { chmodSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
+import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
+import { FunctionUser } from '../../support/function-user.ts';
+import { DEPLOY_CASES, RELEASES, type Release } from './deploy-cases.ts';
+import { release, restart, resultOf } from './releases.ts';
+
+const PROGRAMS = {
+  b2ef38a6: release('FSCHED_PREVIOUS'),
+  '0.2.0': release('FSCHED_0_2'),
+  '0.3.0': release('FSCHED_0_3'),
+};
+
+/** Deploys the cases that have an answer in `column`, and compares it. */
+async function deployAll(t: TestContext, user: FunctionUser, column: Release | 'new', phase: string) {
+  for (const [title, { files, project, flags = [], answers }] of Object.entries(DEPLOY_CASES)) {
+    if (answers[column] === undefined) continue;
+    await t.test(`${title} ${phase}`, async () => {
+      const name = column === 'new' ? `new-${title}` : title;
+      // The extra file makes each deploy create a version, as an edit would.
+      for (const [path, content] of Object.entries({ ...files, 'src/phase.txt': phase })) {
+        user.write({ [join(name, path)]: content });
+        if (String(content).startsWith('#!')) chmodSync(join(user.directory, name, path), 0o755);
+      }
+      await user.ok('deploy', join(name, project ?? ''), ...flags);
+      const answer = flags.includes('--entry')
+        ? (await user.node.post('/submit?wait=120', { function_name: name })).json.result?.stdout
+        : await resultOf(user.node, project === undefined ? name : `${name}-f`);
+      assert.equal(answer, answers[column]);
+    });
+  }
+}
+
+for (const name of RELEASES)
+  test(`the deploy commands of ${name} give the same answers after the upgrade`, async (t) => {
+    await using cluster = await TestCluster.of(1, [], PROGRAMS[name]);
+    using user = new FunctionUser(cluster.first);
+    user.program = PROGRAMS[name];
+    await deployAll(t, user, name, 'before the upgrade');
+    await restart(cluster.first, BUNDLE, SUPPORTED_LEVEL);
+    await deployAll(t, user, name, 'with the released CLI');
+    user.program = BUNDLE;
+    await deployAll(t, user, name, 'with this CLI');
+    if (name === RELEASES.at(-1)) await deployAll(t, user, 'new', 'as a new function');
+  });

@@ -1,0 +1,31 @@
+/**
+ * Makes a gateway borrow a process for every call, and wait for it. Whether a real gateway borrows depends on the call
+ * rate, which a loaded machine cannot promise.
+ *
+ * Preloaded into a daemon, this module puts itself in place of the gateway's program. Run as that program, it changes
+ * the two thresholds, and starts the gateway from its sources.
+ */
+import childProcess from 'node:child_process';
+import { enableCompileCache, flushCompileCache, syncBuiltinESMExports } from 'node:module';
+
+if (process.argv[1] === import.meta.filename) {
+  // A gateway inherits no environment, and so no compile cache.
+  enableCompileCache(`${import.meta.dirname}/../../../../node_modules/.cache/tests`);
+  // The daemon's first messages arrive before the gateway listens.
+  const early = [];
+  const hold = (messages) => early.push(messages);
+  process.on('message', hold);
+  const { BUSY } = await import('../../../../node/gateway/loans/borrower.ts');
+  const { WAIT_MS } = await import('../../../../node/gateway/loans/local-route.ts');
+  BUSY.calls = 1;
+  Object.assign(WAIT_MS, { expected: 1000, longest: 1000 });
+  await import('../../../../node/gateway/child/gateway-worker.ts');
+  flushCompileCache();
+  process.off('message', hold);
+  for (const messages of early) process.emit('message', messages);
+} else {
+  const { fork } = childProcess;
+  childProcess.fork = (program, ...rest) =>
+    fork(/gateway-worker\.js$/.test(program) ? import.meta.filename : program, ...rest);
+  syncBuiltinESMExports();
+}

@@ -1,0 +1,138 @@
+/**
+ * A rolling upgrade, as docs/compatibility.md describes it. It needs the bundle of an older version:
+ *
+ *     git worktree add ../older 6155459 && ln -s "$PWD/node_modules" ../older/
+ *     (cd ../older && node cli/bin/build.mjs)
+ *     FSCHED_OLDER=$PWD/../older/dist/fsched.js node --import tsx --test test/system/cluster/update.test.ts
+ */
+
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { cp, rename, rm } from 'node:fs/promises';
+import { test } from 'node:test';
+import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
+import { BUNDLE, DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
+import { eventually } from '../../support/eventually.ts';
+import { SQUARES } from './programs.ts';
+import { runAsTenant } from './tenant-run.ts';
+
+const older = process.env.FSCHED_OLDER ?? '';
+const skip = older === '' && 'FSCHED_OLDER names no older version';
+
+const untilNewestLevel = (node: DaemonProcess) =>
+  eventually(
+    'the newest feature level',
+    async () => (await node.get('/cluster')).json.feature_level === SUPPORTED_LEVEL,
+  );
+
+function startWith(node: DaemonProcess, bundle: string): Promise<DaemonProcess> {
+  node.bundle = bundle;
+  return node.start();
+}
+
+/** Adds a node of this build, whichever build the cluster was created with. */
+function addCurrent(cluster: TestCluster, flags: readonly string[]): Promise<DaemonProcess> {
+  const all = [...cluster.flags, '--token-file', cluster.tokenFile, ...flags];
+  const node = new DaemonProcess(`node-${cluster.nodes.length + 1}`, cluster.nextDataDir, all);
+  cluster.nodes.push(node);
+  return node.start();
+}
+
+test('the cluster keeps working while its nodes are upgraded one by one, the master last', {
+  skip,
+}, async () => {
+  await using cluster = await TestCluster.of(3, [], older);
+  await cluster.first.upload('squares.mjs', SQUARES);
+  let runs = 0;
+  const run = async (node: DaemonProcess): Promise<void> => {
+    const body = { function_name: 'squares', parameters: { input_size: 4 } };
+    const { json } = await node.post('/submit?wait=300', body);
+    assert.equal(json.result?.stdout, '14\n', JSON.stringify(json));
+    runs += 1;
+  };
+  await run(cluster.first);
+
+  const master = await cluster.master();
+  for (const node of [...cluster.nodes.filter((each) => each !== master), master]) {
+    assert.equal(await node.kill('SIGTERM'), 0);
+    await startWith(node, BUNDLE);
+    await cluster.master();
+    // Every node must serve a run, whichever version leads or executes it.
+    for (const each of cluster.nodes) await run(each);
+    await runAsTenant(node);
+    runs += 1;
+    await cluster.untilStatesAreEqual();
+  }
+  const { json } = await cluster.first.get('/runs');
+  assert.equal(json.runs.length, runs);
+
+  await untilNewestLevel(master);
+  await cluster.untilStatesAreEqual();
+  const outdated = await cluster.join();
+  await eventually('the old build to be refused', async () =>
+    outdated.logs.includes(`the cluster is at level ${SUPPORTED_LEVEL}`),
+  );
+  assert.equal((await master.get('/cluster')).json.members.length, 3);
+  await outdated.kill('SIGKILL');
+
+  await master.kill('SIGTERM');
+  await assert.rejects(
+    startWith(master, older),
+    new RegExp(`not a log of this version of fsched.*feature level ${SUPPORTED_LEVEL}`),
+  );
+  await startWith(master, BUNDLE);
+  await cluster.untilStatesAreEqual();
+});
+
+test('upgraded nodes join an old cluster, which stays at feature level 1 while an old member is down', {
+  skip,
+}, async () => {
+  await using cluster = await TestCluster.of(1, ['--compact-after', '10'], older);
+  const { first } = cluster;
+  await addCurrent(cluster, ['--join', first.meshTarget]);
+  // This node founds its own cluster at the newest feature level, and abandons that cluster when it is invited.
+  const invited = await addCurrent(cluster, []);
+  assert.equal((await first.post('/cluster/worker/add', { host: invited.meshTarget })).status, 200);
+  await cluster.untilVoters(3);
+  await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')));
+  await Promise.all(cluster.nodes.slice(1).map((node) => node.start()));
+  const master = await cluster.master();
+  for (let round = 0; round < 3; round += 1) await runAsTenant(master);
+  const status = execFileSync(process.execPath, [BUNDLE, 'status'], {
+    env: master.environment,
+    encoding: 'utf8',
+  });
+  assert.match(status, new RegExp(`level 1; for level ${SUPPORTED_LEVEL}, upgrade or start node-1`));
+
+  // The old build reads the new build's snapshots, both from a peer and after a rollback.
+  await first.start();
+  await cluster.untilStatesAreEqual();
+  await invited.kill('SIGTERM');
+  await startWith(invited, older);
+  await cluster.untilStatesAreEqual();
+});
+
+test('a member that is rolled back to the old version with its old data directory is isolated from the cluster', {
+  skip,
+}, async () => {
+  await using cluster = await TestCluster.of(2, [], older);
+  const [master, member] = [await cluster.master(), await cluster.follower()];
+  await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')));
+  const saved = `${member.dataDir}.saved`;
+  await cp(member.dataDir, saved, { recursive: true, filter: (path) => !path.endsWith('/work') });
+  await Promise.all(cluster.nodes.map((node) => startWith(node, BUNDLE)));
+  await untilNewestLevel(master);
+  await member.kill('SIGTERM');
+  await rm(member.dataDir, { recursive: true });
+  await rename(saved, member.dataDir);
+  await startWith(member, older);
+  await eventually('the member to be reported', async () => {
+    const { troubles, takes_runs } = (await master.get('/cluster')).json.members[1];
+    return takes_runs === false && /upgrade fsched/.test(troubles.join());
+  });
+  await eventually(
+    'the member to lose its master',
+    async () => (await member.inspect()).cluster.consensus.leader === null,
+  );
+  await runAsTenant(master);
+});

@@ -1,0 +1,65 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { after, test } from 'node:test';
+import { EXIT } from '../../../../cli/exit-codes.ts';
+import { FakeNode } from '../../../support/fake-node.ts';
+import { Bundle } from './run-cli.ts';
+
+const bundle = new Bundle();
+after(() => bundle[Symbol.dispose]());
+
+const at = '2025-01-31T12:00:00.000Z';
+const page = (text: string, rest: object = {}) => ({
+  entries: [{ at, version: 1, request_id: 'abc', stream: 'stdout', text, node: 'n1' }],
+  cursor: text,
+  unreachable: [],
+  ...rest,
+});
+
+/** Asks for the logs of one call from a node that gives these responses in turn. */
+async function logsOfCall(...pages: object[]) {
+  const queries: object[] = [];
+  await using server = createServer(({ url = '' }, response) => {
+    queries.push(Object.fromEntries(new URLSearchParams(url.split('?')[1])));
+    const headers = { 'content-type': 'application/json', connection: 'close' };
+    response.writeHead(200, headers).end(JSON.stringify(pages.shift()));
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const api = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const { exitCode, stdout, stderr } = await bundle.run([
+    'logs',
+    '--function',
+    'f',
+    '--request',
+    'abc',
+    '--api',
+    api,
+  ]);
+  assert.equal(exitCode, 0, stderr);
+  return { queries, texts: stdout.match(/\w+$/gm), stderr };
+}
+
+test('a log query for one call uses only parameters that an older node knows', async () => {
+  const { queries, texts } = await logsOfCall(page('only'));
+  assert.deepEqual([queries, texts], [[{ request_id: 'abc' }], ['only']]);
+});
+
+test("a call's logs that span several pages are read from the oldest page, with a note for each gap", async () => {
+  const gaps = [{ node: 'n7', reason: 'dropped', at, count: 4321 }];
+  const { queries, texts, stderr } = await logsOfCall(
+    page('second', { more: true, gaps: [] }),
+    page('first', { more: true, gaps }),
+    page('second', { more: false, gaps: [] }),
+  );
+  assert.deepEqual(queries.at(-1), { request_id: 'abc', from: 'oldest', cursor: 'first' });
+  assert.deepEqual(texts, ['first', 'second']);
+  assert.match(stderr, /n7 .*4321/);
+});
+
+test('stats --since fails if the node is too old to support a time range', async () => {
+  await using node = await FakeNode.start({ 'GET /functions/f/stats': [200, { unreachable: [] }] });
+  const { exitCode, stdout } = await bundle.run(['stats', 'f', '--since', '1d', '--api', node.url]);
+  assert.deepEqual([exitCode, stdout], [EXIT.REFUSED, '']);
+});

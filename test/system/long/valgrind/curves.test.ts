@@ -1,0 +1,139 @@
+/** Curves of real programs in valgrind's simulated cache of 16 ways of 128 KiB. */
+
+import assert from 'node:assert/strict';
+import { execFile, execFileSync } from 'node:child_process';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import { promisify } from 'node:util';
+import { CachegrindProfiler } from '../../../../node/worker/profilers/cachegrind.ts';
+import { nextWays } from '../../../../predictor/adaptive-ways.ts';
+import type { Measurement } from '../../../../protocols/schema/run.ts';
+import type { Measure } from '../../../../protocols/schema/task.ts';
+import { compile, missingTools, PROGRAMS } from '../../../support/c-programs.ts';
+
+const WAYS = 16;
+const WAY_BYTES = 128 * 1024;
+const run = promisify(execFile);
+const profiler = new CachegrindProfiler({ searchPath: process.env.PATH ?? '/usr/bin:/bin' });
+
+describe('curves by cachegrind', { skip: missingTools() }, () => {
+  let folder = '';
+  let count = 0;
+  before(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'fsched-valgrind-'));
+    assert.ok((await profiler.available()).ok);
+  });
+  after(() => rm(folder, { recursive: true }));
+
+  async function measure(
+    command: readonly [string, ...string[]],
+    ways: number,
+    changes: Partial<Measure> = {},
+  ): Promise<Measurement> {
+    const directory = join(folder, `run-${String(++count).padStart(4, '0')}`);
+    execFileSync('mkdir', [directory]);
+    const instrument = profiler.instrument({ profiler: 'cachegrind', ways, wayBytes: WAY_BYTES, ...changes });
+    const [program, ...args] = await instrument.wrap(command, directory, null);
+    const { stderr } = await run(program, args, { cwd: directory });
+    assert.equal(stderr, '', 'standard error stays the program’s');
+    await instrument.collect(directory);
+    const reading = instrument.reading(1);
+    assert.ok(reading.ok, JSON.stringify(reading));
+    return reading.value;
+  }
+
+  /** Returns the slowdown for each number of cache ways, as a benchmark would measure it. */
+  async function curve(program: string, size: number): Promise<Map<number, number>> {
+    const binary = compile(program, folder);
+    const points: { ways: number; seconds: number[] }[] = [];
+    for (;;) {
+      const next = nextWays(points, WAYS, { deterministic: true });
+      if (next === null) break;
+      points.push({ ways: next, seconds: [(await measure([binary, String(size)], next)).seconds] });
+    }
+    const full = points.find((point) => point.ways === WAYS)?.seconds[0] ?? 0;
+    return new Map(
+      points
+        .map(({ ways, seconds }) => [ways, (seconds[0] ?? 0) / full] as const)
+        .sort((a, b) => a[0] - b[0]),
+    );
+  }
+
+  const shown = (slowdown: ReadonlyMap<number, number>): string =>
+    [...slowdown].map(([ways, value]) => `${ways}:${value.toFixed(2)}`).join(' ');
+
+  test('a program that loops over an array gets sharply faster at the cache size where the array fits', async (t) => {
+    const slowdown = await curve(PROGRAMS.sweep, 700);
+    t.diagnostic(shown(slowdown));
+    // Slightly more than 700 KiB needs 6 ways of 128 KiB.
+    assert.ok((slowdown.get(4) ?? slowdown.get(5) ?? 0) > 2);
+    assert.ok((slowdown.get(6) ?? slowdown.get(7) ?? 9) < 1.05);
+    assert.ok(slowdown.size <= 8);
+  });
+
+  test('a blocked matrix product gets sharply faster at a certain cache size', async (t) => {
+    const slowdown = await curve(PROGRAMS.matrix, 160);
+    t.diagnostic(shown(slowdown));
+    assert.ok((slowdown.get(1) ?? 0) > 1.2);
+    assert.ok(slowdown.size <= 8);
+  });
+
+  test('random access to more data than fits in the cache gives a smoothly declining curve', async (t) => {
+    const slowdown = await curve(PROGRAMS.random, 2048);
+    t.diagnostic(shown(slowdown));
+    const values = [...slowdown.values()];
+    assert.ok((values[0] ?? 0) > 1.5);
+    assert.ok(values.every((value, index) => index === 0 || value <= (values[index - 1] ?? 0) + 1e-9));
+    const drops = values.slice(1).map((value, index) => (values[index] ?? 0) - value);
+    assert.ok(Math.max(...drops) < 0.6 * ((values[0] ?? 0) - 1), 'no cliff');
+    assert.ok(slowdown.size <= 10);
+  });
+
+  test('a compute-bound program has a flat curve, which is measured in two executions', async (t) => {
+    const slowdown = await curve(PROGRAMS.arithmetic, 300_000);
+    t.diagnostic(shown(slowdown));
+    assert.deepEqual([...slowdown.keys()], [1, 16]);
+    assert.ok((slowdown.get(1) ?? 9) < 1.02);
+  });
+
+  test('the simulated cache capacity is the sum of its ways, plus the L2 cache if that is non-inclusive', async () => {
+    const sweep = (inclusive: boolean) =>
+      measure([compile(PROGRAMS.sweep, folder), '700'], 3, {
+        wayBytes: 176 * 1024,
+        hierarchy: { l2Bytes: 256 * 1024, inclusive },
+      });
+    assert.ok((await sweep(true)).seconds > 2 * (await sweep(false)).seconds);
+  });
+
+  test('two executions under cachegrind give the same, complete instruction and miss counts', async () => {
+    const binary = compile(PROGRAMS.random, folder);
+    const first = await measure([binary, '256'], 4);
+    assert.deepEqual(await measure([binary, '256'], 4), first);
+    assert.ok(first.counts && first.counts.iRefs > 0 && first.counts.l1Misses >= first.counts.llMisses);
+  });
+
+  test('the profiler also measures programs that a script forks or execs', async () => {
+    const binary = compile(PROGRAMS.arithmetic, folder);
+    const alone = await measure([binary, '300000'], 2);
+    const script = join(folder, 'script.sh');
+    for (const line of [`${binary} $1; true`, `exec ${binary} $1`]) {
+      await writeFile(script, `${line}\n`);
+      const measured = await measure(['/bin/sh', script, '300000'], 2);
+      assert.ok((measured.counts?.iRefs ?? 0) >= 0.95 * (alone.counts?.iRefs ?? Number.NaN), line);
+    }
+  });
+
+  test('the profiler reports a program that produces no cachegrind counts', async () => {
+    const instrument = profiler.instrument({ profiler: 'cachegrind', ways: 2, wayBytes: WAY_BYTES });
+    const directory = join(folder, 'killed');
+    execFileSync('mkdir', [directory]);
+    const command = ['/bin/sh', '-c', 'rm -r .fsched-cachegrind'] as const;
+    const [program, ...args] = await instrument.wrap(command, directory, null);
+    await run(program, args, { cwd: directory });
+    await instrument.collect(directory);
+    const reading = instrument.reading(1);
+    assert.match(reading.ok ? '' : reading.error, /valgrind left no counts/);
+  });
+});

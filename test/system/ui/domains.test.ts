@@ -1,0 +1,37 @@
+/** Manages a custom domain in the browser. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { TestCluster } from '../../support/daemon-process.ts';
+import { FunctionUser } from '../../support/function-user.ts';
+import { barriers, launchBrowser, visit, WITHOUT_BROWSER } from './browser.ts';
+
+test('the domains page grants names, adds a domain and removes both', { skip: WITHOUT_BROWSER }, async () => {
+  await using cluster = await TestCluster.of(1, ['--function-urls', '127.0.0.1:0']);
+  const node = cluster.first;
+  using user = new FunctionUser(node);
+  user.write({ 'f.py': 'def handler(event): return 1\n' });
+  await user.ok('deploy', 'f.py', '--url', 'public');
+  await using browser = await launchBrowser();
+  const { page } = await visit(browser, `${node.rest}/ui#/domains`, node.apiToken);
+  const click = (name: string) => page.getByRole('button', { name, exact: true }).click();
+  const cell = (name: string) => page.getByRole('cell', { name, exact: true });
+
+  await page.getByLabel('Host name').fill('Shop.example.com');
+  await page.getByLabel('Target (').fill('f');
+  await click('Add domain');
+  await page.locator('form .refusal').getByText('fsched domains allow').waitFor();
+  await page.getByLabel('Name or *.SUFFIX').fill('*.example.com');
+  await click('Allow');
+  await page.getByRole('button', { name: 'Withdraw *.example.com' }).waitFor();
+  await click('Add domain');
+  await cell('active').waitFor();
+  assert.deepEqual(await barriers(page), []);
+
+  await click('Withdraw *.example.com');
+  await page.locator('table .refusal').getByText('shop.example.com').waitFor();
+  await click('Remove shop.example.com');
+  await page.getByText('No domains.').waitFor();
+  await click('Withdraw *.example.com');
+  await page.getByText('No names are allowed.').waitFor();
+  assert.deepEqual((await node.get('/domains')).json, { domains: [], grants: [] });
+});

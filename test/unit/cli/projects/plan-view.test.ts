@@ -1,0 +1,60 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { describePlan, eventFieldsOf } from '../../../../cli/projects/deploy/plan-view.ts';
+import type { Plan } from '../../../../cli/projects/reading/plan.ts';
+import { aRoute } from '../../../support/builders/routes.ts';
+import { planOf, sam } from './read.ts';
+
+const BARE = planOf(sam([]));
+const functionName = BARE.functions[0]?.name ?? '';
+const cors = { allowOrigins: ['*'] };
+const route = aRoute('GET /', { functionName });
+const linesOf = (changes: Partial<Plan>, label: string) =>
+  describePlan({ ...BARE, ...changes })
+    .map((line) => line.trim().replace(/ +/, ' '))
+    .filter((line) => line.startsWith(`${label} `));
+
+test("a plan's request has the settings of its routes in the API's spelling, and nothing that it lacks", () => {
+  assert.deepEqual(eventFieldsOf(BARE), { schedules: [] });
+  const sent = (http: Plan['http']) => JSON.parse(JSON.stringify(eventFieldsOf({ ...BARE, http }).http));
+  const plain = { method: 'GET', path: '/', payload: '2.0', access: 'public', function_name: functionName };
+  assert.deepEqual(sent({ routes: [route] }), { routes: [plain] });
+  assert.deepEqual(
+    sent({
+      routes: [{ ...route, preflight: cors, scopes: ['read'] }],
+      cors,
+      stage: 'dev',
+      stageVariables: { a: 'b' },
+      binaryMediaTypes: ['*/*'],
+    }),
+    {
+      routes: [{ ...plain, preflight: { allow_origins: ['*'] }, scopes: ['read'] }],
+      cors: { allow_origins: ['*'] },
+      stage: 'dev',
+      stage_variables: { a: 'b' },
+      binary_media_types: ['*/*'],
+    },
+  );
+});
+
+test("a dry run marks a route that has its own or the project's CORS settings", () => {
+  const marked = [
+    { routes: [route] },
+    { routes: [route], cors },
+    { routes: [{ ...route, preflight: cors }] },
+  ];
+  assert.deepEqual(
+    marked.map((http) => linesOf({ http }, 'route').join().endsWith(', CORS)')),
+    [false, true, true],
+  );
+});
+
+test("a dry run lists a function's own triggers, and marks the paused ones", () => {
+  const source = { function_name: functionName, sqs: { queue_url: 'http://sqs.test/q' } };
+  const sources = [
+    { ...source, name: 'a' },
+    { ...source, name: 'b', paused: true },
+    { ...source, name: 'c', function_name: 'other' },
+  ];
+  assert.match(linesOf({ sources }, 'trigger').join('|'), /^trigger a: [^|,]+\|trigger b: [^|]+, paused$/);
+});

@@ -1,0 +1,42 @@
+/** Runs a command of the CLI in this process, against a fake node. */
+import type { TestContext } from 'node:test';
+import { Command } from 'commander';
+import { directoryWith } from '../../support/builders/directories.ts';
+import { type FakeAnswer, FakeNode } from '../../support/fake-node.ts';
+
+/** Replaces the process's variables and output streams until the result is disposed. */
+export function isolate(t: TestContext, variables = {}) {
+  const [{ env }, printed] = [process, { stdout: '', stderr: '' }];
+  process.env = { HOME: directoryWith(t), ...variables };
+  const getters = (['stdout', 'stderr'] as const).map((name) => {
+    const write = (bytes: string) => {
+      printed[name] += Buffer.from(bytes);
+      return true;
+    };
+    return t.mock.getter(process, name, () => ({ write }));
+  });
+  return {
+    printed,
+    [Symbol.dispose]() {
+      process.env = env;
+      for (const { mock } of getters) mock.restore();
+    },
+  };
+}
+
+export async function runCommand(
+  t: TestContext,
+  register: (program: Command) => void,
+  line: string,
+  answers: Readonly<Record<string, FakeAnswer>>,
+) {
+  await using node = await FakeNode.start(answers);
+  using own = isolate(t, { FSCHED_API: node.url });
+  const [program, before] = [new Command().exitOverride(), process.exitCode];
+  register(program);
+  await program.parseAsync(line.split(' '), { from: 'user' });
+  const { exitCode } = process;
+  process.exitCode = before;
+  const sent = node.seen.filter(({ request }) => !request.startsWith('GET'));
+  return { ...own.printed, exitCode, sent: sent.map(({ request, body }) => `${request} ${body}`.trim()) };
+}

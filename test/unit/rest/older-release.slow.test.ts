@@ -1,0 +1,87 @@
+/**
+ * Tests compatibility with a fake older master and a fake older CLI. test/release/compat/clients-upgrade.test.ts uses the real
+ * releases.
+ */
+import assert from 'node:assert/strict';
+import { createServer } from 'node:http';
+import { duplexPair } from 'node:stream';
+import { mock, test } from 'node:test';
+import { other, startRest } from './harness.ts';
+
+const RELEASED_CLI = { accept: 'application/json, */*;q=0.5' };
+
+/** Starts a follower whose master refuses every request with this status and message. */
+async function followerOf(status: number, message: string) {
+  const master = createServer((_request, response) => {
+    response.statusCode = status;
+    response.setHeader('content-type', 'application/json').end(JSON.stringify({ message }));
+  });
+  const follower = await startRest();
+  const open = async () => {
+    const [near, far] = duplexPair();
+    master.emit('connection', far);
+    return near;
+  };
+  follower.backend.authorityNow = { kind: 'other', master: 'node-a', open };
+  return follower;
+}
+
+test('a request for a route that the master lacks gets a 409 that names the members to upgrade', async () => {
+  await using current = await startRest();
+  for (const [status, message] of [
+    [404, 'there is nothing at GET /triggers; GET /openapi.json describes this API'],
+    [404, JSON.parse((await current.call('GET', '/from-the-future')).text).message],
+    [405, 'POST is not allowed at /triggers'],
+  ] as const) {
+    await using follower = await followerOf(status, message);
+    for (const reply of [
+      await follower.call('GET', '/triggers'),
+      await follower.call('POST', '/triggers', {}),
+    ]) {
+      assert.equal(reply.status, 409);
+      assert.match(reply.text, /"there is nothing at .*node-a.*"CONFLICT"/);
+    }
+  }
+});
+
+test('a request key that only an older master rejects gives 409, but a misspelt or misplaced key gives 400', async () => {
+  for (const [key, allowed, status] of [
+    ['verify', 'sha256, file_name', 409],
+    ['verfy', 'sha256, file_name', 400],
+    ['verify', 'allow_origins, allow_methods', 400],
+  ] as const) {
+    await using follower = await followerOf(
+      400,
+      `unknown key "${key}" in the body; allowed keys: ${allowed}`,
+    );
+    const reply = await follower.call('POST', '/functions', { [key]: false });
+    assert.deepEqual([reply.status, reply.text.includes(key)], [status, true]);
+  }
+});
+
+test("a follower relays the master's 404 for a missing object, and for routes that the CLI uses to detect old masters", async () => {
+  await using master = await startRest();
+  await using follower = await startRest();
+  follower.backend.authorityNow = other(master);
+  for (const path of ['/triggers/missing', '/from-the-future'])
+    assert.equal((await follower.call('GET', path)).status, 404);
+  await using ofOlder = await followerOf(404, 'there is nothing at GET /functions/f');
+  assert.equal((await ofOlder.call('GET', '/functions/f', undefined, RELEASED_CLI)).status, 404);
+  assert.equal((await ofOlder.call('GET', '/functions/f')).status, 409);
+});
+
+test('a backup includes a placeholder snapshot for older CLIs only if a CLI requests it above feature level 3', async () => {
+  await using rest = await startRest();
+  const view = rest.backend.cluster();
+  const backups = mock.method(rest.backend, 'backUp');
+  for (const [featureLevel, headers, forReleasedCli] of [
+    [3, RELEASED_CLI, false],
+    [4, RELEASED_CLI, true],
+    [4, { accept: '*/*' }, false],
+    [4, { accept: 'application/octet-stream' }, false],
+  ] as const) {
+    rest.backend.cluster = () => ({ ...view, featureLevel });
+    assert.equal((await rest.call('POST', '/cluster/backup', undefined, headers)).status, 200);
+    assert.deepEqual(backups.mock.calls.at(-1)?.arguments, [{ forReleasedCli }]);
+  }
+});

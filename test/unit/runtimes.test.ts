@@ -1,3 +1,0 @@
-import { testModule } from '../support/test-module.ts';
-
-testModule(import.meta.filename);
