@@ -8,9 +8,9 @@ import type { RequestOptions as HttpsRequestOptions } from 'node:https';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
+import { readSmallFileSync } from '../node/base/os/small-file.ts';
 import { CLI_ACCEPT } from '../node/http/http-headers.ts';
 import { explainProxyError } from '../node/http/proxy-errors.ts';
-import { readSmallFileSync } from '../node/os/small-file.ts';
 import {
   type AnyRequest,
   Encoded,

@@ -2,12 +2,12 @@
 
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
+import { orNull } from '../node/base/lib/or-null.ts';
+import { isLoopback } from '../node/base/net/addresses.ts';
+import { readSmallFileSync } from '../node/base/os/small-file.ts';
+import { SocketOwners } from '../node/base/os/socket-owners.ts';
 import { defaultDataDir, type Environment, readHost } from '../node/config/config.ts';
 import { listenersOf, nodeIn } from '../node/doctor/listeners.ts';
-import { orNull } from '../node/lib/or-null.ts';
-import { isLoopback } from '../node/net/addresses.ts';
-import { readSmallFileSync } from '../node/os/small-file.ts';
-import { SocketOwners } from '../node/os/socket-owners.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { note } from './output.ts';
 

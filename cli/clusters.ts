@@ -1,9 +1,9 @@
 /** Named clusters: `--api prod` selects a URL with its token and CA file from clusters.json. */
 
 import { dirname, isAbsolute, join, resolve } from 'node:path';
+import { homeDirectory } from '../node/base/os/home.ts';
+import { readSmallFileSync } from '../node/base/os/small-file.ts';
 import type { Environment } from '../node/config/config.ts';
-import { homeDirectory } from '../node/os/home.ts';
-import { readSmallFileSync } from '../node/os/small-file.ts';
 import { parseJson } from '../protocols/input/text.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 

@@ -1,7 +1,7 @@
 /** Follows the cluster's events from one node. After a disconnection it resumes by event id, so none are lost. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Event, Paths } from '../client/index.ts';
-import { backOff } from '../node/lib/back-off.ts';
+import { backOff } from '../node/base/lib/back-off.ts';
 import { NoEventsError, readEventPieces } from '../node/ui/shared/sse-reader.ts';
 import type { ApiClient } from './api-client.ts';
 import { CliError, EXIT } from './exit-codes.ts';

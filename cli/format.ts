@@ -1,2 +1,2 @@
 /** Formatters for quantities, shared with the dashboard. */
-export * from '../node/lib/format.ts';
+export * from '../node/base/lib/format.ts';

@@ -1,8 +1,8 @@
 /** Turns the operands of `fsched profile` into the command lines to measure. */
 import { access, stat } from 'node:fs/promises';
 import { delimiter, resolve } from 'node:path';
+import { searchPathOf } from '../node/base/os/search-path.ts';
 import type { Environment } from '../node/config/config.ts';
-import { searchPathOf } from '../node/os/search-path.ts';
 import { resolveProgram, splitCommand } from '../node/worker/command.ts';
 import { wholeNumber } from './api-command.ts';
 import { CliError, EXIT, messageOf } from './exit-codes.ts';

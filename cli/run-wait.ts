@@ -1,7 +1,7 @@
 /** Submits and awaits a run in short requests, so that a proxy or a broken connection cannot lose it. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RunDetail } from '../client/index.ts';
-import { backOff } from '../node/lib/back-off.ts';
+import { backOff } from '../node/base/lib/back-off.ts';
 import type { ApiClient } from './api-client.ts';
 import type { Headers } from './api-request.ts';
 import { TRANSIENT_EXIT_CODES } from './commands/logs.ts';

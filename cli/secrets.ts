@@ -3,7 +3,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { Option } from 'commander';
-import { readSmallBytes } from '../node/os/small-file.ts';
+import { readSmallBytes } from '../node/base/os/small-file.ts';
 import { isValid } from '../protocols/schema/check.ts';
 import { MAX_SECRET_BYTES, SECRET_NAME_RULE, SecretName } from '../protocols/schema/secret.ts';
 import { VARIABLE_RULE, Variable } from '../protocols/schema/task.ts';

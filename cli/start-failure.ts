@@ -1,7 +1,7 @@
 /** Maps a node's startup failure to a one-line message and a specific exit code. */
 
+import { formatHostPort } from '../node/base/net/addresses.ts';
 import type { NodeConfig } from '../node/config/config.ts';
-import { formatHostPort } from '../node/net/addresses.ts';
 import { CliError, EXIT, type ExitCode } from './exit-codes.ts';
 
 interface Clue {

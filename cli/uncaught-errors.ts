@@ -3,7 +3,7 @@
  * and allocating from state that may be corrupt, so there is no orderly shutdown either. Exiting is safe: committed
  * data is on disk, programs die with the daemon, and the daemon cleans up after them when it next starts.
  */
-import type { Logger } from '../node/lib/ports.ts';
+import type { Logger } from '../node/base/lib/ports.ts';
 import { EXIT } from './exit-codes.ts';
 
 export function exitOnUncaughtErrors(logger: Pick<Logger, 'error'>): void {

@@ -1,5 +1,5 @@
 /** Reads the text of a `--batch` file: JSON lines, a JSON array, CSV with a header, or input sizes. Pure. */
-import { elementSources } from '../../node/lib/json-source.ts';
+import { elementSources } from '../../node/base/lib/json-source.ts';
 import { columnKey } from '../../protocols/input/csv.ts';
 import { decimalMarkOf } from '../../protocols/input/number.ts';
 import { parseJson } from '../../protocols/input/text.ts';

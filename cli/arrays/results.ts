@@ -1,7 +1,7 @@
 /** `array results`: streams one line per item, a page at a time. */
 import { once } from 'node:events';
 import type { ArrayResult, ArrayResultPage } from '../../client/index.ts';
-import { elementSources, memberSource } from '../../node/lib/json-source.ts';
+import { elementSources, memberSource } from '../../node/base/lib/json-source.ts';
 import { printableJson } from '../../protocols/schema/text.ts';
 import type { ApiFlags } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';

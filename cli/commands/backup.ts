@@ -5,7 +5,7 @@ import { rm, stat } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import type { Command } from 'commander';
-import { renameDurably } from '../../node/os/durable-file.ts';
+import { renameDurably } from '../../node/base/os/durable-file.ts';
 import type { BackupHead, BackupSummary } from '../../node/recovery/backup-file.ts';
 import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';

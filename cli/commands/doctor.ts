@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
+import { systemClock } from '../../node/base/os/adapters.ts';
+import { searchPathOf } from '../../node/base/os/search-path.ts';
 import type { Environment } from '../../node/config/config.ts';
 import type { Finding } from '../../node/doctor/finding.ts';
-import { systemClock } from '../../node/os/adapters.ts';
-import { searchPathOf } from '../../node/os/search-path.ts';
 import { EXIT } from '../exit-codes.ts';
 import { localNodeConfig } from '../local-node.ts';
 import { show } from '../output.ts';

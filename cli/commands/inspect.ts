@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
+import { parseTarget } from '../../node/base/net/addresses.ts';
 import { defaultDataDir, type Environment, readHost } from '../../node/config/config.ts';
 import { loadToken } from '../../node/membership/token.ts';
-import { parseTarget } from '../../node/net/addresses.ts';
 import type { Credential } from '../../protocols/proof/index.ts';
 import { joinCredential } from '../../protocols/proof/token-keys.ts';
 import { printable } from '../../protocols/schema/text.ts';

@@ -1,6 +1,12 @@
 import { type Command, Option } from 'commander';
 import type { TokenRequest, Worker } from '../../client/index.ts';
-import { DEFAULT_MESH_PORT, formatHostPort, hostOf, isLoopback, portOf } from '../../node/net/addresses.ts';
+import {
+  DEFAULT_MESH_PORT,
+  formatHostPort,
+  hostOf,
+  isLoopback,
+  portOf,
+} from '../../node/base/net/addresses.ts';
 import { MemberRole } from '../../protocols/schema/token.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';

@@ -2,11 +2,11 @@ import { access, constants as modes, stat, writeFile } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { dirname, isAbsolute, join } from 'node:path';
 import type { Command } from 'commander';
+import { homeDirectory } from '../../node/base/os/home.ts';
+import { searchPathOf } from '../../node/base/os/search-path.ts';
 import type { Environment } from '../../node/config/config.ts';
 import { parseGeometry } from '../../node/llc/geometry.ts';
 import { discoverTopology } from '../../node/llc/topology.ts';
-import { homeDirectory } from '../../node/os/home.ts';
-import { searchPathOf } from '../../node/os/search-path.ts';
 import { findValgrind } from '../../node/worker/profilers/valgrind.ts';
 import { hierarchyOf } from '../../predictor/hierarchy/miss-odds.ts';
 import {

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
+import { systemClock, systemRandom } from '../../node/base/os/adapters.ts';
 import type { Environment } from '../../node/config/config.ts';
-import { systemClock, systemRandom } from '../../node/os/adapters.ts';
 import type { Restored } from '../../node/recovery/restore.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { formatMoment, plural } from '../format.ts';

@@ -1,10 +1,10 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { VERSION } from '../../node/base/lib/version.ts';
+import { systemClock } from '../../node/base/os/adapters.ts';
+import { searchPathOf } from '../../node/base/os/search-path.ts';
 import type { Environment } from '../../node/config/config.ts';
-import { VERSION } from '../../node/lib/version.ts';
 import { parseGeometry } from '../../node/llc/geometry.ts';
-import { systemClock } from '../../node/os/adapters.ts';
-import { searchPathOf } from '../../node/os/search-path.ts';
 import { toJson } from '../../node/rest/json.ts';
 import type { TestbedOptions } from '../../node/selftest/testbed.ts';
 import { type CacheReport, SelftestError } from '../../node/selftest/types.ts';

@@ -1,10 +1,10 @@
 import { type Command, Option } from 'commander';
+import { searchPathOf } from '../../node/base/os/search-path.ts';
 import { type Environment, type NodeConfig, readHost } from '../../node/config/config.ts';
 import { ConfigError, loadConfig, unknownVariables } from '../../node/config/load.ts';
 import { NODE_OPTIONS, type NodeOption } from '../../node/config/options.ts';
 import type { Daemon } from '../../node/daemon/daemon.ts';
 import { DaemonLog } from '../../node/daemon/log.ts';
-import { searchPathOf } from '../../node/os/search-path.ts';
 import { printableJson } from '../../protocols/schema/text.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { logsToJournal, withPriority } from '../journal.ts';

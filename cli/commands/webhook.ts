@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { Webhook, WebhookRequest } from '../../client/index.ts';
-import { readSmallFile } from '../../node/os/small-file.ts';
+import { readSmallFile } from '../../node/base/os/small-file.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';

@@ -1,6 +1,6 @@
 /** Redacts text for sharing. It removes this machine's known secrets and anything that looks like a secret. */
 
-import { readSmallBytes } from '../../node/os/small-file.ts';
+import { readSmallBytes } from '../../node/base/os/small-file.ts';
 import { encodingOf } from '../../protocols/input/text.ts';
 
 const HIDDEN = '(hidden)';

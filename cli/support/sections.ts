@@ -2,10 +2,10 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { arch, cpus, freemem, loadavg, release, totalmem, uptime } from 'node:os';
 import { join } from 'node:path';
+import { VERSION } from '../../node/base/lib/version.ts';
+import { formatHostPort } from '../../node/base/net/addresses.ts';
+import { systemClock, systemRandom } from '../../node/base/os/adapters.ts';
 import type { NodeConfig } from '../../node/config/config.ts';
-import { VERSION } from '../../node/lib/version.ts';
-import { formatHostPort } from '../../node/net/addresses.ts';
-import { systemClock, systemRandom } from '../../node/os/adapters.ts';
 import { ApiClient } from '../api-client.ts';
 import { readToken } from '../api-token.ts';
 import { recentLog } from './running-node.ts';

@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander';
 import { parse } from 'dotenv';
 import type { EventSourceRequest } from '../../client/index.ts';
-import { readSmallFile } from '../../node/os/small-file.ts';
+import { readSmallFile } from '../../node/base/os/small-file.ts';
 import { parseJson } from '../../protocols/input/text.ts';
 import { isRecord } from '../../protocols/schema/event-filter.ts';
 import { type BrokerKind, CREDENTIALS } from '../../protocols/schema/event-source.ts';

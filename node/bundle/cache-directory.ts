@@ -9,8 +9,8 @@
 import { randomBytes } from 'node:crypto';
 import { chmod, mkdir, readdir, readFile, realpath, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { readBootId } from '../os/procfs.ts';
-import { removeTree } from '../os/remove-tree.ts';
+import { readBootId } from '../base/os/procfs.ts';
+import { removeTree } from '../base/os/remove-tree.ts';
 
 export interface CachedBundle {
   readonly key: string;

@@ -6,9 +6,9 @@
 import { addAbortListener, setMaxListeners } from 'node:events';
 import { readdir, stat } from 'node:fs/promises';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
-import { formatBytes } from '../lib/format.ts';
-import { Mutex } from '../lib/mutex.ts';
-import type { Clock, Logger } from '../lib/ports.ts';
+import { formatBytes } from '../base/lib/format.ts';
+import { Mutex } from '../base/lib/mutex.ts';
+import type { Clock, Logger } from '../base/lib/ports.ts';
 import {
   type CachedBundle,
   newBundleDirectory,

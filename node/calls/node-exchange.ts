@@ -4,12 +4,12 @@ import { Readable } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 import type { Header } from '../../protocols/schema/call-stream.ts';
 import { chunksOf } from '../../protocols/stream/flow.ts';
+import type { Clock } from '../base/lib/ports.ts';
 import type { Client } from '../http/client.ts';
 import type { Exchange, HttpHead } from '../http/exchange.ts';
 import type { RawBodies } from '../http/lambda/raw-body.ts';
 import { drainRest } from '../http/linger.ts';
 import { isWebSocketHandshake, WEBSOCKET_KEEP_ALIVE_MS } from '../http/upgrades.ts';
-import type { Clock } from '../lib/ports.ts';
 
 export interface NodeExchangeDependencies {
   readonly bodies: RawBodies;

@@ -1,9 +1,9 @@
 /** Ends a stream or a WebSocket when the token that opened it is no longer valid. */
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
+import type { Cancel } from '../base/lib/ports.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { isStillAuthenticated } from '../http/open-responses.ts';
-import type { Cancel } from '../lib/ports.ts';
 import type { Control } from './control.ts';
 
 /** Checks the credentials of a response that has begun, until the returned function is called. */

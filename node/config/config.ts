@@ -1,12 +1,12 @@
 import { hostname } from 'node:os';
 import { isAbsolute, join } from 'node:path';
 import type { LogLevel } from '../../protocols/schema/fields.ts';
+import { DEFAULT_MESH_PORT } from '../base/net/addresses.ts';
+import type { ReserveSize } from '../base/os/disk-reserve.ts';
+import { homeDirectory } from '../base/os/home.ts';
+import { machineMemoryBytes } from '../base/os/machine.ts';
+import type { UidRange } from '../base/os/uid-range.ts';
 import type { BuildNetwork } from '../environments/proxy/build-network.ts';
-import { DEFAULT_MESH_PORT } from '../net/addresses.ts';
-import type { ReserveSize } from '../os/disk-reserve.ts';
-import { homeDirectory } from '../os/home.ts';
-import { machineMemoryBytes } from '../os/machine.ts';
-import type { UidRange } from '../os/uid-range.ts';
 
 /** A node's configuration. `load.ts` gathers, validates and freezes it. */
 export interface NodeConfig {

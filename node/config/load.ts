@@ -5,8 +5,8 @@
 
 import { dirname, resolve } from 'node:path';
 import { parseJson } from '../../protocols/input/text.ts';
-import { memberSource } from '../lib/json-source.ts';
-import { readSmallFile } from '../os/small-file.ts';
+import { memberSource } from '../base/lib/json-source.ts';
+import { readSmallFile } from '../base/os/small-file.ts';
 import { deletesData, findAmbiguity } from './ambiguity.ts';
 import { defaultsOf, type Environment, type Host, type NodeConfig } from './config.ts';
 import { NODE_OPTIONS, type NodeOption } from './options.ts';

@@ -2,8 +2,8 @@
 import { NUMBER_SOURCE, readNumber } from '../../protocols/input/number.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { hasControlCharacters } from '../../protocols/schema/text.ts';
-import type { ReserveSize } from '../os/disk-reserve.ts';
-import type { UidRange } from '../os/uid-range.ts';
+import type { ReserveSize } from '../base/os/disk-reserve.ts';
+import type { UidRange } from '../base/os/uid-range.ts';
 import type { Host } from './config.ts';
 
 /** Reads one value from a flag, an environment variable or a JSON file; an error says what to write. */

@@ -6,7 +6,7 @@
  */
 
 import { fail, type Outcome } from '../../protocols/schema/outcome.ts';
-import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
+import type { Cancel, Clock, Logger, Random } from '../base/lib/ports.ts';
 import { decodeMessage, encodeMessage } from './codec.ts';
 import { RaftCore } from './core.ts';
 import { ConsensusError } from './errors.ts';

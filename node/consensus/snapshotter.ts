@@ -3,8 +3,8 @@
  * entries continue to be applied. It then replaces the log's prefix, except for a tail retained for followers that lag
  * slightly. A follower that lags further fetches another member's snapshot.
  */
-import { pause } from '../lib/pause.ts';
-import type { Clock, Logger } from '../lib/ports.ts';
+import { pause } from '../base/lib/pause.ts';
+import type { Clock, Logger } from '../base/lib/ports.ts';
 import type { RaftCore } from './core.ts';
 import { entryBytes } from './log.ts';
 import { type LogStore, LogStoreError, type Snapshot } from './log-store.ts';

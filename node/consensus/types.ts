@@ -11,7 +11,7 @@
  */
 
 import type { Outcome } from '../../protocols/schema/outcome.ts';
-import type { Cancel } from '../lib/ports.ts';
+import type { Cancel } from '../base/lib/ports.ts';
 import type { PeerViolation } from './protocol-violations.ts';
 import type { SnapshotChunk } from './snapshotter.ts';
 

@@ -2,23 +2,23 @@
 import { join } from 'node:path';
 import type { ClusterDigest } from '../../protocols/schema/capacity.ts';
 import { traceIdOf } from '../../protocols/schema/trace.ts';
+import type { Logger } from '../base/lib/ports.ts';
+import { VERSION } from '../base/lib/version.ts';
+import { LAN } from '../base/net/join-targets.ts';
+import { systemClock, systemRandom } from '../base/os/adapters.ts';
+import type { OtlpTracing } from '../base/tracing/otlp-tracing.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { ConsensusDriver } from '../consensus/driver.ts';
-import type { Logger } from '../lib/ports.ts';
-import { VERSION } from '../lib/version.ts';
 import { JoinAuthenticator } from '../membership/join-authenticator.ts';
 import { LevelGuard } from '../membership/level-guard.ts';
 import { NodeStatusCache } from '../membership/node-status-cache.ts';
 import { openMesh } from '../mesh/libp2p-mesh.ts';
-import { LAN } from '../net/join-targets.ts';
-import { systemClock, systemRandom } from '../os/adapters.ts';
 import { EventLog } from '../service/events/event-log.ts';
 import { RunWatch } from '../service/run-watch.ts';
 import { DigestCache } from '../service/status/digest-cache.ts';
 import { StateCheck } from '../service/status/state-check.ts';
 import { StateStore } from '../state/state-store.ts';
 import type { ApplyResult } from '../state/types.ts';
-import type { OtlpTracing } from '../tracing/otlp-tracing.ts';
 import type { Context } from './context.ts';
 import { fetchChunk } from './rpc-router.ts';
 import type { StorageParts } from './storage.ts';
@@ -125,7 +125,7 @@ async function openTracing(
   { node, logger }: { readonly node: string; readonly logger: Logger },
 ): Promise<OtlpTracing | null> {
   if (endpoint === null) return null;
-  const { OtlpTracing } = await import('../tracing/otlp-tracing.ts');
+  const { OtlpTracing } = await import('../base/tracing/otlp-tracing.ts');
   const resource = otlpResource(name, node);
   return new OtlpTracing({ endpoint, resource }, { clock: systemClock, random: systemRandom, logger });
 }

@@ -1,9 +1,10 @@
 /** The context that is passed to every stage that builds the daemon (`daemon.ts`). */
+
+import type { Logger } from '../base/lib/ports.ts';
+import { Signal } from '../base/lib/signal.ts';
+import { systemClock, systemRandom } from '../base/os/adapters.ts';
 import type { Environment, NodeConfig } from '../config/config.ts';
-import type { Logger } from '../lib/ports.ts';
-import { Signal } from '../lib/signal.ts';
 import type { Emulate } from '../llc/choose-partitions.ts';
-import { systemClock, systemRandom } from '../os/adapters.ts';
 import { Health } from './health.ts';
 import type { DaemonLog } from './log.ts';
 

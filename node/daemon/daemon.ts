@@ -5,11 +5,11 @@
 
 import { uptime } from 'node:os';
 import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
+import { systemClock } from '../base/os/adapters.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { type ConfigChanges, LiveConfig } from '../config/live.ts';
 import type { ConsensusDriver } from '../consensus/driver.ts';
 import { LogStoreError } from '../consensus/log-store.ts';
-import { systemClock } from '../os/adapters.ts';
 import { rebuild } from '../recovery/rebuild.ts';
 import type { SourceAccess } from '../sources/host.ts';
 import type { StateStore } from '../state/state-store.ts';

@@ -2,9 +2,14 @@
 
 import { join } from 'node:path';
 import { apiTokenHash } from '../../protocols/proof/token-keys.ts';
+import type { Clock, Logger } from '../base/lib/ports.ts';
+import { StartError } from '../base/lib/start-error.ts';
+import { systemClock, systemRandom } from '../base/os/adapters.ts';
+import { Ballast } from '../base/os/disk-ballast.ts';
+import { DiskReserve } from '../base/os/disk-reserve.ts';
+import { readSpace } from '../base/os/disk-space.ts';
+import { makeDirectory } from '../base/os/make-directory.ts';
 import type { NodeConfig } from '../config/config.ts';
-import type { Clock, Logger } from '../lib/ports.ts';
-import { StartError } from '../lib/start-error.ts';
 import { loadIdentity } from '../membership/cluster-identity.ts';
 import {
   clearMissingLog,
@@ -13,11 +18,6 @@ import {
   wasLogMissing,
 } from '../membership/missing-log.ts';
 import { loadToken } from '../membership/token.ts';
-import { systemClock, systemRandom } from '../os/adapters.ts';
-import { Ballast } from '../os/disk-ballast.ts';
-import { DiskReserve } from '../os/disk-reserve.ts';
-import { readSpace } from '../os/disk-space.ts';
-import { makeDirectory } from '../os/make-directory.ts';
 import { BlobStore } from '../store/blobs/blob-store.ts';
 import { openLevelLogStore } from '../store/level-log-store.ts';
 import { openPatientLogStore, type RetryingLogStore } from '../store/retrying-log-store.ts';

@@ -1,5 +1,5 @@
 import { LOG_LEVELS, type LogLevel } from '../../protocols/schema/fields.ts';
-import type { Logger } from '../lib/ports.ts';
+import type { Logger } from '../base/lib/ports.ts';
 
 /** Settings that a logger shares with its children. */
 export interface LogSettings {

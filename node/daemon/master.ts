@@ -1,11 +1,11 @@
 /** Builds the master role, which is active only while this node leads. */
 import { joinKey, tokenId } from '../../protocols/proof/token-keys.ts';
 import type { Output, Run } from '../../protocols/schema/run.ts';
+import type { ConnectBroker } from '../base/net/broker.ts';
+import { DialRules } from '../base/net/dial-rules.ts';
+import { postBy } from '../base/net/http-client.ts';
+import { watchLag } from '../base/os/adapters.ts';
 import { Master, type MasterDependencies } from '../master/master.ts';
-import type { ConnectBroker } from '../net/broker.ts';
-import { DialRules } from '../net/dial-rules.ts';
-import { postBy } from '../net/http-client.ts';
-import { watchLag } from '../os/adapters.ts';
 import { presentEvent } from '../rest/schemas/webhooks.ts';
 import { MasterLifecycle } from '../service/master-lifecycle.ts';
 import { readOutput } from '../service/run-output.ts';
@@ -32,7 +32,7 @@ export function createMasterRole(
   const dialRules = new DialRules({ listen: config.listen, allowed: config.allowDial });
   // Most clusters have no trigger, so the AMQP client is loaded on first use.
   const connectBroker: ConnectBroker = async (...args) =>
-    (await import('../net/amqp.ts')).connectAmqp(dialRules, ...args);
+    (await import('../base/net/amqp.ts')).connectAmqp(dialRules, ...args);
   const masterParts = {
     history,
     ...common,

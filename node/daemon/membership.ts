@@ -1,6 +1,6 @@
 /** Builds peer discovery and membership, and founds or joins the cluster. */
 import { join } from 'node:path';
-import { StartError } from '../lib/start-error.ts';
+import { StartError } from '../base/lib/start-error.ts';
 import { Discovery } from '../membership/discovery.ts';
 import { JoinTokenWatch } from '../membership/join-token-watch.ts';
 import { Membership } from '../membership/membership.ts';

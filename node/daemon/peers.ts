@@ -1,9 +1,9 @@
 /** Builds the services that other members use (status gossip, RPCs and blob pushes), and connects them to the mesh. */
 
-import { VERSION } from '../lib/version.ts';
+import { VERSION } from '../base/lib/version.ts';
+import { isCritical } from '../base/os/disk-reserve.ts';
+import { readMachine } from '../base/os/machine.ts';
 import { loadIdentity } from '../membership/cluster-identity.ts';
-import { isCritical } from '../os/disk-reserve.ts';
-import { readMachine } from '../os/machine.ts';
 import { Gossiper } from '../service/status/gossiper.ts';
 import { NodeStatusReporter } from '../service/status/node-status.ts';
 import { resultBlobs } from '../state/blobs.ts';

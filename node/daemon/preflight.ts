@@ -1,11 +1,11 @@
 /** Startup checks. Each error tells the operator what to do. */
 import { stat } from 'node:fs/promises';
 import { tokenProblem } from '../../protocols/schema/token.ts';
-import type { Logger, Random } from '../lib/ports.ts';
-import { StartError } from '../lib/start-error.ts';
-import { writeDurably } from '../os/durable-file.ts';
-import { newToken } from '../os/new-token.ts';
-import { readSmallFile } from '../os/small-file.ts';
+import type { Logger, Random } from '../base/lib/ports.ts';
+import { StartError } from '../base/lib/start-error.ts';
+import { writeDurably } from '../base/os/durable-file.ts';
+import { newToken } from '../base/os/new-token.ts';
+import { readSmallFile } from '../base/os/small-file.ts';
 
 /** The error for a duplicate identity. `address` is the address of the other process that uses this node's key. */
 export const duplicateIdentityError = (address: string): StartError =>

@@ -4,12 +4,12 @@ import type { AttemptReport, Fence, StartedNotice } from '../../protocols/schema
 import type { LinkKind, LinkPass } from '../../protocols/schema/call-link.ts';
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
 import type { Outcome } from '../../protocols/schema/outcome.ts';
+import { pause } from '../base/lib/pause.ts';
+import type { Clock } from '../base/lib/ports.ts';
 import { decodeCheckpoint, encodeCheckpoint } from '../consensus/codec.ts';
 import type { SnapshotChunk } from '../consensus/snapshotter.ts';
 import type { Consensus, NodeId } from '../consensus/types.ts';
 import type { Invocations } from '../invoke/invocations.ts';
-import { pause } from '../lib/pause.ts';
-import type { Clock } from '../lib/ports.ts';
 import type { Master } from '../master/master.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { awaitApplied } from '../service/propagation.ts';

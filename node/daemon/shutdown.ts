@@ -3,9 +3,9 @@
  * requeues any runs that take too long. An idle node needs only milliseconds.
  */
 import type { Fence } from '../../protocols/schema/attempt.ts';
+import { pause } from '../base/lib/pause.ts';
+import type { Clock } from '../base/lib/ports.ts';
 import { chooseSuccessor } from '../consensus/transfer.ts';
-import { pause } from '../lib/pause.ts';
-import type { Clock } from '../lib/ports.ts';
 import { type LeaderTransferDependencies, successorTo } from '../master/cluster/leader-transfer.ts';
 import type { Worker } from '../worker/worker.ts';
 

@@ -4,12 +4,12 @@
  */
 
 import { join } from 'node:path';
+import { LoopbackGuard } from '../base/os/loopback-guard.ts';
+import { SocketOwners } from '../base/os/socket-owners.ts';
+import { KeyRing } from '../base/secrets/key-ring.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { buildNetworkWarning } from '../environments/proxy/build-network.ts';
 import { openLauncher } from '../launcher/open-launcher.ts';
-import { LoopbackGuard } from '../os/loopback-guard.ts';
-import { SocketOwners } from '../os/socket-owners.ts';
-import { KeyRing } from '../secrets/key-ring.ts';
 import { ProcessExecutor, type ProcessExecutorOptions } from '../worker/exec/process-executor.ts';
 import { chooseRunAs } from '../worker/isolation/run-user.ts';
 import { openWorkDirectory } from '../worker/workspace/work-directory.ts';

@@ -2,15 +2,15 @@
 
 import { join } from 'node:path';
 import type { NodeEnforcement } from '../../protocols/schema/capacity.ts';
+import type { Logger } from '../base/lib/ports.ts';
+import { StartError } from '../base/lib/start-error.ts';
+import { systemClock } from '../base/os/adapters.ts';
 import type { NodeConfig } from '../config/config.ts';
-import type { Logger } from '../lib/ports.ts';
-import { StartError } from '../lib/start-error.ts';
 import { DEFAULT_POOL_LIMITS } from '../llc/allocation/types.ts';
 import { type ChosenPartitions, choosePartitions, partitionFiles } from '../llc/choose-partitions.ts';
 import { discoverTopology } from '../llc/topology.ts';
 import { TRAFFIC_ROUND_MS, TrafficLimit } from '../llc/traffic-limit.ts';
 import { COMMON_INTERPRETERS } from '../master/runs/submission.ts';
-import { systemClock } from '../os/adapters.ts';
 import { SiteSet } from '../worker/functions/site-set.ts';
 import { Interpreters } from '../worker/interpreters.ts';
 import { CachegrindProfiler } from '../worker/profilers/cachegrind.ts';

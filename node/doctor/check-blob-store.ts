@@ -1,8 +1,8 @@
 /** Checks that the `--blob-store` bucket is accessible with the credentials of this process. */
 import { QUORUM } from '../../protocols/schema/blob-storage.ts';
+import type { Clock } from '../base/lib/ports.ts';
+import { systemRandom } from '../base/os/adapters.ts';
 import type { NodeConfig } from '../config/config.ts';
-import type { Clock } from '../lib/ports.ts';
-import { systemRandom } from '../os/adapters.ts';
 import { Bucket } from '../store/blobs/bucket.ts';
 import { connectS3 } from '../store/blobs/object-store.ts';
 import { BucketCounters } from '../store/blobs/statistics.ts';

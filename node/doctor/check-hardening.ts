@@ -2,12 +2,12 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { tokenProblem } from '../../protocols/schema/token.ts';
+import type { Clock } from '../base/lib/ports.ts';
+import { isLoopback } from '../base/net/addresses.ts';
+import { readSmallFile } from '../base/os/small-file.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { formatDuration } from '../config/values.ts';
 import { certificateWarning, loadTls, TlsError } from '../http/tls.ts';
-import type { Clock } from '../lib/ports.ts';
-import { isLoopback } from '../net/addresses.ts';
-import { readSmallFile } from '../os/small-file.ts';
 import { type Finding, finding } from './finding.ts';
 
 const OTHERS = 0o077;

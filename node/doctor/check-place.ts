@@ -3,8 +3,6 @@ import { constants } from 'node:fs';
 import { access, open, realpath, rm, stat } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
-import type { NodeConfig } from '../config/config.ts';
-import { explainUnreachable, localHosts, locationsOf } from '../membership/reachability.ts';
 import {
   DEFAULT_MESH_PORT,
   formatHostPort,
@@ -12,10 +10,12 @@ import {
   hostOf,
   isLoopback,
   portOf,
-} from '../net/addresses.ts';
-import { assessDisk } from '../os/disk-reserve.ts';
-import { mebibytes, readSpace } from '../os/disk-space.ts';
-import { isOnNoExecMount } from '../os/no-exec.ts';
+} from '../base/net/addresses.ts';
+import { assessDisk } from '../base/os/disk-reserve.ts';
+import { mebibytes, readSpace } from '../base/os/disk-space.ts';
+import { isOnNoExecMount } from '../base/os/no-exec.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { explainUnreachable, localHosts, locationsOf } from '../membership/reachability.ts';
 import { type Finding, finding, succeeds } from './finding.ts';
 import { holderOf, listenersOf, nodeIn } from './listeners.ts';
 

@@ -1,8 +1,8 @@
 /** Finds and removes the resctrl groups of a stopped node, and restores the root group. */
 import { join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
+import type { Clock } from '../base/lib/ports.ts';
 import type { NodeConfig } from '../config/config.ts';
-import type { Clock } from '../lib/ports.ts';
 import { DEFAULT_POOL_LIMITS } from '../llc/allocation/types.ts';
 import { type ChoiceOptions, choosePartitions, emulator, partitionFiles } from '../llc/choose-partitions.ts';
 import { fileMaskStore } from '../llc/classes/root-group.ts';

@@ -1,7 +1,7 @@
 /** Finds the process that owns a data directory or a listening port, from /proc (proc_locks(5), proc_pid_net(5)). */
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { HostPort } from '../net/addresses.ts';
+import type { HostPort } from '../base/net/addresses.ts';
 
 export interface Listener extends HostPort {
   /** The socket's inode. */

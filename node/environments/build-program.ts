@@ -6,10 +6,10 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ENVIRONMENT_FILE, LOCK_FILE } from '../../protocols/schema/function.ts';
+import { formatBytes, plural } from '../base/lib/format.ts';
+import { orNull } from '../base/lib/or-null.ts';
 import { openBundleFiles } from '../bundle/files.ts';
 import { writeTar } from '../bundle/write-tar.ts';
-import { formatBytes, plural } from '../lib/format.ts';
-import { orNull } from '../lib/or-null.ts';
 import { BuildInputs, DependencyError, parseTable, tableAt } from '../manifests/inputs.ts';
 import { runBuildCommand } from './command/build.ts';
 import { type Declaration, readDeclaration } from './detect.ts';

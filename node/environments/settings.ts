@@ -7,10 +7,10 @@
 import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { orNull } from '../base/lib/or-null.ts';
+import { type UpstreamSettings, upstreamOf } from '../base/net/upstream-proxy.ts';
 import { decodeText } from '../bundle/text.ts';
-import { orNull } from '../lib/or-null.ts';
 import { DependencyError } from '../manifests/inputs.ts';
-import { type UpstreamSettings, upstreamOf } from '../net/upstream-proxy.ts';
 import type { InstallerSettings } from './job.ts';
 import { RELAY_VARIABLES } from './proxy/relay-address.ts';
 

@@ -1,8 +1,8 @@
 /** The daemon's link to one gateway process. Tracks the gateway's health and its connections. */
 import type { Socket } from 'node:net';
 import type { NodeId } from '../../protocols/schema/fields.ts';
-import { pause } from '../lib/pause.ts';
-import type { Clock } from '../lib/ports.ts';
+import { pause } from '../base/lib/pause.ts';
+import type { Clock } from '../base/lib/ports.ts';
 import {
   GatewayService,
   LEASE_MS,

@@ -7,6 +7,7 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Task } from '../../protocols/schema/task.ts';
+import type { Cancel } from '../base/lib/ports.ts';
 import type { SigningKeys } from '../calls/authorizers/signing-keys.ts';
 import type { Control } from '../calls/control.ts';
 import type { Client } from '../http/client.ts';
@@ -15,7 +16,6 @@ import type { Connections } from '../http/connections.ts';
 import type { RestOptions } from '../http/options.ts';
 import type { RateLimits } from '../http/rate-limits.ts';
 import type { TlsPair } from '../http/tls.ts';
-import type { Cancel } from '../lib/ports.ts';
 
 export interface HandedConnection {
   /**

@@ -1,7 +1,7 @@
 /**
  * Sends the messages of one event loop turn in one write, which is cheaper than serializing each message separately.
  */
-import type { Clock } from '../lib/ports.ts';
+import type { Clock } from '../base/lib/ports.ts';
 
 export class MessageBatch<Message> {
   readonly #write: (messages: readonly Message[]) => void;

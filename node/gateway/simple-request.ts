@@ -5,6 +5,7 @@
  * rejects anything: every other request goes to the daemon's parser byte for byte. Pure.
  */
 import { parse as parseQuery } from 'node:querystring';
+import { orNull } from '../base/lib/or-null.ts';
 import { apiEntry } from '../calls/api-entries.ts';
 import { INVOKE_ROUTE } from '../calls/invoke/entry.ts';
 import { LAMBDA_INVOKE, LAMBDA_STREAM } from '../calls/lambda/entry.ts';
@@ -13,7 +14,6 @@ import { urlEntry } from '../calls/urls/entry.ts';
 import type { HttpHead } from '../http/exchange.ts';
 import { isValidHost } from '../http/http-headers.ts';
 import { isWebSocketHandshake } from '../http/upgrades.ts';
-import { orNull } from '../lib/or-null.ts';
 import type { ListenerName } from './handoff.ts';
 
 export const MAX_HEAD_BYTES = 8192;

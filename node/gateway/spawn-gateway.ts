@@ -1,7 +1,7 @@
 /** Starts a gateway as a child process, with Node's IPC channel, which can carry sockets. */
 import { fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { VERSION } from '../lib/version.ts';
+import { VERSION } from '../base/lib/version.ts';
 import type { SpawnGateway } from './gateway-link.ts';
 import type { FromGateway } from './messages.ts';
 

@@ -5,7 +5,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP, type Socket } from 'node:net';
 import type { Scope } from '../../protocols/schema/token.ts';
-import { unbracket } from '../net/addresses.ts';
+import { unbracket } from '../base/net/addresses.ts';
 import type { Client } from './client.ts';
 import { ApiError } from './errors.ts';
 import type { RestOptions } from './options.ts';

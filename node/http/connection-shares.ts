@@ -10,8 +10,8 @@
 import type { FastifyReply } from 'fastify';
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
-import type { Cancel } from '../lib/ports.ts';
-import { isLoopback, networkOf } from '../net/addresses.ts';
+import type { Cancel } from '../base/lib/ports.ts';
+import { isLoopback, networkOf } from '../base/net/addresses.ts';
 import type { ConnectionLimits } from './connections.ts';
 import { ApiError } from './errors.ts';
 

@@ -6,8 +6,8 @@
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { Cancel, Clock } from '../lib/ports.ts';
-import { isLoopback, networkOf } from '../net/addresses.ts';
+import type { Cancel, Clock } from '../base/lib/ports.ts';
+import { isLoopback, networkOf } from '../base/net/addresses.ts';
 import type { LocalUser } from './auth.ts';
 import { ApiError, rawResponseOf } from './errors.ts';
 import { isTrustedProxy, type ProxyRanges } from './trusted-proxies.ts';

@@ -1,6 +1,6 @@
 /** Reads request headers, and filters those of forwarded messages (RFC 9110, section 7.6.1). */
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
-import { endToEndPairs } from '../net/hop-by-hop.ts';
+import { endToEndPairs } from '../base/net/hop-by-hop.ts';
 
 /** Marks a response to a forwarded request: this node is not the master, so the sender should try the next master. */
 export const NOT_MASTER_HEADER = 'fsched-not-master';

@@ -3,7 +3,7 @@
  * connection, and the client could lose the response.
  */
 import type { IncomingMessage } from 'node:http';
-import type { Clock } from '../lib/ports.ts';
+import type { Clock } from '../base/lib/ports.ts';
 
 export function drainRest(request: IncomingMessage, clock: Clock, lingerMs: number): void {
   if (request.complete) return;

@@ -1,5 +1,5 @@
 /** The responses in progress in one process whose callers can lose their access: streams, downloads and waits. */
-import type { Cancel, Clock, Logger } from '../lib/ports.ts';
+import type { Cancel, Clock, Logger } from '../base/lib/ports.ts';
 import { type Authenticator, bearerTokenOf } from './auth.ts';
 import type { Client } from './client.ts';
 import { accessKeyIdOf } from './lambda/sigv4.ts';

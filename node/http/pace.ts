@@ -4,7 +4,7 @@
  * client.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Cancel, Clock } from '../lib/ports.ts';
+import type { Cancel, Clock } from '../base/lib/ports.ts';
 
 export interface SlowClientOptions {
   /** The window over which a request body must average `slowestBytesPerSecond`. */

@@ -3,8 +3,8 @@
  * requests. Trusted local users are exempt, because they could stop the node anyway.
  */
 import { LRUCache } from 'lru-cache';
-import type { Clock } from '../lib/ports.ts';
-import { networkOf } from '../net/addresses.ts';
+import type { Clock } from '../base/lib/ports.ts';
+import { networkOf } from '../base/net/addresses.ts';
 import type { Client } from './client.ts';
 import { ApiError } from './errors.ts';
 import type { Principal } from './principal.ts';

@@ -1,8 +1,8 @@
 /** Trace context for REST requests (https://www.w3.org/TR/trace-context/). */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { readTraceParent, type TraceParent, traceIdOf } from '../../protocols/schema/trace.ts';
-import type { Clock } from '../lib/ports.ts';
-import type { Tracing } from '../tracing/tracing.ts';
+import type { Clock } from '../base/lib/ports.ts';
+import type { Tracing } from '../base/tracing/tracing.ts';
 import { isRead } from './http-headers.ts';
 
 /**

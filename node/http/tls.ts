@@ -1,7 +1,7 @@
 /** Loads and validates the REST server's TLS certificate, and checks its expiry. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
-import { readSmallFile } from '../os/small-file.ts';
+import { readSmallFile } from '../base/os/small-file.ts';
 
 export interface TlsFiles {
   /** The PEM certificate, followed by its intermediate certificates. */

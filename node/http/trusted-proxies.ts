@@ -1,6 +1,6 @@
 /** Finds the client behind the reverse proxies that an operator trusts (`--trusted-proxy`). Pure. */
 import { type BlockList, isIP, SocketAddress } from 'node:net';
-import { networks } from '../net/dial-rules.ts';
+import { networks } from '../base/net/dial-rules.ts';
 
 /** Networks in CIDR notation, or single addresses. Pass the same array each time, because it is parsed once. */
 export type ProxyRanges = readonly string[];

@@ -5,7 +5,7 @@ import Type, { type TSchema } from 'typebox';
 import { explain, isValid } from '../../protocols/schema/check.ts';
 import { nullable, type Value } from '../../protocols/schema/fields.ts';
 import { type ImageLayer, ImageVariant, MAX_LAYERS } from '../../protocols/schema/oci-image.ts';
-import { orNull } from '../lib/or-null.ts';
+import { orNull } from '../base/lib/or-null.ts';
 import { checkDigest, ImageError } from './errors.ts';
 
 export const MAX_DOCUMENT_BYTES = 4 * 1024 ** 2;

@@ -5,7 +5,7 @@
 import { lstatSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
-import { orNull } from '../lib/or-null.ts';
+import { orNull } from '../base/lib/or-null.ts';
 import { MAX_LINK_HOPS, partsOf } from './tree.ts';
 
 const MAX_ACCOUNTS_BYTES = 256 * 1024;

@@ -3,10 +3,10 @@
  * against the node's rules for outgoing connections.
  */
 import type { IncomingMessage } from 'node:http';
+import { type HttpRoute, sendRequest } from '../base/net/http-client.ts';
+import { ForbiddenHost } from '../base/net/permitted-lookup.ts';
+import { endpointOf, type RegistryPolicy, registryRefusal } from '../base/net/registry-policy.ts';
 import { Refusal } from '../environments/proxy/dialer.ts';
-import { type HttpRoute, sendRequest } from '../net/http-client.ts';
-import { ForbiddenHost } from '../net/permitted-lookup.ts';
-import { endpointOf, type RegistryPolicy, registryRefusal } from '../net/registry-policy.ts';
 import { ImageError } from './errors.ts';
 import type { ConnectByProxy } from './registry-proxy.ts';
 

@@ -1,9 +1,10 @@
 /** Connects image pulls through the operator's proxy, by the rules that apply to builds. */
+
+import { isLoopback } from '../base/net/addresses.ts';
+import type { HttpRoute } from '../base/net/http-client.ts';
+import { endpointOf } from '../base/net/registry-policy.ts';
+import { secured, type UpstreamSettings, upstreamFor } from '../base/net/upstream-proxy.ts';
 import type { Dialer } from '../environments/proxy/dialer.ts';
-import { isLoopback } from '../net/addresses.ts';
-import type { HttpRoute } from '../net/http-client.ts';
-import { endpointOf } from '../net/registry-policy.ts';
-import { secured, type UpstreamSettings, upstreamFor } from '../net/upstream-proxy.ts';
 
 /** Opens the connection for one request, or returns null if the request does not use a proxy. */
 export type ConnectByProxy = (url: URL, signal: AbortSignal) => Promise<HttpRoute | null>;

@@ -1,8 +1,8 @@
 /** Decides when a failed request to a registry is repeated. */
 import { LRUCache } from 'lru-cache';
-import { formatSeconds } from '../lib/format.ts';
-import { pause } from '../lib/pause.ts';
-import type { Clock } from '../lib/ports.ts';
+import { formatSeconds } from '../base/lib/format.ts';
+import { pause } from '../base/lib/pause.ts';
+import type { Clock } from '../base/lib/ports.ts';
 import { ImageError } from './errors.ts';
 
 const RETRY_DELAYS_MS = [200, 1000];

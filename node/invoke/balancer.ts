@@ -2,7 +2,7 @@
 import type { NodeId } from '../../protocols/schema/fields.ts';
 import { type Instance, isGuarantee, processesOf } from '../../protocols/schema/instance.ts';
 import type { CallResult, ExecutedCall } from '../../protocols/schema/invocation.ts';
-import { type BackOffRange, backOff } from '../lib/back-off.ts';
+import { type BackOffRange, backOff } from '../base/lib/back-off.ts';
 import { takesCalls } from '../worker/functions/budget.ts';
 import { cpuMsOf, delayMs } from './call-delay.ts';
 import { workOf } from './hosted-work.ts';

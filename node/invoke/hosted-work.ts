@@ -5,7 +5,7 @@
  */
 import type { FunctionUse } from '../../protocols/schema/instance.ts';
 import { type HostLoad, MAX_WORK } from '../../protocols/schema/invocation.ts';
-import type { Clock } from '../lib/ports.ts';
+import type { Clock } from '../base/lib/ports.ts';
 import type { HostedProcess } from '../worker/functions/types.ts';
 
 /** The work of one function's calls. `cpuShare` is measured per process, and calls can share a process. */

@@ -1,7 +1,7 @@
 /** Adds memory and CPU time to a list of this node's processes. They are read from the kernel only on request. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ProcessReport } from '../../protocols/schema/function-activity.ts';
-import type { Clock } from '../lib/ports.ts';
+import type { Clock } from '../base/lib/ports.ts';
 import type { HostedProcess } from './types.ts';
 
 /** Reading blocks the event loop, so only this many processes are read in one turn. */

@@ -10,14 +10,14 @@ import { type Answer, type ApiFailure, fail } from '../../protocols/schema/outco
 import type { PreloadRequest } from '../../protocols/schema/preload.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { lineageOf, tenantOf } from '../../protocols/schema/tenant.ts';
+import { MAX_QUEUED_CALLS } from '../base/lib/call-queue.ts';
+import { pause } from '../base/lib/pause.ts';
+import type { Cancel, Clock, Logger, Random } from '../base/lib/ports.ts';
+import { type Tracing, tracedCall } from '../base/tracing/tracing.ts';
 import type { NodeId } from '../consensus/types.ts';
-import { MAX_QUEUED_CALLS } from '../lib/call-queue.ts';
-import { pause } from '../lib/pause.ts';
-import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { changesFunctions } from '../state/references.ts';
 import type { StateStore } from '../state/state-store.ts';
-import { type Tracing, tracedCall } from '../tracing/tracing.ts';
 import { FunctionHost } from '../worker/functions/host.ts';
 import type { CallMaster } from '../worker/functions/placed-site.ts';
 import type { Borrower, HostedProcesses, Loan, Sites } from '../worker/functions/types.ts';

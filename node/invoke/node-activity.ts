@@ -4,7 +4,7 @@ import { MAX_OVERVIEW_CLASSES, type NodeOverview } from '../../protocols/schema/
 import { MAX_LISTED_PROCESSES, type ProcessReport } from '../../protocols/schema/function-activity.ts';
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
 import { isWithin, lineageOf, tenantOf } from '../../protocols/schema/tenant.ts';
-import type { Clock } from '../lib/ports.ts';
+import type { Clock } from '../base/lib/ports.ts';
 import type { StateStore } from '../state/state-store.ts';
 import { keyOfFunction } from '../state/task-versions.ts';
 import { incarnationOf } from '../state/tenants.ts';

@@ -3,7 +3,7 @@
  * context switch and cold CPU caches each time. A call is delayed only while other calls are queued, and for at most
  * MAX_DELAY_MS.
  */
-import type { Cancel, Clock } from '../lib/ports.ts';
+import type { Cancel, Clock } from '../base/lib/ports.ts';
 
 const MAX_DELAY_MS = 2;
 

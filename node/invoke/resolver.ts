@@ -6,7 +6,7 @@ import { supports } from '../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
-import type { Random } from '../lib/ports.ts';
+import type { Random } from '../base/lib/ports.ts';
 import type { StateStore } from '../state/state-store.ts';
 import type { ResolvedTask } from './types.ts';
 

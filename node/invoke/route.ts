@@ -9,8 +9,8 @@ import type { Call, CallResult, ExecutedCall } from '../../protocols/schema/invo
 import { type Answer, type ApiFailure, fail, succeed } from '../../protocols/schema/outcome.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
-import { CallQueue, type QueuedCall } from '../lib/call-queue.ts';
-import type { Clock } from '../lib/ports.ts';
+import { CallQueue, type QueuedCall } from '../base/lib/call-queue.ts';
+import type { Clock } from '../base/lib/ports.ts';
 import type { StateStore } from '../state/state-store.ts';
 import { Balancer, type BalancerDependencies, type Target, usefulSlots } from './balancer.ts';
 import type { HostedWork } from './hosted-work.ts';

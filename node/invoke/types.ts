@@ -12,7 +12,7 @@ import type {
 import type { Call, ExecutedCall } from '../../protocols/schema/invocation.ts';
 import type { Answer, ApiFailure } from '../../protocols/schema/outcome.ts';
 import type { Task } from '../../protocols/schema/task.ts';
-import type { Cancel } from '../lib/ports.ts';
+import type { Cancel } from '../base/lib/ports.ts';
 import type { CallStats } from './call-stats.ts';
 
 /** The versions that NAME@VERSION or NAME@ALIAS resolves to. */

@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
 import { getSystemErrorMessage } from 'node:util';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
-import type { Logger } from '../lib/ports.ts';
-import { startProcess } from '../os/start-process.ts';
+import type { Logger } from '../base/lib/ports.ts';
+import { startProcess } from '../base/os/start-process.ts';
 import {
   attributesFrame,
   closeFrame,

@@ -4,7 +4,7 @@ import { access, constants, mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
-import type { Logger } from '../lib/ports.ts';
+import type { Logger } from '../base/lib/ports.ts';
 import { compileLauncher, HEADERS, SOURCES } from './compile.ts';
 import { LauncherClient } from './launcher-client.ts';
 

@@ -4,7 +4,7 @@
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
-import type { Clock, Logger } from '../lib/ports.ts';
+import type { Clock, Logger } from '../base/lib/ports.ts';
 import type { PoolLimits } from './allocation/types.ts';
 import { fileMaskStore } from './classes/root-group.ts';
 import { EmulatedResctrl } from './emulator/emulator.ts';

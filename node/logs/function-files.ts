@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import Type from 'typebox';
 import { isValid } from '../../protocols/schema/check.ts';
 import { moment, type Value } from '../../protocols/schema/fields.ts';
-import { writeDurably } from '../os/durable-file.ts';
+import { writeDurably } from '../base/os/durable-file.ts';
 import { Series } from './series.ts';
 
 const OWNER_FILE = 'function.json';

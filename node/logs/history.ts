@@ -15,10 +15,10 @@ import {
 } from '../../protocols/schema/function-activity.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
+import type { Cancel, Clock, Logger, Random } from '../base/lib/ports.ts';
 import { countCall, emptyInterval } from '../invoke/call-interval.ts';
 import { CallStats } from '../invoke/call-stats.ts';
 import type { CallHistory, DroppedLogs, FinishedCall, LogWriter } from '../invoke/types.ts';
-import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import { changesFunctions } from '../state/references.ts';
 import type { StateStore } from '../state/state-store.ts';
 import { keyOfFunction } from '../state/task-versions.ts';

@@ -12,10 +12,10 @@ import {
   resourceFromAttributes,
 } from '@opentelemetry/resources';
 import type { LogEntry } from '../../protocols/schema/function-activity.ts';
+import { pause } from '../base/lib/pause.ts';
+import type { Cancel, Clock, Logger } from '../base/lib/ports.ts';
 import { type Interval, mergeIntervals } from '../invoke/call-interval.ts';
 import { summarize } from '../invoke/call-stats.ts';
-import { pause } from '../lib/pause.ts';
-import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 
 export interface OtlpLogsOptions {
   /**

@@ -3,8 +3,8 @@
  * in progress at a time, which leaves the thread pool to the Raft log. A caller never waits: a full queue drops the
  * record.
  */
-import { Mutex } from '../lib/mutex.ts';
-import type { Cancel, Clock, Logger } from '../lib/ports.ts';
+import { Mutex } from '../base/lib/mutex.ts';
+import type { Cancel, Clock, Logger } from '../base/lib/ports.ts';
 import type { FunctionFiles } from './function-files.ts';
 import { lineOf, type Position, type Series } from './series.ts';
 

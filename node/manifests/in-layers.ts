@@ -6,8 +6,8 @@ import { basename, dirname, join } from 'node:path';
 import satisfies from 'semver/functions/satisfies.js';
 import { parseJson } from '../../protocols/input/text.ts';
 import { LAYERS_DIRECTORY } from '../../protocols/schema/function.ts';
+import { excludesVersion } from '../base/lib/version-range.ts';
 import type { BundleFiles } from '../bundle/types.ts';
-import { excludesVersion } from '../lib/version-range.ts';
 import { type Table, tableAt } from './inputs.ts';
 import { normalizeName } from './python/specifiers.ts';
 

@@ -1,10 +1,10 @@
 /** Reads dependency declarations from an untrusted bundle, and tracks the files that the installer will need. */
 import { createHash } from 'node:crypto';
 import { dirname, join } from 'node:path';
+import { formatBytes } from '../base/lib/format.ts';
 import { quoted } from '../bundle/member.ts';
 import { decodeText } from '../bundle/text.ts';
 import type { BundleFiles } from '../bundle/types.ts';
-import { formatBytes } from '../lib/format.ts';
 
 /** A problem that the author of the function, or the operator, can fix. */
 export class DependencyError extends Error {}

@@ -11,18 +11,18 @@ import type { ControlRequest, ControlResponse } from '../../protocols/schema/mes
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import { isTerminal, type Run } from '../../protocols/schema/run.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
+import type { Clock, Logger, Random } from '../base/lib/ports.ts';
+import type { KeyRing } from '../base/secrets/key-ring.ts';
+import type { Tracing } from '../base/tracing/tracing.ts';
 import type { Bundles } from '../bundle/types.ts';
 import type { Consensus, NodeId } from '../consensus/types.ts';
 import type { Images } from '../images/image-store.ts';
-import type { Clock, Logger, Random } from '../lib/ports.ts';
 import type { NodeStatusCache } from '../membership/node-status-cache.ts';
 import type { Mesh } from '../mesh/types.ts';
-import type { KeyRing } from '../secrets/key-ring.ts';
 import { entryAtLevel } from '../state/audit-trail.ts';
 import type { StateStore } from '../state/state-store.ts';
 import type { ApplyResult } from '../state/types.ts';
 import type { RunHistory } from '../store/history/run-history.ts';
-import type { Tracing } from '../tracing/tracing.ts';
 import {
   type FoundingTokenDependencies,
   type FoundingTokenOptions,

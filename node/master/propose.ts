@@ -3,8 +3,8 @@
 import type { Command } from '../../protocols/schema/command.ts';
 import { type ApiFailure, fail, type Outcome } from '../../protocols/schema/outcome.ts';
 import { WireError } from '../../protocols/wire/error.ts';
+import type { Logger } from '../base/lib/ports.ts';
 import type { Consensus, ProposalFailure } from '../consensus/types.ts';
-import type { Logger } from '../lib/ports.ts';
 import { encodeCommand } from '../state/commands.ts';
 import type { ApplyResult } from '../state/types.ts';
 

@@ -3,9 +3,9 @@
  * joining node must still prove its token, and the cluster must prove that it knows the token.
  */
 import { lookup, resolveSrv } from 'node:dns/promises';
-import type { Logger } from '../lib/ports.ts';
-import { formatHostPort } from '../net/addresses.ts';
-import { type DnsName, LAN, parseDnsName } from '../net/join-targets.ts';
+import type { Logger } from '../base/lib/ports.ts';
+import { formatHostPort } from '../base/net/addresses.ts';
+import { type DnsName, LAN, parseDnsName } from '../base/net/join-targets.ts';
 
 /** Maximum DNS results per name. A subset of the members is enough to find a larger cluster. */
 const MAX_DNS_RECORDS = 64;

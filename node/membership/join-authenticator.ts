@@ -5,8 +5,8 @@
 import type { KnownCredential, TokenCredential } from '../../protocols/proof/index.ts';
 import { joinCredential, joinKey } from '../../protocols/proof/token-keys.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
+import type { Clock } from '../base/lib/ports.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Clock } from '../lib/ports.ts';
 import type { StateStore } from '../state/state-store.ts';
 import { faultOf } from '../state/tokens.ts';
 

@@ -2,10 +2,10 @@
 import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import type { KnownPeer, NewMember } from '../../protocols/schema/member.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
+import { type BackOffRange, backOff, withJitter } from '../base/lib/back-off.ts';
+import type { Cancel, Clock, Logger, Random } from '../base/lib/ports.ts';
+import { isTokenFault } from '../base/lib/token-advice.ts';
 import type { NodeId } from '../consensus/types.ts';
-import { type BackOffRange, backOff, withJitter } from '../lib/back-off.ts';
-import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
-import { isTokenFault } from '../lib/token-advice.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { Candidate } from './discovery.ts';
 

@@ -5,7 +5,7 @@
 import { rm } from 'node:fs/promises';
 import { tokenId } from '../../protocols/proof/token-keys.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
-import type { Cancel, Clock, Logger } from '../lib/ports.ts';
+import type { Cancel, Clock, Logger } from '../base/lib/ports.ts';
 import type { StateStore } from '../state/state-store.ts';
 import { loadToken } from './token.ts';
 

@@ -13,9 +13,9 @@ import {
   SUPPORTED_LEVEL,
   upgradeAdvice,
 } from '../../protocols/schema/features.ts';
+import { StartError } from '../base/lib/start-error.ts';
 import type { LogStore } from '../consensus/log-store.ts';
 import type { NodeId } from '../consensus/types.ts';
-import { StartError } from '../lib/start-error.ts';
 import type { StateStore } from '../state/state-store.ts';
 import type { NodeStatusCache } from './node-status-cache.ts';
 

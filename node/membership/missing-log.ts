@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { writeDurably } from '../os/durable-file.ts';
+import { writeDurably } from '../base/os/durable-file.ts';
 
 /**
  * The path of the file that records the loss of the log. The file is needed because a failed startup leaves a new,

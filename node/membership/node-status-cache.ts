@@ -8,8 +8,8 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
+import type { Cancel, Clock, Logger } from '../base/lib/ports.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 
 const SILENCE_MS = 5_000;
 /** Maximum number of superseded process start times remembered per node. */

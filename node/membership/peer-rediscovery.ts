@@ -3,8 +3,9 @@
  * new addresses at once, as containers can, every stored address is stale but the DNS name still works. A node that
  * finds the master reports its new address, which the log then replicates to all members.
  */
+
+import type { Cancel, Clock, Logger } from '../base/lib/ports.ts';
 import type { ConsensusStatus } from '../consensus/types.ts';
-import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { Discovery } from './discovery.ts';
 

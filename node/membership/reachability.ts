@@ -1,8 +1,8 @@
 /** Checks whether other machines can reach this node at its advertised addresses. */
 import { hostname, networkInterfaces } from 'node:os';
+import { hostOf, isLoopback, parseTarget, portOf } from '../base/net/addresses.ts';
+import { isPlain } from '../base/net/join-targets.ts';
 import type { Mesh } from '../mesh/types.ts';
-import { hostOf, isLoopback, parseTarget, portOf } from '../net/addresses.ts';
-import { isPlain } from '../net/join-targets.ts';
 import type { StateStore } from '../state/state-store.ts';
 
 /** The reported location of a node of this cluster. */

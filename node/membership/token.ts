@@ -2,8 +2,8 @@
 import { randomBytes } from 'node:crypto';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { tokenProblem } from '../../protocols/schema/token.ts';
-import { writeDurably } from '../os/durable-file.ts';
-import { readSmallFile } from '../os/small-file.ts';
+import { writeDurably } from '../base/os/durable-file.ts';
+import { readSmallFile } from '../base/os/small-file.ts';
 
 const TOKEN_BYTES = 32;
 

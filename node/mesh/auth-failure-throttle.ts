@@ -5,9 +5,9 @@
  */
 
 import { LRUCache } from 'lru-cache';
-import { type BackOffRange, backOff } from '../lib/back-off.ts';
-import { pause } from '../lib/pause.ts';
-import type { Cancel, Clock, Logger } from '../lib/ports.ts';
+import { type BackOffRange, backOff } from '../base/lib/back-off.ts';
+import { pause } from '../base/lib/pause.ts';
+import type { Cancel, Clock, Logger } from '../base/lib/ports.ts';
 
 /** The delay of a rejection. The longest is shorter than the timeout of the token proof exchange. */
 const DELAY: BackOffRange = { firstMs: 250, longestMs: 8_000 };

@@ -5,8 +5,8 @@
  */
 import type { Connection } from '@libp2p/interface';
 import { FrameKind, LINK_PROTOCOL } from '../../protocols/link/index.ts';
+import type { Cancel, Clock, Logger } from '../base/lib/ports.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import { WATCH_PERIOD_MS } from './libp2p-settings.ts';
 import type { MemberRegistrar } from './member-registrar.ts';
 import type { Peer, PeerTable } from './peer-table.ts';

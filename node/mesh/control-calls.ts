@@ -4,7 +4,7 @@ import { type CallOptions, ControlCaller } from '../../protocols/control/client.
 import { CALL_LIMIT_MS, CONTROL_PROTOCOL } from '../../protocols/control/index.ts';
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
 import { WireError } from '../../protocols/wire/error.ts';
-import type { Cancel, Clock } from '../lib/ports.ts';
+import type { Cancel, Clock } from '../base/lib/ports.ts';
 import { STREAM_LIMITS } from './libp2p-settings.ts';
 import { openStream } from './open-stream.ts';
 

@@ -4,7 +4,7 @@
  */
 import { lookup } from 'node:dns/promises';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
-import { type DialRules, tcpEnd } from '../net/dial-rules.ts';
+import { type DialRules, tcpEnd } from '../base/net/dial-rules.ts';
 
 /** Resolves a host name to its IP addresses. Rejects if the name has no address. */
 export type Resolve = (name: string) => Promise<readonly string[]>;

@@ -5,8 +5,8 @@
  */
 import type { Connection } from '@libp2p/interface';
 import { LRUCache } from 'lru-cache';
+import type { Clock, Logger } from '../base/lib/ports.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Clock, Logger } from '../lib/ports.ts';
 import { type PeerTable, remoteAddress } from './peer-table.ts';
 import { compareStarts, isOlder, type ProcessStart } from './process-start.ts';
 

@@ -1,7 +1,7 @@
 /** Converts stream and libp2p errors into the failures that the mesh returns to its callers. */
 import type { ProofRefusal } from '../../protocols/schema/messages.ts';
 import { WireError, type WireErrorCode } from '../../protocols/wire/error.ts';
-import { isTokenFault, TOKEN_ADVICE } from '../lib/token-advice.ts';
+import { isTokenFault, TOKEN_ADVICE } from '../base/lib/token-advice.ts';
 import type { JoinFailure, MeshFailure } from './types.ts';
 
 const MESH_CODES: Readonly<Record<WireErrorCode, MeshFailure['code']>> = {

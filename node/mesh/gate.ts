@@ -11,8 +11,8 @@
  * joins from another address.
  */
 import type { ConnectionGater, MultiaddrConnection, PeerId } from '@libp2p/interface';
+import type { Clock } from '../base/lib/ports.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Clock } from '../lib/ports.ts';
 import { ConnectionLimiter } from './connection-limiter.ts';
 import { MAX_HANDSHAKES, MAX_UNAUTHENTICATED } from './libp2p-settings.ts';
 import { sourceOf } from './source.ts';

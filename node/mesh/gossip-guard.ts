@@ -7,8 +7,8 @@
  * neighbour remains a member: consensus and RPCs continue.
  */
 import { MAX_MESSAGE_BYTES } from '../../protocols/gossip/index.ts';
+import type { Cancel, Clock, Logger } from '../base/lib/ports.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import { TokenBucket } from './token-bucket.ts';
 
 /** A message costs one token, plus one for every UNIT_BYTES of its size. */

@@ -13,8 +13,8 @@ import {
 import { CapacityNotice, ClusterDigest } from '../../protocols/schema/capacity.ts';
 import type { Value } from '../../protocols/schema/fields.ts';
 import { encode } from '../../protocols/wire/codec.ts';
+import type { Logger } from '../base/lib/ports.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Logger } from '../lib/ports.ts';
 import type { ConnectionWatch } from './connection-watch.ts';
 import type { GossipGuard } from './gossip-guard.ts';
 import { allowTopics } from './libp2p-settings.ts';

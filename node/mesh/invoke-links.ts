@@ -8,7 +8,7 @@ import { INVOKE_PROTOCOL, type Soon } from '../../protocols/invoke/index.ts';
 import { type Call, type CallResult, notStarted } from '../../protocols/schema/invocation.ts';
 import { StreamClient } from '../../protocols/stream/client.ts';
 import { STREAM_PROTOCOL } from '../../protocols/stream/index.ts';
-import type { Clock } from '../lib/ports.ts';
+import type { Clock } from '../base/lib/ports.ts';
 import { STREAM_LIMITS } from './libp2p-settings.ts';
 import { openStream } from './open-stream.ts';
 

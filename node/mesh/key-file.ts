@@ -7,7 +7,7 @@ import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@
 import type { PrivateKey } from '@libp2p/interface';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import type { Credential } from '../../protocols/proof/index.ts';
-import { writeDurably } from '../os/durable-file.ts';
+import { writeDurably } from '../base/os/durable-file.ts';
 import { MeshError } from './types.ts';
 
 /** A raw Ed25519 key is the seed, then the public key. */

@@ -5,7 +5,7 @@
 import type { Logger as Libp2pLogger, PeerId, PeerInfo } from '@libp2p/interface';
 import { mdns } from '@libp2p/mdns';
 import type { Multiaddr } from '@multiformats/multiaddr';
-import type { Clock, Logger } from '../lib/ports.ts';
+import type { Clock, Logger } from '../base/lib/ports.ts';
 
 /** A dedicated service name, so that other libp2p programs are not mistaken for nodes. */
 const SERVICE = '_fsched._udp.local';

@@ -8,10 +8,10 @@ import type { CapacityNotice, ClusterDigest } from '../../protocols/schema/capac
 import type { KnownPeer } from '../../protocols/schema/member.ts';
 import { fail } from '../../protocols/schema/outcome.ts';
 import type { PeerView } from '../../protocols/schema/views.ts';
+import type { Clock, Logger, Random } from '../base/lib/ports.ts';
+import { hostOf, isLoopback } from '../base/net/addresses.ts';
+import { DialRules } from '../base/net/dial-rules.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Clock, Logger, Random } from '../lib/ports.ts';
-import { hostOf, isLoopback } from '../net/addresses.ts';
-import { DialRules } from '../net/dial-rules.ts';
 import { ConnectionWatch } from './connection-watch.ts';
 import { DuplicatePeerDetector } from './duplicate-peer-detector.ts';
 import { NO_TOKEN } from './failures.ts';

@@ -1,6 +1,6 @@
 import type { Connection, Stream } from '@libp2p/interface';
 import { deadline } from '../../protocols/wire/deadline.ts';
-import type { Clock } from '../lib/ports.ts';
+import type { Clock } from '../base/lib/ports.ts';
 
 /** Timeout for opening a stream of any protocol. */
 const OPEN_LIMIT_MS = 5000;

@@ -3,8 +3,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Connection } from '@libp2p/interface';
 import type { KnownPeer } from '../../protocols/schema/member.ts';
 import type { PeerView } from '../../protocols/schema/views.ts';
+import type { Clock } from '../base/lib/ports.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Clock } from '../lib/ports.ts';
 
 /** A member, or a connected non-member. */
 export class Peer {

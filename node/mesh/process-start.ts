@@ -5,7 +5,7 @@
  * start records tell the two processes apart. The processes count as duplicates only after both are shown to be alive
  * at the same time.
  */
-import type { Clock, Random } from '../lib/ports.ts';
+import type { Clock, Random } from '../base/lib/ports.ts';
 
 export interface ProcessStart {
   readonly atMs: number;

@@ -28,8 +28,8 @@ import type {
 import { serveStreams } from '../../protocols/stream/handler.ts';
 import { STREAM_PROTOCOL } from '../../protocols/stream/index.ts';
 import { ByteBudget } from '../../protocols/wire/budget.ts';
+import type { Clock, Logger } from '../base/lib/ports.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Clock, Logger } from '../lib/ports.ts';
 import { AuthFailureThrottle } from './auth-failure-throttle.ts';
 import type { ConnectionWatch } from './connection-watch.ts';
 import type { DuplicatePeerDetector } from './duplicate-peer-detector.ts';

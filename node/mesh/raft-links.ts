@@ -5,9 +5,9 @@
 import type { Connection } from '@libp2p/interface';
 import { LinkSender } from '../../protocols/link/client.ts';
 import { FrameKind, LINK_PROTOCOL, MAX_PAYLOAD_BYTES } from '../../protocols/link/index.ts';
+import { type BackOffRange, backOff } from '../base/lib/back-off.ts';
+import type { Cancel, Clock, Logger } from '../base/lib/ports.ts';
 import type { NodeId } from '../consensus/types.ts';
-import { type BackOffRange, backOff } from '../lib/back-off.ts';
-import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import { openStream } from './open-stream.ts';
 
 /**

@@ -1,8 +1,8 @@
 /** Redials disconnected members indefinitely, with exponential backoff and jitter. */
 
+import { type BackOffRange, backOff } from '../base/lib/back-off.ts';
+import type { Cancel, Clock, Random } from '../base/lib/ports.ts';
 import type { NodeId } from '../consensus/types.ts';
-import { type BackOffRange, backOff } from '../lib/back-off.ts';
-import type { Cancel, Clock, Random } from '../lib/ports.ts';
 
 const DELAY: BackOffRange = { firstMs: 250, longestMs: 15_000 };
 /** A connection that lasts this long counts as stable and resets the backoff. */

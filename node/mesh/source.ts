@@ -1,6 +1,6 @@
 /** The source network of a connection. Limits on unauthenticated peers apply per source. */
 import type { Multiaddr } from '@multiformats/multiaddr';
-import { networkOf } from '../net/addresses.ts';
+import { networkOf } from '../base/net/addresses.ts';
 
 /** An IPv4 address, or the /64 of an IPv6 address. */
 export function sourceOf({ remoteAddr }: { readonly remoteAddr: Multiaddr }): string {

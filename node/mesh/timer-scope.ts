@@ -1,4 +1,4 @@
-import type { Cancel, Clock } from '../lib/ports.ts';
+import type { Cancel, Clock } from '../base/lib/ports.ts';
 
 /** A clock whose timers are all cancelled by `stop`, so that no timer keeps the process or a test alive. */
 export class TimerScope implements Clock {

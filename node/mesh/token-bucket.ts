@@ -1,7 +1,7 @@
 /** A rate limiter with one token bucket per key. A bucket holds `burst` tokens and refills at `perSecond`. */
 
 import { LRUCache } from 'lru-cache';
-import type { Clock } from '../lib/ports.ts';
+import type { Clock } from '../base/lib/ports.ts';
 
 /** Maximum number of buckets. The least recently used one is evicted first. */
 const MAX_KEYS = 4096;

@@ -13,11 +13,11 @@ import type { Credential, CredentialLookup } from '../../protocols/proof/index.t
 import type { JoinRequest, ProofRefusal } from '../../protocols/schema/messages.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { deadline } from '../../protocols/wire/deadline.ts';
+import type { Clock } from '../base/lib/ports.ts';
+import { parseTarget } from '../base/net/addresses.ts';
+import type { DialRules } from '../base/net/dial-rules.ts';
+import { systemClock } from '../base/os/adapters.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Clock } from '../lib/ports.ts';
-import { parseTarget } from '../net/addresses.ts';
-import type { DialRules } from '../net/dial-rules.ts';
-import { systemClock } from '../os/adapters.ts';
 import { dialable } from './dialable.ts';
 import {
   asDialFailure,

@@ -3,10 +3,10 @@
  * unsent bytes. A slow client gets an `events-missed` event, or is disconnected by `pace.ts` and resumes by id.
  */
 import type { ClusterEvent, EventFilter, EventId } from '../../protocols/schema/event.ts';
+import { pause } from '../base/lib/pause.ts';
+import type { Cancel, Clock } from '../base/lib/ports.ts';
 import { ApiError } from '../http/errors.ts';
 import type { Principal } from '../http/principal.ts';
-import { pause } from '../lib/pause.ts';
-import type { Cancel, Clock } from '../lib/ports.ts';
 import type { EventFeed, RestBackend } from './backend.ts';
 import { toJson } from './json.ts';
 

@@ -7,13 +7,13 @@
 import type { Duplex, Readable } from 'node:stream';
 import { Readable as ReadableStream } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { Cancel, Clock, Logger, Random } from '../base/lib/ports.ts';
 import { type Client, proxiedAddress } from '../http/client.ts';
 import { ApiError, noMaster } from '../http/errors.ts';
 import { CLIENT_ADDRESS_HEADER, hasBody, isRead, loggable } from '../http/http-headers.ts';
 import { drainRest } from '../http/linger.ts';
 import type { RestOptions } from '../http/options.ts';
 import { traceOf } from '../http/request-trace.ts';
-import type { Cancel, Clock, Logger, Random } from '../lib/ports.ts';
 import type { Authority, RestBackend } from './backend.ts';
 import { jsonTooLarge } from './body-limits.ts';
 import type { NextMaster } from './next-master.ts';

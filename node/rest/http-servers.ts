@@ -10,6 +10,7 @@ import {
 } from 'node:http';
 import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https';
 import type { Duplex } from 'node:stream';
+import type { Clock } from '../base/lib/ports.ts';
 import { type HandedConnection, handOff } from '../gateway/handoff.ts';
 import type { LocalUser } from '../http/auth.ts';
 import { Connections } from '../http/connections.ts';
@@ -18,7 +19,6 @@ import type { RestOptions } from '../http/options.ts';
 import { SlowClientGuard, type Transfer } from '../http/pace.ts';
 import type { TlsPair } from '../http/tls.ts';
 import { isWebSocketHandshake, responseToHandshake } from '../http/upgrades.ts';
-import type { Clock } from '../lib/ports.ts';
 import { isOversized } from './body-limits.ts';
 import { framingError, normalizeTarget } from './request-target.ts';
 

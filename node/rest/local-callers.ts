@@ -1,8 +1,8 @@
 /** Identifies trusted local users, who need no token, by the owner of the client's socket. */
 import type { Socket } from 'node:net';
 import { userInfo } from 'node:os';
-import { orNull } from '../lib/or-null.ts';
-import type { SocketOwners } from '../os/socket-owners.ts';
+import { orNull } from '../base/lib/or-null.ts';
+import type { SocketOwners } from '../base/os/socket-owners.ts';
 
 const ROOT = 0;
 /** The overflow uid, which the kernel reports for users unmapped in the daemon's namespace (user_namespaces(7)). */

@@ -1,8 +1,8 @@
 /** Prometheus metrics of one node, in a registry of its own. Names follow the glossary and the log. */
 
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+import type { Cancel } from '../base/lib/ports.ts';
 import type { CallGateways } from '../gateway/handoff.ts';
-import type { Cancel } from '../lib/ports.ts';
 import type { RestBackend } from './backend.ts';
 import { blobMetrics } from './blob-metrics.ts';
 import { InvocationMetrics } from './invocation-metrics.ts';

@@ -3,9 +3,9 @@
  * `electionGraceMs` without a master, requests fail immediately.
  */
 import type { FastifyReply } from 'fastify';
+import { pause } from '../base/lib/pause.ts';
+import type { Cancel, Clock } from '../base/lib/ports.ts';
 import type { RestOptions } from '../http/options.ts';
-import { pause } from '../lib/pause.ts';
-import type { Cancel, Clock } from '../lib/ports.ts';
 import type { Authority, RestBackend } from './backend.ts';
 import { clientSignal } from './routes/context.ts';
 

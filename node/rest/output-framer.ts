@@ -1,6 +1,6 @@
 /** Writes a run's output in the format of `output-frames.ts`. */
-import { pause } from '../lib/pause.ts';
-import type { Clock } from '../lib/ports.ts';
+import { pause } from '../base/lib/pause.ts';
+import type { Clock } from '../base/lib/ports.ts';
 import { MAX_FRAME_BYTES, type OutputChunk, type OutputFrame } from './output-frames.ts';
 
 const line = (frame: OutputFrame): string => `${JSON.stringify(frame)}\n`;

@@ -1,5 +1,5 @@
 /** Jobs that keep running only while a client waits for them, in one request or in a series of polling requests. */
-import type { Cancel, Clock } from '../lib/ports.ts';
+import type { Cancel, Clock } from '../base/lib/ports.ts';
 
 /** A job is cancelled if its client does not poll again within this time. */
 export const POLL_GRACE_MS = 30_000;

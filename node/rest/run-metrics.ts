@@ -4,7 +4,7 @@
  */
 import { Counter, Histogram, type Registry } from 'prom-client';
 import { RunSpec, TERMINAL_STATES } from '../../protocols/schema/run.ts';
-import type { Cancel } from '../lib/ports.ts';
+import type { Cancel } from '../base/lib/ports.ts';
 import type { RestBackend } from './backend.ts';
 
 const PURPOSES = RunSpec.properties.purpose.enum;

@@ -5,8 +5,8 @@
  */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
+import type { Clock } from '../base/lib/ports.ts';
 import type { RestOptions } from '../http/options.ts';
-import type { Clock } from '../lib/ports.ts';
 import { idempotencyKey } from './routes/context.ts';
 
 /**

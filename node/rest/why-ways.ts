@@ -1,6 +1,6 @@
 /** Reports why a run has its number of cache ways. Pure. */
 import type { Run, RunChoice } from '../../protocols/schema/run.ts';
-import { plural } from '../lib/format.ts';
+import { plural } from '../base/lib/format.ts';
 import { isBestEffort } from '../scheduler/demand.ts';
 
 /**

@@ -4,8 +4,8 @@ import { access, constants, readdir, readFile } from 'node:fs/promises';
 import { homedir, machine } from 'node:os';
 import { delimiter, isAbsolute, join } from 'node:path';
 import { promisify } from 'node:util';
-import { orNull } from '../lib/or-null.ts';
-import { USUAL_PATH } from '../os/search-path.ts';
+import { orNull } from '../base/lib/or-null.ts';
+import { USUAL_PATH } from '../base/os/search-path.ts';
 import type { SearchPlaces } from './types.ts';
 
 const PROBE_TIMEOUT_MS = 20_000;

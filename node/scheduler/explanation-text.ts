@@ -2,8 +2,8 @@
 import type { Explanation } from '../../protocols/schema/explanation.ts';
 import type { Needs } from '../../protocols/schema/fields.ts';
 import type { Run } from '../../protocols/schema/run.ts';
+import { formatBytes, plural } from '../base/lib/format.ts';
 import type { NodeId } from '../consensus/types.ts';
-import { formatBytes, plural } from '../lib/format.ts';
 import { isAlone } from '../state/allocated-ways.ts';
 import { reservedCpus } from '../state/cpus.ts';
 import { type DomainOffer, rangeOn, waysOn } from './capacity/offers.ts';

@@ -2,8 +2,8 @@
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
 import type { Command } from '../../protocols/schema/command.ts';
 import type { Run } from '../../protocols/schema/run.ts';
+import type { Clock, Logger } from '../base/lib/ports.ts';
 import type { NodeId } from '../consensus/types.ts';
-import type { Clock, Logger } from '../lib/ports.ts';
 import type { StateStore } from '../state/state-store.ts';
 import { ContentionTracker } from './filters/contention.ts';
 import { NodeFitness } from './filters/platform.ts';

@@ -8,7 +8,7 @@ import { slowdownInterval } from '../../predictor/intervals.ts';
 import type { MeasuredCurve, Prediction, Predictor } from '../../predictor/types.ts';
 import type { Interval } from '../../protocols/schema/interference.ts';
 import { median } from '../../protocols/schema/statistics.ts';
-import type { Clock } from '../lib/ports.ts';
+import type { Clock } from '../base/lib/ports.ts';
 import { isWithin, latencyAt, MIN_ROUNDS, usableCache } from './analysis.ts';
 import type { CacheReport, LatencyPoint, Machine, Scenario, Testbed, Trial } from './types.ts';
 

@@ -1,11 +1,11 @@
 /** Implements `worker/add`: invites a running node to leave its own empty cluster and join this one. */
 import type { KnownPeer, Member } from '../../protocols/schema/member.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
-import { pause } from '../lib/pause.ts';
-import type { Clock, Logger } from '../lib/ports.ts';
+import { pause } from '../base/lib/pause.ts';
+import type { Clock, Logger } from '../base/lib/ports.ts';
+import { parseTarget } from '../base/net/addresses.ts';
 import type { Master } from '../master/master.ts';
 import type { JoinFailure, Mesh } from '../mesh/types.ts';
-import { parseTarget } from '../net/addresses.ts';
 import type { StateStore } from '../state/state-store.ts';
 
 export interface InvitationDependencies {

@@ -3,8 +3,9 @@
  * been committed and applied. Before that, the state may lack changes that an earlier master acknowledged (Raft,
  * section 8).
  */
+
+import type { Cancel, Clock, Logger } from '../base/lib/ports.ts';
 import type { Consensus, ConsensusStatus } from '../consensus/types.ts';
-import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import type { Master } from '../master/master.ts';
 import type { ApplyResult } from '../state/types.ts';
 import type { RunWatch } from './run-watch.ts';

@@ -4,9 +4,9 @@
  * the change, so that the client's next call sees it at any node.
  */
 import { supports } from '../../protocols/schema/features.ts';
+import { pause } from '../base/lib/pause.ts';
+import type { Clock } from '../base/lib/ports.ts';
 import type { Consensus } from '../consensus/types.ts';
-import { pause } from '../lib/pause.ts';
-import type { Clock } from '../lib/ports.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { StateStore } from '../state/state-store.ts';
 import type { ApplyResult } from '../state/types.ts';

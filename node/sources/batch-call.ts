@@ -1,9 +1,9 @@
 /** Makes the direct call for one batch. */
 import type { SourceSettings } from '../../protocols/schema/event-source.ts';
+import type { Clock, Random } from '../base/lib/ports.ts';
+import { reasonOf } from '../base/net/broker.ts';
 import { drawVersion } from '../invoke/resolver.ts';
 import type { Invoker } from '../invoke/types.ts';
-import type { Clock, Random } from '../lib/ports.ts';
-import { reasonOf } from '../net/broker.ts';
 import type { CallOutcome } from './types.ts';
 
 /** A call is delayed if it waits longer than this, and longer than it runs. */

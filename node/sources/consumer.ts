@@ -15,10 +15,10 @@ import {
   type SourceSettings,
 } from '../../protocols/schema/event-source.ts';
 import { FILTER_FIELDS } from '../../protocols/schema/event-source-fields.ts';
-import { type BackOffRange, backOff, withJitter } from '../lib/back-off.ts';
-import { pause } from '../lib/pause.ts';
-import type { Clock, Random } from '../lib/ports.ts';
-import { reasonOf } from '../net/broker.ts';
+import { type BackOffRange, backOff, withJitter } from '../base/lib/back-off.ts';
+import { pause } from '../base/lib/pause.ts';
+import type { Clock, Random } from '../base/lib/ports.ts';
+import { reasonOf } from '../base/net/broker.ts';
 import { deliver } from './delivery.ts';
 import { Tally } from './tally.ts';
 import type { Batch, CallOutcome, Source } from './types.ts';

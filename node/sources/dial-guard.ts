@@ -3,7 +3,7 @@
  * has no hook for connecting. Each thread has its own `Socket` class, so the daemon's other threads are not affected.
  */
 import { isIP, Socket } from 'node:net';
-import { type AddressRule, ForbiddenHost, lookupBy } from '../net/permitted-lookup.ts';
+import { type AddressRule, ForbiddenHost, lookupBy } from '../base/net/permitted-lookup.ts';
 
 export function guardSockets(rules: AddressRule): void {
   const { connect } = Socket.prototype;

@@ -1,8 +1,8 @@
 /** The consumers of one node. It runs in the event source thread, and talks to the daemon only by messages. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ConsumerReport } from '../../protocols/schema/event-source.ts';
-import type { Clock, Random } from '../lib/ports.ts';
-import { reasonOf } from '../net/broker.ts';
+import type { Clock, Random } from '../base/lib/ports.ts';
+import { reasonOf } from '../base/net/broker.ts';
 import { Consumer } from './consumer.ts';
 import type { CallOutcome, Source, SourceContext } from './types.ts';
 

@@ -9,9 +9,9 @@ import type {
   ConsumerReport,
 } from '../../protocols/schema/event-source.ts';
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
-import { pause } from '../lib/pause.ts';
-import type { Cancel, Clock, Logger } from '../lib/ports.ts';
-import { reasonOf } from '../net/broker.ts';
+import { pause } from '../base/lib/pause.ts';
+import type { Cancel, Clock, Logger } from '../base/lib/ports.ts';
+import { reasonOf } from '../base/net/broker.ts';
 import type { StateStore } from '../state/state-store.ts';
 import { type CallDependencies, callWithBatch } from './batch-call.ts';
 import type { Assignment, FromHost, SourceAccess, ToHost } from './host.ts';

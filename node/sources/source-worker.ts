@@ -1,7 +1,7 @@
 /** The entry point of the event source thread. Brokers' clients decompress and parse here, away from Raft. */
 import { parentPort, workerData } from 'node:worker_threads';
-import { DialRules } from '../net/dial-rules.ts';
-import { systemClock as clock, systemRandom as random } from '../os/adapters.ts';
+import { DialRules } from '../base/net/dial-rules.ts';
+import { systemClock as clock, systemRandom as random } from '../base/os/adapters.ts';
 import { guardSockets } from './dial-guard.ts';
 import { SourceHost, type ToHost } from './host.ts';
 import type { Source, SourceContext } from './types.ts';

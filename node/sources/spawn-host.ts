@@ -1,6 +1,6 @@
 /** Starts the event source thread. */
 import { Worker } from 'node:worker_threads';
-import { reasonOf } from '../net/broker.ts';
+import { reasonOf } from '../base/net/broker.ts';
 import type { SpawnHost } from './runner.ts';
 
 const PROGRAM = import.meta.url.endsWith('.ts') ? './source-worker.ts' : './source-worker.js';

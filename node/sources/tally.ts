@@ -1,6 +1,6 @@
 /** The counts and the rate of one consumer. */
 import type { ConsumerReport } from '../../protocols/schema/event-source.ts';
-import type { Clock, Random } from '../lib/ports.ts';
+import type { Clock, Random } from '../base/lib/ports.ts';
 import type { Delivered } from './delivery.ts';
 
 export const RATE_MS = 5000;

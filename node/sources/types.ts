@@ -5,7 +5,7 @@ import type {
   BrokerCredentials,
   SourceSettings,
 } from '../../protocols/schema/event-source.ts';
-import type { Clock } from '../lib/ports.ts';
+import type { Clock } from '../base/lib/ports.ts';
 
 export interface Message {
   /** The identifier in `batchItemFailures`. */

@@ -1,5 +1,5 @@
-import type { Clock } from '../lib/ports.ts';
-import type { Signal } from '../lib/signal.ts';
+import type { Clock } from '../base/lib/ports.ts';
+import type { Signal } from '../base/lib/signal.ts';
 
 /** Resolves when `changed` is raised, after `limitMs`, or when `signal` aborts. */
 export async function untilRaised(

@@ -9,6 +9,7 @@
 import { mkdir, readdir } from 'node:fs/promises';
 import { Level } from 'level';
 import { BASE_LEVEL, SUPPORTED_LEVEL, upgradeAdvice } from '../../protocols/schema/features.ts';
+import { Mutex } from '../base/lib/mutex.ts';
 import { MalformedError } from '../consensus/byte-buffer.ts';
 import { ORIGIN } from '../consensus/configuration.ts';
 import {
@@ -20,7 +21,6 @@ import {
   type StoredLog,
 } from '../consensus/log-store.ts';
 import type { Entry } from '../consensus/types.ts';
-import { Mutex } from '../lib/mutex.ts';
 import { damaged, foreign, openFailure, storeFailure } from './log-errors.ts';
 import {
   BASE_KEY,

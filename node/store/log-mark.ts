@@ -8,9 +8,9 @@
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
+import { writeDurably } from '../base/os/durable-file.ts';
 import { decodeHardState, encodeHardState } from '../consensus/codec.ts';
 import type { HardState } from '../consensus/types.ts';
-import { writeDurably } from '../os/durable-file.ts';
 import { isErrno } from './blobs/blob-file.ts';
 
 export interface Progress {

@@ -6,6 +6,10 @@
  * a crash. Each retry therefore reopens the database, which recovers the intact records, and then repeats the write.
  * This is safe because a batch of puts and deletes is idempotent.
  */
+
+import { Mutex } from '../base/lib/mutex.ts';
+import { pause } from '../base/lib/pause.ts';
+import type { Clock, Logger } from '../base/lib/ports.ts';
 import {
   type LogStart,
   type LogStore,
@@ -13,9 +17,6 @@ import {
   type LogWrite,
   type StoredLog,
 } from '../consensus/log-store.ts';
-import { Mutex } from '../lib/mutex.ts';
-import { pause } from '../lib/pause.ts';
-import type { Clock, Logger } from '../lib/ports.ts';
 
 export interface RetryingLogStoreDependencies {
   readonly open: () => Promise<LogStore>;

@@ -1,8 +1,8 @@
 /** One array: its progress, items and results. */
 import { useState } from 'preact/hooks';
 import type { ArrayItem, ArrayStatus } from '../../client/index.ts';
-import { formatSeconds } from '../lib/format.ts';
-import { elementSources, memberSource } from '../lib/json-source.ts';
+import { formatSeconds } from '../base/lib/format.ts';
+import { elementSources, memberSource } from '../base/lib/json-source.ts';
 import { bodyOf, fsched } from './api.ts';
 import { failedItems, Progress } from './arrays-view.tsx';
 import { Download } from './download.tsx';

@@ -1,7 +1,7 @@
 /** The list of arrays with their progress. */
 import { useState } from 'preact/hooks';
 import type { ArrayStatus } from '../../client/index.ts';
-import { formatAge } from '../lib/format.ts';
+import { formatAge } from '../base/lib/format.ts';
 import { fsched } from './api.ts';
 import { taskLabel } from './function-names.ts';
 import { QueueNotice } from './queue-notice.tsx';

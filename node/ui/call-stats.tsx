@@ -1,7 +1,7 @@
 /** The statistics and instances of a function's direct calls. */
 import { useMemo, useRef } from 'preact/hooks';
 import type { FunctionStats, Task } from '../../client/index.ts';
-import { formatAge, formatBytes, formatSeconds, plural } from '../lib/format.ts';
+import { formatAge, formatBytes, formatSeconds, plural } from '../base/lib/format.ts';
 import { fsched } from './api.ts';
 import { CacheUse } from './cache-use.tsx';
 import { type Counts, callRate, type Interval, slotsOf } from './call-series.ts';

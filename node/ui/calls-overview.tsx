@@ -1,6 +1,6 @@
 /** The direct calls of all functions, on the first page. One request covers the cluster. */
 import { useState } from 'preact/hooks';
-import { plural } from '../lib/format.ts';
+import { plural } from '../base/lib/format.ts';
 import { fsched } from './api.ts';
 import { CacheUse } from './cache-use.tsx';
 import { slotsOf } from './call-series.ts';

@@ -1,7 +1,7 @@
 /** The first page: direct calls, cache ways, recent runs and events. */
 
 import type { Worker } from '../../client/index.ts';
-import { formatBytes, plural } from '../lib/format.ts';
+import { formatBytes, plural } from '../base/lib/format.ts';
 import { fsched } from './api.ts';
 import { CallsOverview } from './calls-overview.tsx';
 import { EventList } from './event-list.tsx';

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 import type { Event } from '../../client/index.ts';
-import { formatSeconds, plural } from '../lib/format.ts';
+import { formatSeconds, plural } from '../base/lib/format.ts';
 import { taskLabel } from './function-names.ts';
 import { isBad, STATE_WORDS, StateMark } from './marks.tsx';
 import { addressOf } from './route.ts';

@@ -1,6 +1,6 @@
 /** The failed deploys of one function, with their output. */
 import { useState } from 'preact/hooks';
-import { formatAge } from '../lib/format.ts';
+import { formatAge } from '../base/lib/format.ts';
 import { fsched } from './api.ts';
 import type { Failure } from './function-status.ts';
 import { plainText } from './plain-text.ts';

@@ -1,7 +1,7 @@
 /** The aliases of a function, and the form that creates and moves them. */
 import { useState } from 'preact/hooks';
 import type { Alias, AliasRequest, Task } from '../../client/index.ts';
-import { formatAge } from '../lib/format.ts';
+import { formatAge } from '../base/lib/format.ts';
 import { bodyOf, fsched } from './api.ts';
 import { Action } from './forms.tsx';
 import { headersFor, versions } from './function-names.ts';

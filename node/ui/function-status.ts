@@ -1,6 +1,6 @@
 /** The rows of the function list, with each function's status. Pure. */
 import type { FailedDeploymentList, Task } from '../../client/index.ts';
-import { plural } from '../lib/format.ts';
+import { plural } from '../base/lib/format.ts';
 import type { FunctionCalls } from './shared/call-text.ts';
 
 export type Failure = FailedDeploymentList['failed_deployments'][number];

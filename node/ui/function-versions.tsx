@@ -1,7 +1,7 @@
 /** The versions of a function side by side, so that a canary can be compared with the main version. */
 import { useState } from 'preact/hooks';
 import type { Alias, FunctionStats, Task } from '../../client/index.ts';
-import { formatAge } from '../lib/format.ts';
+import { formatAge } from '../base/lib/format.ts';
 import { latency } from './call-stats.tsx';
 import { versions } from './function-names.ts';
 import { functionKey } from './function-status.ts';

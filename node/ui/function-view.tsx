@@ -1,7 +1,7 @@
 /** One function: its calls, versions, aliases, settings, instances, logs, runs and cache profile. */
 import { useRef, useState } from 'preact/hooks';
 import type { Run, RunList, Task, TaskDetail } from '../../client/index.ts';
-import { formatAge, formatBytes, formatSeconds, plural } from '../lib/format.ts';
+import { formatAge, formatBytes, formatSeconds, plural } from '../base/lib/format.ts';
 import { fsched } from './api.ts';
 import { CallStats, Instances, useStats } from './call-stats.tsx';
 import { CurvePart } from './curve-part.tsx';

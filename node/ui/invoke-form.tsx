@@ -1,7 +1,7 @@
 /** Invokes a handler with a JSON event. Events and return values stay text, so large integers keep their digits. */
 import { useState } from 'preact/hooks';
 import type { InvokeFailure, Task } from '../../client/index.ts';
-import { formatSeconds } from '../lib/format.ts';
+import { formatSeconds } from '../base/lib/format.ts';
 import { ApiFailure, fsched } from './api.ts';
 import { Download } from './download.tsx';
 import { Action, readEvent } from './forms.tsx';

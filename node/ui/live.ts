@@ -4,7 +4,7 @@
  */
 import { batch } from '@preact/signals';
 import type { Event } from '../../client/index.ts';
-import { backOff } from '../lib/back-off.ts';
+import { backOff } from '../base/lib/back-off.ts';
 import { ApiFailure, bodyOf, clusterNow, fsched, messageOf, useToken } from './api.ts';
 import { Refresher } from './refresher.ts';
 import { readEventPieces } from './shared/sse-reader.ts';

@@ -1,6 +1,6 @@
 /** The CPU, memory, cache and workload of the nodes. */
 import type { Worker } from '../../client/index.ts';
-import { formatBytes, plural } from '../lib/format.ts';
+import { formatBytes, plural } from '../base/lib/format.ts';
 import { fsched } from './api.ts';
 import { CacheUse } from './cache-use.tsx';
 import { NodeActions, NodeTags } from './cluster-view.tsx';

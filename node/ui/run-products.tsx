@@ -1,7 +1,7 @@
 /** A run's return value, exception and output files. */
 import type { Result } from '../../client/index.ts';
 import { printable } from '../../protocols/schema/text.ts';
-import { formatBytes } from '../lib/format.ts';
+import { formatBytes } from '../base/lib/format.ts';
 import { fsched } from './api.ts';
 import { blobOf, Download } from './download.tsx';
 import { useApi } from './use-api.ts';

@@ -1,6 +1,6 @@
 import type { Run } from '../../client/index.ts';
 import { printable } from '../../protocols/schema/text.ts';
-import { formatAge, formatSeconds } from '../lib/format.ts';
+import { formatAge, formatSeconds } from '../base/lib/format.ts';
 import { runLabel } from './function-names.ts';
 import { isBad, StateWord } from './marks.tsx';
 import { addressOf } from './route.ts';

@@ -1,7 +1,7 @@
 /** The details of one run: its outcome, phases and output. */
 
 import type { RunDetail } from '../../client/index.ts';
-import { formatBytes, formatSeconds, plural } from '../lib/format.ts';
+import { formatBytes, formatSeconds, plural } from '../base/lib/format.ts';
 import { fsched } from './api.ts';
 import { blobOf, Download } from './download.tsx';
 import { runLabel } from './function-names.ts';

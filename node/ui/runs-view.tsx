@@ -3,7 +3,7 @@
 import { signal } from '@preact/signals';
 import { useState } from 'preact/hooks';
 import type { Task } from '../../client/index.ts';
-import { plural } from '../lib/format.ts';
+import { plural } from '../base/lib/format.ts';
 import { fsched } from './api.ts';
 import { headersFor, newestVersions, versions } from './function-names.ts';
 import { functionKey } from './function-status.ts';

@@ -1,7 +1,7 @@
 /** The queue and the resource usage of each tenant. */
 
 import type { Tenant } from '../../client/index.ts';
-import { formatAge, plural } from '../lib/format.ts';
+import { formatAge, plural } from '../base/lib/format.ts';
 import { fsched } from './api.ts';
 import { runLabel } from './function-names.ts';
 import { QueueNotice } from './queue-notice.tsx';

@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks';
 import type { Run } from '../../client/index.ts';
-import { formatSeconds, plural } from '../lib/format.ts';
+import { formatSeconds, plural } from '../base/lib/format.ts';
 import { runLabel } from './function-names.ts';
 import { isBad, STATE_WORDS, StateMark } from './marks.tsx';
 import { addressOf } from './route.ts';

@@ -1,5 +1,5 @@
 /** The banner above every view, with connection problems and the cluster's health warnings. */
-import { formatAge } from '../lib/format.ts';
+import { formatAge } from '../base/lib/format.ts';
 import { cluster, link } from './state.ts';
 
 const MAX_REASONS = 4;

@@ -1,7 +1,7 @@
 /** Draws a last-level cache as a row with one cell per way. A fill level shows each run's occupancy. */
 
 import type { Domain } from '../../client/index.ts';
-import { formatBytes, plural } from '../lib/format.ts';
+import { formatBytes, plural } from '../base/lib/format.ts';
 import { runLabel, taskLabel } from './function-names.ts';
 import { addressOf } from './route.ts';
 import { ioWays, type Segment, segmentsOf } from './segments.ts';

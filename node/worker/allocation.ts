@@ -1,7 +1,7 @@
 /** The cache ways and the Unix user that an attempt holds on this node. */
 import type { Dispatch } from '../../protocols/schema/attempt.ts';
 import type { CacheUse } from '../../protocols/schema/run.ts';
-import type { Logger } from '../lib/ports.ts';
+import type { Logger } from '../base/lib/ports.ts';
 import type { Lease, Partitions } from '../llc/partitions/types.ts';
 import type { ProcessPool } from './handlers/process-pool.ts';
 import type { UidLease } from './isolation/types.ts';

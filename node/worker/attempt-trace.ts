@@ -1,7 +1,7 @@
 import type { AttemptReport, Dispatch } from '../../protocols/schema/attempt.ts';
 import type { TraceParent } from '../../protocols/schema/trace.ts';
-import type { Clock } from '../lib/ports.ts';
-import { type Tracing, traced } from '../tracing/tracing.ts';
+import type { Clock } from '../base/lib/ports.ts';
+import { type Tracing, traced } from '../base/tracing/tracing.ts';
 
 export interface AttemptTraceDependencies {
   /** Absent if tracing is off. */

@@ -1,5 +1,5 @@
 /** Tracks how many other programs shared each program's last-level cache. */
-import type { Clock } from '../lib/ports.ts';
+import type { Clock } from '../base/lib/ports.ts';
 
 interface Account {
   readonly programs: number;

@@ -1,5 +1,5 @@
 /** Tracks which interpreters this node lacks, so that the master knows without first trying a run here. */
-import type { Cancel, Clock } from '../lib/ports.ts';
+import type { Cancel, Clock } from '../base/lib/ports.ts';
 import { resolveProgram } from './command.ts';
 
 /** The scan interval, which bounds how long an installation or removal goes unnoticed. */

@@ -2,7 +2,7 @@
  * A lane is a worker's queue of short runs that share one reservation of CPU, memory and cache ways. The reservation
  * covers only one attempt, so the attempts of a lane run one at a time.
  */
-import type { Cancel, Clock } from '../lib/ports.ts';
+import type { Cancel, Clock } from '../base/lib/ports.ts';
 
 /**
  * If one attempt of a lane (a queue of short runs) runs for this long, the attempts queued behind it go back to the

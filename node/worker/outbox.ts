@@ -1,8 +1,8 @@
 /** Retries each report until a master accepts it, so that a result survives a change of master. */
 import type { AttemptReport } from '../../protocols/schema/attempt.ts';
-import { type BackOffRange, backOff, withJitter } from '../lib/back-off.ts';
-import { pause } from '../lib/pause.ts';
-import type { Clock, Logger, Random } from '../lib/ports.ts';
+import { type BackOffRange, backOff, withJitter } from '../base/lib/back-off.ts';
+import { pause } from '../base/lib/pause.ts';
+import type { Clock, Logger, Random } from '../base/lib/ports.ts';
 
 /** `retry` means that no master was reachable, or that the node that received the report could not decide. */
 export type Delivery = 'accepted' | 'stale' | 'retry';

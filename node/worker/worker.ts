@@ -10,10 +10,10 @@ import type {
 } from '../../protocols/schema/attempt.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { Measure } from '../../protocols/schema/task.ts';
-import type { Clock, Logger, Random } from '../lib/ports.ts';
+import type { Clock, Logger, Random } from '../base/lib/ports.ts';
+import type { Tracing } from '../base/tracing/tracing.ts';
 import type { Partitions } from '../llc/partitions/types.ts';
 import type { Topology } from '../llc/types.ts';
-import type { Tracing } from '../tracing/tracing.ts';
 import { Allocation } from './allocation.ts';
 import { Attempt, type DispatchRefusal } from './attempt.ts';
 import { ensureValid } from './attempt-report.ts';

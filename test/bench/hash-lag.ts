@@ -6,7 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
-import { systemClock, systemRandom } from '../../node/os/adapters.ts';
+import { systemClock, systemRandom } from '../../node/base/os/adapters.ts';
 import { BlobStore } from '../../node/store/blobs/blob-store.ts';
 import { silentLogger } from '../support/silent-logger.ts';
 

@@ -8,7 +8,7 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
-import { systemClock } from '../../node/os/adapters.ts';
+import { systemClock } from '../../node/base/os/adapters.ts';
 import { Offers } from '../../node/scheduler/capacity/offer-index.ts';
 import type { DomainOffer } from '../../node/scheduler/capacity/offers.ts';
 import type { Step } from '../../node/scheduler/plan.ts';

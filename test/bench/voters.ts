@@ -5,9 +5,9 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { systemClock, systemRandom } from '../../node/base/os/adapters.ts';
 import { ConsensusDriver } from '../../node/consensus/driver.ts';
 import type { StateMachine } from '../../node/consensus/types.ts';
-import { systemClock, systemRandom } from '../../node/os/adapters.ts';
 import { openLevelLogStore } from '../../node/store/level-log-store.ts';
 import { eventually } from '../support/eventually.ts';
 import { MemoryLogStore } from '../support/memory-log-store.ts';

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { systemRandom } from '../../node/os/adapters.ts';
+import { systemRandom } from '../../node/base/os/adapters.ts';
 import { UNREFERENCED_MS } from '../../node/store/blobs/backend.ts';
 import { Bucket } from '../../node/store/blobs/bucket.ts';
 import { connectS3 } from '../../node/store/blobs/object-store.ts';

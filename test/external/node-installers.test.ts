@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
-import { searchPathOf } from '../../node/os/search-path.ts';
+import { searchPathOf } from '../../node/base/os/search-path.ts';
 import { programPath } from '../../node/runtimes/programs.ts';
 import { directoryWith, type FileContents } from '../support/builders/directories.ts';
 import { PASSWORD, startRegistry } from '../support/package-registry.ts';

@@ -6,7 +6,7 @@ import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
-import { searchPathOf } from '../../node/os/search-path.ts';
+import { searchPathOf } from '../../node/base/os/search-path.ts';
 import { directoryWith, type FileContents } from '../support/builders/directories.ts';
 import { startRegistry, wheel, wheelName } from '../support/package-registry.ts';
 import { committedFiles, deployed, output } from '../support/projects.ts';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type Options } from 'amqplib';
-import { keepRawProperties, rawPropertiesOf, sendRaw } from '../../node/net/amqp-raw.ts';
+import { keepRawProperties, rawPropertiesOf, sendRaw } from '../../node/base/net/amqp-raw.ts';
 import { AWKWARD_HEADERS, header, propertiesWith, textHeader } from '../support/amqp-bytes.ts';
 import { condaPrefix, NO_CONDA } from '../support/conda.ts';
 import { TestCluster } from '../support/daemon-process.ts';

@@ -1,6 +1,6 @@
 /**
  * Lists the code that is mutated, and the unit tests that must catch the mutants. List only tests that use fakes and
- * loopback. Do not list a source that decides which addresses a node may connect to (`node/net/`, `node/mesh/`).
+ * loopback. Do not list a source that decides which addresses a node may connect to (`node/base/net/`, `node/mesh/`).
  */
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -25,7 +25,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   authorizers: {
     sources: [
       'node/calls/authorizers/*.ts',
-      'node/lib/wildcard.ts',
+      'node/base/lib/wildcard.ts',
       'protocols/schema/{authorizer,linear-pattern}.ts',
       'cli/projects/**/authorizers.ts',
     ],
@@ -112,7 +112,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   bucket: {
     sources: [
-      'node/lib/semaphore.ts',
+      'node/base/lib/semaphore.ts',
       'node/store/blobs/{blob-cache,bucket,bucket-health,buckets,object-names,pending-outputs,s3-backend}.ts',
     ],
     // Without its endpoint, the client would connect to AWS.
@@ -124,7 +124,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['store/{blob-store,blob-store-disk,intact-blobs}'],
   },
   locks: {
-    sources: ['node/lib/mutex.ts'],
+    sources: ['node/base/lib/mutex.ts'],
     tests: ['ports/mutex'],
   },
   triggers: {
@@ -154,7 +154,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['commands/*', 'rest/{event-sources,exec,tenant-routes}', 'ui/routes'],
   },
   builds: {
-    sources: ['node/environments/command/!(toolchains).ts', 'node/lib/shell-quote.ts'],
+    sources: ['node/environments/command/!(toolchains).ts', 'node/base/lib/shell-quote.ts'],
     tests: ['environments/build-{command,steps}'],
   },
   admission: {
@@ -176,14 +176,14 @@ export const AREAS: Readonly<Record<string, Area>> = {
   isolation: {
     sources: [
       'node/worker/isolation/{probe,uid-sharing}.ts',
-      'node/os/{make-directory,mountinfo,own-cgroup,uid-range}.ts',
+      'node/base/os/{make-directory,mountinfo,own-cgroup,uid-range}.ts',
     ],
     tests: ['isolation/{probe,uid-range,uid-sharing}', 'ports/{make-directory,own-cgroup}'],
   },
   templates: {
     sources: [
       'cli/projects/{cloudformation,sam}/*.ts',
-      'node/lib/route-fallback.ts',
+      'node/base/lib/route-fallback.ts',
       'cli/projects/{intrinsics,references,output-directory}.ts',
     ],
     tests: [
@@ -245,7 +245,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/worker/isolation/priority/{call-protection,cpu-domain,cpu-shares,load-meter,managed-process}.ts',
       'node/worker/isolation/priority/{pause-choice,share-levels,turns}.ts',
-      'node/lib/paused-time.ts',
+      'node/base/lib/paused-time.ts',
     ],
     tests: ['isolation/{call-protection,cpu-priorities}'],
   },

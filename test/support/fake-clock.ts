@@ -2,7 +2,7 @@
  * A clock that advances only on request. All tests use it except the simulator, whose seed decides the order of
  * events.
  */
-import type { Cancel, Clock } from '../../node/lib/ports.ts';
+import type { Cancel, Clock } from '../../node/base/lib/ports.ts';
 import { eventually } from './eventually.ts';
 
 interface Timer {

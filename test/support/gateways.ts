@@ -1,6 +1,6 @@
 /** Finds the gateway processes of a daemon. */
 import { readFileSync } from 'node:fs';
-import { orNull } from '../../node/lib/or-null.ts';
+import { orNull } from '../../node/base/lib/or-null.ts';
 
 /** Whether the process is a live gateway. It is false once the process has exited, even before it is reaped. */
 export const isGateway = (pid: number): boolean =>

@@ -1,7 +1,7 @@
 /** Decides without the product's own probes whether layers and private ports must work, so that a fault cannot skip its tests. */
 import { readFileSync, statfsSync } from 'node:fs';
 import { release, tmpdir } from 'node:os';
-import { orNull } from '../../node/lib/or-null.ts';
+import { orNull } from '../../node/base/lib/or-null.ts';
 import { LAUNCHER_PATH } from './launcher.ts';
 
 /** ext4, XFS and Btrfs (statfs(2)). */

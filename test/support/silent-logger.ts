@@ -1,4 +1,4 @@
-import type { Logger } from '../../node/lib/ports.ts';
+import type { Logger } from '../../node/base/lib/ports.ts';
 
 export const silentLogger: Logger = {
   error() {},

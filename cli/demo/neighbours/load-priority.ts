@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
 import { constants, getPriority, setPriority } from 'node:os';
-import { readProcess } from '../../../node/os/procfs.ts';
+import { readProcess } from '../../../node/base/os/procfs.ts';
 
 const AUTOGROUP = '/proc/self/autogroup';
 const HIGHEST_NICE = -20;

@@ -1,5 +1,5 @@
 /** Translates EventBridge schedule expressions to fsched schedules that fire at the same times, or rejects them. */
-import { parseCron } from '../../../node/lib/cron.ts';
+import { parseCron } from '../../../node/base/lib/cron.ts';
 import { ProjectError } from '../reading/document.ts';
 
 interface Field {

@@ -3,7 +3,7 @@
  * starts the function's server and passes requests to it, which is what fsched does for a server.
  */
 import { posix } from 'node:path';
-import { shellQuoted } from '../../../node/lib/shell-quote.ts';
+import { shellQuoted } from '../../../node/base/lib/shell-quote.ts';
 import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import { type Data, ProjectError } from '../reading/document.ts';
 import type { PlannedFunction } from '../reading/plan.ts';

@@ -1,6 +1,6 @@
 /** A file's functions, while the resources around them add aliases, URLs, routes and schedules. */
 
-import { shapeOf } from '../../../node/lib/route-fallback.ts';
+import { shapeOf } from '../../../node/base/lib/route-fallback.ts';
 import { routeKeyOf, routeSetProblem } from '../../../protocols/schema/route-set.ts';
 import { labelOf } from '../aws/lambda-parts.ts';
 import {

@@ -3,7 +3,7 @@
  * it: every key, policy, firewall or authorizer that fsched cannot enforce makes it require a token instead.
  */
 
-import { fallbackOf } from '../../../node/lib/route-fallback.ts';
+import { fallbackOf } from '../../../node/base/lib/route-fallback.ts';
 import type { Cors } from '../../../protocols/schema/cors.ts';
 import { type Route, routeKeyOf } from '../../../protocols/schema/route-set.ts';
 import { type Claim, guardOf } from '../aws/authorizers.ts';

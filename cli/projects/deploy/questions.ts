@@ -1,7 +1,7 @@
 /** Obtains the values that a project file cannot resolve, from flags or by prompting at the terminal. */
 import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
-import { readSmallFile } from '../../../node/os/small-file.ts';
+import { readSmallFile } from '../../../node/base/os/small-file.ts';
 import { printable } from '../../../protocols/schema/text.ts';
 import { CliError, EXIT } from '../../exit-codes.ts';
 import type { Answer, Question } from '../reading/reading.ts';

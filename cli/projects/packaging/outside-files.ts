@@ -1,8 +1,8 @@
 /** Package patterns that start with `../`. The Serverless Framework packs `../shared/a.js` as `shared/a.js`. */
 import { existsSync, mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { orNull } from '../../../node/base/lib/or-null.ts';
 import { ignoreRules } from '../../../node/bundle/pack.ts';
-import { orNull } from '../../../node/lib/or-null.ts';
 import { selectedBy } from '../reading/patterns.ts';
 import { copyFile } from './staging.ts';
 

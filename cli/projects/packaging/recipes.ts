@@ -1,6 +1,6 @@
 /** Shell scripts that build as the workflows of `sam build` do (aws/aws-lambda-builders), for the nodes' platform. */
 import { posix } from 'node:path';
-import { shellQuoted as quoted } from '../../../node/lib/shell-quote.ts';
+import { shellQuoted as quoted } from '../../../node/base/lib/shell-quote.ts';
 import { ProjectError } from '../reading/document.ts';
 import type { BuildRequest, Recipe } from '../reading/plan.ts';
 import type { ProjectTree } from '../reading/project-tree.ts';

@@ -13,9 +13,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, isAbsolute, join, normalize, relative } from 'node:path';
+import { orNull } from '../../../node/base/lib/or-null.ts';
 import { extract } from '../../../node/bundle/extract.ts';
 import { archiveFaultOf } from '../../../node/bundle/member.ts';
-import { orNull } from '../../../node/lib/or-null.ts';
 import { ProjectError } from '../reading/document.ts';
 
 export type Excludes = (path: string, isDirectory: boolean) => boolean;

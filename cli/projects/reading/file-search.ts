@@ -1,7 +1,7 @@
 /** Checks package patterns against the files around a project. */
 import { type Dirent, readdirSync, realpathSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { orNull } from '../../../node/lib/or-null.ts';
+import { orNull } from '../../../node/base/lib/or-null.ts';
 import { selectedBy } from './patterns.ts';
 
 /** Returns a test of whether a glob matches a file under a directory of `root`. It remembers what it has read. */

@@ -1,8 +1,8 @@
 /** Read access to the files around a project file, by paths relative to its directory. */
 import { closeSync, openSync, readFileSync, readSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { orNull } from '../../../node/base/lib/or-null.ts';
 import { decodeText } from '../../../node/bundle/text.ts';
-import { orNull } from '../../../node/lib/or-null.ts';
 import type { Inputs } from './reading.ts';
 
 export interface ProjectTree {

@@ -1,7 +1,7 @@
 /** Evaluates the IAM policy that an authorizer function returns. Pure. */
 import Type from 'typebox';
 import { listOf, type Value } from '../../../protocols/schema/fields.ts';
-import { matchesWildcard } from '../../lib/wildcard.ts';
+import { matchesWildcard } from '../../base/lib/wildcard.ts';
 import { foldCase } from '../urls/router.ts';
 
 /** A method ARN up to its account. */

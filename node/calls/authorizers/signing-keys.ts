@@ -4,8 +4,8 @@ import Type from 'typebox';
 import { check } from '../../../protocols/schema/check.ts';
 import { name, type Value } from '../../../protocols/schema/fields.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Clock, Logger } from '../../lib/ports.ts';
-import type { GetJson } from '../../net/http-client.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
+import type { GetJson } from '../../base/net/http-client.ts';
 import { keysWithId, type SigningKey, signingKeysIn } from './key-set.ts';
 
 export const KEY_FETCH_LIMITS = { timeoutMs: 5_000, maxBytes: 256 * 1024 } as const;

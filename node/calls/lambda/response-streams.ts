@@ -3,8 +3,8 @@ import type { Readable } from 'node:stream';
 import type { CallStream, StreamProducer } from '../../../protocols/schema/call-stream.ts';
 import { MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
 import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { Exchange } from '../../http/exchange.ts';
-import type { Clock } from '../../lib/ports.ts';
 import type { encodeEvent } from './event-encoding.ts';
 import { type CallFacts, completionOf } from './invoke-result.ts';
 

@@ -7,8 +7,8 @@ import type {
   ResponseHead,
   StreamProducer,
 } from '../../../protocols/schema/call-stream.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { Exchange } from '../../http/exchange.ts';
-import type { Clock } from '../../lib/ports.ts';
 import { PRELUDE_TYPE, PreludeReader } from './prelude.ts';
 import { frameStream, permittedHeaders } from './response.ts';
 

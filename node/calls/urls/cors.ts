@@ -2,7 +2,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Header } from '../../../protocols/schema/call-stream.ts';
 import type { Cors } from '../../../protocols/schema/cors.ts';
-import { matchesWildcard } from '../../lib/wildcard.ts';
+import { matchesWildcard } from '../../base/lib/wildcard.ts';
 
 /** The method that a preflight request asks for. Null for any other request. */
 export const preflightMethodOf = (method: string, headers: IncomingHttpHeaders): string | null =>

@@ -3,12 +3,12 @@ import { isUtf8 } from 'node:buffer';
 import type { Header, RequestHead } from '../../../protocols/schema/call-stream.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import { isLoopback } from '../../base/net/addresses.ts';
+import { isEndToEnd } from '../../base/net/hop-by-hop.ts';
 import type { Exchange } from '../../http/exchange.ts';
 import { hasBody } from '../../http/http-headers.ts';
 import type { Principal } from '../../http/principal.ts';
 import { isWebSocketHandshake } from '../../http/upgrades.ts';
-import { isLoopback } from '../../net/addresses.ts';
-import { isEndToEnd } from '../../net/hop-by-hop.ts';
 import { GRANT_HEADER, type Grant, grantHeaderOf, isGrantHeader } from '../authorizers/grant.ts';
 
 /** Frameworks trust these headers, so only a reverse proxy may send them. */

@@ -2,7 +2,7 @@
 import type { Header } from '../../../protocols/schema/call-stream.ts';
 import type { PayloadFormat } from '../../../protocols/schema/function-url.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { memberSources } from '../../lib/json-source.ts';
+import { memberSources } from '../../base/lib/json-source.ts';
 
 export const MAX_HEADER_BYTES = 16 * 1024;
 const HEADERS_TOO_LARGE = `headers and cookies must total at most ${MAX_HEADER_BYTES} bytes`;

@@ -1,8 +1,8 @@
 /** The options for the isolation and resource limits of runs. */
 
 import { MAX_OUTPUT_BYTES, MAX_TIME_LIMIT_MS } from '../../../protocols/schema/fields.ts';
-import { BALLAST_BYTES } from '../../os/disk-ballast.ts';
-import { formatUidRange, NARROW_RUN_UIDS, WIDE_RUN_UIDS } from '../../os/uid-range.ts';
+import { BALLAST_BYTES } from '../../base/os/disk-ballast.ts';
+import { formatUidRange, NARROW_RUN_UIDS, WIDE_RUN_UIDS } from '../../base/os/uid-range.ts';
 import { FIXED_DEFAULTS } from '../config.ts';
 import {
   formatDuration,

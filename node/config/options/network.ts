@@ -1,7 +1,7 @@
 /** The options for a node's identity and addresses, and for access to its API. */
 
 import { succeed } from '../../../protocols/schema/outcome.ts';
-import { parseAnnounced, parseHostPort, parseListen } from '../../net/addresses.ts';
+import { parseAnnounced, parseHostPort, parseListen } from '../../base/net/addresses.ts';
 import { FIXED_DEFAULTS } from '../config.ts';
 import { parseCount, parseDuration, parseOrNone, parseSwitch, parseText, textOf } from '../values.ts';
 import { type NodeOption, option } from './option.ts';

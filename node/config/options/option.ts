@@ -1,5 +1,5 @@
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
-import { formatHostPort } from '../../net/addresses.ts';
+import { formatHostPort } from '../../base/net/addresses.ts';
 import { FIXED_DEFAULTS, type Host, type NodeConfig } from '../config.ts';
 import { formatDuration, formatSize } from '../values.ts';
 import { parseDirectory, parseFile } from './parsers.ts';

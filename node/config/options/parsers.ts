@@ -3,11 +3,11 @@
 import { isValid } from '../../../protocols/schema/check.ts';
 import { MAX_ADVERTISED_ADDRESSES, MAX_LABELS, NodeLabel } from '../../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { isHost } from '../../base/net/addresses.ts';
+import { parseNetwork } from '../../base/net/dial-rules.ts';
+import { checkJoin } from '../../base/net/join-targets.ts';
+import { parseRegistry } from '../../base/net/registry-policy.ts';
 import { parseGeometry } from '../../llc/geometry.ts';
-import { isHost } from '../../net/addresses.ts';
-import { parseNetwork } from '../../net/dial-rules.ts';
-import { checkJoin } from '../../net/join-targets.ts';
-import { parseRegistry } from '../../net/registry-policy.ts';
 import { MAX_VOTERS, type NodeConfig } from '../config.ts';
 import { parseCount, parseText, textOf } from '../values.ts';
 

@@ -12,8 +12,8 @@ import {
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { CODE_FILE } from '../../../protocols/schema/function.ts';
+import { formatBytes, plural } from '../../base/lib/format.ts';
 import { writeTar } from '../../bundle/write-tar.ts';
-import { formatBytes, plural } from '../../lib/format.ts';
 import { DependencyError } from '../../manifests/inputs.ts';
 import { type BuildJob, type CommandRequest, type InstallerSettings, SETTINGS_FILES } from '../job.ts';
 import { Workspace } from '../workspace.ts';

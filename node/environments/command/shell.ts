@@ -1,7 +1,7 @@
 /** The environment in which a build command and its installers run. */
 import { rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
-import { shellQuoted } from '../../lib/shell-quote.ts';
+import { shellQuoted } from '../../base/lib/shell-quote.ts';
 import type { BuildJob, CommandRequest } from '../job.ts';
 import type { Words, Workspace } from '../workspace.ts';
 

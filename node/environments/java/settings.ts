@@ -1,7 +1,7 @@
 /** Passes the operator's Maven installation and settings to a build. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { orNull } from '../../lib/or-null.ts';
+import { orNull } from '../../base/lib/or-null.ts';
 import { RELAY } from '../proxy/relay-address.ts';
 import type { OperatorSettings } from '../settings.ts';
 

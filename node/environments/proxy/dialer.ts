@@ -3,11 +3,11 @@
 import type { LookupAddress } from 'node:dns';
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import { LRUCache } from 'lru-cache';
-import { Mutex } from '../../lib/mutex.ts';
-import { formatHostPort } from '../../net/addresses.ts';
-import { type DialRules, networks } from '../../net/dial-rules.ts';
-import type { HttpRoute } from '../../net/http-client.ts';
-import { endpointOf, RegistryPolicy, registryRefusal } from '../../net/registry-policy.ts';
+import { Mutex } from '../../base/lib/mutex.ts';
+import { formatHostPort } from '../../base/net/addresses.ts';
+import { type DialRules, networks } from '../../base/net/dial-rules.ts';
+import type { HttpRoute } from '../../base/net/http-client.ts';
+import { endpointOf, RegistryPolicy, registryRefusal } from '../../base/net/registry-policy.ts';
 import {
   authorizationFor,
   connectToUpstream,
@@ -17,7 +17,7 @@ import {
   tunnelThrough,
   type UpstreamSettings,
   upstreamFor,
-} from '../../net/upstream-proxy.ts';
+} from '../../base/net/upstream-proxy.ts';
 
 /** The operator's settings that decide where one build may connect, and through which proxy. */
 export interface BuildRoutes {

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { Worker } from 'node:worker_threads';
-import { orNull } from '../../lib/or-null.ts';
+import { orNull } from '../../base/lib/or-null.ts';
 import { warn } from '../workspace.ts';
 import { PROBLEMS_PATH, SOCKET_PATH } from './relay-address.ts';
 

@@ -8,9 +8,9 @@ import { chown } from 'node:fs/promises';
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { formatHostPort, parseHostPort } from '../../net/addresses.ts';
-import { endpointOf } from '../../net/registry-policy.ts';
-import { socketAddressOf } from '../../os/presence.ts';
+import { formatHostPort, parseHostPort } from '../../base/net/addresses.ts';
+import { endpointOf } from '../../base/net/registry-policy.ts';
+import { socketAddressOf } from '../../base/os/presence.ts';
 import { type Dialer, Refusal } from './dialer.ts';
 import { PROBLEMS_PATH } from './relay-address.ts';
 

@@ -8,8 +8,8 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFile
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parse, stringify } from 'smol-toml';
+import { excludesVersion } from '../../base/lib/version-range.ts';
 import { decodeText } from '../../bundle/text.ts';
-import { excludesVersion } from '../../lib/version-range.ts';
 import { DependencyError, listOf, parseTable, type Table } from '../../manifests/inputs.ts';
 import type { PythonDeclaration } from '../../manifests/python/declaration.ts';
 import type { Requirements } from '../../manifests/python/requirements.ts';

@@ -3,7 +3,7 @@
  * a short lease proves that none is still unread. Without a lease, every question goes to the daemon.
  */
 import { LRUCache } from 'lru-cache';
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { Lease } from '../messages.ts';
 
 const MAX_ANSWERS = 4096;

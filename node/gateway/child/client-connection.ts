@@ -3,11 +3,11 @@
  * call, the gateway returns the connection to the daemon, together with all bytes that are not yet served.
  */
 import { connect, type Socket } from 'node:net';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { OpenEntry } from '../../calls/serve.ts';
 import { clientOf } from '../../http/client.ts';
 import { ApiError, respondAndClose } from '../../http/errors.ts';
 import type { Exchange } from '../../http/exchange.ts';
-import type { Clock } from '../../lib/ports.ts';
 import type { ListenerName } from '../handoff.ts';
 import type { GatewaySettings, Notice } from '../messages.ts';
 import { MAX_HEAD_BYTES, RequestReader } from '../simple-request.ts';

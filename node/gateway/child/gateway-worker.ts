@@ -1,9 +1,9 @@
 /** The entry point of a gateway process. The process exits when its IPC channel to the daemon closes. */
 
 import type { Socket } from 'node:net';
-import type { Logger } from '../../lib/ports.ts';
-import { VERSION } from '../../lib/version.ts';
-import { systemClock as clock, systemRandom as random } from '../../os/adapters.ts';
+import type { Logger } from '../../base/lib/ports.ts';
+import { VERSION } from '../../base/lib/version.ts';
+import { systemClock as clock, systemRandom as random } from '../../base/os/adapters.ts';
 import { GATEWAY_TITLE } from '../../worker/isolation/priority/daemon-priority.ts';
 import { systemLoanPorts } from '../loans/ports.ts';
 import { MessageBatch } from '../message-batch.ts';
@@ -44,7 +44,7 @@ let receive: Receive = (message) => {
 
 async function start(settings: GatewaySettings): Promise<void> {
   const tracing = settings.tracing
-    ? new (await import('../../tracing/otlp-tracing.ts')).OtlpTracing(settings.tracing, {
+    ? new (await import('../../base/tracing/otlp-tracing.ts')).OtlpTracing(settings.tracing, {
         clock,
         random,
         logger,

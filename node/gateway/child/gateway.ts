@@ -1,12 +1,12 @@
 /** One gateway process: the client connections that the daemon has handed to it, and a call path for each listener. */
 import type { Socket } from 'node:net';
 import { availableParallelism } from 'node:os';
+import type { Logger } from '../../base/lib/ports.ts';
 import type { Control } from '../../calls/control.ts';
 import { serve } from '../../calls/serve.ts';
 import { OpenResponses } from '../../http/open-responses.ts';
 import { SlowClientGuard } from '../../http/pace.ts';
 import { NodeLoads } from '../../invoke/node-loads.ts';
-import type { Logger } from '../../lib/ports.ts';
 import type { ListenerName } from '../handoff.ts';
 import { Borrower, type BorrowerDependencies } from '../loans/borrower.ts';
 import type { ChannelName, FromGateway, GatewaySettings, ToGateway } from '../messages.ts';

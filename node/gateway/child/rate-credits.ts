@@ -1,7 +1,7 @@
 /** A gateway's part of the node's rate limits: blocks of requests that the daemon has counted in advance. */
 import { LRUCache } from 'lru-cache';
+import type { Clock } from '../../base/lib/ports.ts';
 import { type Credits, type RateCounter, rateLimited } from '../../http/rate-limits.ts';
-import type { Clock } from '../../lib/ports.ts';
 
 const MAX_CALLERS = 5_000;
 /** The first block covers a page with its assets. The daemon may grant fewer. */

@@ -5,11 +5,11 @@
 import type { Socket } from 'node:net';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { tracedCall } from '../../base/tracing/tracing.ts';
 import { Authorizers } from '../../calls/authorizers/authorizers.ts';
 import type { Control, LookUp } from '../../calls/control.ts';
 import type { Authenticator } from '../../http/auth.ts';
 import { callFor } from '../../invoke/policy.ts';
-import { tracedCall } from '../../tracing/tracing.ts';
 import type { Borrower } from '../loans/borrower.ts';
 import type { CredentialKind, Queries } from '../messages.ts';
 import type { PeerRouter } from '../peers/peer-router.ts';

@@ -2,9 +2,10 @@
  * A gateway's side of the retry guard. Each attempt is claimed before it starts, so that the daemon knows of it even if
  * this gateway crashes.
  */
+
+import { pause } from '../../base/lib/pause.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { Retries } from '../../calls/lambda/retry-guard.ts';
-import { pause } from '../../lib/pause.ts';
-import type { Clock } from '../../lib/ports.ts';
 import type { DaemonChannel } from './daemon-channel.ts';
 
 /** No retry can be waiting for a call that was shorter than this, unless its client has disconnected. */

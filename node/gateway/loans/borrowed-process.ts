@@ -6,7 +6,7 @@
  * the pipes over, and the daemon relays the frames of the calls that remain.
  */
 import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
-import type { Cancel } from '../../lib/ports.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import { CallLog } from '../../worker/functions/call-log.ts';
 import { type CallContext, type CallProcess, DirectCall } from '../../worker/functions/direct-call.ts';
 import type { LoanTerms } from '../../worker/functions/types.ts';

@@ -8,7 +8,7 @@ import {
   type ExecutedCall,
   notStarted,
 } from '../../../protocols/schema/invocation.ts';
-import type { Cancel } from '../../lib/ports.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import type { CallContext } from '../../worker/functions/direct-call.ts';
 import { ServerCall, type ServerProcess } from '../../worker/functions/server-call.ts';
 import type { LoanTerms } from '../../worker/functions/types.ts';

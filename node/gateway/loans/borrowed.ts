@@ -4,8 +4,8 @@
  * reports its exit.
  */
 import type { Call, CallResult, ExecutedCall, FinishedCache } from '../../../protocols/schema/invocation.ts';
-import { PausedTime } from '../../lib/paused-time.ts';
-import type { Cancel, Clock } from '../../lib/ports.ts';
+import { PausedTime } from '../../base/lib/paused-time.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { isSameCache, least, withSharers } from '../../llc/classes/member.ts';
 import { errorChunk } from '../../worker/functions/call-log.ts';
 import type { CallContext } from '../../worker/functions/direct-call.ts';

@@ -2,9 +2,9 @@
 import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import type { Cancel, Logger } from '../../base/lib/ports.ts';
 import { type ConnectionShares, holderOf } from '../../http/connection-shares.ts';
 import type { Invocations } from '../../invoke/invocations.ts';
-import type { Cancel, Logger } from '../../lib/ports.ts';
 import type { Loan, LoanKind } from '../../worker/functions/types.ts';
 import type { LoanReport, ToBorrower, ToLender } from './messages.ts';
 

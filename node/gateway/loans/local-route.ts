@@ -3,7 +3,7 @@
  * to the daemon, which has the bounded queue, starts processes, and knows the other nodes.
  */
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
-import type { Cancel, Clock } from '../../lib/ports.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { Borrowed } from './borrowed.ts';
 
 /**

@@ -5,7 +5,7 @@
  * event loop has polled once more. The handler wrote its output first, so that poll reports whatever is left of it.
  * The daemon does not do this, because its event loop turns can be long.
  */
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { ResidentPipes } from '../../worker/exec/resident/pipes.ts';
 import type { ProcessListener } from '../../worker/handlers/process-port.ts';
 

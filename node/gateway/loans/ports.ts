@@ -1,5 +1,5 @@
 /** How a gateway reaches the processes that it has borrowed. */
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import { openLentPipes } from '../../worker/exec/resident/pipes.ts';
 import { sampleTree } from '../../worker/exec/resident/sample.ts';
 import { PooledServerPort } from '../../worker/exec/resident/server-port.ts';

@@ -4,7 +4,7 @@ import { HANDSHAKE_MS } from '../../../protocols/call-link/index.ts';
 import type { LinkKind, LinkPass } from '../../../protocols/schema/call-link.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { PeerView } from '../../../protocols/schema/views.ts';
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { Mesh } from '../../mesh/types.ts';
 
 /** A member has at most 16 gateways by default, each with two links. */

@@ -11,8 +11,8 @@ import {
 } from '../../../protocols/schema/invocation.ts';
 import { serveStreams } from '../../../protocols/stream/handler.ts';
 import { ByteBudget } from '../../../protocols/wire/budget.ts';
-import type { Clock } from '../../lib/ports.ts';
-import { type Tracing, tracedCall } from '../../tracing/tracing.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+import { type Tracing, tracedCall } from '../../base/tracing/tracing.ts';
 import type { AnswerCache } from '../child/answer-cache.ts';
 import type { DaemonChannel } from '../child/daemon-channel.ts';
 import type { Borrower } from '../loans/borrower.ts';

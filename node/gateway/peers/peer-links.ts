@@ -7,7 +7,7 @@ import type { LinkKind } from '../../../protocols/schema/call-link.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { type Call, type CallResult, notStarted } from '../../../protocols/schema/invocation.ts';
 import { StreamClient } from '../../../protocols/stream/client.ts';
-import type { Clock, Logger } from '../../lib/ports.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { LinkOffer } from './link-passes.ts';
 import { LINK_CLOSING, LINK_KEEP_ALIVE_MS } from './peer-host.ts';
 

@@ -4,10 +4,10 @@
  */
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import { Balancer, type Target } from '../../invoke/balancer.ts';
 import type { NodeLoads } from '../../invoke/node-loads.ts';
 import { RecentCalls } from '../../invoke/recent-calls.ts';
-import type { Clock } from '../../lib/ports.ts';
 import { mayQueue, WAIT_MS } from '../loans/local-route.ts';
 import { linkKindOf, type PeerLinks } from './peer-links.ts';
 import type { PeerCallGroup, PeerReport, Placement } from './placements.ts';

@@ -5,10 +5,10 @@
 import type { Instance } from '../../../protocols/schema/instance.ts';
 import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import { type ConnectionShares, holderOf } from '../../http/connection-shares.ts';
 import type { Invocations } from '../../invoke/invocations.ts';
 import type { Policy } from '../../invoke/policy.ts';
-import type { Cancel } from '../../lib/ports.ts';
 
 /** The most calls of one function version that a gateway may have on other nodes at once. */
 export const MAX_PEER_CALLS = 64;

@@ -1,6 +1,6 @@
 /** Identifies the API token whose access key signed a request. */
 import { hash, subtle } from 'node:crypto';
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { Authenticator } from '../auth.ts';
 import { failureToError } from '../errors.ts';
 import type { Exchange } from '../exchange.ts';

@@ -4,8 +4,8 @@
  * only on the domains where it has calls, and holds none in the allocator, so it never delays a run.
  */
 import type { CallCache } from '../../../protocols/schema/invocation.ts';
-import { pause } from '../../lib/pause.ts';
-import type { Clock, Logger } from '../../lib/ports.ts';
+import { pause } from '../../base/lib/pause.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { isAbsent } from '../groups/survey.ts';
 import type { Topology } from '../types.ts';
 import { cacheOf } from './call-cache.ts';

@@ -5,7 +5,7 @@
  * class.
  */
 import type { CacheClass } from '../../../protocols/schema/invocation.ts';
-import type { Logger } from '../../lib/ports.ts';
+import type { Logger } from '../../base/lib/ports.ts';
 import type { GroupNames } from '../groups/group-names.ts';
 import { isAbsent, type Masks, readMasks, removeGroup, schemataOf } from '../groups/survey.ts';
 import { nullIf, type ResctrlFs } from '../resctrl/port.ts';

@@ -2,7 +2,7 @@
  * One function version in its cache class: its processes, its calls in progress, and the cache that those calls get.
  */
 import type { CallCache, CallEnforcement, FinishedCache } from '../../../protocols/schema/invocation.ts';
-import type { Cancel } from '../../lib/ports.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import type { Claim } from './claim.ts';
 import type { ClassGroup } from './class-groups.ts';
 import { classOf, guaranteeKey, IDLE_MS } from './plan.ts';

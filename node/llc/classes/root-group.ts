@@ -6,7 +6,7 @@
  * after a remount.
  */
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
-import { readBootId } from '../../os/procfs.ts';
+import { readBootId } from '../../base/os/procfs.ts';
 import { spanMask } from '../allocation/spans.ts';
 import type { DomainState } from '../allocation/types.ts';
 import { unownedSpan } from '../classes/plan.ts';

@@ -4,7 +4,7 @@
  * only respond after they wait. The kernel's CPU time, and not the polling, decides what a call reports.
  */
 import type { FinishedCache } from '../../../protocols/schema/invocation.ts';
-import type { Cancel, Clock } from '../../lib/ports.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { least, unclaimed } from './member.ts';
 import type { CallSpan, ClassMember, Occupant } from './types.ts';
 

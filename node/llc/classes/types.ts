@@ -3,7 +3,7 @@
  * class once, and a change of allocation only rewrites the class's mask.
  */
 import type { CallCache, FinishedCache } from '../../../protocols/schema/invocation.ts';
-import type { Cancel } from '../../lib/ports.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import type { Slowdowns } from '../allocation/spare.ts';
 
 export interface ClassRequest {

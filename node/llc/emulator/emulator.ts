@@ -4,8 +4,8 @@
  * recorded from those kernels.
  */
 
-import { Mutex } from '../../lib/mutex.ts';
-import type { Clock } from '../../lib/ports.ts';
+import { Mutex } from '../../base/lib/mutex.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import { ResctrlLock } from '../resctrl/lock.ts';
 import { type Errno, ResctrlError, type ResctrlFs } from '../resctrl/port.ts';
 import { LastCommandStatus, Rmids } from './groups.ts';

@@ -1,5 +1,5 @@
 /** The emulated kernel's bookkeeping: groups, their CLOSIDs and RMIDs, and the status of the last command. */
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 
 const STATUS_BYTES = 512;
 

@@ -2,7 +2,7 @@
  * The state of the emulated kernel while resctrl is mounted, and what mkdir, rmdir and reading counters change in that
  * state.
  */
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import { popCount } from '../masks.ts';
 import type { Errno } from '../resctrl/port.ts';
 import { Controls } from './controls.ts';

@@ -3,7 +3,7 @@
  * daemon finds its groups after a restart. Groups do not survive a reboot.
  */
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
-import { readBootId } from '../../os/procfs.ts';
+import { readBootId } from '../../base/os/procfs.ts';
 import { type ControlGroup, type Group, pathOf } from './groups.ts';
 import type { MountedKernel } from './kernel.ts';
 import type { CompleteMachine } from './machine.ts';

@@ -2,8 +2,8 @@
 import { readdirSync, statfsSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LRUCache } from 'lru-cache';
-import { orNull } from '../../lib/or-null.ts';
-import { listProcesses, readMemoryBytes, readProcess, readSmallFile } from '../../os/procfs.ts';
+import { orNull } from '../../base/lib/or-null.ts';
+import { listProcesses, readMemoryBytes, readProcess, readSmallFile } from '../../base/os/procfs.ts';
 
 export interface ThreadInfo {
   readonly tid: number;

@@ -1,5 +1,5 @@
 /** Tracks other programs' groups that can fill this node's partitions, which are then not isolated. */
-import type { Logger } from '../../lib/ports.ts';
+import type { Logger } from '../../base/lib/ports.ts';
 import { allocatableMask } from '../allocation/domain.ts';
 import type { DomainState } from '../allocation/types.ts';
 import { intersect } from '../masks.ts';

@@ -1,6 +1,6 @@
 /** Creates this node's groups, writes the masks that the allocator plans, and limits memory bandwidth. */
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Logger } from '../../lib/ports.ts';
+import type { Logger } from '../../base/lib/ports.ts';
 import { nominalSpan } from '../allocation/domain.ts';
 import { type Span, sameSpan, spanMask } from '../allocation/spans.ts';
 import type { DomainState, PoolLimits, Step, WayState } from '../allocation/types.ts';

@@ -6,9 +6,9 @@
 
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { CacheUse } from '../../../protocols/schema/run.ts';
-import { backOff } from '../../lib/back-off.ts';
-import { pause } from '../../lib/pause.ts';
-import type { Cancel, Clock } from '../../lib/ports.ts';
+import { backOff } from '../../base/lib/back-off.ts';
+import { pause } from '../../base/lib/pause.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { DEFAULT_POOL_LIMITS, type PoolLimits } from '../allocation/types.ts';
 import { CacheClasses } from '../classes/cache-classes.ts';
 import type { ClassMember, ClassRequest } from '../classes/types.ts';

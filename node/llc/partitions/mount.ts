@@ -3,7 +3,7 @@
  * `lease-changes.ts`, `lease-threads.ts`, `rebalance.ts` and `foreign-changes.ts`. Each updates the allocator's state,
  * the leases and the kernel together, under the filesystem lock. Errors caused by an unmount propagate unchanged.
  */
-import type { Logger } from '../../lib/ports.ts';
+import type { Logger } from '../../base/lib/ports.ts';
 import { nominalSpan } from '../allocation/domain.ts';
 import { type Span, sameSpan, spanMask } from '../allocation/spans.ts';
 import { mayKeepSpare } from '../allocation/spare.ts';

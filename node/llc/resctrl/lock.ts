@@ -4,7 +4,7 @@
  * Other programs are excluded by flock(2) on the mount point, as the kernel documentation requires
  * (filesystems/resctrl.rst, "Locking between applications"). This lock provides both kinds of exclusion.
  */
-import { Mutex } from '../../lib/mutex.ts';
+import { Mutex } from '../../base/lib/mutex.ts';
 
 /** The lock that excludes other programs. */
 export interface OuterLock {

@@ -1,7 +1,7 @@
 /** Chooses the file that declares the dependencies of a Python function. */
 import { basename, dirname, join } from 'node:path';
+import { excludesVersion } from '../../base/lib/version-range.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
-import { excludesVersion } from '../../lib/version-range.ts';
 import { findPythonSdk, layerPackages, sdkNotice } from '../aws-sdk.ts';
 import { pythonLayers } from '../in-layers.ts';
 import { ancestorsOf, type BuildInputs, DependencyError, type Table, tableAt } from '../inputs.ts';

@@ -4,9 +4,9 @@
  */
 import { dirname, isAbsolute, join } from 'node:path';
 import { parse } from 'smol-toml';
+import { orNull } from '../../base/lib/or-null.ts';
 import { decodeText } from '../../bundle/text.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
-import { orNull } from '../../lib/or-null.ts';
 import { ancestorsOf, isTable, listOf, type Table, tableAt } from '../inputs.ts';
 
 const MAX_BYTES = 256 * 1024;

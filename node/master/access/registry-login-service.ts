@@ -6,8 +6,8 @@ import {
   type RegistryCredentials,
   type RegistryLogin,
 } from '../../../protocols/schema/registry-login.ts';
-import type { Clock, Random } from '../../lib/ports.ts';
-import { ownerOfLogin } from '../../secrets/sealing.ts';
+import type { Clock, Random } from '../../base/lib/ports.ts';
+import { ownerOfLogin } from '../../base/secrets/sealing.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { type Propose, unavailable } from '../propose.ts';

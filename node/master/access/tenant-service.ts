@@ -9,7 +9,7 @@ import {
   type Tenant,
   tenantOf,
 } from '../../../protocols/schema/tenant.ts';
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { dayOf, incarnationOf } from '../../state/tenants.ts';

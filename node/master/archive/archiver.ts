@@ -4,7 +4,7 @@ import { supports } from '../../../protocols/schema/features.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { hashOf } from '../../state/hash-list.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { RunHistory } from '../../store/history/run-history.ts';

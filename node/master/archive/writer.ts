@@ -9,7 +9,7 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { type Run, type RunSpec, runsBefore } from '../../../protocols/schema/run.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { Mutex } from '../../lib/mutex.ts';
+import { Mutex } from '../../base/lib/mutex.ts';
 import { revisionsOf, withoutFiles } from '../../state/archive.ts';
 import { hasHash, hashOf } from '../../state/hash-list.ts';
 import type { StateStore } from '../../state/state-store.ts';

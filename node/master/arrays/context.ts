@@ -1,7 +1,7 @@
 /** The dependencies and helpers that the array intake, service and controller share. */
 import type { ArraySpec } from '../../../protocols/schema/array.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Clock, Logger, Random } from '../../lib/ports.ts';
+import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { ArrayView } from '../../state/array-view.ts';
 import type { StateStore } from '../../state/state-store.ts';

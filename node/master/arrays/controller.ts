@@ -3,8 +3,8 @@
  * arrays. It keeps no state of its own, so a new master continues where the last one stopped.
  */
 import type { ApiFailure } from '../../../protocols/schema/outcome.ts';
-import { pause } from '../../lib/pause.ts';
-import type { Cancel } from '../../lib/ports.ts';
+import { pause } from '../../base/lib/pause.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import { type ArrayView, parametersOf, runIdOf, stateOf } from '../../state/array-view.ts';
 import { type ArrayDependencies, isPastDeadline, submissionOf } from './context.ts';
 import { expiresAtMs, releasable } from './limits.ts';

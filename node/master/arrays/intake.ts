@@ -12,8 +12,8 @@ import {
 } from '../../../protocols/schema/array.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
-import { Mutex } from '../../lib/mutex.ts';
-import { pause } from '../../lib/pause.ts';
+import { Mutex } from '../../base/lib/mutex.ts';
+import { pause } from '../../base/lib/pause.ts';
 import { type ArrayView, bytesOf, rangeItem, specBytes } from '../../state/array-view.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
 import { isTenant, unknownTenant } from '../access/tenant-service.ts';

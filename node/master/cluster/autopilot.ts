@@ -3,9 +3,10 @@
  * promoted once they have caught up, aiming at an odd number of voters. Removed members leave the configuration, and a
  * voter that stays unresponsive is replaced.
  */
+
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { memberToPlan, planMembership } from '../../consensus/membership.ts';
 import type { Consensus, ConsensusStatus, NodeId } from '../../consensus/types.ts';
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { ApplyResult } from '../../state/types.ts';
 

@@ -10,8 +10,8 @@ import {
   supports,
 } from '../../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import { silenceMs } from '../../membership/pace.ts';
 import type { StateStore } from '../../state/state-store.ts';

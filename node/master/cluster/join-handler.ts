@@ -16,12 +16,12 @@ import {
   succeed,
 } from '../../../protocols/schema/outcome.ts';
 import type { TokenId } from '../../../protocols/schema/token.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+import { isTokenFault, TOKEN_ADVICE } from '../../base/lib/token-advice.ts';
+import { isDialable } from '../../base/net/addresses.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Clock } from '../../lib/ports.ts';
-import { isTokenFault, TOKEN_ADVICE } from '../../lib/token-advice.ts';
 import { TokenBucket } from '../../mesh/token-bucket.ts';
 import type { Mesh } from '../../mesh/types.ts';
-import { isDialable } from '../../net/addresses.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { type Propose, unavailable } from '../propose.ts';
 

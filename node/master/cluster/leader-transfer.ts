@@ -4,10 +4,10 @@
  */
 import type { Member } from '../../../protocols/schema/member.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { chooseSuccessor } from '../../consensus/transfer.ts';
 import type { Consensus, ConsensusStatus, NodeId } from '../../consensus/types.ts';
-import { type BackOffRange, backOff } from '../../lib/back-off.ts';
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { ApplyResult } from '../../state/types.ts';

@@ -3,7 +3,7 @@
  * stores no progress: a new master lists the target to learn which blobs are copied.
  */
 import pMap from 'p-map';
-import type { Logger } from '../../lib/ports.ts';
+import type { Logger } from '../../base/lib/ports.ts';
 import type { BlobBackend } from '../../store/blobs/backend.ts';
 import type { BlobSync } from '../../store/blobs/blob-sync.ts';
 

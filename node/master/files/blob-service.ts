@@ -8,7 +8,7 @@ import {
   QUORUM,
 } from '../../../protocols/schema/blob-storage.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
-import type { Cancel } from '../../lib/ports.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { type BlobBackend, UNREFERENCED_MS } from '../../store/blobs/backend.ts';
 import type { BlobStore } from '../../store/blobs/blob-store.ts';

@@ -14,8 +14,8 @@ import {
   settingOf,
 } from '../../../protocols/schema/blob-storage.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { Configuration, NodeId } from '../../consensus/types.ts';
-import type { Clock, Logger } from '../../lib/ports.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { BucketOptions, Buckets } from '../../store/blobs/buckets.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';

@@ -8,7 +8,7 @@ import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { printable } from '../../../protocols/schema/text.ts';
-import type { Clock, Random } from '../../lib/ports.ts';
+import type { Clock, Random } from '../../base/lib/ports.ts';
 import { asUnavailable } from '../../store/history/lookup.ts';
 import type { RunHistory } from '../../store/history/run-history.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';

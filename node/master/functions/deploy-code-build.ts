@@ -4,7 +4,7 @@ import type { BlobRef } from '../../../protocols/schema/files.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { fitsSystem, systemOf } from '../../lib/system-platform.ts';
+import { fitsSystem, systemOf } from '../../base/lib/system-platform.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
 import { unavailable } from '../propose.ts';
 import { hashOf } from './build-products.ts';

@@ -6,7 +6,7 @@ import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { Mutex } from '../../lib/mutex.ts';
+import { Mutex } from '../../base/lib/mutex.ts';
 import { dependencyBlobs } from '../../state/blobs.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { type FunctionKey, keyOfFunction, withEnvironment } from '../../state/task-versions.ts';

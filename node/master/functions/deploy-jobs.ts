@@ -5,8 +5,8 @@
 
 import { createHash } from 'node:crypto';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { pause } from '../../lib/pause.ts';
-import type { Clock } from '../../lib/ports.ts';
+import { pause } from '../../base/lib/pause.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { incarnationOf } from '../../state/tenants.ts';
 import type { CommandRun, DeployProgress, OnProgress } from './deploy-types.ts';

@@ -1,5 +1,5 @@
 /** Reads and sets fields of an event by dotted path. The rest of the JSON text stays as it was written. Pure. */
-import { memberSource, memberSpan } from '../../lib/json-source.ts';
+import { memberSource, memberSpan } from '../../base/lib/json-source.ts';
 
 const isObject = (json: string): boolean => json.trimStart().startsWith('{');
 

@@ -8,7 +8,7 @@ import { parseImageReference } from '../../../protocols/schema/oci-image.ts';
 import type { Answer, ApiFailure } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Clock, Random } from '../../lib/ports.ts';
+import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { incarnationOf } from '../../state/tenants.ts';
 import { isTenant } from '../access/tenant-service.ts';

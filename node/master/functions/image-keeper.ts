@@ -20,12 +20,12 @@ import {
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { backOff } from '../../base/lib/back-off.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import type { BundleFailure } from '../../bundle/types.ts';
 import type { Images } from '../../images/image-store.ts';
 import type { Pull } from '../../images/layer-sources.ts';
 import { OWN_ARCHITECTURE } from '../../images/start.ts';
-import { backOff } from '../../lib/back-off.ts';
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { type LoginReader, openLogin } from '../access/registry-login-service.ts';

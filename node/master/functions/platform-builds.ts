@@ -7,9 +7,9 @@ import type { Dependencies, Runtime } from '../../../protocols/schema/function.t
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import { platformOn, requirementOf } from '../../lib/interpreter-choice.ts';
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
-import { fitsSystem } from '../../lib/system-platform.ts';
+import { platformOn, requirementOf } from '../../base/lib/interpreter-choice.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import { fitsSystem } from '../../base/lib/system-platform.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
 import type { BuildService } from './build-service.ts';

@@ -8,9 +8,9 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { pause } from '../../base/lib/pause.ts';
+import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import { pause } from '../../lib/pause.ts';
-import type { Clock, Random } from '../../lib/ports.ts';
 import { unconfirmedUntilMs } from '../../state/releases.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { logTail } from '../runs/run-log-tail.ts';

@@ -9,7 +9,7 @@ import {
   routeSetProblem,
 } from '../../../protocols/schema/route-set.ts';
 import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { resolveFunction, unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';

@@ -9,9 +9,9 @@ import {
   parseRuntimeName,
   type Runtime,
 } from '../../../protocols/schema/runtime-version.ts';
+import { platformOn } from '../../base/lib/interpreter-choice.ts';
+import { excludesVersion, isSpecifier } from '../../base/lib/version-range.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
-import { platformOn } from '../../lib/interpreter-choice.ts';
-import { excludesVersion, isSpecifier } from '../../lib/version-range.ts';
 import { LANGUAGES } from '../../runtimes/registry.ts';
 import type { VersionRule } from '../../runtimes/types.ts';
 

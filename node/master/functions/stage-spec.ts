@@ -3,7 +3,7 @@ import { supports } from '../../../protocols/schema/features.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import { MAX_PRIORITY } from '../../../protocols/schema/run-options.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import type { Clock, Random } from '../../lib/ports.ts';
+import type { Clock, Random } from '../../base/lib/ports.ts';
 
 interface StageDependencies {
   readonly stateStore: { readonly featureLevel: number };

@@ -7,8 +7,8 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { Mutex } from '../../lib/mutex.ts';
-import type { Clock, Random } from '../../lib/ports.ts';
+import { Mutex } from '../../base/lib/mutex.ts';
+import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import { definesOnlyHandler } from '../../runtimes/detect.ts';
 import type { StateStore } from '../../state/state-store.ts';

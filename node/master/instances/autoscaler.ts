@@ -5,8 +5,8 @@
  */
 import type { FunctionLoad, LoadReport, Shortage } from '../../../protocols/schema/instance.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Cancel } from '../../lib/ports.ts';
 import { changesFunctions } from '../../state/references.ts';
 import { isTenant } from '../access/tenant-service.ts';
 import type { FunctionScalerDependencies } from './function-budget.ts';

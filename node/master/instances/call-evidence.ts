@@ -4,8 +4,8 @@ import { type CallTimes, MAX_CALL_SERIES, MAX_CALL_TIMES } from '../../../protoc
 import { supports } from '../../../protocols/schema/features.ts';
 import type { FunctionUse } from '../../../protocols/schema/instance.ts';
 import type { RunTime } from '../../../protocols/schema/run.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Clock } from '../../lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { predictedSize } from '../functions/input-size.ts';

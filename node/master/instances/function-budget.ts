@@ -7,9 +7,9 @@ import { type Instance, isGuarantee } from '../../../protocols/schema/instance.t
 import type { Assignment, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import { type Policy, policyOf } from '../../invoke/policy.ts';
-import type { Clock, Logger, Random } from '../../lib/ports.ts';
 import { type DomainOffer, waysOn } from '../../scheduler/capacity/offers.ts';
 import type { Placement } from '../../state/allocated-ways.ts';
 import type { StateStore } from '../../state/state-store.ts';

@@ -5,9 +5,9 @@
 import { supports } from '../../../protocols/schema/features.ts';
 import type { FunctionUse, Instance } from '../../../protocols/schema/instance.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
+import type { Cancel, Logger } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
 import { UsageBatch } from '../../invoke/usage-batch.ts';
-import type { Cancel, Logger } from '../../lib/ports.ts';
 import { isTenant } from '../access/tenant-service.ts';
 import type { Dispatcher } from '../runs/dispatcher.ts';
 import { Autoscaler, type AutoscalerDependencies } from './autoscaler.ts';

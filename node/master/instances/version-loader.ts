@@ -4,9 +4,9 @@
  */
 import type { HandlerException } from '../../../protocols/schema/function.ts';
 import type { PreloadStatus } from '../../../protocols/schema/preload.ts';
+import { pause } from '../../base/lib/pause.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import { pause } from '../../lib/pause.ts';
-import type { Clock } from '../../lib/ports.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import type { Autoscaler } from './autoscaler.ts';
 import type { FunctionScaler } from './function-scaler.ts';

@@ -6,8 +6,8 @@
 import type { ResourceKey } from '../../../protocols/schema/lambda.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import { KeyedMutex } from '../../lib/mutex.ts';
-import type { Clock, Random } from '../../lib/ports.ts';
+import { KeyedMutex } from '../../base/lib/mutex.ts';
+import type { Clock, Random } from '../../base/lib/ports.ts';
 import { type ClusterState, conditions, requireFeature } from '../cluster/feature-level.ts';
 import {
   type AliasChange,

@@ -17,7 +17,7 @@ import { type Answer, fail, type Outcome, succeed } from '../../../protocols/sch
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Hierarchy } from '../../../protocols/schema/simulation.ts';
 import { type Measure, PROFILERS, type Profile, type ProfilePoint } from '../../../protocols/schema/task.ts';
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { LlcGeometry } from '../../llc/geometry.ts';
 import { measuredGeometry, TRAITS } from '../../llc/profiler-traits.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';

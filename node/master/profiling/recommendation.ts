@@ -5,7 +5,7 @@ import { nearestTrials, toleratedPressure } from '../../../predictor/interferenc
 import { isSimulated, seesCache } from '../../../predictor/types.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { plural } from '../../lib/format.ts';
+import { plural } from '../../base/lib/format.ts';
 import { profilesFor } from '../functions/input-size.ts';
 import type { WayPlan } from '../sizing/way-planner.ts';
 import { curveFinding, measuredFinding, percent, type Verdict, verdictOf } from './findings.ts';

@@ -3,7 +3,7 @@ import { DEFAULT_SCALING } from '../../../protocols/schema/function.ts';
 import type { Interference } from '../../../protocols/schema/interference.ts';
 import { median } from '../../../protocols/schema/statistics.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { formatBytes } from '../../lib/format.ts';
+import { formatBytes } from '../../base/lib/format.ts';
 
 const MIB = 2 ** 20;
 const MEMORY_STEP_BYTES = 128 * MIB;

@@ -1,7 +1,7 @@
 /** Names the routes and function URLs that a project's deploy removes, or opens to more callers. Pure. */
 import { isDeepStrictEqual } from 'node:util';
 import { type Route, type RouteSet, routeKeyOf } from '../../../protocols/schema/route-set.ts';
-import { fallbackOf, shapeOf } from '../../lib/route-fallback.ts';
+import { fallbackOf, shapeOf } from '../../base/lib/route-fallback.ts';
 
 type Routes = Pick<RouteSet, 'routes' | 'authorizers'>;
 type UrlAccess = Route['access'] | undefined;

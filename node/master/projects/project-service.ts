@@ -10,7 +10,7 @@ import type { Project } from '../../../protocols/schema/project.ts';
 import { calleesOf, newestFeatureOf } from '../../../protocols/schema/route-set.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
-import type { Clock, Random } from '../../lib/ports.ts';
+import type { Clock, Random } from '../../base/lib/ports.ts';
 import { encodeCommand } from '../../state/commands.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';

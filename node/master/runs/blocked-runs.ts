@@ -4,8 +4,8 @@
  */
 import { isTerminal, MAX_ATTEMPT_ERROR, type Run, runsBefore } from '../../../protocols/schema/run.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { Heap, type HeapItem } from '../../lib/heap.ts';
-import type { Clock } from '../../lib/ports.ts';
+import { Heap, type HeapItem } from '../../base/lib/heap.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
 

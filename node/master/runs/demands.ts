@@ -5,8 +5,8 @@
 import { MAX_WAYS } from '../../../protocols/schema/fields.ts';
 import { type Instance, processesOf } from '../../../protocols/schema/instance.ts';
 import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Cancel } from '../../lib/ports.ts';
 import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
 import type { PendingPlacements } from '../../scheduler/capacity/pending-placements.ts';
 import type { Demand } from '../../scheduler/demand.ts';

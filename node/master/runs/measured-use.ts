@@ -6,8 +6,8 @@
  */
 import { supports } from '../../../protocols/schema/features.ts';
 import type { FunctionUse } from '../../../protocols/schema/instance.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Clock } from '../../lib/ports.ts';
 import { keyOf } from '../../scheduler/capacity/offers.ts';
 import { type Demand, isBestEffort, type MeasuredNeed } from '../../scheduler/demand.ts';
 import type { Measurements } from '../../scheduler/types.ts';

@@ -9,8 +9,8 @@
  */
 import { supports } from '../../../protocols/schema/features.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
+import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Clock, Random } from '../../lib/ports.ts';
 import { minimumWays } from '../../scheduler/capacity/offers.ts';
 import { Tally } from '../../scheduler/capacity/tally.ts';
 import { type Demand, demandOf, isBestEffort } from '../../scheduler/demand.ts';

@@ -6,8 +6,8 @@
 
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import { isPlaced, type Run } from '../../../protocols/schema/run.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import { culpritOf, startedShortlyBefore } from '../../scheduler/filters/poison-runs.ts';

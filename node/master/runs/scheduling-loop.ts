@@ -18,8 +18,8 @@ import {
   type RunSpec,
 } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Cancel } from '../../lib/ports.ts';
 import { freeWaysOf } from '../../scheduler/capacity/cluster-capacity.ts';
 import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
 import type { Pending } from '../../scheduler/capacity/pending-placements.ts';

@@ -1,7 +1,7 @@
 import { isPlaced, isTerminal, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
 import type { Consensus, NodeId } from '../../consensus/types.ts';
-import type { Clock, Logger, Random } from '../../lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import { OfferCache } from '../../scheduler/capacity/offer-cache.ts';
 import { PendingPlacements } from '../../scheduler/capacity/pending-placements.ts';

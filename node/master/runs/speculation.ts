@@ -5,7 +5,7 @@
  */
 
 import { isPlaced, isTerminal, type Run } from '../../../protocols/schema/run.ts';
-import type { Cancel, Clock, Logger, Random } from '../../lib/ports.ts';
+import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
 import { MUCH_LONGER, usualSeconds } from '../../scheduler/scores/expected-duration.ts';
 import { createRun } from '../../state/run-lifecycle.ts';
 import type { StateStore } from '../../state/state-store.ts';

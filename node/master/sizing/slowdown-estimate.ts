@@ -5,7 +5,7 @@
 import { quantileCurve } from '../../../predictor/choose-ways.ts';
 import type { CacheGeometry, Prediction } from '../../../predictor/types.ts';
 import type { Run, RunResult } from '../../../protocols/schema/run.ts';
-import { plural } from '../../lib/format.ts';
+import { plural } from '../../base/lib/format.ts';
 
 export interface SlowdownEstimate {
   readonly tookSeconds: number;

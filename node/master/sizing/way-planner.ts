@@ -20,9 +20,9 @@ import {
 import type { Mode, Run, RunChoice, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import type { DriftView } from '../../../protocols/schema/views.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
+import { type TtlCache, ttlCache } from '../../base/lib/ttl-cache.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Clock, Logger } from '../../lib/ports.ts';
-import { type TtlCache, ttlCache } from '../../lib/ttl-cache.ts';
 import { MIN_GAIN } from '../../llc/allocation/spare.ts';
 import { ClusterCapacity } from '../../scheduler/capacity/cluster-capacity.ts';
 import { geometryKey, geometryOf } from '../../scheduler/capacity/offers.ts';

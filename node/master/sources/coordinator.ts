@@ -5,7 +5,7 @@
 import type { ConsumerOrder, ConsumerReport, EventSource } from '../../../protocols/schema/event-source.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { resolveFunction } from '../names.ts';
 import { type CredentialDependencies, credentialsOf, toSecrets } from './credentials.ts';

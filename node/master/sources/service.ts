@@ -11,7 +11,7 @@ import { describeBroker, toSourceFields } from '../../../protocols/schema/event-
 import type { TagList } from '../../../protocols/schema/lambda.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { isWithin, type QualifiedName } from '../../../protocols/schema/tenant.ts';
-import type { Clock, Random } from '../../lib/ports.ts';
+import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { SourceAccess } from '../../sources/host.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';

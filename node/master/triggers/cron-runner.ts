@@ -7,8 +7,8 @@
 import type { ApiFailure } from '../../../protocols/schema/outcome.ts';
 import { isTerminal } from '../../../protocols/schema/run.ts';
 import { occurrenceKey, type Schedule, type ScheduleState } from '../../../protocols/schema/schedule.ts';
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
-import { scheduledEvent } from '../../lib/scheduled-event.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import { scheduledEvent } from '../../base/lib/scheduled-event.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { Propose } from '../propose.ts';
 import type { RunService } from '../runs/run-service.ts';

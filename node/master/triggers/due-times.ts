@@ -1,6 +1,6 @@
 /** Computes when a schedule is due, and which due time to handle next. Pure. */
 import type { Schedule, ScheduleState } from '../../../protocols/schema/schedule.ts';
-import { type CronExpression, parseCron } from '../../lib/cron.ts';
+import { type CronExpression, parseCron } from '../../base/lib/cron.ts';
 
 /** A run that is this late still counts as on time, to allow for an election or a briefly full queue. */
 const ON_TIME_MS = 60_000;

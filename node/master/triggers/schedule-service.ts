@@ -10,8 +10,8 @@ import {
   type ScheduleState,
 } from '../../../protocols/schema/schedule.ts';
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { isRate, parseCron } from '../../lib/cron.ts';
-import type { Clock, Random } from '../../lib/ports.ts';
+import { isRate, parseCron } from '../../base/lib/cron.ts';
+import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { requireFeature } from '../cluster/feature-level.ts';

@@ -3,7 +3,7 @@
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { WebhookState } from '../../../protocols/schema/webhook.ts';
-import type { Clock, Random } from '../../lib/ports.ts';
+import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';

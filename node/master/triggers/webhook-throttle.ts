@@ -3,8 +3,8 @@
  * at once.
  */
 
-import type { Clock } from '../../lib/ports.ts';
-import type { PostFailure } from '../../net/http-client.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+import type { PostFailure } from '../../base/net/http-client.ts';
 
 /** Standard Webhooks recommends throttling after these HTTP statuses. */
 const OVERLOADED: ReadonlySet<unknown> = new Set([429, 502, 504]);

@@ -5,9 +5,9 @@
 import { functionOfHost, hostPrefixOf } from '../../../protocols/schema/function-url.ts';
 import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT, type QualifiedName } from '../../../protocols/schema/tenant.ts';
+import { cookieDomainsAt, type OwnNames, reservedBy } from '../../base/net/domain-names.ts';
 import type { FunctionHost, Host } from '../../calls/urls/host.ts';
 import type { ResolvedTask } from '../../invoke/types.ts';
-import { cookieDomainsAt, type OwnNames, reservedBy } from '../../net/domain-names.ts';
 import type { RestBackend } from '../backend.ts';
 import { resolveAliasHost } from './alias-url.ts';
 import { configuredHost, referenceOfResource } from './configured-url.ts';

@@ -1,6 +1,9 @@
 /** The daemon's side of the call path: it answers from this node's state and routes calls itself. */
 
 import { traceIdOf } from '../../../protocols/schema/trace.ts';
+import type { Logger } from '../../base/lib/ports.ts';
+import { DialRules } from '../../base/net/dial-rules.ts';
+import { getJsonBy } from '../../base/net/http-client.ts';
 import { Authorizers } from '../../calls/authorizers/authorizers.ts';
 import { KEY_FETCH_LIMITS, SigningKeys } from '../../calls/authorizers/signing-keys.ts';
 import type { Control, LookUp, Lookups } from '../../calls/control.ts';
@@ -12,9 +15,6 @@ import type { Exchange } from '../../http/exchange.ts';
 import { loggable } from '../../http/http-headers.ts';
 import type { RestOptions } from '../../http/options.ts';
 import { RateLimits } from '../../http/rate-limits.ts';
-import type { Logger } from '../../lib/ports.ts';
-import { DialRules } from '../../net/dial-rules.ts';
-import { getJsonBy } from '../../net/http-client.ts';
 import type { RestBackend } from '../backend.ts';
 import type { RestMetrics } from '../metrics.ts';
 import { describeHost } from './hosts.ts';

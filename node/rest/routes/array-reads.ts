@@ -1,8 +1,8 @@
 /** Requests that read arrays: list, status, items and results. */
 import type { FastifyRequest } from 'fastify';
+import { pause } from '../../base/lib/pause.ts';
 import { ApiError, unwrap } from '../../http/errors.ts';
 import { sees, tenantAccessOf } from '../../http/tenancy.ts';
-import { pause } from '../../lib/pause.ts';
 import { unknownArray } from '../../master/arrays/context.ts';
 import { type ArrayView, isFinished } from '../../state/array-view.ts';
 import type { RestBackend, RunView } from '../backend.ts';

@@ -1,10 +1,10 @@
 /** Requests that create or change an array. */
 import type { Static } from 'typebox';
 import { MAX_ARRAY_ITEMS } from '../../../protocols/schema/array.ts';
+import { elementSources, memberSource } from '../../base/lib/json-source.ts';
 import { ApiError, unwrap } from '../../http/errors.ts';
 import { traceOf } from '../../http/request-trace.ts';
 import { tenantAccessOf } from '../../http/tenancy.ts';
-import { elementSources, memberSource } from '../../lib/json-source.ts';
 import type { ArrayRequest } from '../../master/arrays/intake.ts';
 import {
   AppendBody,

@@ -3,9 +3,9 @@ import type { FastifyContextConfig, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { parseTarget } from '../../../protocols/schema/domain.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
+import { parseDomainName, parseDomainPattern, reservedBy } from '../../base/net/domain-names.ts';
 import { ApiError, unwrap } from '../../http/errors.ts';
 import { sees, tenantAccessOf } from '../../http/tenancy.ts';
-import { parseDomainName, parseDomainPattern, reservedBy } from '../../net/domain-names.ts';
 import {
   DomainAnswer,
   DomainBody,

@@ -4,7 +4,7 @@ import { nullable } from '../../../protocols/schema/fields.ts';
 import { RunState } from '../../../protocols/schema/run.ts';
 import { Schedule, ScheduleName } from '../../../protocols/schema/schedule.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { memberSource } from '../../lib/json-source.ts';
+import { memberSource } from '../../base/lib/json-source.ts';
 import type { ScheduleRequest } from '../../master/requests.ts';
 import type { ScheduleView } from '../../master/triggers/schedule-service.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';

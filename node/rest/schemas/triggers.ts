@@ -6,9 +6,9 @@ import {
   MAX_QUEUE_NAME_BYTES,
   TriggerSettings,
 } from '../../../protocols/schema/trigger.ts';
+import type { Credentials } from '../../base/net/broker.ts';
 import { ApiError } from '../../http/errors.ts';
 import type { TriggerRequest, TriggerView } from '../../master/triggers/queue/service.ts';
-import type { Credentials } from '../../net/broker.ts';
 import { jsonProperties, timestamp, toJson } from '../json.ts';
 import { SubmitBody } from './execution.ts';
 import { named, Timestamp, toMs } from './fields.ts';

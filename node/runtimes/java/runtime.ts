@@ -2,7 +2,7 @@
 import { readFile, realpath } from 'node:fs/promises';
 import { basename, delimiter, join } from 'node:path';
 import { fail } from '../../../protocols/schema/outcome.ts';
-import { isSystemPath } from '../../os/installation.ts';
+import { isSystemPath } from '../../base/os/installation.ts';
 import { interpreterCommand } from '../command.ts';
 import {
   executablesAmong,

@@ -4,8 +4,8 @@ import { realpath } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { LATEST_REVISION, revisionHas } from '../../../protocols/schema/runtime-revision.ts';
-import { excludesVersion } from '../../lib/version-range.ts';
-import { isSystemPath } from '../../os/installation.ts';
+import { excludesVersion } from '../../base/lib/version-range.ts';
+import { isSystemPath } from '../../base/os/installation.ts';
 import { interpreterCommand, isLegacy, NODE_HEADER_LIMIT, shimCommand } from '../command.ts';
 import {
   executablesAmong,

@@ -2,7 +2,7 @@
 import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
-import { orNull } from '../../lib/or-null.ts';
+import { orNull } from '../../base/lib/or-null.ts';
 import { packageNameOf } from './packages.ts';
 import { type CompilerOptions, configFilesAt, mergeOptions, parseTsconfig } from './tsconfig.ts';
 

@@ -1,6 +1,6 @@
 /** Parses the error document that a bootstrap posts to the Runtime API. The bridge forwards the document unparsed. */
 import type { HandlerException } from '../../../protocols/schema/function.ts';
-import { orNull } from '../../lib/or-null.ts';
+import { orNull } from '../../base/lib/or-null.ts';
 
 /**
  * @param headerType the Lambda-Runtime-Function-Error-Type header

@@ -2,11 +2,11 @@
 import { join } from 'node:path';
 import { parse } from 'smol-toml';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { orNull } from '../../base/lib/or-null.ts';
+import { isSpecifier } from '../../base/lib/version-range.ts';
 import { quoted } from '../../bundle/member.ts';
 import { decodeText } from '../../bundle/text.ts';
 import type { BundleFiles } from '../../bundle/types.ts';
-import { orNull } from '../../lib/or-null.ts';
-import { isSpecifier } from '../../lib/version-range.ts';
 import { ancestorsOf, tableAt } from '../../manifests/inputs.ts';
 import type { VersionRule } from '../types.ts';
 

@@ -2,8 +2,9 @@
  * Aggregate capacity of the cluster. It determines how generously runs are given cache ways, and which cache geometry
  * is assumed when a run's ways are chosen.
  */
+
+import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Clock } from '../../lib/ports.ts';
 import type { DomainOffer } from './offers.ts';
 
 /** Up to this many domains, it is cheap to scan them all for each submitted run. */

@@ -4,8 +4,8 @@
  */
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Clock } from '../../lib/ports.ts';
 import { silenceMs } from '../../membership/pace.ts';
 import { AllocatedWays, type Holder, holderOf } from '../../state/allocated-ways.ts';
 import type { StateStore } from '../../state/state-store.ts';

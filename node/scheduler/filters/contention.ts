@@ -5,8 +5,8 @@
  */
 import { LRUCache } from 'lru-cache';
 import type { Run } from '../../../protocols/schema/run.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Clock } from '../../lib/ports.ts';
 import { keyOf } from '../capacity/offers.ts';
 import { Tally } from '../capacity/tally.ts';
 import { type Demand, isBestEffort } from '../demand.ts';

@@ -1,9 +1,9 @@
 /** Which nodes can run a function or its build, judged by the runtimes and permissions that they gossip. */
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import { type InterpreterOffers, platformOn, requirementOf } from '../../base/lib/interpreter-choice.ts';
+import { fitsSystem } from '../../base/lib/system-platform.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import { type InterpreterOffers, platformOn, requirementOf } from '../../lib/interpreter-choice.ts';
-import { fitsSystem } from '../../lib/system-platform.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { Demand } from '../demand.ts';
 import type { Filter } from '../types.ts';

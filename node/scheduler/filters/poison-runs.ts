@@ -12,9 +12,9 @@
  * Two deaths of the same node implicate the node, not the run. Shutdowns, drains and removals are not deaths.
  */
 import type { Run } from '../../../protocols/schema/run.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import { quorum } from '../../consensus/configuration.ts';
 import type { Consensus, ConsensusStatus, NodeId } from '../../consensus/types.ts';
-import type { Clock } from '../../lib/ports.ts';
 import type { ApplyResult } from '../../state/types.ts';
 import type { Demand } from '../demand.ts';
 import type { Filter } from '../types.ts';

@@ -4,7 +4,7 @@
  */
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import { lineageOf } from '../../../protocols/schema/tenant.ts';
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import { type Scheduler, STARVATION_MS } from '../scheduler.ts';
 import type { FairShare } from './fair-share.ts';
 import type { RunQueue } from './run-queue.ts';

@@ -1,5 +1,5 @@
 /** Estimates how fast the queue drains, to tell callers when to retry if it is full. */
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 
 /** Upper bound on the suggested retry delay. */
 const MAX_RETRY_SECONDS = 60;

@@ -8,7 +8,7 @@
  */
 
 import { lineageOf, type Tenant, tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { Demand } from '../demand.ts';
 
 const AHEAD_MS = 1_000;

@@ -2,7 +2,7 @@
  * A priority queue for items that mostly arrive in order, as runs do. In-order items go in a linked list. Only
  * out-of-order items go in a heap, because each step through a large heap misses the CPU cache.
  */
-import { Heap, type HeapItem } from '../../lib/heap.ts';
+import { Heap, type HeapItem } from '../../base/lib/heap.ts';
 
 export interface ListItem<T> extends HeapItem {
   /** List links, for use by `OrderedList` only. */

@@ -4,8 +4,8 @@
  */
 
 import type { Run } from '../../../protocols/schema/run.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Clock, Logger } from '../../lib/ports.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { Score } from '../types.ts';
 import { MUCH_LONGER, usualSeconds } from './expected-duration.ts';

@@ -1,8 +1,8 @@
 /** The REST backend for this node itself: the master's location, the node's health, events and direct calls. */
 
 import type { Duplex } from 'node:stream';
+import type { Cancel } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Cancel } from '../../lib/ports.ts';
 import { REMOVED } from '../../membership/membership.ts';
 import type { Authority, RestBackend } from '../../rest/backend.ts';
 import type { BackendDependencies, BackendOptions } from './dependencies.ts';

@@ -12,8 +12,8 @@ import {
 } from '../../../protocols/schema/event.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { DEFAULT_TENANT, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Cancel } from '../../lib/ports.ts';
-import { Signal } from '../../lib/signal.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
+import { Signal } from '../../base/lib/signal.ts';
 import type { EventFeed } from '../../rest/backend.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { eventOf } from './event-of.ts';

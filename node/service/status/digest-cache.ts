@@ -4,8 +4,8 @@
  * could convince a lagging node that it has caught up.
  */
 import type { ClusterDigest } from '../../../protocols/schema/capacity.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { ConsensusStatus } from '../../consensus/types.ts';
-import type { Clock } from '../../lib/ports.ts';
 
 /** Half the master's heartbeat interval (see gossiper.ts). An unchanged digest within this time is a duplicate. */
 const REPEAT_MS = 500;

@@ -2,7 +2,7 @@
  * Monitors event loop lag. Lag delays heartbeats, so a master that is repeatedly late will soon lose an election. Such
  * a master transfers leadership first, which avoids the downtime of an election.
  */
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 
 const PERIOD_MS = 1_000;
 /**

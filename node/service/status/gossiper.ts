@@ -3,8 +3,8 @@
  * supersedes the previous one.
  */
 
-import type { Cancel, Clock } from '../../lib/ports.ts';
-import type { Signal } from '../../lib/signal.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import type { Signal } from '../../base/lib/signal.ts';
 import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
 import { HEARTBEAT_MS, spacingMs } from '../../membership/pace.ts';
 import type { Mesh } from '../../mesh/types.ts';

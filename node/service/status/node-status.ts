@@ -8,11 +8,11 @@ import type { CapacityNotice, ClusterDigest, NodeEnforcement } from '../../../pr
 import { LEGACY_FLAGS, SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
 import type { Inspection } from '../../../protocols/schema/views.ts';
+import type { InterpreterOffers } from '../../base/lib/interpreter-choice.ts';
+import type { MachineReading } from '../../base/os/machine.ts';
 import { OWN_ARCHITECTURE } from '../../images/start.ts';
-import type { InterpreterOffers } from '../../lib/interpreter-choice.ts';
 import type { Topology } from '../../llc/types.ts';
 import type { Mesh } from '../../mesh/types.ts';
-import type { MachineReading } from '../../os/machine.ts';
 import type { Interpreters } from '../../worker/interpreters.ts';
 import type { ProfilerSet } from '../../worker/profilers/profiler-set.ts';
 import type { Worker } from '../../worker/worker.ts';

@@ -5,12 +5,12 @@
  */
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { KeyId } from '../../../protocols/schema/secret.ts';
+import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import type { KeyRing } from '../../base/secrets/key-ring.ts';
+import { keyIdOf } from '../../base/secrets/sealing.ts';
 import type { Consensus, NodeId } from '../../consensus/types.ts';
-import { type BackOffRange, backOff } from '../../lib/back-off.ts';
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import type { Mesh } from '../../mesh/types.ts';
-import type { KeyRing } from '../../secrets/key-ring.ts';
-import { keyIdOf } from '../../secrets/sealing.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { ApplyResult } from '../../state/types.ts';
 

@@ -8,8 +8,8 @@ import type { ModelHost } from '../../../predictor/model-host.ts';
 import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
 import { type ModelVersion, SHIPPED_VERSION } from '../../../protocols/schema/model.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { type BackOffRange, backOff } from '../../lib/back-off.ts';
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
+import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { BlobSync } from '../../store/blobs/blob-sync.ts';
 

@@ -2,7 +2,7 @@
 import { type BaseOptions, findErrorBy } from '@platformatic/kafka';
 import type { BrokerCredentials, KafkaTopic } from '../../../protocols/schema/event-source.ts';
 import { parseBroker } from '../../../protocols/schema/event-source-fields.ts';
-import { reasonOf } from '../../net/broker.ts';
+import { reasonOf } from '../../base/net/broker.ts';
 
 export function clientOptions(
   { brokers, tls, sasl }: KafkaTopic,

@@ -3,7 +3,7 @@
  * request of a connection at a time, so a commit per batch would limit a node to about 150 batches a second.
  */
 import type { Consumer } from '@platformatic/kafka';
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 
 /** A crash repeats the records that were handled in this time. */
 export const COMMIT_DELAY_MS = 100;

@@ -1,6 +1,6 @@
 /** The fetched records of one partition. It has one batch in progress at a time, which keeps their order. Pure. */
 import type { BlockedPartition, SourceSettings } from '../../../protocols/schema/event-source.ts';
-import { type BackOffRange, backOff } from '../../lib/back-off.ts';
+import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
 import type { Failure } from '../types.ts';
 import type { FetchedRecord } from './records.ts';
 

@@ -9,8 +9,8 @@ import {
   type KafkaTopic,
   MAX_BLOCKED_PARTITIONS,
 } from '../../../protocols/schema/event-source.ts';
-import { pause } from '../../lib/pause.ts';
-import { Signal } from '../../lib/signal.ts';
+import { pause } from '../../base/lib/pause.ts';
+import { Signal } from '../../base/lib/signal.ts';
 import {
   type Batch,
   type Failure,

@@ -1,11 +1,11 @@
 /** A RabbitMQ queue. The prefetch limit bounds what the node holds, and a failed message returns to the queue. */
 import type { Message as AmqpMessage } from 'amqplib';
 import type { Backlog, RabbitQueue } from '../../../protocols/schema/event-source.ts';
-import { type BackOffRange, backOff } from '../../lib/back-off.ts';
-import { pause } from '../../lib/pause.ts';
-import { Signal } from '../../lib/signal.ts';
-import { type Link, openLink } from '../../net/amqp-link.ts';
-import { checkQueue } from '../../net/amqp-queue-check.ts';
+import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
+import { pause } from '../../base/lib/pause.ts';
+import { Signal } from '../../base/lib/signal.ts';
+import { type Link, openLink } from '../../base/net/amqp-link.ts';
+import { checkQueue } from '../../base/net/amqp-queue-check.ts';
 import {
   type Batch,
   type Failure,

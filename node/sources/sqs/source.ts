@@ -12,9 +12,9 @@ import pMap from 'p-map';
 import type { Backlog, SqsQueue } from '../../../protocols/schema/event-source.ts';
 import { arnOfQueue, SQS_BATCH } from '../../../protocols/schema/event-source-fields.ts';
 import { MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
-import { pause } from '../../lib/pause.ts';
-import type { Cancel } from '../../lib/ports.ts';
-import { reasonOf } from '../../net/broker.ts';
+import { pause } from '../../base/lib/pause.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
+import { reasonOf } from '../../base/net/broker.ts';
 import {
   type Batch,
   type Failure,

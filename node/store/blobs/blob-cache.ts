@@ -3,8 +3,8 @@
  * bucket has every committed blob.
  */
 import { usesVoters } from '../../../protocols/schema/blob-storage.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import { dependencyBlobs } from '../../state/blobs.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import type { BlobStore } from './blob-store.ts';

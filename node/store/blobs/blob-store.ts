@@ -6,10 +6,10 @@ import type { BlobTransferStore, IngestFailure, WritableBlobStore } from '../../
 import { MAX_OUTPUT_BYTES } from '../../../protocols/schema/fields.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { KeyedMutex } from '../../lib/mutex.ts';
-import type { Clock, Logger, Random } from '../../lib/ports.ts';
-import { isFull } from '../../os/disk-space.ts';
-import { renameDurably, syncDirectory } from '../../os/durable-file.ts';
+import { KeyedMutex } from '../../base/lib/mutex.ts';
+import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
+import { isFull } from '../../base/os/disk-space.ts';
+import { renameDurably, syncDirectory } from '../../base/os/durable-file.ts';
 import { BlobWriteError, isErrno, writeTemporary } from './blob-file.ts';
 import { HashPool } from './hash-pool.ts';
 import { IntactBlobs, type Marks, marksOf } from './intact-blobs.ts';

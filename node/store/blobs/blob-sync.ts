@@ -9,9 +9,9 @@
 import { ArchiveUnavailableError, type Segment } from '../../../protocols/schema/archive.ts';
 import { QUORUM, usesVoters } from '../../../protocols/schema/blob-storage.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
+import { pause } from '../../base/lib/pause.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import type { Configuration, NodeId } from '../../consensus/types.ts';
-import { pause } from '../../lib/pause.ts';
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
 import { runBlobs } from '../../state/blobs.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { loadSegment } from '../history/segment-reader.ts';

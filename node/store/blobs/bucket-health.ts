@@ -1,6 +1,6 @@
 /** The health of a bucket, as observed by this node. */
 
-import type { Clock, Logger } from '../../lib/ports.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { BucketOperation } from './statistics.ts';
 
 const FAILURE_WARNING_MS = 300_000;

@@ -7,10 +7,10 @@
 import { text } from 'node:stream/consumers';
 import type { BucketLocation } from '../../../protocols/schema/blob-storage.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { backOff, withJitter } from '../../lib/back-off.ts';
-import { pause } from '../../lib/pause.ts';
-import type { Clock, Logger, Random } from '../../lib/ports.ts';
-import { Semaphore } from '../../lib/semaphore.ts';
+import { backOff, withJitter } from '../../base/lib/back-off.ts';
+import { pause } from '../../base/lib/pause.ts';
+import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
+import { Semaphore } from '../../base/lib/semaphore.ts';
 import type { FetchResult } from './backend.ts';
 import type { BlobStore } from './blob-store.ts';
 import { BucketHealth, describeFailure } from './bucket-health.ts';

@@ -1,7 +1,7 @@
 /** Keeps a connection to each bucket that the replicated state names, and checks each bucket periodically. */
 import { addressOf, type BucketLocation, bucketsOf, QUORUM } from '../../../protocols/schema/blob-storage.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Cancel } from '../../lib/ports.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { Bucket, type BucketDependencies } from './bucket.ts';
 import { BucketCounters } from './statistics.ts';

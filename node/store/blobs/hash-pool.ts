@@ -1,6 +1,6 @@
 /** Hashes files in one worker thread that is started when first needed and stopped when idle. */
 import { Worker } from 'node:worker_threads';
-import type { Cancel, Clock } from '../../lib/ports.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 
 export interface HashRequest {
   readonly id: number;

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { type MessagePort, parentPort } from 'node:worker_threads';
-import { Mutex } from '../../lib/mutex.ts';
+import { Mutex } from '../../base/lib/mutex.ts';
 import type { HashReply, HashRequest } from './hash-pool.ts';
 
 const READ_BYTES = 1024 * 1024;

@@ -9,7 +9,7 @@ import { createHash } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { readFile, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { Clock, Logger } from '../../lib/ports.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { INLINE_HASH_BYTES } from './blob-file.ts';
 import { HashError, type HashPool } from './hash-pool.ts';
 

@@ -3,8 +3,9 @@
  * copy, so neither eviction nor garbage collection may remove an output. The wait lasts as long as the cluster has no
  * master or cannot reach its bucket.
  */
+
+import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Clock } from '../../lib/ports.ts';
 import { resultBlobs } from '../../state/blobs.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { UNREFERENCED_MS } from './backend.ts';

@@ -5,8 +5,8 @@
  */
 
 import type { BlobFailure, PushGate } from '../../../protocols/blob/index.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../consensus/types.ts';
-import type { Clock } from '../../lib/ports.ts';
 import { UNREFERENCED_MS } from './backend.ts';
 import type { BlobSync } from './blob-sync.ts';
 

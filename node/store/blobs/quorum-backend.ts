@@ -1,7 +1,7 @@
 /** The embedded store: a blob is durable once a majority of the voters has it. Other voters catch up in `BlobSync`. */
 import { type Answer, fail } from '../../../protocols/schema/outcome.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { Configuration, NodeId } from '../../consensus/types.ts';
-import type { Clock, Logger } from '../../lib/ports.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import type { StateStore } from '../../state/state-store.ts';
 import { storeOnMajority } from '../majority.ts';

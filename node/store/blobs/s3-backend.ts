@@ -10,7 +10,7 @@
  *   during an upload or for a grace period after it. This covers uploads that are not yet committed.
  */
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Clock, Logger } from '../../lib/ports.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { type BlobBackend, type FetchResult, UNREFERENCED_MS } from './backend.ts';
 import type { BlobStore } from './blob-store.ts';
 import type { Bucket } from './bucket.ts';

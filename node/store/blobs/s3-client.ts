@@ -15,7 +15,7 @@ import {
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
 import pMap from 'p-map';
-import { Semaphore } from '../../lib/semaphore.ts';
+import { Semaphore } from '../../base/lib/semaphore.ts';
 import type { ObjectStore, ObjectStoreAddress, StoredObject, UnfinishedUpload } from './object-store.ts';
 
 /** Larger files are uploaded in parts of this size. */

@@ -1,7 +1,7 @@
 /** Direct calls and their cache in words, for the CLI and the dashboard. Pure. */
 import type { CallOverview } from '../../../client/index.ts';
 import type { CallCache } from '../../../protocols/schema/invocation.ts';
-import { formatAge, plural } from '../../lib/format.ts';
+import { formatAge, plural } from '../../base/lib/format.ts';
 
 export type FunctionCalls = CallOverview['functions'][number];
 

@@ -1,6 +1,6 @@
 /** The phases of a function's latency and the outcome of its target in words, for the CLI and the dashboard. Pure. */
 import type { FunctionStats } from '../../../client/index.ts';
-import { formatSeconds, plural } from '../../lib/format.ts';
+import { formatSeconds, plural } from '../../base/lib/format.ts';
 
 type Split = NonNullable<FunctionStats['latency_split']>;
 

@@ -1,7 +1,7 @@
 /** Describes a run's slowdown estimate, for the CLI and the dashboard. Pure. */
 
 import type { RunDetail } from '../../../client/index.ts';
-import { formatSeconds } from '../../lib/format.ts';
+import { formatSeconds } from '../../base/lib/format.ts';
 
 export function describeSlowdownEstimate(receipt: NonNullable<RunDetail['receipt']>): {
   readonly alone: string;

@@ -1,6 +1,6 @@
 /** Describes the outcome of speculative execution, for the CLI and the dashboard. Pure. */
 import type { Run, RunDetail } from '../../../client/index.ts';
-import { formatSeconds } from '../../lib/format.ts';
+import { formatSeconds } from '../../base/lib/format.ts';
 
 const RACES: Readonly<Partial<Record<Run['state'], string>>> = {
   running: 'the first success wins',

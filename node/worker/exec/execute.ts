@@ -2,7 +2,7 @@
 import { isValid } from '../../../protocols/schema/check.ts';
 import { FileName } from '../../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { isFull } from '../../os/disk-space.ts';
+import { isFull } from '../../base/os/disk-space.ts';
 import { messageOf, type RunRequest, type WorkspaceServices } from '../workspace/step.ts';
 import { Workspace } from '../workspace/workspace.ts';
 import type { Driver, ProcessExit } from './driver.ts';

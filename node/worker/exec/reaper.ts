@@ -7,9 +7,9 @@
  * reaches them all.
  */
 import { setImmediate as breathe } from 'node:timers/promises';
-import { pause } from '../../lib/pause.ts';
-import type { Clock, Logger } from '../../lib/ports.ts';
-import { actAs, type Ids } from '../../os/act-as.ts';
+import { pause } from '../../base/lib/pause.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
+import { actAs, type Ids } from '../../base/os/act-as.ts';
 import {
   listProcesses,
   type ProcessEntry,
@@ -17,7 +17,7 @@ import {
   readOwner,
   readProcess,
   readWorkingDirectory,
-} from '../../os/procfs.ts';
+} from '../../base/os/procfs.ts';
 
 /** What identifies the processes of an attempt. */
 export interface AttemptMarks {

@@ -1,6 +1,6 @@
 /** Supervises a program for either driver: sets its CPU priority, enforces memory and disk limits, and cleans up. */
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
-import type { Clock, Logger } from '../../lib/ports.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { Isolator } from '../isolation/isolator.ts';
 import { layersOf } from '../isolation/layer-view.ts';
 import { type ManagedProcess, workOf } from '../isolation/priority/managed-process.ts';

@@ -1,8 +1,8 @@
 /** Bounds the log of one direct call, or of a process's output that belongs to no call. */
 import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import type { HandlerException } from '../../../protocols/schema/function.ts';
-import { formatBytes } from '../../lib/format.ts';
-import type { Clock } from '../../lib/ports.ts';
+import { formatBytes } from '../../base/lib/format.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import { LineBuffer } from './line-buffer.ts';
 import type { LogChunk } from './types.ts';
 

@@ -7,8 +7,8 @@ import {
   notStarted,
   STREAMED_VALUE,
 } from '../../../protocols/schema/invocation.ts';
-import { afterUnpaused, type PausedTime } from '../../lib/paused-time.ts';
-import type { Cancel, Clock } from '../../lib/ports.ts';
+import { afterUnpaused, type PausedTime } from '../../base/lib/paused-time.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import {
   type HandlerResponse,
   headerField,

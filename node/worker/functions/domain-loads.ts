@@ -1,7 +1,7 @@
 /** What the calls of all functions, and the runs, currently ask of each LLC domain of this node. */
 import { STREAMING_BYTES_PER_SECOND } from '../../../predictor/interference.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
-import type { Cancel, Clock } from '../../lib/ports.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { claimPath, divideCpus } from '../isolation/priority/cpu-shares.ts';
 
 /** Runs last seconds, so their traffic is read at most this often. */

@@ -7,7 +7,7 @@ import { lastIdleTimeoutMs } from '../../../protocols/schema/function.ts';
 import type { CallSample } from '../../../protocols/schema/instance.ts';
 import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
 import type { PreloadStatus } from '../../../protocols/schema/preload.ts';
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { Topology } from '../../llc/types.ts';
 import type { CoRunnerTracker } from '../co-runners.ts';
 import { INSTANCE_STOPPED } from '../handlers/faults.ts';

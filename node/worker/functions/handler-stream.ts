@@ -1,7 +1,7 @@
 /** Passes the stream frames of one call from its runtime to its client, and acknowledgements back. */
 import type { CallStream, StreamProducer } from '../../../protocols/schema/call-stream.ts';
 import { ReceiveWindow } from '../../../protocols/stream/flow.ts';
-import type { Cancel, Clock } from '../../lib/ports.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { StreamFrameKind, StreamSignal } from '../../runtimes/protocol.ts';
 
 /** A handler whose client has gone has this long to return. After that, its process is replaced. */

@@ -5,7 +5,7 @@
 import { isAscii } from 'node:buffer';
 import { StringDecoder } from 'node:string_decoder';
 import { MAX_LOG_TEXT } from '../../../protocols/schema/function-activity.ts';
-import type { Cancel, Clock } from '../../lib/ports.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 
 export class LineBuffer {
   readonly #waitMs: number;

@@ -6,7 +6,7 @@ import { fenceOf, type Instance, isGuarantee } from '../../../protocols/schema/i
 import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import { type BudgetRules, budgetOf, returnable } from './budget.ts';
 import { NO_INSTANCE } from './site-queue.ts';
 import { NO_BUDGET, type Site, type SiteListener, type Sites } from './types.ts';

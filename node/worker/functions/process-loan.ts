@@ -4,7 +4,7 @@
  */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { FinishedCache } from '../../../protocols/schema/invocation.ts';
-import type { Cancel } from '../../lib/ports.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import { isSameCache } from '../../llc/classes/member.ts';
 import type { ClassMember } from '../../llc/classes/types.ts';
 import type { Frame } from '../../runtimes/protocol.ts';

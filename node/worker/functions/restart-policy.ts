@@ -1,5 +1,5 @@
 /** Decides when a function may start its next process after a crash or a load failure. */
-import { backOff } from '../../lib/back-off.ts';
+import { backOff } from '../../base/lib/back-off.ts';
 import type { Fault } from '../handlers/faults.ts';
 
 /**

@@ -6,8 +6,8 @@ import type {
   StreamProducer,
 } from '../../../protocols/schema/call-stream.ts';
 import { type CallResult, notStarted, STREAMED_VALUE } from '../../../protocols/schema/invocation.ts';
-import { afterUnpaused } from '../../lib/paused-time.ts';
-import type { Cancel } from '../../lib/ports.ts';
+import { afterUnpaused } from '../../base/lib/paused-time.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import { type Fault, faultOf, serverDisconnected, serverFailed, timedOut } from '../handlers/faults.ts';
 import type { HandlerProcess } from '../handlers/handler-process.ts';
 import type { ResponseListener, ServerConnection, ServerPort } from '../handlers/process-port.ts';

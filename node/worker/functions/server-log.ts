@@ -3,7 +3,7 @@
  * belongs to, and may write a traceback before or after its response. The output from around the response is therefore
  * repeated under the request's id, with a heading that says whether other requests can have caused it.
  */
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { FailedRequest, LogChunk } from './types.ts';
 
 /** How long after a response its output is expected. */

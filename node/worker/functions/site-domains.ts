@@ -1,7 +1,7 @@
 /** The LLC domains on which one site may run its processes: their cache classes, and the choice among them. */
 import { UNKNOWN_PRESSURE } from '../../../predictor/interference.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
-import type { Cancel, Clock } from '../../lib/ports.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { extraWaysFor } from '../../llc/classes/claim.ts';
 import { SLEEP_POLL_MS, SleepingCalls } from '../../llc/classes/sleeping-calls.ts';
 import type {

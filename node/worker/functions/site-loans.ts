@@ -5,7 +5,7 @@
  * Calls that queue at the site take precedence: the site recalls loans for them, and lends fewer slots for a while.
  */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { HandlerProcess } from '../handlers/handler-process.ts';
 import type { CallRunner } from './call-runner.ts';
 import { type LoanDependencies, ProcessLoan } from './process-loan.ts';

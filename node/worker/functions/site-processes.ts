@@ -6,8 +6,8 @@
 import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import { isServer } from '../../../protocols/schema/function.ts';
 import { LOG_TAIL_BYTES } from '../../../protocols/schema/invocation.ts';
-import { afterUnpaused } from '../../lib/paused-time.ts';
-import type { Cancel, Clock } from '../../lib/ports.ts';
+import { afterUnpaused } from '../../base/lib/paused-time.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import {
   EVICTED,
   type Fault,

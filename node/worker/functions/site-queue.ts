@@ -4,8 +4,8 @@
  */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { type Call, type CallResult, notStarted } from '../../../protocols/schema/invocation.ts';
-import { CallQueue, type QueuedCall } from '../../lib/call-queue.ts';
-import type { Cancel, Clock } from '../../lib/ports.ts';
+import { CallQueue, type QueuedCall } from '../../base/lib/call-queue.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { NO_MEMORY } from '../handlers/admission.ts';
 import type { HandlerProcess } from '../handlers/handler-process.ts';
 import type { CallRunner } from './call-runner.ts';

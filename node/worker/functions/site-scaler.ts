@@ -3,7 +3,7 @@
  * more, and preloads the minimum number of processes.
  */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import type { ProcessPool } from '../handlers/process-pool.ts';
 import type { Estimate, UseMeter } from '../handlers/use-meter.ts';
 import { processesToStart, usefulProcesses } from './local-scaling.ts';

@@ -5,7 +5,7 @@
 
 import { MAX_INSTANCES } from '../../../protocols/schema/function.ts';
 import { type FunctionUse, MAX_REPORTED } from '../../../protocols/schema/instance.ts';
-import type { Cancel } from '../../lib/ports.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import type { Partitions } from '../../llc/partitions/types.ts';
 import { DomainLoads, type DomainLoadsDependencies } from './domain-loads.ts';
 import { FunctionSite, type SiteDependencies } from './function-site.ts';

@@ -3,8 +3,8 @@
  * other processes give way in fair-share order, and a health warning names the resource.
  */
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
-import { pause } from '../../lib/pause.ts';
-import type { Clock } from '../../lib/ports.ts';
+import { pause } from '../../base/lib/pause.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import { type Executor, NO_USERS } from '../exec/executor.ts';
 import type { UidLease } from '../isolation/types.ts';
 import type { Families } from './families.ts';

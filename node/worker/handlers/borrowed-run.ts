@@ -8,8 +8,8 @@
 import type { Dispatch, OutputStream } from '../../../protocols/schema/attempt.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
-import { afterUnpaused } from '../../lib/paused-time.ts';
-import type { Cancel, Clock } from '../../lib/ports.ts';
+import { afterUnpaused } from '../../base/lib/paused-time.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { type HandlerResponse, headerField, qualifierVariables } from '../../runtimes/protocol.ts';
 import {
   KILLED,

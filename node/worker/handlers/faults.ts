@@ -5,7 +5,7 @@
 import { constants } from 'node:os';
 import type { HandlerException } from '../../../protocols/schema/function.ts';
 import type { CallFailure } from '../../../protocols/schema/invocation.ts';
-import { formatBytes } from '../../lib/format.ts';
+import { formatBytes } from '../../base/lib/format.ts';
 import type { ProcessEnd } from '../exec/executor.ts';
 
 export interface Fault {

@@ -6,7 +6,7 @@ import type { Dispatch, OutputStream } from '../../../protocols/schema/attempt.t
 import { DEFAULT_GRACE_MS, isServer } from '../../../protocols/schema/function.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
-import type { Cancel, Clock } from '../../lib/ports.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { Frame } from '../../runtimes/protocol.ts';
 import { type Executor, type LaunchFailure, notStarted, type ProcessEnd } from '../exec/executor.ts';
 import type { ManagedOrder } from '../isolation/priority/managed-process.ts';

@@ -3,7 +3,7 @@
  * once, they then become ready one after another instead of all at the end, none exceeds its load time limit because
  * of the others, and loaded functions and the daemon still get CPU time.
  */
-import type { Cancel, Clock } from '../../lib/ports.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { HandlerProcess } from './handler-process.ts';
 
 /** How many processes may load at the same time, per CPU. More would only delay each other. */

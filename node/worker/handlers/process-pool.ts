@@ -7,7 +7,7 @@ import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { DEFAULT_SCALING, lastIdleTimeoutMs, type Scaling } from '../../../protocols/schema/function.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import { revisionOf } from '../../../protocols/schema/runtime-revision.ts';
-import type { Cancel, Clock, Random } from '../../lib/ports.ts';
+import type { Cancel, Clock, Random } from '../../base/lib/ports.ts';
 import type { Executor } from '../exec/executor.ts';
 import type { UidLease } from '../isolation/types.ts';
 import { Admission, type AdmissionDependencies, type Applicant } from './admission.ts';

@@ -131,4 +131,4 @@ export interface ResidentProcess
   storeValue(value: Uint8Array): Promise<Collected>;
 }
 
-export type { NodeMemory } from '../../os/node-memory.ts';
+export type { NodeMemory } from '../../base/os/node-memory.ts';

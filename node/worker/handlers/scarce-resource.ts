@@ -2,7 +2,7 @@
  * Frees one resource, such as memory, by stopping resident processes in fair-share order. It remembers the claims that
  * wait for the resource, so that a function that has just given up a process cannot take the resource back first.
  */
-import type { Clock } from '../../lib/ports.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import { type Claim, type Holder, type Path, Shares } from './fair-share.ts';
 import { EVICTED } from './faults.ts';
 import type { HandlerProcess } from './handler-process.ts';

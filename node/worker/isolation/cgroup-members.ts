@@ -1,7 +1,7 @@
 /** Distinguishes the daemon's own processes from others that share its cgroup. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { readProcess } from '../../os/procfs.ts';
+import { readProcess } from '../../base/os/procfs.ts';
 
 /**
  * Lists the pids in a cgroup. `own` has this process and its descendants. If the system's Node is too old, a wrapper

@@ -6,10 +6,10 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { orNull } from '../../lib/or-null.ts';
-import { pause } from '../../lib/pause.ts';
-import type { Clock } from '../../lib/ports.ts';
-import { findOwnCgroup } from '../../os/own-cgroup.ts';
+import { orNull } from '../../base/lib/or-null.ts';
+import { pause } from '../../base/lib/pause.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+import { findOwnCgroup } from '../../base/os/own-cgroup.ts';
 import { readCgroupMembers } from './cgroup-members.ts';
 import { IDLE, type KernelPriority } from './priority/types.ts';
 import { RunCgroup } from './run-cgroup.ts';

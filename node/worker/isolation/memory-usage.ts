@@ -5,8 +5,8 @@
 import { readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { setImmediate as yieldToLoop } from 'node:timers/promises';
-import { orNull } from '../../lib/or-null.ts';
-import { readProcFile as read } from '../../os/procfs.ts';
+import { orNull } from '../../base/lib/or-null.ts';
+import { readProcFile as read } from '../../base/os/procfs.ts';
 
 export interface ProcessMemory {
   readonly pid: number;

@@ -2,8 +2,8 @@
  * Enforces memory limits by sampling, on nodes without cgroups. Resource limits cannot do this: RLIMIT_DATA and
  * RLIMIT_AS count untouched memory such as thread stacks, and apply to each process separately.
  */
-import type { Clock } from '../../lib/ports.ts';
-import { readProcess } from '../../os/procfs.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+import { readProcess } from '../../base/os/procfs.ts';
 import { findMembers } from '../quota/run-usage.ts';
 import { readProportionalMemory, readTreeMemory } from './memory-usage.ts';
 

@@ -1,7 +1,7 @@
 /** Mounts a function's layers at /opt, around whatever the sandbox shows there of the node, such as an interpreter. */
 import { readdirSync, readlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { isInside } from '../../os/installation.ts';
+import { isInside } from '../../base/os/installation.ts';
 
 export const OPT = '/opt';
 /** This bounds the cost of a start. */

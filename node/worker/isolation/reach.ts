@@ -5,8 +5,8 @@
  */
 import { realpathSync, type Stats, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { orNull } from '../../lib/or-null.ts';
-import { isInside } from '../../os/installation.ts';
+import { orNull } from '../../base/lib/or-null.ts';
+import { isInside } from '../../base/os/installation.ts';
 
 export interface Ids {
   readonly uid: number;

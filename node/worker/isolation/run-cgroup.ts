@@ -1,9 +1,9 @@
 /** The cgroup of one run (cgroup-v2.rst). */
 import { readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { orNull } from '../../lib/or-null.ts';
-import { pause } from '../../lib/pause.ts';
-import type { Clock } from '../../lib/ports.ts';
+import { orNull } from '../../base/lib/or-null.ts';
+import { pause } from '../../base/lib/pause.ts';
+import type { Clock } from '../../base/lib/ports.ts';
 import { WEIGHT_PER_LEVEL } from './priority/share-levels.ts';
 import type { KernelPriority } from './priority/types.ts';
 import type { RunLimits } from './types.ts';

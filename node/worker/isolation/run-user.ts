@@ -3,14 +3,14 @@ import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { promisify } from 'node:util';
-import { orNull } from '../../lib/or-null.ts';
+import { orNull } from '../../base/lib/or-null.ts';
 import {
   chooseDefaultRange,
   findTaken,
   formatUidRange,
   type UidRange,
   WIDE_RUN_UIDS,
-} from '../../os/uid-range.ts';
+} from '../../base/os/uid-range.ts';
 import { IsolationError, type IsolationOptions, type RunUser } from './types.ts';
 
 const run = promisify(execFile);

@@ -4,9 +4,9 @@
  */
 
 import pMap from 'p-map';
-import { backOff } from '../../lib/back-off.ts';
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
-import { UidPool, type UidRange } from '../../os/uid-range.ts';
+import { backOff } from '../../base/lib/back-off.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import { UidPool, type UidRange } from '../../base/os/uid-range.ts';
 import type { RunUser, UidLease } from './types.ts';
 import { type Orphan, UidClaims } from './uid-claims.ts';
 import { UidSharing } from './uid-sharing.ts';

@@ -13,9 +13,9 @@ import { accessSync, globSync, lstatSync, readFileSync, readlinkSync, realpathSy
 import { homedir } from 'node:os';
 import { delimiter, dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { LRUCache } from 'lru-cache';
+import { orNull } from '../../base/lib/or-null.ts';
+import { installationOf, isInside, isSystemPath, type PrivatePaths } from '../../base/os/installation.ts';
 import type { View } from '../../launcher/frames.ts';
-import { orNull } from '../../lib/or-null.ts';
-import { installationOf, isInside, isSystemPath, type PrivatePaths } from '../../os/installation.ts';
 import { SHOWN_SECRETS, showImage } from './image-view.ts';
 import { hideLayers, showFiles } from './layer-view.ts';
 import type { OptMount } from './opt-view.ts';

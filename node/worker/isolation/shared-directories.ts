@@ -1,8 +1,8 @@
 /** Removes what unsandboxed runs leave in world-writable directories and in System V IPC. */
 import { access, readFile } from 'node:fs/promises';
 import pMap from 'p-map';
-import { Mutex } from '../../lib/mutex.ts';
-import { actAs, type Ids } from '../../os/act-as.ts';
+import { Mutex } from '../../base/lib/mutex.ts';
+import { actAs, type Ids } from '../../base/os/act-as.ts';
 import { findOwners } from '../quota/disk-usage.ts';
 
 export const SHARED_DIRECTORIES = ['/tmp', '/var/tmp', '/dev/shm', '/dev/mqueue', '/run/lock'];

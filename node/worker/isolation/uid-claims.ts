@@ -11,10 +11,10 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
 import { symlink, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { orNull } from '../../lib/or-null.ts';
-import { DirectoryFlock } from '../../os/flock.ts';
-import { announcePresence, isPresent } from '../../os/presence.ts';
-import { readBootId, readProcess } from '../../os/procfs.ts';
+import { orNull } from '../../base/lib/or-null.ts';
+import { DirectoryFlock } from '../../base/os/flock.ts';
+import { announcePresence, isPresent } from '../../base/os/presence.ts';
+import { readBootId, readProcess } from '../../base/os/procfs.ts';
 
 /**
  * The directory of the claims, which only root can access. It survives a reboot, like the run directories that the

@@ -6,9 +6,9 @@
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readlinkSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { orNull } from '../../lib/or-null.ts';
-import type { Clock } from '../../lib/ports.ts';
-import { formatUidRange, type UidRange } from '../../os/uid-range.ts';
+import { orNull } from '../../base/lib/or-null.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+import { formatUidRange, type UidRange } from '../../base/os/uid-range.ts';
 
 const PREFIX = 'request-';
 const TARGET = /^(\d+)-(\d+):(\d+):(\d+)$/;

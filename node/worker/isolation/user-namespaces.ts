@@ -1,6 +1,6 @@
 /** Finds the kernel setting that keeps an unprivileged daemon from creating a sandbox. */
 import { readFileSync } from 'node:fs';
-import { orNull } from '../../lib/or-null.ts';
+import { orNull } from '../../base/lib/or-null.ts';
 
 const readSysctl = (name: string): string | null =>
   orNull(() => readFileSync(`/proc/sys/${name.replaceAll('.', '/')}`, 'latin1').trim());

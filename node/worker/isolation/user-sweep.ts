@@ -4,8 +4,8 @@
  */
 
 import pMap from 'p-map';
-import type { Clock, Logger } from '../../lib/ports.ts';
-import { removeTree } from '../../os/remove-tree.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
+import { removeTree } from '../../base/os/remove-tree.ts';
 import { killUser } from '../exec/reaper.ts';
 import { removeSecrets } from '../workspace/secret-files.ts';
 import { SharedDirectories } from './shared-directories.ts';

@@ -7,10 +7,10 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants, setPriority } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
-import { Mutex } from '../../lib/mutex.ts';
-import { orNull } from '../../lib/or-null.ts';
-import { USUAL_PATH } from '../../os/search-path.ts';
-import { startProcess } from '../../os/start-process.ts';
+import { Mutex } from '../../base/lib/mutex.ts';
+import { orNull } from '../../base/lib/or-null.ts';
+import { USUAL_PATH } from '../../base/os/search-path.ts';
+import { startProcess } from '../../base/os/start-process.ts';
 
 export interface DiskUsage {
   /** Allocated blocks, in bytes. The holes of a sparse file do not count, and a file with hard links counts once. */

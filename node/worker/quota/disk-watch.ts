@@ -13,10 +13,10 @@
  * are spared from that until the space is critical.
  */
 import { basename, dirname } from 'node:path';
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
-import { type DiskReserve, isCritical } from '../../os/disk-reserve.ts';
-import { mebibytes, type ReadSpace } from '../../os/disk-space.ts';
-import { readWrittenBytes } from '../../os/procfs.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import { type DiskReserve, isCritical } from '../../base/os/disk-reserve.ts';
+import { mebibytes, type ReadSpace } from '../../base/os/disk-space.ts';
+import { readWrittenBytes } from '../../base/os/procfs.ts';
 import { SHARED_DIRECTORIES } from '../isolation/shared-directories.ts';
 import { measureShared, type RunOwner } from './disk-usage.ts';
 import { type MeasuredRun, type RunUsage, RunUsageMeter } from './run-usage.ts';

@@ -2,8 +2,8 @@
 import { statSync } from 'node:fs';
 import { setImmediate as breathe } from 'node:timers/promises';
 import pMap from 'p-map';
-import { orNull } from '../../lib/or-null.ts';
-import { listProcesses, readOwner, readWrittenBytes } from '../../os/procfs.ts';
+import { orNull } from '../../base/lib/or-null.ts';
+import { listProcesses, readOwner, readWrittenBytes } from '../../base/os/procfs.ts';
 import { SHARED_DIRECTORIES } from '../isolation/shared-directories.ts';
 import { type Bounds, type Count, type DiskUsage, measureTree, measureUnlinked } from './disk-usage.ts';
 import type { SharedUsageMeter } from './shared-usage.ts';

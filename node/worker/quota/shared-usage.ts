@@ -3,8 +3,8 @@
  * store there, so each directory is scanned separately in the background, periodically and when its free space drops.
  */
 
-import type { Clock } from '../../lib/ports.ts';
-import type { DiskSpace, ReadSpace } from '../../os/disk-space.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+import type { DiskSpace, ReadSpace } from '../../base/os/disk-space.ts';
 import { type Bounds, type Count, type DiskUsage, measureShared, type RunOwner } from './disk-usage.ts';
 
 export interface SharedUsageMeterOptions {

@@ -4,7 +4,7 @@
  */
 import { totalmem } from 'node:os';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import type { LaunchedProcess, LaunchFailure, LaunchSpec } from '../exec/executor.ts';
 import { enterPartition, type NativeProcess } from '../exec/native-driver.ts';
 import { workOf } from '../isolation/priority/managed-process.ts';

@@ -4,10 +4,10 @@
  */
 import { join } from 'node:path';
 import { variableOf } from '../../../protocols/schema/secret.ts';
+import { runsOn, systemOf } from '../../base/lib/system-platform.ts';
 import type { CommandRequest } from '../../environments/job.ts';
 import { SOCKET_NAME } from '../../environments/proxy/relay-address.ts';
 import type { BuildProxy } from '../../environments/proxy/server.ts';
-import { runsOn, systemOf } from '../../lib/system-platform.ts';
 import { shellEnvironment } from '../../runtimes/http/runtime.ts';
 import type { Interpreter } from '../../runtimes/types.ts';
 import { notStarted } from '../exec/executor.ts';

@@ -4,10 +4,10 @@
  */
 import { lstat, mkdir, rename, rm, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { backOff } from '../../lib/back-off.ts';
-import type { Cancel, Clock, Logger } from '../../lib/ports.ts';
-import { isFull } from '../../os/disk-space.ts';
-import { removeTree } from '../../os/remove-tree.ts';
+import { backOff } from '../../base/lib/back-off.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import { isFull } from '../../base/os/disk-space.ts';
+import { removeTree } from '../../base/os/remove-tree.ts';
 import { countsFileOf } from './work-directory.ts';
 
 export interface CleanupRetryDependencies {

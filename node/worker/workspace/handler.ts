@@ -8,7 +8,7 @@ import { Readable } from 'node:stream';
 import { INLINE_OUTPUT_BYTES } from '../../../protocols/schema/fields.ts';
 import { isServer, MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
-import { formatBytes } from '../../lib/format.ts';
+import { formatBytes } from '../../base/lib/format.ts';
 import { PRIVATE_PORT_ON_NODE } from '../../runtimes/http/runtime.ts';
 import {
   type Call,

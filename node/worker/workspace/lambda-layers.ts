@@ -2,7 +2,7 @@
 import { lstatSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { LAYERS_DIRECTORY } from '../../../protocols/schema/function.ts';
-import { orNull } from '../../lib/or-null.ts';
+import { orNull } from '../../base/lib/or-null.ts';
 import { packageDirectories } from '../../runtimes/layers.ts';
 import { PROGRAM_DIRECTORY } from '../../runtimes/programs.ts';
 import { usesBundle } from '../exec/executor.ts';

@@ -3,7 +3,7 @@ import { join, relative } from 'node:path';
 import { isValid } from '../../../protocols/schema/check.ts';
 import { MAX_RUN_FILES, type RunFile, RunPath } from '../../../protocols/schema/files.ts';
 import { printable } from '../../../protocols/schema/text.ts';
-import { formatBytes } from '../../lib/format.ts';
+import { formatBytes } from '../../base/lib/format.ts';
 import type { Collected } from '../exec/executor.ts';
 import { makeParents } from './directories.ts';
 import { messageOf, type RunContext, type StepFactory, type WorkspaceServices } from './step.ts';

@@ -1,8 +1,8 @@
 /** The argument vector of a plain program: `COMMAND FILE INPUT_SIZE`, or `COMMAND ARGS`. */
 import { join, relative, resolve } from 'node:path';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { formatBytes } from '../../lib/format.ts';
-import { isInside } from '../../os/installation.ts';
+import { formatBytes } from '../../base/lib/format.ts';
+import { isInside } from '../../base/os/installation.ts';
 import { resolveProgram, splitCommand } from '../command.ts';
 import type { Argv } from '../exec/driver.ts';
 import { invalidRun, type LaunchFailure, notStarted } from '../exec/executor.ts';

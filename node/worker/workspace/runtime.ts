@@ -1,8 +1,8 @@
 /** Selects and exposes this node's language runtimes for handlers, scripts and builds. */
 import { existsSync } from 'node:fs';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { chooseInterpreter, requirementOf } from '../../lib/interpreter-choice.ts';
-import { isInside } from '../../os/installation.ts';
+import { chooseInterpreter, requirementOf } from '../../base/lib/interpreter-choice.ts';
+import { isInside } from '../../base/os/installation.ts';
 import { LANGUAGES } from '../../runtimes/registry.ts';
 import type { Interpreter, SandboxCommand } from '../../runtimes/types.ts';
 import { type LaunchFailure, type LaunchSpec, notStarted } from '../exec/executor.ts';

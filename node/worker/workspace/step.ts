@@ -2,14 +2,14 @@
 
 import type { WritableBlobStore } from '../../../protocols/blob/index.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Mutex } from '../../base/lib/mutex.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { Bundles } from '../../bundle/types.ts';
 import type { Builder } from '../../environments/builder.ts';
 import type { ProxyUse } from '../../environments/proxy/build-network.ts';
 import type { BuildRoutes } from '../../environments/proxy/dialer.ts';
 import type { BuildProxy } from '../../environments/proxy/server.ts';
 import type { Images } from '../../images/image-store.ts';
-import type { Mutex } from '../../lib/mutex.ts';
-import type { Clock, Logger } from '../../lib/ports.ts';
 import type { Installation, Layers } from '../../runtimes/types.ts';
 import type { CommandFailure } from '../command.ts';
 import type { Argv, Capability, ProcessSpec } from '../exec/driver.ts';

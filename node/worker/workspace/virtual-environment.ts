@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import pMap from 'p-map';
 import { buildsDependencies, isServer } from '../../../protocols/schema/function.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
+import { requirementOf } from '../../base/lib/interpreter-choice.ts';
 import { readerOf } from '../../bundle/files.ts';
 import { NODE_PACKAGES_FILE } from '../../environments/python/site-packages.ts';
-import { requirementOf } from '../../lib/interpreter-choice.ts';
 import { readOwnProject } from '../../manifests/python/own-project.ts';
 import {
   type Entry,

@@ -5,8 +5,8 @@ import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { chmod, chown, copyFile, mkdir, readdir, readFile, realpath, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { readBootId, readProcess } from '../../os/procfs.ts';
-import { removeTree } from '../../os/remove-tree.ts';
+import { readBootId, readProcess } from '../../base/os/procfs.ts';
+import { removeTree } from '../../base/os/remove-tree.ts';
 import type { AttemptMarks } from '../exec/reaper.ts';
 
 /** A short id for one node on this machine, stable across restarts. */

@@ -2,7 +2,7 @@
  * The simulated worker's cache partitions. The worker either runs the production partition manager on an emulated
  * resctrl, or only counts cache ways, as a node without resctrl does.
  */
-import type { Clock } from '../../../node/lib/ports.ts';
+import type { Clock } from '../../../node/base/lib/ports.ts';
 import { EmulatedResctrl } from '../../../node/llc/emulator/emulator.ts';
 import { PartitionManager } from '../../../node/llc/partitions/manager.ts';
 import type { Partitions } from '../../../node/llc/partitions/types.ts';

@@ -1,6 +1,6 @@
 /** Reads CPU and memory use from procfs, and the length of a node's log. */
 import { readFile } from 'node:fs/promises';
-import { listProcesses } from '../../../node/os/procfs.ts';
+import { listProcesses } from '../../../node/base/os/procfs.ts';
 import type { DaemonProcess } from '../../support/daemon-process.ts';
 
 /** USER_HZ is 100 on every architecture that fsched supports. */

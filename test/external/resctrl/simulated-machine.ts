@@ -1,5 +1,6 @@
 /** A simulated machine: its processes, its emulated kernel, and system calls that the daemon never makes. */
 
+import { systemClock } from '../../../node/base/os/adapters.ts';
 import {
   EmulatedResctrl,
   type EmulatorDependencies,
@@ -7,7 +8,6 @@ import {
 } from '../../../node/llc/emulator/emulator.ts';
 import type { ProcessTable, ThreadInfo } from '../../../node/llc/emulator/processes.ts';
 import { type Errno, inGroup, nullIf, ResctrlError, type ResctrlFs } from '../../../node/llc/resctrl/port.ts';
-import { systemClock } from '../../../node/os/adapters.ts';
 
 export function emulate(
   options: EmulatorOptions,

@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { USUAL_PATH } from '../../../node/os/search-path.ts';
+import { USUAL_PATH } from '../../../node/base/os/search-path.ts';
 
 const SUITE = 'bookworm';
 const SYSTEM = ['systemd-sysv', 'udev', 'dbus', 'linux-image-amd64'];

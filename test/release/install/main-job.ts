@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { VERSION } from '../../../node/lib/version.ts';
+import { VERSION } from '../../../node/base/lib/version.ts';
 import { RUN_AS } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 

@@ -18,7 +18,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { VERSION } from '../../../node/lib/version.ts';
+import { VERSION } from '../../../node/base/lib/version.ts';
 import { ROOT } from '../compat/checkout.ts';
 import { run, runMainJob } from './main-job.ts';
 

@@ -1,6 +1,6 @@
 /** Small programs that tests upload. They run on Node, which is always installed. */
 import { readdirSync } from 'node:fs';
-import { readEnvironment } from '../../../node/os/procfs.ts';
+import { readEnvironment } from '../../../node/base/os/procfs.ts';
 import { eventually } from '../../support/eventually.ts';
 
 /** The command that runs these programs: the Node executable of the test process. */

@@ -1,7 +1,7 @@
 /** Durable runs on resident processes, which stay loaded between runs, with emulated cache partitions. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readProcess } from '../../../node/os/procfs.ts';
+import { readProcess } from '../../../node/base/os/procfs.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';

@@ -7,7 +7,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { readEnvironment } from '../../../node/os/procfs.ts';
+import { readEnvironment } from '../../../node/base/os/procfs.ts';
 import { type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { NODE, processesOf, UNTIL_WOKEN, wakeUntil } from './programs.ts';

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
-import { searchPathOf } from '../../../node/os/search-path.ts';
+import { searchPathOf } from '../../../node/base/os/search-path.ts';
 import { directoryWith, type FileContents } from '../../support/builders/directories.ts';
 import { buildOf } from '../../support/builds.ts';
 import { PASSWORD, startRegistry, tarball } from '../../support/package-registry.ts';

@@ -4,7 +4,7 @@ import { hash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
-import { searchPathOf } from '../../../node/os/search-path.ts';
+import { searchPathOf } from '../../../node/base/os/search-path.ts';
 import { directoryWith, type FileContents } from '../../support/builders/directories.ts';
 import { buildOf } from '../../support/builds.ts';
 import { Authority, noCertificates } from '../../support/certificates.ts';

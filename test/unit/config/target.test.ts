@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseAnnounced, parseTarget } from '../../../node/net/addresses.ts';
+import { parseAnnounced, parseTarget } from '../../../node/base/net/addresses.ts';
 
 const PEER = '12D3KooWPqKrzVDKy2kExtuhbUhXZ8bMJu8XxXVwvm65dFGY4tri';
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
+import { formatHostPort, parseHostPort } from '../../../node/base/net/addresses.ts';
 import { formatDuration, formatSize, parseDuration, parseSize } from '../../../node/config/values.ts';
-import { formatHostPort, parseHostPort } from '../../../node/net/addresses.ts';
 
 describe('option values', () => {
   test('every formatted size parses back to its value', () => {

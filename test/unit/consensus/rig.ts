@@ -1,11 +1,11 @@
 /** Drivers with a virtual clock and an in-memory network. */
 
+import type { Random } from '../../../node/base/lib/ports.ts';
 import { ConsensusDriver } from '../../../node/consensus/driver.ts';
 import type { LogStore } from '../../../node/consensus/log-store.ts';
 import type { ConsensusOptions } from '../../../node/consensus/options.ts';
 import type { SnapshotChunk } from '../../../node/consensus/snapshotter.ts';
 import type { NodeId, Restoration, StateMachine } from '../../../node/consensus/types.ts';
-import type { Random } from '../../../node/lib/ports.ts';
 import { prng } from '../../model/simulation/prng.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { MemoryLogStore } from '../../support/memory-log-store.ts';

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { isIP } from 'node:net';
 import { describe, test } from 'node:test';
+import { DialRules } from '../../../node/base/net/dial-rules.ts';
+import { upstreamFor } from '../../../node/base/net/upstream-proxy.ts';
 import { buildNetworkWarning, proxyUseOf } from '../../../node/environments/proxy/build-network.ts';
 import { Dialer, Refusal } from '../../../node/environments/proxy/dialer.ts';
-import { DialRules } from '../../../node/net/dial-rules.ts';
-import { upstreamFor } from '../../../node/net/upstream-proxy.ts';
 
 const NAMES: Readonly<Record<string, readonly string[]>> = {
   'public.test': ['192.0.2.1'],

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { excludesVersion } from '../../../node/base/lib/version-range.ts';
 import { parseFrozen, parseLockFile, pinCommit } from '../../../node/environments/python/pins.ts';
-import { excludesVersion } from '../../../node/lib/version-range.ts';
 
 test('dependency pins contain versions and Git commits, but no paths or credentials', () => {
   const pins = parseFrozen('My_Lib==1.0\nb @ file:///build/b\nc @ git+https://u:secret@git.test/c.git@abc\n');

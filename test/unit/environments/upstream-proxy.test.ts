@@ -6,10 +6,10 @@ import { type AddressInfo, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
+import { DialRules } from '../../../node/base/net/dial-rules.ts';
 import { Dialer } from '../../../node/environments/proxy/dialer.ts';
 import { PROBLEMS_PATH } from '../../../node/environments/proxy/relay-address.ts';
 import { BuildProxy } from '../../../node/environments/proxy/server.ts';
-import { DialRules } from '../../../node/net/dial-rules.ts';
 import { directoryWith } from '../../support/builders/directories.ts';
 
 /**

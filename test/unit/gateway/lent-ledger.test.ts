@@ -1,9 +1,9 @@
 /** The daemon's books of its loans: in the lender of a gateway, and in the site of a function. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { PausedTime } from '../../../node/base/lib/paused-time.ts';
 import { Lender } from '../../../node/gateway/loans/lender.ts';
 import type { ToBorrower } from '../../../node/gateway/loans/messages.ts';
-import { PausedTime } from '../../../node/lib/paused-time.ts';
 import { CEILING_MS, LOAN_WAIT_MS, SiteLoans } from '../../../node/worker/functions/site-loans.ts';
 import type { Borrower, Loan, LoanUse } from '../../../node/worker/functions/types.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PausedTime } from '../../../node/lib/paused-time.ts';
+import { PausedTime } from '../../../node/base/lib/paused-time.ts';
 import { threadTimes } from '../../support/builders/thread-times.ts';
 import { settled } from '../../support/fake-clock.ts';
 import { lendingSite, until } from '../../support/lending-site.ts';

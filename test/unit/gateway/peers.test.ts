@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { test } from 'node:test';
+import { systemClock } from '../../../node/base/os/adapters.ts';
 import { WAIT_MS } from '../../../node/gateway/loans/local-route.ts';
 import { endpointOf, LinkPasses, MAX_UNUSED_PASSES } from '../../../node/gateway/peers/link-passes.ts';
 import { LINK_CLOSING, PeerHost } from '../../../node/gateway/peers/peer-host.ts';
@@ -12,7 +13,6 @@ import { MAX_PEER_CALLS, Placements } from '../../../node/gateway/peers/placemen
 import { NodeLoads } from '../../../node/invoke/node-loads.ts';
 import type { FinishedCall } from '../../../node/invoke/types.ts';
 import { divertCallLinks } from '../../../node/mesh/shared-port.ts';
-import { systemClock } from '../../../node/os/adapters.ts';
 import { HANDSHAKE_MS } from '../../../protocols/call-link/index.ts';
 import { type Call, type CallResult, NODE_LOST, notStarted } from '../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';

@@ -3,8 +3,9 @@
  * call's event is the duration of the call in ms. A function whose name starts with "compute" uses a CPU throughout
  * the call, and one that starts with "mixed" for a quarter of it. Any other function only waits.
  */
+
+import { pause } from '../../../node/base/lib/pause.ts';
 import { Invocations } from '../../../node/invoke/invocations.ts';
-import { pause } from '../../../node/lib/pause.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import { InstanceService } from '../../../node/master/instances/instance-service.ts';
 import type { Mesh } from '../../../node/mesh/types.ts';

@@ -1,7 +1,7 @@
 /** The queue of a site, with fake processes, loans and scaler. */
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
-import { MAX_QUEUED_CALLS } from '../../../node/lib/call-queue.ts';
+import { MAX_QUEUED_CALLS } from '../../../node/base/lib/call-queue.ts';
 import { NO_INSTANCE, SiteQueue } from '../../../node/worker/functions/site-queue.ts';
 import { NO_BUDGET } from '../../../node/worker/functions/types.ts';
 import { NO_MEMORY } from '../../../node/worker/handlers/admission.ts';

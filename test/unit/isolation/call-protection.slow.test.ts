@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { afterUnpaused, PausedTime } from '../../../node/lib/paused-time.ts';
+import { afterUnpaused, PausedTime } from '../../../node/base/lib/paused-time.ts';
 import { LONGEST_PAUSE_MS } from '../../../node/worker/isolation/priority/call-protection.ts';
 import { choosePauses } from '../../../node/worker/isolation/priority/pause-choice.ts';
 import { FakeClock } from '../../support/fake-clock.ts';

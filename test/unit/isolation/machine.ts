@@ -2,8 +2,8 @@
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { userInfo } from 'node:os';
-import { orNull } from '../../../node/lib/or-null.ts';
-import type { UidRange } from '../../../node/os/uid-range.ts';
+import { orNull } from '../../../node/base/lib/or-null.ts';
+import type { UidRange } from '../../../node/base/os/uid-range.ts';
 import { LAUNCHER_PATH } from '../../support/launcher.ts';
 
 const isRoot = process.geteuid?.() === 0;

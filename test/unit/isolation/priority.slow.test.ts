@@ -8,7 +8,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import { orNull } from '../../../node/lib/or-null.ts';
+import { orNull } from '../../../node/base/lib/or-null.ts';
 import type { LaunchSpec } from '../../../node/worker/exec/executor.ts';
 import { readThreads, sampleThreads } from '../../../node/worker/isolation/priority/process-tree.ts';
 import { canRaisePriority } from '../../../node/worker/isolation/priority/thread-priority.ts';

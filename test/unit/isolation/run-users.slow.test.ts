@@ -4,7 +4,7 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { systemClock } from '../../../node/os/adapters.ts';
+import { systemClock } from '../../../node/base/os/adapters.ts';
 import { PerRunUsers } from '../../../node/worker/isolation/run-users.ts';
 import type { UserSweep } from '../../../node/worker/isolation/user-sweep.ts';
 import { eventually } from '../../support/eventually.ts';

@@ -6,8 +6,8 @@ import { chmod, chown, mkdir, mkdtemp, readdir, rm, symlink } from 'node:fs/prom
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { systemClock } from '../../../node/os/adapters.ts';
-import { listProcesses, readOwner } from '../../../node/os/procfs.ts';
+import { systemClock } from '../../../node/base/os/adapters.ts';
+import { listProcesses, readOwner } from '../../../node/base/os/procfs.ts';
 import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
 import { killAttempt, killUser } from '../../../node/worker/exec/reaper.ts';
 import { PLAIN } from '../../../node/worker/isolation/types.ts';

@@ -6,7 +6,7 @@ import { mkdtemp, readdir, rm, symlink, utimes } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { readBootId, readProcess } from '../../../node/os/procfs.ts';
+import { readBootId, readProcess } from '../../../node/base/os/procfs.ts';
 import { type Orphan, UidClaims } from '../../../node/worker/isolation/uid-claims.ts';
 import { eventually } from '../../support/eventually.ts';
 

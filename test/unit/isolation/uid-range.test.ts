@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { parseUidRange } from '../../../node/config/values.ts';
 import {
   chooseDefaultRange,
   findTaken,
   NARROW_RUN_UIDS,
   UidPool,
   WIDE_RUN_UIDS,
-} from '../../../node/os/uid-range.ts';
+} from '../../../node/base/os/uid-range.ts';
+import { parseUidRange } from '../../../node/config/values.ts';
 
 describe('a range of user ids', () => {
   test('a uid range is parsed from FIRST-LAST, and must not include system users or the user nobody', () => {

@@ -5,10 +5,10 @@ import { chmod, mkdtemp, readFile, realpath, rm, stat, writeFile } from 'node:fs
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
+import { readProcess } from '../../../node/base/os/procfs.ts';
 import type { ProgramSpec } from '../../../node/launcher/frames.ts';
 import { LauncherClient, type NativeProgram } from '../../../node/launcher/launcher-client.ts';
 import { parseCpuList } from '../../../node/llc/cpu-list.ts';
-import { readProcess } from '../../../node/os/procfs.ts';
 import { eventually } from '../../support/eventually.ts';
 import { IS_EMULATED, LAUNCHER_PATH } from '../../support/launcher.ts';
 import { silentLogger } from '../../support/silent-logger.ts';

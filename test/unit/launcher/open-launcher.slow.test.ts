@@ -5,8 +5,8 @@ import { chmod, copyFile, mkdtemp, readdir, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
+import { readProcess } from '../../../node/base/os/procfs.ts';
 import { type LauncherPaths, openLauncher } from '../../../node/launcher/open-launcher.ts';
-import { readProcess } from '../../../node/os/procfs.ts';
 import { eventually } from '../../support/eventually.ts';
 import { LAUNCHER_PATH } from '../../support/launcher.ts';
 import { silentLogger } from '../../support/silent-logger.ts';

@@ -5,8 +5,8 @@ import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
+import { readProcess } from '../../../node/base/os/procfs.ts';
 import { listFamilies } from '../../../node/llc/emulator/processes.ts';
-import { readProcess } from '../../../node/os/procfs.ts';
 import { spawnProcess } from '../../external/resctrl/processes.ts';
 
 test('a process family consists of a process and all its descendants', async () => {

@@ -1,6 +1,6 @@
 /** An emulated machine with partition managers, and an independent check of the kernel's state. */
 import assert from 'node:assert/strict';
-import type { Logger } from '../../../node/lib/ports.ts';
+import type { Logger } from '../../../node/base/lib/ports.ts';
 import type { RootMaskStore } from '../../../node/llc/classes/root-group.ts';
 import { EmulatedResctrl, type EmulatorDependencies } from '../../../node/llc/emulator/emulator.ts';
 import type { EmulatedMachine } from '../../../node/llc/emulator/machine.ts';

@@ -6,10 +6,10 @@ import { chmod, mkdir, mkdtemp, readdir, readFile, readlink, rm, writeFile } fro
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
+import { DirectoryFlock, FlockError } from '../../../node/base/os/flock.ts';
 import { ResctrlLock } from '../../../node/llc/resctrl/lock.ts';
 import { ResctrlError } from '../../../node/llc/resctrl/port.ts';
 import { RealResctrl } from '../../../node/llc/resctrl/real.ts';
-import { DirectoryFlock, FlockError } from '../../../node/os/flock.ts';
 import { refusal } from '../../external/resctrl/fixture.ts';
 import { eventually } from '../../support/eventually.ts';
 import { settled } from '../../support/fake-clock.ts';
@@ -156,7 +156,7 @@ describe('the lock of the real directory', () => {
 
   test('the lock is freed if its holder is killed, and is reported lost if its helper process is killed', async () => {
     await using directory = await Directory.create();
-    const flock = new URL('../../../node/os/flock.ts', import.meta.url).href;
+    const flock = new URL('../../../node/base/os/flock.ts', import.meta.url).href;
     const program = `
       const { DirectoryFlock } = await import(${JSON.stringify(flock)});
       await new DirectoryFlock({ directory: ${JSON.stringify(directory.path)} }).acquire();

@@ -3,10 +3,10 @@ import { appendFile, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promi
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { systemClock, systemRandom } from '../../../node/base/os/adapters.ts';
 import { statsRangeOf } from '../../../node/invoke/call-interval.ts';
 import { summarize } from '../../../node/invoke/call-stats.ts';
 import { FunctionHistory } from '../../../node/logs/history.ts';
-import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
 import { InvocationMetrics } from '../../../node/rest/invocation-metrics.ts';
 import { keyOfFunction } from '../../../node/state/task-versions.ts';
 import { type LogSelection, MAX_LOG_TEXT } from '../../../protocols/schema/function-activity.ts';

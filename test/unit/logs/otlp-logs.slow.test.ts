@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { systemClock } from '../../../node/base/os/adapters.ts';
 import { OtlpLogs } from '../../../node/logs/otlp-logs.ts';
-import { systemClock } from '../../../node/os/adapters.ts';
 import { eventually } from '../../support/eventually.ts';
 import { startLogCollector } from '../../support/log-collector.ts';
 import { silentLogger } from '../../support/silent-logger.ts';

@@ -2,12 +2,11 @@
 import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
+import { systemRandom } from '../../../node/base/os/adapters.ts';
 import { TenantService } from '../../../node/master/access/tenant-service.ts';
-
 import { FileService } from '../../../node/master/files/file-service.ts';
 import { DeployJobs } from '../../../node/master/functions/deploy-jobs.ts';
 import { TaskService } from '../../../node/master/functions/task-service.ts';
-import { systemRandom } from '../../../node/os/adapters.ts';
 import { EventLog } from '../../../node/service/events/event-log.ts';
 import { decodeRows } from '../../../node/state/snapshot.ts';
 import type { Command } from '../../../protocols/schema/command.ts';

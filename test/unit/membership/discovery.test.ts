@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { checkJoin } from '../../../node/base/net/join-targets.ts';
+import { systemRandom } from '../../../node/base/os/adapters.ts';
 import { type Candidate, Discovery, type Resolver } from '../../../node/membership/discovery.ts';
 import { JoinLoop } from '../../../node/membership/join-loop.ts';
 import { PeerRediscovery } from '../../../node/membership/peer-rediscovery.ts';
 import type { JoinFailure } from '../../../node/mesh/types.ts';
-import { checkJoin } from '../../../node/net/join-targets.ts';
-import { systemRandom } from '../../../node/os/adapters.ts';
 import { fail } from '../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { systemRandom } from '../../../node/base/os/adapters.ts';
 import { configuredCandidate } from '../../../node/membership/discovery.ts';
 import { JoinLoop } from '../../../node/membership/join-loop.ts';
-import { systemRandom } from '../../../node/os/adapters.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';

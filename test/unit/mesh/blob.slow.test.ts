@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
-import type { Clock } from '../../../node/lib/ports.ts';
-import { systemClock } from '../../../node/os/adapters.ts';
+import type { Clock } from '../../../node/base/lib/ports.ts';
+import { systemClock } from '../../../node/base/os/adapters.ts';
 import { IDLE_LIMIT_MS } from '../../../protocols/blob/index.ts';
 import { Fleet } from './fleet.ts';
 

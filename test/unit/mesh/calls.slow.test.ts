@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Clock } from '../../../node/lib/ports.ts';
-import { systemClock } from '../../../node/os/adapters.ts';
+import type { Clock } from '../../../node/base/lib/ports.ts';
+import { systemClock } from '../../../node/base/os/adapters.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import { resultOf } from '../../support/builders/entities.ts';
 import { Fleet, type Node } from './fleet.ts';

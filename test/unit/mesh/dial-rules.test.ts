@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { createServer, type Server } from 'node:net';
 import { describe, test } from 'node:test';
 import { multiaddr } from '@multiformats/multiaddr';
+import { DialRules, parseNetwork } from '../../../node/base/net/dial-rules.ts';
 import { dialable } from '../../../node/mesh/dialable.ts';
-import { DialRules, parseNetwork } from '../../../node/net/dial-rules.ts';
 import { eventually } from '../../support/eventually.ts';
 import { Fleet } from './fleet.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { DialRules } from '../../../node/net/dial-rules.ts';
-import { parseRegistry, RegistryPolicy } from '../../../node/net/registry-policy.ts';
+import { DialRules } from '../../../node/base/net/dial-rules.ts';
+import { parseRegistry, RegistryPolicy } from '../../../node/base/net/registry-policy.ts';
 
 const permits = (registries: string[], url: string, address: string, allowed: string[] = []): boolean =>
   new RegistryPolicy(registries, new DialRules({ listen: ['/ip4/0.0.0.0/tcp/1'], allowed }))

@@ -4,7 +4,8 @@ import { test } from 'node:test';
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
-import type { Clock } from '../../../node/lib/ports.ts';
+import type { Clock } from '../../../node/base/lib/ports.ts';
+import { systemClock } from '../../../node/base/os/adapters.ts';
 import {
   createDialler,
   MAX_UNAUTHENTICATED,
@@ -12,7 +13,6 @@ import {
   UNAUTHENTICATED_STREAMS,
   UNAUTHENTICATED_TIMEOUT_MS,
 } from '../../../node/mesh/libp2p-settings.ts';
-import { systemClock } from '../../../node/os/adapters.ts';
 import { BLOB_PROTOCOL } from '../../../protocols/blob/index.ts';
 import { CONTROL_PROTOCOL } from '../../../protocols/control/index.ts';
 import { HTTP_PROTOCOL } from '../../../protocols/http/index.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { streamPair } from '@libp2p/utils';
 import fc from 'fast-check';
-import { systemClock } from '../../../node/os/adapters.ts';
+import { systemClock } from '../../../node/base/os/adapters.ts';
 import { IdleLimit, within } from '../../../protocols/wire/deadline.ts';
 import type { WireError } from '../../../protocols/wire/error.ts';
 import { StreamReader } from '../../../protocols/wire/reader.ts';

@@ -3,8 +3,8 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { systemClock, systemRandom } from '../../../node/base/os/adapters.ts';
 import { loadIdentity } from '../../../node/membership/cluster-identity.ts';
-import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
 import { restore } from '../../../node/recovery/restore.ts';
 import { StateStore } from '../../../node/state/state-store.ts';
 import { openLevelLogStore } from '../../../node/store/level-log-store.ts';

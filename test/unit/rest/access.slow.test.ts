@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { isLoopback, networkOf } from '../../../node/net/addresses.ts';
-import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
+import { isLoopback, networkOf } from '../../../node/base/net/addresses.ts';
+import { systemClock, systemRandom } from '../../../node/base/os/adapters.ts';
 import { createRestServer } from '../../../node/rest/server.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { FakeBackend } from './fake-backend.ts';

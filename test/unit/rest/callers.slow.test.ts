@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { request } from 'node:http';
 import { networkInterfaces } from 'node:os';
 import { describe, test } from 'node:test';
-import { SocketOwners } from '../../../node/os/socket-owners.ts';
+import { SocketOwners } from '../../../node/base/os/socket-owners.ts';
 import type { Authority } from '../../../node/rest/backend.ts';
 import { LocalCallers, trustedUsers } from '../../../node/rest/local-callers.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';

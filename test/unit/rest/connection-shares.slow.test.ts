@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Cancel } from '../../../node/base/lib/ports.ts';
 import { ConnectionShares } from '../../../node/http/connection-shares.ts';
 import { restDefaults } from '../../../node/http/options.ts';
-import type { Cancel } from '../../../node/lib/ports.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { other, startRest, until } from './harness.ts';

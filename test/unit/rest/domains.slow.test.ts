@@ -1,7 +1,7 @@
 /** The management of custom domains through REST. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseDomainName, parseDomainPattern } from '../../../node/net/domain-names.ts';
+import { parseDomainName, parseDomainPattern } from '../../../node/base/net/domain-names.ts';
 import { aliasOf } from '../../support/builders/entities.ts';
 import { startDomains } from './domain-harness.ts';
 

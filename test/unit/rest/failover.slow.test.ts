@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { duplexPair, PassThrough } from 'node:stream';
 import { test } from 'node:test';
-import { systemClock } from '../../../node/os/adapters.ts';
+import { systemClock } from '../../../node/base/os/adapters.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { noMasterAuthority, other, startRest, until } from './harness.ts';
 

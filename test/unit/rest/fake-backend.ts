@@ -2,10 +2,11 @@
 
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
+import type { Cancel } from '../../../node/base/lib/ports.ts';
+import { Signal } from '../../../node/base/lib/signal.ts';
+import type { DiskStatus } from '../../../node/base/os/disk-reserve.ts';
 import type { ConsensusStatus } from '../../../node/consensus/types.ts';
 import type { Principal, TokenRejection } from '../../../node/http/principal.ts';
-import type { Cancel } from '../../../node/lib/ports.ts';
-import { Signal } from '../../../node/lib/signal.ts';
 import type { TenantView } from '../../../node/master/access/tenant-service.ts';
 import type { IssuedToken, TokenView } from '../../../node/master/access/token-service.ts';
 import type { DeletedTask } from '../../../node/master/functions/delete-task.ts';
@@ -23,7 +24,6 @@ import type {
 } from '../../../node/master/requests.ts';
 import type { ScheduleView } from '../../../node/master/triggers/schedule-service.ts';
 import type { WebhookView } from '../../../node/master/triggers/webhook-service.ts';
-import type { DiskStatus } from '../../../node/os/disk-reserve.ts';
 import type {
   Authority,
   EventFeed,

@@ -3,10 +3,10 @@
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { type Duplex, duplexPair } from 'node:stream';
+import type { Clock } from '../../../node/base/lib/ports.ts';
+import { systemClock, systemRandom } from '../../../node/base/os/adapters.ts';
+import { SocketOwners } from '../../../node/base/os/socket-owners.ts';
 import type { RestOptions } from '../../../node/http/options.ts';
-import type { Clock } from '../../../node/lib/ports.ts';
-import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
-import { SocketOwners } from '../../../node/os/socket-owners.ts';
 import type { Authority } from '../../../node/rest/backend.ts';
 import { LocalCallers, trustedUsers } from '../../../node/rest/local-callers.ts';
 import { createRestServer, type RestDependencies, type RestServer } from '../../../node/rest/server.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { elementSources, memberSource } from '../../../node/lib/json-source.ts';
+import { elementSources, memberSource } from '../../../node/base/lib/json-source.ts';
 
 /** Arbitrary JSON text with optional white space. */
 const json = fc

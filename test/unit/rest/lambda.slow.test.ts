@@ -1,9 +1,9 @@
 /** Invoke and function URLs over a scripted invoker. test/system/cluster/lambda.test.ts uses the real clients. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { systemClock } from '../../../node/base/os/adapters.ts';
 import type { RestOptions } from '../../../node/http/options.ts';
 import type { Invoker } from '../../../node/invoke/types.ts';
-import { systemClock } from '../../../node/os/adapters.ts';
 import { NODE_LOST } from '../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { requestUrl } from '../../support/lambda/url-request.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createConfig, lintFromString } from '@redocly/openapi-core';
 import { Check } from 'typebox/schema';
-import { VERSION } from '../../../node/lib/version.ts';
+import { VERSION } from '../../../node/base/lib/version.ts';
 import { tokenId } from '../../../protocols/proof/token-keys.ts';
 import { type Reply, startRest } from './harness.ts';
 import { SCOPE_OF } from './routes.ts';

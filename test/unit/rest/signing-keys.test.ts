@@ -3,6 +3,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
+import { DialRules } from '../../../node/base/net/dial-rules.ts';
+import { getJsonBy } from '../../../node/base/net/http-client.ts';
 import { providerWarnings } from '../../../node/calls/authorizers/provider-warnings.ts';
 import {
   KEY_COOLDOWN_MS,
@@ -10,8 +12,6 @@ import {
   KEYS_USABLE_MS,
   SigningKeys,
 } from '../../../node/calls/authorizers/signing-keys.ts';
-import { DialRules } from '../../../node/net/dial-rules.ts';
-import { getJsonBy } from '../../../node/net/http-client.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 

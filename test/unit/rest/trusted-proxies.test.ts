@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { systemClock } from '../../../node/base/os/adapters.ts';
 import { clientAddress } from '../../../node/http/trusted-proxies.ts';
-import { systemClock } from '../../../node/os/adapters.ts';
 import { entryAtLevel } from '../../../node/state/audit-trail.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { other, type Rest, startRest, until } from './harness.ts';

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { Duplex, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import { searchPathOf, USUAL_PATH } from '../../../node/os/search-path.ts';
+import { searchPathOf, USUAL_PATH } from '../../../node/base/os/search-path.ts';
 import {
   CALLS_DESCRIPTOR,
   type Call,

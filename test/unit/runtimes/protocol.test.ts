@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { orNull } from '../../../node/lib/or-null.ts';
+import { orNull } from '../../../node/base/lib/or-null.ts';
 import { isJson } from '../../../node/runtimes/json-syntax.ts';
 import { encodeCall } from '../../../node/runtimes/protocol.ts';
 import { replayFrames } from '../../../node/worker/workspace/replay-frames.ts';

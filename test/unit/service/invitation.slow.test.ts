@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:net';
 import { describe, test } from 'node:test';
-import { pause } from '../../../node/lib/pause.ts';
+import { pause } from '../../../node/base/lib/pause.ts';
 import type { JoinFailure } from '../../../node/mesh/types.ts';
 import { invite, SILENCE_MS } from '../../../node/service/invitation.ts';
 import { memberOf, peerId } from '../../support/builders/entities.ts';

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { systemClock } from '../../../node/os/adapters.ts';
+import { systemClock } from '../../../node/base/os/adapters.ts';
 import { ModelSync } from '../../../node/service/sync/model-sync.ts';
 import { FakeModelHost } from '../../support/fake-model-host.ts';
 import { quorumSync } from '../../support/quorum-sync.ts';

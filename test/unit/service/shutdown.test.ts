@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { pause } from '../../../node/base/lib/pause.ts';
 import { emptyStatus } from '../../../node/consensus/status-view.ts';
 import { GracefulShutdown } from '../../../node/daemon/shutdown.ts';
-import { pause } from '../../../node/lib/pause.ts';
 import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
 import type { Fence } from '../../../protocols/schema/attempt.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';

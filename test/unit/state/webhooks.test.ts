@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { keyIdOf } from '../../../node/secrets/sealing.ts';
+import { keyIdOf } from '../../../node/base/secrets/sealing.ts';
 import { webhookOf } from '../../support/builders/entities.ts';
 import { assignment, finish, spec, stateWithTask, TASK } from './fixtures.ts';
 

@@ -4,8 +4,8 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import type { Clock } from '../../../node/lib/ports.ts';
-import { systemClock } from '../../../node/os/adapters.ts';
+import type { Clock } from '../../../node/base/lib/ports.ts';
+import { systemClock } from '../../../node/base/os/adapters.ts';
 import { HashPool } from '../../../node/store/blobs/hash-pool.ts';
 
 describe('HashPool', () => {

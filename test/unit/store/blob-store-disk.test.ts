@@ -6,7 +6,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
-import { systemRandom } from '../../../node/os/adapters.ts';
+import { systemRandom } from '../../../node/base/os/adapters.ts';
 import { BlobStore } from '../../../node/store/blobs/blob-store.ts';
 import { directoryWith } from '../../support/builders/directories.ts';
 import { FakeClock } from '../../support/fake-clock.ts';

@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
-import { systemRandom } from '../../../node/os/adapters.ts';
+import { systemRandom } from '../../../node/base/os/adapters.ts';
 import { Bucket, MAX_DOWNLOADS } from '../../../node/store/blobs/bucket.ts';
 import { formatName } from '../../../node/store/blobs/object-names.ts';
 import { connectS3 } from '../../../node/store/blobs/object-store.ts';

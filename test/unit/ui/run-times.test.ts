@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { RunDetail } from '../../../client/index.ts';
-import { formatSeconds } from '../../../node/lib/format.ts';
+import { formatSeconds } from '../../../node/base/lib/format.ts';
 import { phasesOf } from '../../../node/ui/shared/run-phases.ts';
 import { timesOf } from '../../../node/ui/shared/run-times.ts';
 

@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { describe, test } from 'node:test';
-import { removeTree } from '../../../node/os/remove-tree.ts';
+import { removeTree } from '../../../node/base/os/remove-tree.ts';
 import { CleanupRetry } from '../../../node/worker/workspace/cleanup-retry.ts';
 import { findLeftovers } from '../../../node/worker/workspace/work-directory.ts';
 import { FakeClock } from '../../support/fake-clock.ts';

@@ -1,8 +1,8 @@
 /** `crash.test.ts` starts and kills this process: a worker in the given directory, with a program that outlives it. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { systemClock, systemRandom } from '../../../node/base/os/adapters.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
-import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
 import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
 import { PLAIN } from '../../../node/worker/isolation/types.ts';
 import { Worker } from '../../../node/worker/worker.ts';

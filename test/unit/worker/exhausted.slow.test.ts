@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { startProcess } from '../../../node/os/start-process.ts';
+import { startProcess } from '../../../node/base/os/start-process.ts';
 import { HANG_MS } from '../../support/eventually.ts';
 
 const host = fileURLToPath(new URL('./exhausted-host.ts', import.meta.url));

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
-import { readProcFile } from '../../../node/os/procfs.ts';
+import { readProcFile } from '../../../node/base/os/procfs.ts';
 import { Freezer } from '../../../node/worker/exec/resident/freezer.ts';
 import { readCpuUsage } from '../../../node/worker/exec/resident/usage.ts';
 import { eventually } from '../../support/eventually.ts';

@@ -6,8 +6,8 @@ import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { searchPathOf } from '../../../node/base/os/search-path.ts';
 import { parseCpuList } from '../../../node/llc/cpu-list.ts';
-import { searchPathOf } from '../../../node/os/search-path.ts';
 import { HAS_LAUNCHER, LaunchBench } from './launch-bench.ts';
 
 /** A program that prints what it was given. */

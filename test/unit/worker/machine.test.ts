@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { readMachine } from '../../../node/os/machine.ts';
+import { readMachine } from '../../../node/base/os/machine.ts';
 
 describe('the machine', () => {
   test('readMachine reports plausible CPU, memory and load figures', () => {

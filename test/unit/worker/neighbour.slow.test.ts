@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { readProcFile } from '../../../node/os/procfs.ts';
+import { readProcFile } from '../../../node/base/os/procfs.ts';
 import { startNeighbour } from '../../../node/worker/profilers/trials/neighbour.ts';
 
 const cpu = Number(/Cpus_allowed_list:\s*(\d+)/.exec(readProcFile('/proc/self/status'))?.[1]);

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { systemClock, systemRandom } from '../../../node/os/adapters.ts';
+import { systemClock, systemRandom } from '../../../node/base/os/adapters.ts';
 import { Outbox } from '../../../node/worker/outbox.ts';
 import type { AttemptReport } from '../../../protocols/schema/attempt.ts';
 import { silentLogger } from '../../support/silent-logger.ts';

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { listProcesses, readEnvironment } from '../../../node/os/procfs.ts';
+import { listProcesses, readEnvironment } from '../../../node/base/os/procfs.ts';
 import { eventually } from '../../support/eventually.ts';
 import { LAUNCHER_PATH } from '../../support/launcher.ts';
 import { NO_SANDBOX } from '../isolation/machine.ts';

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { systemClock } from '../../../node/os/adapters.ts';
+import { systemClock } from '../../../node/base/os/adapters.ts';
 import { ProcessExecutor } from '../../../node/worker/exec/process-executor.ts';
 import { type IsolationOptions, UNLIMITED } from '../../../node/worker/isolation/types.ts';
 import { clearSecrets, placeSecrets, removeSecrets } from '../../../node/worker/workspace/secret-files.ts';

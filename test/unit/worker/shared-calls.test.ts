@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { shareCalls } from '../../../node/lib/shared-calls.ts';
+import { shareCalls } from '../../../node/base/lib/shared-calls.ts';
 
 test('concurrent callers share one read, but never a read that began before they called', async () => {
   let reads = 0;

@@ -9,8 +9,8 @@ import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
-import { systemClock } from '../../../node/os/adapters.ts';
-import { removeTree } from '../../../node/os/remove-tree.ts';
+import { systemClock } from '../../../node/base/os/adapters.ts';
+import { removeTree } from '../../../node/base/os/remove-tree.ts';
 import { killAttempt } from '../../../node/worker/exec/reaper.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 

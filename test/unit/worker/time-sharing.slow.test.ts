@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { type TestContext, test } from 'node:test';
-import { readProcess } from '../../../node/os/procfs.ts';
+import { readProcess } from '../../../node/base/os/procfs.ts';
 import { KernelControl } from '../../../node/worker/isolation/priority/kernel-control.ts';
 import { canRaisePriority } from '../../../node/worker/isolation/priority/thread-priority.ts';
 import { eventually } from '../../support/eventually.ts';

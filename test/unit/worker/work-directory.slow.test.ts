@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { removeTree } from '../../../node/os/remove-tree.ts';
+import { removeTree } from '../../../node/base/os/remove-tree.ts';
 import { makeWorkDirectory } from '../../../node/worker/workspace/work-directory.ts';
 
 const NOBODY = 65534;
@@ -121,7 +121,7 @@ describe('working directories', () => {
   });
 
   test('an unprivileged daemon removes a working directory even if its permissions were removed', (context) => {
-    const module = fileURLToPath(new URL('../../../node/os/remove-tree.ts', import.meta.url));
+    const module = fileURLToPath(new URL('../../../node/base/os/remove-tree.ts', import.meta.url));
     const isRoot = process.getuid?.() === 0;
     const root = mkdtempSync(join(tmpdir(), 'fsched-work-'));
     try {

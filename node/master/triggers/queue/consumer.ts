@@ -9,9 +9,9 @@
  */
 import { once, setMaxListeners } from 'node:events';
 import type { Trigger } from '../../../../protocols/schema/trigger.ts';
-import { backOff, withJitter } from '../../../lib/back-off.ts';
-import { pause } from '../../../lib/pause.ts';
-import type { Logger } from '../../../lib/ports.ts';
+import { backOff, withJitter } from '../../../base/lib/back-off.ts';
+import { pause } from '../../../base/lib/pause.ts';
+import type { Logger } from '../../../base/lib/ports.ts';
 import {
   type Broker,
   type ConnectBroker,
@@ -19,7 +19,7 @@ import {
   type Credentials,
   type Delivery,
   reasonOf,
-} from '../../../net/broker.ts';
+} from '../../../base/net/broker.ts';
 import type { StateStore } from '../../../state/state-store.ts';
 import type { SecretService } from '../../access/secret-service.ts';
 import { resolveFunction } from '../../names.ts';

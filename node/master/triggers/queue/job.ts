@@ -4,10 +4,10 @@
  */
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
 import type { Trigger } from '../../../../protocols/schema/trigger.ts';
-import { type BackOffRange, backOff, withJitter } from '../../../lib/back-off.ts';
-import { pause } from '../../../lib/pause.ts';
-import type { Clock, Random } from '../../../lib/ports.ts';
-import { type Delivery, reasonOf } from '../../../net/broker.ts';
+import { type BackOffRange, backOff, withJitter } from '../../../base/lib/back-off.ts';
+import { pause } from '../../../base/lib/pause.ts';
+import type { Clock, Random } from '../../../base/lib/ports.ts';
+import { type Delivery, reasonOf } from '../../../base/net/broker.ts';
 import { type MessageDependencies, resultOf, startRun } from './run-message.ts';
 
 export const RETRY: BackOffRange = { firstMs: 250, longestMs: 10_000 };

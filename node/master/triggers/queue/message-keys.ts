@@ -1,6 +1,6 @@
 /** Identifies messages: for the idempotency keys of their runs, and to recognise a redelivery. Pure. */
 import { createHash } from 'node:crypto';
-import type { Message } from '../../../net/broker.ts';
+import type { Message } from '../../../base/net/broker.ts';
 
 /** Headers are ASCII, so no client can send a key with this prefix. */
 const PREFIX = '✉';

@@ -6,7 +6,7 @@ import { type Answer, type ApiFailure, fail, succeed } from '../../../../protoco
 import { isTerminal, type Output, type Run } from '../../../../protocols/schema/run.ts';
 import { readTraceParent } from '../../../../protocols/schema/trace.ts';
 import type { Trigger } from '../../../../protocols/schema/trigger.ts';
-import type { Message } from '../../../net/broker.ts';
+import type { Message } from '../../../base/net/broker.ts';
 import type { RunService } from '../../runs/run-service.ts';
 import { runKey } from './message-keys.ts';
 

@@ -3,11 +3,11 @@
  * SIGSTOP.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { backOff } from '../../../lib/back-off.ts';
-import { orNull } from '../../../lib/or-null.ts';
-import { pause } from '../../../lib/pause.ts';
-import type { Clock } from '../../../lib/ports.ts';
-import { readMemoryBytes } from '../../../os/procfs.ts';
+import { backOff } from '../../../base/lib/back-off.ts';
+import { orNull } from '../../../base/lib/or-null.ts';
+import { pause } from '../../../base/lib/pause.ts';
+import type { Clock } from '../../../base/lib/ports.ts';
+import { readMemoryBytes } from '../../../base/os/procfs.ts';
 import { readCpuUsage } from './usage.ts';
 
 /** The limit on rounds of SIGSTOP. A child that is forked during one round is stopped in the next. */

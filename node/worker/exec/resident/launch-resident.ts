@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isServer } from '../../../../protocols/schema/function.ts';
 import { type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
-import { readProcess } from '../../../os/procfs.ts';
+import { readProcess } from '../../../base/os/procfs.ts';
 import { SOCKET_NAME } from '../../../runtimes/http/runtime.ts';
 import type { ProcessListener, ResidentProcess } from '../../handlers/process-port.ts';
 import { readTreeMemory } from '../../isolation/memory-usage.ts';

@@ -1,7 +1,7 @@
 /** The daemon's ends of the four pipes of a resident process. No other process relays their data. */
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
 import { Socket } from 'node:net';
-import type { Clock } from '../../../lib/ports.ts';
+import type { Clock } from '../../../base/lib/ports.ts';
 import type { PipeReference, ProcessListener } from '../../handlers/process-port.ts';
 import { O_PATH } from '../../workspace/untrusted-entry.ts';
 

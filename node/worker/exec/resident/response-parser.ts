@@ -4,7 +4,7 @@
  */
 import { createRequire } from 'node:module';
 import type { ResponseHead } from '../../../../protocols/schema/call-stream.ts';
-import { endToEndPairs, hasOtherCoding } from '../../../net/hop-by-hop.ts';
+import { endToEndPairs, hasOtherCoding } from '../../../base/net/hop-by-hop.ts';
 
 interface Llhttp {
   [callback: number]: unknown;

@@ -2,8 +2,8 @@
  * Reads the CPU time, run queue time and memory of a process tree. See proc_pid_stat(5) and the kernel's sched-stats.
  */
 import { readdirSync } from 'node:fs';
-import { orNull } from '../../../lib/or-null.ts';
-import { readProcFile as read } from '../../../os/procfs.ts';
+import { orNull } from '../../../base/lib/or-null.ts';
+import { readProcFile as read } from '../../../base/os/procfs.ts';
 import { type ProcessSample, type ThreadTime, TICK_MS } from '../../handlers/process-port.ts';
 
 /**

@@ -2,7 +2,7 @@
 import type { OnReadOpts, Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import type { RequestHead } from '../../../../protocols/schema/call-stream.ts';
-import type { Cancel } from '../../../lib/ports.ts';
+import type { Cancel } from '../../../base/lib/ports.ts';
 import type { ResponseListener, ServerConnection } from '../../handlers/process-port.ts';
 import { ResponseParser } from './response-parser.ts';
 

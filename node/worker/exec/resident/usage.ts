@@ -1,6 +1,6 @@
 /** Reads the resource usage of a live process and of the children that it has waited for (proc_pid_stat(5)). */
 import type { ProgramUsage } from '../../../../protocols/schema/run.ts';
-import { readProcFile as read } from '../../../os/procfs.ts';
+import { readProcFile as read } from '../../../base/os/procfs.ts';
 
 /** USER_HZ is 100 on x86-64 and arm64. */
 const TICK_NS = 10e6;

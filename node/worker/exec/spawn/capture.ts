@@ -3,9 +3,9 @@ import { closeSync, constants, openSync } from 'node:fs';
 import { constants as osConstants, setPriority } from 'node:os';
 import type { Readable } from 'node:stream';
 import type { CapturedOutput } from '../../../../protocols/schema/attempt.ts';
-import { orNull } from '../../../lib/or-null.ts';
-import type { Clock } from '../../../lib/ports.ts';
-import { USUAL_PATH } from '../../../os/search-path.ts';
+import { orNull } from '../../../base/lib/or-null.ts';
+import type { Clock } from '../../../base/lib/ports.ts';
+import { USUAL_PATH } from '../../../base/os/search-path.ts';
 
 const FIRST_BYTES = 4096;
 /**

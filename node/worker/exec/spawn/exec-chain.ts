@@ -3,8 +3,8 @@
  */
 import { spawn } from 'node:child_process';
 import { closeSync } from 'node:fs';
+import { startProcess } from '../../../base/os/start-process.ts';
 import { formatCpuList, readAllowedCpus } from '../../../llc/cpu-list.ts';
-import { startProcess } from '../../../os/start-process.ts';
 import { resolveProgram } from '../../command.ts';
 import { FILTER_DESCRIPTOR } from '../../isolation/seccomp/filter.ts';
 

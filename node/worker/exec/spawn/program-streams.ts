@@ -9,7 +9,7 @@ import {
   unlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { orNull } from '../../../lib/or-null.ts';
+import { orNull } from '../../../base/lib/or-null.ts';
 import { CALLS_DESCRIPTOR, RESPONSES_DESCRIPTOR } from '../../../runtimes/protocol.ts';
 import { FILTER_DESCRIPTOR } from '../../isolation/seccomp/filter.ts';
 import type { Owner } from '../../workspace/work-directory.ts';

@@ -4,7 +4,7 @@
  * empty queues and cold caches.
  */
 import { LRUCache } from 'lru-cache';
-import type { Clock } from '../../../lib/ports.ts';
+import type { Clock } from '../../../base/lib/ports.ts';
 import { type ThreadTimes, TICK_MS } from '../../handlers/process-port.ts';
 
 const RATE_SECONDS = 4;

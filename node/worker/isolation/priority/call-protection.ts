@@ -6,7 +6,7 @@
  * the domain is without a pause for at least half of the time.
  */
 import { toleratedPressure } from '../../../../predictor/interference.ts';
-import type { Cancel, Clock } from '../../../lib/ports.ts';
+import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import type { ManagedProcess } from './managed-process.ts';
 import { choosePauses, PauseBudget, type PauseChoice } from './pause-choice.ts';
 import { accountOf, isUrgent, type Load, type Owner, type ShareLevels } from './share-levels.ts';

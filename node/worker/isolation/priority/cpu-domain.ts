@@ -2,7 +2,7 @@
  * Schedules the processes of one LLC domain. It measures them, lets `ShareLevels` find their levels, and applies those
  * as kernel priorities and `Turns`. `CallProtection` acts on single calls. Deterministic, given a clock.
  */
-import type { Cancel, Clock } from '../../../lib/ports.ts';
+import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import { CallProtection, type ProtectionOptions } from './call-protection.ts';
 import { type ManagedOrder, ManagedProcess } from './managed-process.ts';
 import { accountOf, type Load, ShareLevels } from './share-levels.ts';

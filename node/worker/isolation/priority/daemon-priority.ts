@@ -2,7 +2,7 @@
  * Keeps the daemon and its gateways ahead of the programs. Every call passes through them, and beside ten busy handlers
  * they would otherwise get a tenth of a CPU.
  */
-import { readProcess, readProcFile } from '../../../os/procfs.ts';
+import { readProcess, readProcFile } from '../../../base/os/procfs.ts';
 import type { CgroupTree } from '../cgroup-tree.ts';
 import { HIGHEST_NICE, WEIGHT_PER_LEVEL } from './share-levels.ts';
 import { attributesOf, readAutogroupNice, setAutogroupNice, type ThreadTools } from './thread-priority.ts';

@@ -4,10 +4,10 @@
  * With a cgroup, that has the weight. Otherwise both the threads and their autogroups get it: where autogroups apply,
  * the kernel first divides a CPU among sessions, and each program has its own session.
  */
-import { orNull } from '../../../lib/or-null.ts';
-import type { Clock } from '../../../lib/ports.ts';
-import type { Ids } from '../../../os/act-as.ts';
-import { readProcess } from '../../../os/procfs.ts';
+import { orNull } from '../../../base/lib/or-null.ts';
+import type { Clock } from '../../../base/lib/ports.ts';
+import type { Ids } from '../../../base/os/act-as.ts';
+import { readProcess } from '../../../base/os/procfs.ts';
 import type { RunCgroup } from '../run-cgroup.ts';
 import { readThreads, sampleThreads, type Thread, type TreeRoot, walkThreads } from './process-tree.ts';
 import type { ResumeGuard } from './resume-guard.ts';

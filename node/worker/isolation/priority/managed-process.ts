@@ -1,7 +1,7 @@
 /** Tracks the work in one process, and its priority and pauses in the kernel. Deterministic, given a clock. */
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
-import { PausedTime } from '../../../lib/paused-time.ts';
-import type { Cancel, Clock } from '../../../lib/ports.ts';
+import { PausedTime } from '../../../base/lib/paused-time.ts';
+import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import { LoadMeter } from './load-meter.ts';
 import type { Load } from './share-levels.ts';
 import {

@@ -1,8 +1,8 @@
 /** Chooses how this node sets CPU priorities, and connects real processes to the `CpuDomain` of their CPUs. */
 import { getPriority } from 'node:os';
 import type { LimitStatus } from '../../../../protocols/schema/limits.ts';
-import type { Clock } from '../../../lib/ports.ts';
-import { readProcFile } from '../../../os/procfs.ts';
+import type { Clock } from '../../../base/lib/ports.ts';
+import { readProcFile } from '../../../base/os/procfs.ts';
 import type { CgroupTree } from '../cgroup-tree.ts';
 import { CpuDomain } from './cpu-domain.ts';
 import { DaemonPriority, daemonPriorityFor } from './daemon-priority.ts';

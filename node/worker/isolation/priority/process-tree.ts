@@ -1,7 +1,7 @@
 /** The scheduler's view of processes and their descendants (proc_pid_stat(5), sched-stats.rst). */
 import { readdirSync } from 'node:fs';
 import { setImmediate as yieldToLoop } from 'node:timers/promises';
-import { readProcFile, readSmallFile } from '../../../os/procfs.ts';
+import { readProcFile, readSmallFile } from '../../../base/os/procfs.ts';
 import type { CpuSample } from './types.ts';
 
 /** USER_HZ is 100 on x86-64 and arm64. */

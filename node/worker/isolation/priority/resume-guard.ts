@@ -4,7 +4,7 @@
  */
 import { spawn } from 'node:child_process';
 import type { Writable } from 'node:stream';
-import { orNull } from '../../../lib/or-null.ts';
+import { orNull } from '../../../base/lib/or-null.ts';
 
 /** Each line of input lists process groups and cgroup.freeze files. The last one applies when the input ends. */
 const SCRIPT = `set -f; IFS='\t'

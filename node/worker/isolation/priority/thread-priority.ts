@@ -1,11 +1,11 @@
 /** Sets the scheduling attributes of threads and autogroups (sched(7), sched_setattr(2)). */
 import { writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
+import { orNull } from '../../../base/lib/or-null.ts';
+import { actAs, type Ids } from '../../../base/os/act-as.ts';
+import { readSmallFile } from '../../../base/os/procfs.ts';
 import type { ThreadAttributes } from '../../../launcher/frames.ts';
 import type { LauncherClient } from '../../../launcher/launcher-client.ts';
-import { orNull } from '../../../lib/or-null.ts';
-import { actAs, type Ids } from '../../../os/act-as.ts';
-import { readSmallFile } from '../../../os/procfs.ts';
 import type { Thread } from './process-tree.ts';
 import type { KernelPriority } from './types.ts';
 

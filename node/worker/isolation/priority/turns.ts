@@ -1,5 +1,5 @@
 /** Holds accounts to their shares where weights cannot, by letting their processes take turns. */
-import type { Cancel, Clock } from '../../../lib/ports.ts';
+import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import type { ManagedProcess } from './managed-process.ts';
 import { accountOf, runningShare, type ShareLevels } from './share-levels.ts';
 

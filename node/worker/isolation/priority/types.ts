@@ -6,8 +6,8 @@
  * urgent   calls with a slowdown target whose account is well within its share
  */
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
-import type { PausedTime } from '../../../lib/paused-time.ts';
-import type { Cancel } from '../../../lib/ports.ts';
+import type { PausedTime } from '../../../base/lib/paused-time.ts';
+import type { Cancel } from '../../../base/lib/ports.ts';
 
 /** `reserved` is any other work than calls and best-effort runs, such as a guaranteed run, a build or a cold start. */
 export type Work = 'call' | 'best-effort' | 'reserved';

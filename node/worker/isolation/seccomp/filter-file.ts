@@ -1,7 +1,7 @@
 /** Holds the seccomp filter in an unlinked file. Each reader reopens it, and so reads from the start. */
 import { closeSync, mkdtempSync, openSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { orNull } from '../../../lib/or-null.ts';
+import { orNull } from '../../../base/lib/or-null.ts';
 import { openUnnamed } from '../../exec/spawn/program-streams.ts';
 
 /** This directory is world-writable, so the file is created in a private subdirectory. */

@@ -11,7 +11,7 @@ import {
   MIN_TRIAL_ROUNDS,
   type Obstacle,
 } from '../../../../protocols/schema/interference.ts';
-import type { Clock, Random } from '../../../lib/ports.ts';
+import type { Clock, Random } from '../../../base/lib/ports.ts';
 import type { Totals } from './neighbour.ts';
 
 /** Neighbours work for at most this long per call. */

@@ -2,8 +2,8 @@
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Condition } from '../../../../protocols/schema/interference.ts';
+import { startProcess } from '../../../base/os/start-process.ts';
 import { readCpus } from '../../../llc/sysfs.ts';
-import { startProcess } from '../../../os/start-process.ts';
 
 export const MAX_NEIGHBOURS = 4;
 

@@ -1,6 +1,6 @@
 /** A virtual clock for very many timers. Time jumps from one due timer to the next. */
-import { Heap, type HeapItem } from '../../../../node/lib/heap.ts';
-import type { Cancel, Clock } from '../../../../node/lib/ports.ts';
+import { Heap, type HeapItem } from '../../../../node/base/lib/heap.ts';
+import type { Cancel, Clock } from '../../../../node/base/lib/ports.ts';
 import { settled } from '../../../support/fake-clock.ts';
 
 interface Timer extends HeapItem {

@@ -3,8 +3,8 @@
  * duration follows from its slowdown curve and its ways, without any other interference.
  */
 
-import type { Cancel, Clock } from '../../../../node/lib/ports.ts';
-import { Signal } from '../../../../node/lib/signal.ts';
+import type { Cancel, Clock } from '../../../../node/base/lib/ports.ts';
+import { Signal } from '../../../../node/base/lib/signal.ts';
 import {
   allocate,
   largestAllocation,

@@ -3,7 +3,7 @@
  * node, and checks of their invariants.
  */
 
-import type { Cancel, Clock } from '../../../../node/lib/ports.ts';
+import type { Cancel, Clock } from '../../../../node/base/lib/ports.ts';
 import type { Executor } from '../../../../node/worker/exec/executor.ts';
 import { sumProcesses } from '../../../../node/worker/functions/budget.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';

@@ -2,7 +2,7 @@
  * The network between whole nodes. It delays, drops, duplicates and reorders frames and calls, and can be partitioned.
  */
 
-import type { Clock } from '../../../../node/lib/ports.ts';
+import type { Clock } from '../../../../node/base/lib/ports.ts';
 import type { MeshFailure } from '../../../../node/mesh/types.ts';
 import {
   type Call,

@@ -1,4 +1,4 @@
-import type { Cancel, Clock } from '../../../../node/lib/ports.ts';
+import type { Cancel, Clock } from '../../../../node/base/lib/ports.ts';
 import { TimerScope } from '../../../../node/mesh/timer-scope.ts';
 
 /** The clock of one simulated process. Its timers are held while the process is paused, and cancelled when it ends. */

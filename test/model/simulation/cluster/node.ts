@@ -3,15 +3,15 @@
  * `node/daemon/daemon.ts`. The clock, disk, network and programs are simulated.
  */
 
+import type { Logger, Random } from '../../../../node/base/lib/ports.ts';
+import { KeyRing } from '../../../../node/base/secrets/key-ring.ts';
 import { ConsensusDriver } from '../../../../node/consensus/driver.ts';
 import { deliverReport, deliverStarted, fetchChunk, RpcRouter } from '../../../../node/daemon/rpc-router.ts';
 import { Invocations } from '../../../../node/invoke/invocations.ts';
-import type { Logger, Random } from '../../../../node/lib/ports.ts';
 import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced.ts';
 import type { Topology } from '../../../../node/llc/types.ts';
 import { Master, type MasterOptions } from '../../../../node/master/master.ts';
 import { NodeStatusCache } from '../../../../node/membership/node-status-cache.ts';
-import { KeyRing } from '../../../../node/secrets/key-ring.ts';
 import { MasterLifecycle } from '../../../../node/service/master-lifecycle.ts';
 import { RunWatch } from '../../../../node/service/run-watch.ts';
 import { StateStore } from '../../../../node/state/state-store.ts';

@@ -2,7 +2,7 @@
  * Submits bursts of short handler runs during random faults, so that the master pipelines them in lanes. A lane is a
  * worker's queue of short runs that share one reservation. Also checks the invariants of lanes.
  */
-import type { Cancel, Clock } from '../../../../node/lib/ports.ts';
+import type { Cancel, Clock } from '../../../../node/base/lib/ports.ts';
 import { isPlaced } from '../../../../protocols/schema/run.ts';
 import { handlerTask } from '../../../support/builders/handler-task.ts';
 import { Violation } from '../checker.ts';

@@ -4,7 +4,7 @@
  * once.
  */
 
-import type { Logger } from '../../../../node/lib/ports.ts';
+import type { Logger } from '../../../../node/base/lib/ports.ts';
 import { BUDGET_MOVES } from '../../../../node/master/instances/function-spreader.ts';
 import { encodeCommand } from '../../../../node/state/commands.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { fallbackOf } from '../../../../node/lib/route-fallback.ts';
+import { fallbackOf } from '../../../../node/base/lib/route-fallback.ts';
 import type { Route } from '../../../../protocols/schema/route-set.ts';
 import { integration, method, operation, part, ROOT, rest, route } from './api-templates.ts';
 import { planOf } from './read.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { translateSchedule } from '../../../../cli/projects/aws/aws-schedule.ts';
-import { parseCron } from '../../../../node/lib/cron.ts';
-import { scheduledEvent } from '../../../../node/lib/scheduled-event.ts';
+import { parseCron } from '../../../../node/base/lib/cron.ts';
+import { scheduledEvent } from '../../../../node/base/lib/scheduled-event.ts';
 
 /** Returns the expression's first `count` firing times after Thursday, 1 January 2026, as MM-DD HH:MM. */
 function times(expression: string, count: number): string[] {

@@ -3,10 +3,10 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { systemRandom } from '../../../../node/base/os/adapters.ts';
 import { RegistryLoginService } from '../../../../node/master/access/registry-login-service.ts';
 import { TenantService } from '../../../../node/master/access/tenant-service.ts';
 import { TokenService } from '../../../../node/master/access/token-service.ts';
-import { systemRandom } from '../../../../node/os/adapters.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { MAX_LOGINS_PER_TENANT } from '../../../../protocols/schema/registry-login.ts';

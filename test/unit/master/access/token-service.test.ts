@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { systemRandom } from '../../../../node/base/os/adapters.ts';
 import { TokenService } from '../../../../node/master/access/token-service.ts';
-import { systemRandom } from '../../../../node/os/adapters.ts';
 import { encodeCommand } from '../../../../node/state/commands.ts';
 import { StateStore } from '../../../../node/state/state-store.ts';
 import { apiTokenHash, joinKey, tokenId } from '../../../../protocols/proof/token-keys.ts';

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { systemRandom } from '../../../../node/base/os/adapters.ts';
 import { nextBatch } from '../../../../node/master/archive/batch.ts';
 import { describeCommand } from '../../../../node/master/functions/command-service.ts';
 import { MAX_PROCFILE_BYTES, withProcfile } from '../../../../node/master/functions/procfile.ts';
 import { stageSpec } from '../../../../node/master/functions/stage-spec.ts';
-import { systemRandom } from '../../../../node/os/adapters.ts';
 import type { FunctionConfig } from '../../../../protocols/schema/function-config.ts';
 import { secretVariable } from '../../../../protocols/schema/secret.ts';
 import { memberOf } from '../../../support/builders/entities.ts';

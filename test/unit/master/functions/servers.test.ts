@@ -1,7 +1,7 @@
 /** Tests deploying, updating and benchmarking a function that is a web server. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { requirementOf } from '../../../../node/lib/interpreter-choice.ts';
+import { requirementOf } from '../../../../node/base/lib/interpreter-choice.ts';
 import { patchConfig } from '../../../../node/master/functions/deploy-changes.ts';
 import { inspectBundle } from '../../../../node/master/functions/inspect-bundle.ts';
 import { chooseHardwareProfiler } from '../../../../node/master/profiling/profiler-choice.ts';

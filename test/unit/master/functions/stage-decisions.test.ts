@@ -1,7 +1,7 @@
 /** The decisions of builds and releases by themselves, including each step that can fail. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runsOn, systemOf } from '../../../../node/lib/system-platform.ts';
+import { runsOn, systemOf } from '../../../../node/base/lib/system-platform.ts';
 import { findProduct, retainProduct } from '../../../../node/master/functions/build-products.ts';
 import { buildCode } from '../../../../node/master/functions/deploy-code-build.ts';
 import { inspectSource } from '../../../../node/master/functions/inspect-source.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { keyIdOf, seal } from '../../../../node/base/secrets/sealing.ts';
 import { RunService } from '../../../../node/master/runs/run-service.ts';
 import { WayPlanner } from '../../../../node/master/sizing/way-planner.ts';
-import { keyIdOf, seal } from '../../../../node/secrets/sealing.ts';
 import { CurveFitPredictor } from '../../../../predictor/research/eval/baselines/curve-fit.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../../protocols/schema/secret.ts';

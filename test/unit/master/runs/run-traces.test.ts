@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Span } from '../../../../node/base/tracing/tracing.ts';
 import { RunTraces } from '../../../../node/master/runs/run-traces.ts';
-import type { Span } from '../../../../node/tracing/tracing.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { keyIdOf, open, seal } from '../../../../node/secrets/sealing.ts';
+import { keyIdOf, open, seal } from '../../../../node/base/secrets/sealing.ts';
 import type { ControlResponse } from '../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { peerId } from '../../../support/builders/entities.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deadLetterProperties } from '../../../../node/net/amqp-dead-letter.ts';
+import { deadLetterProperties } from '../../../../node/base/net/amqp-dead-letter.ts';
 import {
   AWKWARD_HEADERS,
   header,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { problemOf } from '../../../../node/net/amqp-queue-check.ts';
+import { problemOf } from '../../../../node/base/net/amqp-queue-check.ts';
 
 const problem = (code: number, message: string) =>
   problemOf('q', Object.assign(new Error(message), { code }));

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
+import type { Credentials, Delivery, Message } from '../../../../node/base/net/broker.ts';
 import type { Propose } from '../../../../node/master/propose.ts';
 import { TriggerService } from '../../../../node/master/triggers/queue/service.ts';
-import type { Credentials, Delivery, Message } from '../../../../node/net/broker.ts';
 import { RunWatch } from '../../../../node/service/run-watch.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../../protocols/schema/secret.ts';

@@ -1,7 +1,7 @@
 /** Creating and removing queue triggers, and the status of their consumers. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ConnectionError } from '../../../../node/net/broker.ts';
+import { ConnectionError } from '../../../../node/base/net/broker.ts';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { settled } from '../../../support/fake-clock.ts';
 import { finish } from '../../state/fixtures.ts';

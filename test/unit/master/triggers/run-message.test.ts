@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Message } from '../../../../node/base/net/broker.ts';
 import type { SubmitRequest } from '../../../../node/master/requests.ts';
 import { fingerprintOf, runKey } from '../../../../node/master/triggers/queue/message-keys.ts';
 import { resultOf, startRun } from '../../../../node/master/triggers/queue/run-message.ts';
-import type { Message } from '../../../../node/net/broker.ts';
 import { MAX_PARAMETERS_BYTES } from '../../../../protocols/schema/fields.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Output, Run, RunResult } from '../../../../protocols/schema/run.ts';

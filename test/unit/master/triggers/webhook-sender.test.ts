@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { test } from 'node:test';
+import type { PostFailure } from '../../../../node/base/net/http-client.ts';
 import { type Post, WebhookSender } from '../../../../node/master/triggers/webhook-sender.ts';
-import type { PostFailure } from '../../../../node/net/http-client.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { webhookOf } from '../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { keyIdOf, open, seal } from '../../../../node/base/secrets/sealing.ts';
 import type { Propose } from '../../../../node/master/propose.ts';
 import type { WebhookRequest } from '../../../../node/master/requests.ts';
 import { viewWebhooks, WebhookService } from '../../../../node/master/triggers/webhook-service.ts';
-import { keyIdOf, open, seal } from '../../../../node/secrets/sealing.ts';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { stateWithTask, TASK } from '../../state/fixtures.ts';
