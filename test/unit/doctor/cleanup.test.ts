@@ -18,7 +18,7 @@ import { loadKey } from '../../../node/mesh/key-file.ts';
 import { openLevelLogStore } from '../../../node/store/level-log-store.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { Rig } from '../llc/partitions-rig.ts';
+import { Rig } from '../node/llc/partitions-rig.ts';
 
 /**
  * Simulates a killed node: allocates guaranteed ways and never releases them. The fake clock never advances, so

@@ -12,7 +12,7 @@ import { canTake } from '../../../node/scheduler/overcommit.ts';
 import { AllocatedWays, type Holder, holderOf } from '../../../node/state/allocated-ways.ts';
 import { describeCapacity } from '../../../node/worker/capacity.ts';
 import { specOf } from '../../support/builders/entities.ts';
-import { freeWaysOf, Rig, take, watched } from '../llc/partitions-rig.ts';
+import { freeWaysOf, Rig, take, watched } from '../node/llc/partitions-rig.ts';
 
 const place = (demand: WayDemand, domains: readonly DomainOffer[]) => new Offers(domains).place(demand);
 

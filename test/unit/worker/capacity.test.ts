@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import { describeCapacity } from '../../../node/worker/capacity.ts';
-import { Rig, take } from '../llc/partitions-rig.ts';
+import { Rig, take } from '../node/llc/partitions-rig.ts';
 
 const MiB = 1024 ** 2;
 

@@ -13,7 +13,7 @@ import {
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { CacheUse } from '../../../protocols/schema/run.ts';
-import { freeWaysOf } from '../llc/partitions-rig.ts';
+import { freeWaysOf } from '../node/llc/partitions-rig.ts';
 import { LaunchBench } from './launch-bench.ts';
 
 const USE: CacheUse = {

@@ -1,0 +1,73 @@
+/**
+ * Creates functions on the emulated machine of `partitions-rig.ts`, and looks up the resctrl groups of their threads.
+ */
+import { type Curve, IDLE_MS } from '../../../../node/llc/classes/plan.ts';
+import type { ClassMember, ClassRequest } from '../../../../node/llc/classes/types.ts';
+import type { PartitionManager } from '../../../../node/llc/partitions/manager.ts';
+import type { ResctrlFs } from '../../../../node/llc/resctrl/port.ts';
+import type { CallCache } from '../../../../protocols/schema/invocation.ts';
+import type { Rig } from './partitions-rig.ts';
+
+const curve = (waiting: number, slowdownOf: (ways: number) => number): Curve => ({
+  wanted: 6,
+  waiting,
+  slowdowns: Array.from({ length: 12 }, (_, i) => slowdownOf(i + 1)),
+});
+export const FLAT = curve(0, () => 1);
+export const STREAMING = curve(0.8, () => 1);
+export const SENSITIVE = curve(0, (ways) => 1 + 0.1 * Math.max(0, 8 - ways));
+
+export const asking = (request: Partial<ClassRequest> = {}): ClassRequest => ({
+  taskId: 'task',
+  domain: 0,
+  curve: null,
+  guarantee: null,
+  ...request,
+});
+
+export const guaranteed = (ways: number, tenant = 'default'): ClassRequest =>
+  asking({ guarantee: { tenant, ways } });
+
+export interface Hosted {
+  readonly member: ClassMember;
+  readonly pid: number;
+}
+
+/** Adds a function to its cache class, and starts one process in that class. */
+export async function host(rig: Rig, node: PartitionManager, request = asking()): Promise<Hosted> {
+  const member = node.joinClass(request);
+  const pid = rig.processes.fork();
+  await member.enter?.(pid);
+  return { member, pid };
+}
+
+export const call = async ({ member }: Hosted): Promise<CallCache> => (await member.beginCall()).end();
+
+/** Returns the name of the group that contains the thread. The root group has the empty name. */
+export async function groupWith(rig: Rig, tid: number): Promise<string> {
+  for (const group of await rig.groups())
+    if ((await rig.fs.read(`${group}/tasks`)).split('\n').includes(`${tid}`)) return group;
+  return '';
+}
+
+export const maskOf = async (rig: Rig, tid: number, domain = 0): Promise<number> =>
+  rig.mask(await groupWith(rig, tid), domain);
+
+export async function idle(rig: Rig, node: PartitionManager, forMs = IDLE_MS): Promise<void> {
+  await node.maintain();
+  rig.clock.advance(forMs);
+  await node.maintain();
+}
+
+/** Calls `after` once a change has reached the kernel. */
+export function observed({ fs }: Rig, after: (path: string) => Promise<void> | void): ResctrlFs {
+  return {
+    read: (path) => fs.read(path),
+    list: (path) => fs.list(path),
+    locked: (work, refused) => fs.locked(work, refused),
+    write: (path, text) => fs.write(path, text).then(() => after(path)),
+    mkdir: (path) => fs.mkdir(path).then(() => after(path)),
+    rmdir: (path) => fs.rmdir(path).then(() => after(path)),
+    [Symbol.asyncDispose]: async () => {},
+  };
+}
