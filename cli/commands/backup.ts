@@ -6,7 +6,7 @@ import type { IncomingMessage } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import type { Command } from 'commander';
 import { renameDurably } from '../../node/base/os/durable-file.ts';
-import type { BackupHead, BackupSummary } from '../../node/recovery/backup-file.ts';
+import type { BackupHead, BackupSummary } from '../../node/cluster/recovery/backup-file.ts';
 import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatBytes, plural } from '../format.ts';
@@ -77,7 +77,7 @@ async function verify(
   source: AsyncIterable<Uint8Array>,
 ): Promise<{ readonly head: BackupHead; readonly summary: BackupSummary | null }> {
   const { isFromLaterVersion, summaryOf, verifyBackup, withStateStore } = await import(
-    '../../node/recovery/backup-file.ts'
+    '../../node/cluster/recovery/backup-file.ts'
   );
   const backup = await verifyBackup(source);
   const { head } = backup;

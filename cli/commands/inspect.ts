@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { parseTarget } from '../../node/base/net/addresses.ts';
+import { loadToken } from '../../node/cluster/membership/token.ts';
 import { defaultDataDir, type Environment, readHost } from '../../node/config/config.ts';
-import { loadToken } from '../../node/membership/token.ts';
 import type { Credential } from '../../protocols/proof/index.ts';
 import { joinCredential } from '../../protocols/proof/token-keys.ts';
 import { printable } from '../../protocols/schema/text.ts';
@@ -49,7 +49,7 @@ async function inspect(target: string, flags: InspectFlags): Promise<void> {
   if (!parsed.ok) throw new CliError(EXIT.USAGE, `TARGET: ${parsed.error}`);
   const credential = await credentialOf(flags);
   // libp2p is slow to load, so it is imported on demand.
-  const { inspectPeer } = await import('../../node/mesh/unauthenticated-requests.ts');
+  const { inspectPeer } = await import('../../node/cluster/mesh/unauthenticated-requests.ts');
   const answer = await inspectPeer(target, credential);
   if (!answer.ok) {
     const { code, message } = answer.error;
@@ -82,7 +82,7 @@ async function withBackends(view: unknown): Promise<unknown> {
 /** Returns a local node's peer key, which does not expire. Without a local node, a join token is needed. */
 async function credentialOf({ tokenFile, dataDir }: InspectFlags): Promise<Credential> {
   if (tokenFile === undefined) {
-    const { loadCredential } = await import('../../node/mesh/key-file.ts');
+    const { loadCredential } = await import('../../node/cluster/mesh/key-file.ts');
     const own = await loadCredential(join(dataDir, 'peer-key'));
     if (own !== null) return own;
   }

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { systemClock, systemRandom } from '../../node/base/os/adapters.ts';
+import type { Recovery } from '../../node/cluster/recovery/recover.ts';
 import type { Environment } from '../../node/config/config.ts';
-import type { Recovery } from '../../node/recovery/recover.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { show } from '../output.ts';
 import { configOf } from './start.ts';
@@ -32,7 +32,7 @@ export function registerRecover(program: Command, environment: Environment): voi
 
 async function run({ dataDir, yes, json }: Flags, environment: Environment): Promise<void> {
   const config = await configOf(dataDir === undefined ? {} : { dataDir }, environment);
-  const { recover } = await import('../../node/recovery/recover.ts');
+  const { recover } = await import('../../node/cluster/recovery/recover.ts');
   const ports = { clock: systemClock, random: systemRandom };
   const isDone = yes === true;
   const recovery = await recover({ dataDir: config.dataDir, isDone }, ports).catch((cause: unknown) => {

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { systemClock, systemRandom } from '../../node/base/os/adapters.ts';
+import type { Restored } from '../../node/cluster/recovery/restore.ts';
 import type { Environment } from '../../node/config/config.ts';
-import type { Restored } from '../../node/recovery/restore.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { formatMoment, plural } from '../format.ts';
 import { show } from '../output.ts';
@@ -33,7 +33,7 @@ export function registerRestore(program: Command, environment: Environment): voi
 
 async function run(file: string, { dataDir: given, json }: Flags, environment: Environment): Promise<void> {
   const { dataDir } = await configOf(given === undefined ? {} : { dataDir: given }, environment);
-  const { restore } = await import('../../node/recovery/restore.ts');
+  const { restore } = await import('../../node/cluster/recovery/restore.ts');
   const ports = { clock: systemClock, random: systemRandom };
   const restored = await restore({ file, dataDir }, ports).catch((cause: unknown) => {
     throw new CliError(EXIT.FAILED, messageOf(cause), { cause });

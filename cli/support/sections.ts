@@ -104,7 +104,7 @@ async function listDirectory(directory: string): Promise<string> {
 
 /** Reports a stopped node's log position and known members, without changing anything. */
 async function readLog(dataDir: string): Promise<string> {
-  const { recover } = await import('../../node/recovery/recover.ts');
+  const { recover } = await import('../../node/cluster/recovery/recover.ts');
   const {
     newClusterId: _,
     removed: others,

@@ -9,18 +9,18 @@ import { Ballast } from '../base/os/disk-ballast.ts';
 import { DiskReserve } from '../base/os/disk-reserve.ts';
 import { readSpace } from '../base/os/disk-space.ts';
 import { makeDirectory } from '../base/os/make-directory.ts';
-import type { NodeConfig } from '../config/config.ts';
-import { loadIdentity } from '../membership/cluster-identity.ts';
+import { loadIdentity } from '../cluster/membership/cluster-identity.ts';
 import {
   clearMissingLog,
   describeMissingLog,
   detectMissingLog,
   wasLogMissing,
-} from '../membership/missing-log.ts';
-import { loadToken } from '../membership/token.ts';
-import { BlobStore } from '../store/blobs/blob-store.ts';
-import { openLevelLogStore } from '../store/level-log-store.ts';
-import { openPatientLogStore, type RetryingLogStore } from '../store/retrying-log-store.ts';
+} from '../cluster/membership/missing-log.ts';
+import { loadToken } from '../cluster/membership/token.ts';
+import { BlobStore } from '../cluster/store/blobs/blob-store.ts';
+import { openLevelLogStore } from '../cluster/store/level-log-store.ts';
+import { openPatientLogStore, type RetryingLogStore } from '../cluster/store/retrying-log-store.ts';
+import type { NodeConfig } from '../config/config.ts';
 import { canMeasure } from '../worker/quota/disk-usage.ts';
 import { DiskWatch } from '../worker/quota/disk-watch.ts';
 import { loadApiToken, warnIfOpen } from './preflight.ts';

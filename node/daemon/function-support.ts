@@ -16,6 +16,7 @@ import { RegistryPolicy } from '../base/net/registry-policy.ts';
 import { upstreamOf } from '../base/net/upstream-proxy.ts';
 import { BundleCache } from '../bundle/cache.ts';
 import type { Bundles } from '../bundle/types.ts';
+import type { BlobStore } from '../cluster/store/blobs/blob-store.ts';
 import type { Environment, NodeConfig } from '../config/config.ts';
 import { openBuilder } from '../environments/builder.ts';
 import { proxyUseOf } from '../environments/proxy/build-network.ts';
@@ -25,7 +26,6 @@ import { ImageStore, type Images } from '../images/image-store.ts';
 import { connectByProxy } from '../images/registry-proxy.ts';
 import { defaultsOf, RuntimeFinder } from '../runtimes/installed.ts';
 import type { Installation } from '../runtimes/types.ts';
-import type { BlobStore } from '../store/blobs/blob-store.ts';
 import { imageMountPoints } from '../worker/isolation/image-view.ts';
 import type { FunctionServices } from '../worker/workspace/step.ts';
 

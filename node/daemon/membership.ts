@@ -1,11 +1,11 @@
 /** Builds peer discovery and membership, and founds or joins the cluster. */
 import { join } from 'node:path';
 import { StartError } from '../base/lib/start-error.ts';
-import { Discovery } from '../membership/discovery.ts';
-import { JoinTokenWatch } from '../membership/join-token-watch.ts';
-import { Membership } from '../membership/membership.ts';
-import { PeerRediscovery } from '../membership/peer-rediscovery.ts';
-import { locationsOf, ReachabilityCheck } from '../membership/reachability.ts';
+import { Discovery } from '../cluster/membership/discovery.ts';
+import { JoinTokenWatch } from '../cluster/membership/join-token-watch.ts';
+import { Membership } from '../cluster/membership/membership.ts';
+import { PeerRediscovery } from '../cluster/membership/peer-rediscovery.ts';
+import { locationsOf, ReachabilityCheck } from '../cluster/membership/reachability.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { StorageParts } from './storage.ts';

@@ -3,11 +3,11 @@
 import { VERSION } from '../base/lib/version.ts';
 import { isCritical } from '../base/os/disk-reserve.ts';
 import { readMachine } from '../base/os/machine.ts';
-import { loadIdentity } from '../membership/cluster-identity.ts';
+import { loadIdentity } from '../cluster/membership/cluster-identity.ts';
+import { resultBlobs } from '../cluster/state/blobs.ts';
+import { PushIntake } from '../cluster/store/blobs/push-intake.ts';
 import { Gossiper } from '../service/status/gossiper.ts';
 import { NodeStatusReporter } from '../service/status/node-status.ts';
-import { resultBlobs } from '../state/blobs.ts';
-import { PushIntake } from '../store/blobs/push-intake.ts';
 import type { ApiParts } from './api.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';

@@ -5,7 +5,7 @@
 import type { Fence } from '../../protocols/schema/attempt.ts';
 import { pause } from '../base/lib/pause.ts';
 import type { Clock } from '../base/lib/ports.ts';
-import { chooseSuccessor } from '../consensus/transfer.ts';
+import { chooseSuccessor } from '../cluster/consensus/transfer.ts';
 import { type LeaderTransferDependencies, successorTo } from '../master/cluster/leader-transfer.ts';
 import type { Worker } from '../worker/worker.ts';
 

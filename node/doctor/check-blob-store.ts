@@ -2,10 +2,10 @@
 import { QUORUM } from '../../protocols/schema/blob-storage.ts';
 import type { Clock } from '../base/lib/ports.ts';
 import { systemRandom } from '../base/os/adapters.ts';
+import { Bucket } from '../cluster/store/blobs/bucket.ts';
+import { connectS3 } from '../cluster/store/blobs/object-store.ts';
+import { BucketCounters } from '../cluster/store/blobs/statistics.ts';
 import type { NodeConfig } from '../config/config.ts';
-import { Bucket } from '../store/blobs/bucket.ts';
-import { connectS3 } from '../store/blobs/object-store.ts';
-import { BucketCounters } from '../store/blobs/statistics.ts';
 import { SILENT } from './check-isolation.ts';
 import { type Finding, finding } from './finding.ts';
 

@@ -14,8 +14,8 @@ import {
 import { assessDisk } from '../base/os/disk-reserve.ts';
 import { mebibytes, readSpace } from '../base/os/disk-space.ts';
 import { isOnNoExecMount } from '../base/os/no-exec.ts';
+import { explainUnreachable, localHosts, locationsOf } from '../cluster/membership/reachability.ts';
 import type { NodeConfig } from '../config/config.ts';
-import { explainUnreachable, localHosts, locationsOf } from '../membership/reachability.ts';
 import { type Finding, finding, succeeds } from './finding.ts';
 import { holderOf, listenersOf, nodeIn } from './listeners.ts';
 

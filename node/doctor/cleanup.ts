@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { Clock } from '../base/lib/ports.ts';
+import { loadCredential } from '../cluster/mesh/key-file.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { DEFAULT_POOL_LIMITS } from '../llc/allocation/types.ts';
 import { type ChoiceOptions, choosePartitions, emulator, partitionFiles } from '../llc/choose-partitions.ts';
@@ -12,7 +13,6 @@ import { findLeftovers, isClean, type Leftovers } from '../llc/partitions/leftov
 import { detectResctrl } from '../llc/resctrl/detect.ts';
 import { RealResctrl } from '../llc/resctrl/real.ts';
 import { discoverTopology } from '../llc/topology.ts';
-import { loadCredential } from '../mesh/key-file.ts';
 import { SILENT } from './check-isolation.ts';
 import { type Finding, finding } from './finding.ts';
 import { nodeIn } from './listeners.ts';

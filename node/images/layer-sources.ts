@@ -8,7 +8,7 @@ import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { RegistryCredentials } from '../../protocols/schema/registry-login.ts';
 import type { Clock } from '../base/lib/ports.ts';
 import type { BundleFailure, CacheRecipe, EntryCache } from '../bundle/types.ts';
-import type { BlobStore } from '../store/blobs/blob-store.ts';
+import type { BlobStore } from '../cluster/store/blobs/blob-store.ts';
 import { attempt, ImageError, unwrap } from './errors.ts';
 import { RegistryClient, type RegistryClientDependencies } from './registry-client.ts';
 import { RegistryRetries } from './registry-retries.ts';

@@ -15,9 +15,9 @@ import type { ControlRequest, ControlResponse } from '../../protocols/schema/mes
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import { isWithin, tenantOf } from '../../protocols/schema/tenant.ts';
 import type { Clock } from '../base/lib/ports.ts';
-import type { Mesh } from '../mesh/types.ts';
-import type { StateStore } from '../state/state-store.ts';
-import { keyOfFunction } from '../state/task-versions.ts';
+import type { Mesh } from '../cluster/mesh/types.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
+import { keyOfFunction } from '../cluster/state/task-versions.ts';
 import { sumCaches, sumGuarantees } from './call-counts.ts';
 import { statsRangeOf } from './call-interval.ts';
 import { combineOverviews } from './call-overview.ts';

@@ -1,7 +1,7 @@
 /** Combines the call statistics of all nodes into one overview of the cluster. Pure. */
 import type { CallOverview, NodeOverview, RecentCalls } from '../../protocols/schema/call-overview.ts';
-import type { StateStore } from '../state/state-store.ts';
-import { keyOfFunction } from '../state/task-versions.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
+import { keyOfFunction } from '../cluster/state/task-versions.ts';
 import { sumByInterval, sumCounts, sumGuarantees } from './call-counts.ts';
 
 function sumRecent(parts: readonly RecentCalls[]): RecentCalls {

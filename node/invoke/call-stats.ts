@@ -16,7 +16,7 @@ import {
 } from '../../protocols/schema/function-activity.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { isWithin, tenantOf } from '../../protocols/schema/tenant.ts';
-import { type FunctionKey, keyOfFunction } from '../state/task-versions.ts';
+import { type FunctionKey, keyOfFunction } from '../cluster/state/task-versions.ts';
 import { sumByInterval, sumCaches, sumCounts, sumGuarantees } from './call-counts.ts';
 import {
   addInterval,

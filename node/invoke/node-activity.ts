@@ -5,9 +5,9 @@ import { MAX_LISTED_PROCESSES, type ProcessReport } from '../../protocols/schema
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
 import { isWithin, lineageOf, tenantOf } from '../../protocols/schema/tenant.ts';
 import type { Clock } from '../base/lib/ports.ts';
-import type { StateStore } from '../state/state-store.ts';
-import { keyOfFunction } from '../state/task-versions.ts';
-import { incarnationOf } from '../state/tenants.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
+import { keyOfFunction } from '../cluster/state/task-versions.ts';
+import { incarnationOf } from '../cluster/state/tenants.ts';
 import type { CallStats } from './call-stats.ts';
 import { withUsage } from './instance-usage.ts';
 import type { CallHistory, HostedProcess, HostedProcesses } from './types.ts';

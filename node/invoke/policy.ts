@@ -8,8 +8,8 @@ import type { Call } from '../../protocols/schema/invocation.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { lineageOf, tenantOf } from '../../protocols/schema/tenant.ts';
 import { MAX_QUEUED_CALLS } from '../base/lib/call-queue.ts';
-import type { StateStore } from '../state/state-store.ts';
-import { keyOfFunction } from '../state/task-versions.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
+import { keyOfFunction } from '../cluster/state/task-versions.ts';
 import type { BudgetRules } from '../worker/functions/budget.ts';
 import type { ResolvedTask } from './types.ts';
 

@@ -7,7 +7,7 @@ import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { Random } from '../base/lib/ports.ts';
-import type { StateStore } from '../state/state-store.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
 import type { ResolvedTask } from './types.ts';
 
 /** Picks the version for one call: an alias's canary by its weight, and otherwise the resolved version itself. */

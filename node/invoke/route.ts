@@ -11,7 +11,7 @@ import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import { CallQueue, type QueuedCall } from '../base/lib/call-queue.ts';
 import type { Clock } from '../base/lib/ports.ts';
-import type { StateStore } from '../state/state-store.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
 import { Balancer, type BalancerDependencies, type Target, usefulSlots } from './balancer.ts';
 import type { HostedWork } from './hosted-work.ts';
 import { type Policy, policyOf, TICK_MS } from './policy.ts';

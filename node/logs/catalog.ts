@@ -6,8 +6,8 @@
  */
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
-import type { StateStore } from '../state/state-store.ts';
-import { type FunctionKey, keyOfFunction } from '../state/task-versions.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
+import { type FunctionKey, keyOfFunction } from '../cluster/state/task-versions.ts';
 import type { FunctionFiles } from './function-files.ts';
 
 export interface CatalogDependencies {

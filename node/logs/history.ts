@@ -16,12 +16,12 @@ import {
 import type { Task } from '../../protocols/schema/task.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import type { Cancel, Clock, Logger, Random } from '../base/lib/ports.ts';
+import { changesFunctions } from '../cluster/state/references.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
+import { keyOfFunction } from '../cluster/state/task-versions.ts';
 import { countCall, emptyInterval } from '../invoke/call-interval.ts';
 import { CallStats } from '../invoke/call-stats.ts';
 import type { CallHistory, DroppedLogs, FinishedCall, LogWriter } from '../invoke/types.ts';
-import { changesFunctions } from '../state/references.ts';
-import type { StateStore } from '../state/state-store.ts';
-import { keyOfFunction } from '../state/task-versions.ts';
 import { Catalog } from './catalog.ts';
 import { FunctionFiles } from './function-files.ts';
 import type { OtlpLogs } from './otlp-logs.ts';

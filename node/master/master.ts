@@ -15,14 +15,14 @@ import type { Clock, Logger, Random } from '../base/lib/ports.ts';
 import type { KeyRing } from '../base/secrets/key-ring.ts';
 import type { Tracing } from '../base/tracing/tracing.ts';
 import type { Bundles } from '../bundle/types.ts';
-import type { Consensus, NodeId } from '../consensus/types.ts';
+import type { Consensus, NodeId } from '../cluster/consensus/types.ts';
+import type { NodeStatusCache } from '../cluster/membership/node-status-cache.ts';
+import type { Mesh } from '../cluster/mesh/types.ts';
+import { entryAtLevel } from '../cluster/state/audit-trail.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
+import type { ApplyResult } from '../cluster/state/types.ts';
+import type { RunHistory } from '../cluster/store/history/run-history.ts';
 import type { Images } from '../images/image-store.ts';
-import type { NodeStatusCache } from '../membership/node-status-cache.ts';
-import type { Mesh } from '../mesh/types.ts';
-import { entryAtLevel } from '../state/audit-trail.ts';
-import type { StateStore } from '../state/state-store.ts';
-import type { ApplyResult } from '../state/types.ts';
-import type { RunHistory } from '../store/history/run-history.ts';
 import {
   type FoundingTokenDependencies,
   type FoundingTokenOptions,

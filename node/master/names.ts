@@ -9,7 +9,7 @@ import type { Task } from '../../protocols/schema/task.ts';
 import { type QualifiedName, tenantOf } from '../../protocols/schema/tenant.ts';
 import type { WebhookState } from '../../protocols/schema/webhook.ts';
 import type { Random } from '../base/lib/ports.ts';
-import type { StateStore } from '../state/state-store.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
 
 /** Resolves NAME to the newest version, NAME@VERSION to that version, and NAME@ALIAS to the alias's main version. */
 export function resolveFunction(

@@ -4,9 +4,9 @@ import type { Command } from '../../protocols/schema/command.ts';
 import { type ApiFailure, fail, type Outcome } from '../../protocols/schema/outcome.ts';
 import { WireError } from '../../protocols/wire/error.ts';
 import type { Logger } from '../base/lib/ports.ts';
-import type { Consensus, ProposalFailure } from '../consensus/types.ts';
-import { encodeCommand } from '../state/commands.ts';
-import type { ApplyResult } from '../state/types.ts';
+import type { Consensus, ProposalFailure } from '../cluster/consensus/types.ts';
+import { encodeCommand } from '../cluster/state/commands.ts';
+import type { ApplyResult } from '../cluster/state/types.ts';
 
 /** `INVALID` means that the command violates its schema, and so never reaches the log. */
 export type ProposeFailure = ProposalFailure | { readonly code: 'INVALID'; readonly reason: string };

@@ -27,6 +27,7 @@ import type { AuditEntry, TokenId } from '../../protocols/schema/token.ts';
 import type { ClusterView, ConsensusView, DriftView } from '../../protocols/schema/views.ts';
 import type { Cancel } from '../base/lib/ports.ts';
 import type { DiskStatus } from '../base/os/disk-reserve.ts';
+import type { ArrayView } from '../cluster/state/array-view.ts';
 import type { Principals } from '../http/principal.ts';
 import type { DirectInvocations } from '../invoke/types.ts';
 import type { RegistryLoginService } from '../master/access/registry-login-service.ts';
@@ -62,7 +63,6 @@ import type { SourceService, SourceView } from '../master/sources/service.ts';
 import type { TriggerRequest, TriggerView } from '../master/triggers/queue/service.ts';
 import type { ScheduleView } from '../master/triggers/schedule-service.ts';
 import type { WebhookView } from '../master/triggers/webhook-service.ts';
-import type { ArrayView } from '../state/array-view.ts';
 import type { Cursor } from './schemas/pages.ts';
 
 /** The node that serves requests which need the master. */

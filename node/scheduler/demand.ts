@@ -4,8 +4,8 @@ import type { BuildStep } from '../../protocols/schema/function.ts';
 import type { RunChoice } from '../../protocols/schema/run.ts';
 import type { RunOptions } from '../../protocols/schema/run-options.ts';
 import type { Measure } from '../../protocols/schema/task.ts';
-import type { NodeId } from '../consensus/types.ts';
-import type { CpuDemand } from '../state/cpus.ts';
+import type { NodeId } from '../cluster/consensus/types.ts';
+import type { CpuDemand } from '../cluster/state/cpus.ts';
 
 export interface WayRange {
   readonly wanted: number;

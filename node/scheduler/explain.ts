@@ -1,6 +1,6 @@
 /** Records, as reason codes, why a demand got its node and what ruled out the other nodes. */
 import { type Explanation, MAX_EXPLAINED_NODES } from '../../protocols/schema/explanation.ts';
-import type { NodeId } from '../consensus/types.ts';
+import type { NodeId } from '../cluster/consensus/types.ts';
 import { costOn, type DomainOffer, fitsNow } from './capacity/offers.ts';
 import type { Step } from './plan.ts';
 

@@ -3,7 +3,7 @@
  * cache. Guaranteed work reclaims ways from best-effort work. On a node that does not enforce cache partitions,
  * waiting for ways would gain nothing, so a guaranteed run takes any free CPU too.
  */
-import { isAlone, type Placement } from '../state/allocated-ways.ts';
+import { isAlone, type Placement } from '../cluster/state/allocated-ways.ts';
 import type { Offers } from './capacity/offer-index.ts';
 import {
   costOn,

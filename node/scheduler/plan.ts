@@ -1,6 +1,6 @@
 /** One pass over a queue: which waiting demands start now, and where. */
 
-import type { Placement } from '../state/allocated-ways.ts';
+import type { Placement } from '../cluster/state/allocated-ways.ts';
 import type { Offers } from './capacity/offer-index.ts';
 import { type Demand, demandOf, type Queued } from './demand.ts';
 import { reservationKey } from './filters/basic.ts';

@@ -3,8 +3,8 @@
  */
 import type { Explanation } from '../../protocols/schema/explanation.ts';
 import type { RunChoice } from '../../protocols/schema/run.ts';
-import type { NodeId } from '../consensus/types.ts';
-import type { Placement } from '../state/allocated-ways.ts';
+import type { NodeId } from '../cluster/consensus/types.ts';
+import type { Placement } from '../cluster/state/allocated-ways.ts';
 import { type DomainOffer, rangeOn, waysOn } from './capacity/offers.ts';
 import { ResourceReservations } from './capacity/resources.ts';
 import type { Demand, Queued } from './demand.ts';

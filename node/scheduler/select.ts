@@ -1,5 +1,5 @@
 /** Chooses a domain for one demand by its scores, through the offer index. */
-import type { Placement } from '../state/allocated-ways.ts';
+import type { Placement } from '../cluster/state/allocated-ways.ts';
 import type { Offers } from './capacity/offer-index.ts';
 import type { DomainOffer } from './capacity/offers.ts';
 import type { Demand } from './demand.ts';

@@ -8,12 +8,12 @@ import { QUORUM } from '../../protocols/schema/blob-storage.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import type { Clock, Logger } from '../base/lib/ports.ts';
 import { VERSION } from '../base/lib/version.ts';
-import type { Consensus } from '../consensus/types.ts';
-import { type BackupFile, writeBackup } from '../recovery/backup-file.ts';
-import { missingImages } from '../recovery/missing-images.ts';
-import { outlineOf } from '../recovery/released-backup.ts';
-import type { StateStore } from '../state/state-store.ts';
-import type { BlobSync } from '../store/blobs/blob-sync.ts';
+import type { Consensus } from '../cluster/consensus/types.ts';
+import { type BackupFile, writeBackup } from '../cluster/recovery/backup-file.ts';
+import { missingImages } from '../cluster/recovery/missing-images.ts';
+import { outlineOf } from '../cluster/recovery/released-backup.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
+import type { BlobSync } from '../cluster/store/blobs/blob-sync.ts';
 
 export interface BackupDependencies {
   readonly consensus: Pick<Consensus<unknown>, 'status'>;

@@ -6,13 +6,13 @@ import { isWithin, tenantOf } from '../../protocols/schema/tenant.ts';
 import type { CapacityView, ClusterView, MemberView } from '../../protocols/schema/views.ts';
 import type { Clock } from '../base/lib/ports.ts';
 import { hostOf, isLoopback } from '../base/net/addresses.ts';
-import { VIOLATIONS } from '../consensus/protocol-violations.ts';
-import type { Consensus, ConsensusStatus } from '../consensus/types.ts';
-import type { NodeStatusCache } from '../membership/node-status-cache.ts';
-import { silenceMs } from '../membership/pace.ts';
-import type { Mesh } from '../mesh/types.ts';
-import type { StateStore } from '../state/state-store.ts';
-import type { ApplyResult } from '../state/types.ts';
+import { VIOLATIONS } from '../cluster/consensus/protocol-violations.ts';
+import type { Consensus, ConsensusStatus } from '../cluster/consensus/types.ts';
+import type { NodeStatusCache } from '../cluster/membership/node-status-cache.ts';
+import { silenceMs } from '../cluster/membership/pace.ts';
+import type { Mesh } from '../cluster/mesh/types.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
+import type { ApplyResult } from '../cluster/state/types.ts';
 import { holdersByNode, sumReservations } from './reservations.ts';
 
 /** The view shows a member as unresponsive this long before the scheduler stops giving it work. */

@@ -4,9 +4,9 @@ import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import { pause } from '../base/lib/pause.ts';
 import type { Clock, Logger } from '../base/lib/ports.ts';
 import { parseTarget } from '../base/net/addresses.ts';
+import type { JoinFailure, Mesh } from '../cluster/mesh/types.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
 import type { Master } from '../master/master.ts';
-import type { JoinFailure, Mesh } from '../mesh/types.ts';
-import type { StateStore } from '../state/state-store.ts';
 
 export interface InvitationDependencies {
   readonly master: () => Master | null;

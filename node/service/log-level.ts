@@ -1,9 +1,9 @@
 import type { LogLevel } from '../../protocols/schema/fields.ts';
 import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
-import type { Consensus, NodeId } from '../consensus/types.ts';
-import type { Mesh } from '../mesh/types.ts';
-import type { StateStore } from '../state/state-store.ts';
-import type { ApplyResult } from '../state/types.ts';
+import type { Consensus, NodeId } from '../cluster/consensus/types.ts';
+import type { Mesh } from '../cluster/mesh/types.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
+import type { ApplyResult } from '../cluster/state/types.ts';
 
 export interface LogLevelDependencies {
   readonly stateStore: Pick<StateStore, 'member'>;

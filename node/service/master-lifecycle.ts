@@ -5,9 +5,9 @@
  */
 
 import type { Cancel, Clock, Logger } from '../base/lib/ports.ts';
-import type { Consensus, ConsensusStatus } from '../consensus/types.ts';
+import type { Consensus, ConsensusStatus } from '../cluster/consensus/types.ts';
+import type { ApplyResult } from '../cluster/state/types.ts';
 import type { Master } from '../master/master.ts';
-import type { ApplyResult } from '../state/types.ts';
 import type { RunWatch } from './run-watch.ts';
 
 /** After this time without a master, requests that wait for a run on this node fail with NO_MASTER. */

@@ -6,10 +6,10 @@
 import { supports } from '../../protocols/schema/features.ts';
 import { pause } from '../base/lib/pause.ts';
 import type { Clock } from '../base/lib/ports.ts';
-import type { Consensus } from '../consensus/types.ts';
-import type { Mesh } from '../mesh/types.ts';
-import type { StateStore } from '../state/state-store.ts';
-import type { ApplyResult } from '../state/types.ts';
+import type { Consensus } from '../cluster/consensus/types.ts';
+import type { Mesh } from '../cluster/mesh/types.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
+import type { ApplyResult } from '../cluster/state/types.ts';
 
 const TIMEOUT_MS = 2_000;
 const POLL_MS = 5;

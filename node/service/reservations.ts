@@ -2,9 +2,9 @@
 import type { DomainCapacity } from '../../protocols/schema/capacity.ts';
 import type { Assignment, RunSpec } from '../../protocols/schema/run.ts';
 import type { MemberView } from '../../protocols/schema/views.ts';
-import { isAlone } from '../state/allocated-ways.ts';
-import { reservedCpus, roundCpus } from '../state/cpus.ts';
-import type { StateStore } from '../state/state-store.ts';
+import { isAlone } from '../cluster/state/allocated-ways.ts';
+import { reservedCpus, roundCpus } from '../cluster/state/cpus.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
 
 interface Holder {
   readonly spec: RunSpec;

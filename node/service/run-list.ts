@@ -3,10 +3,10 @@
 import type { Segment } from '../../protocols/schema/archive.ts';
 import type { Run } from '../../protocols/schema/run.ts';
 import { isWithin } from '../../protocols/schema/tenant.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
+import type { RunHistory } from '../cluster/store/history/run-history.ts';
+import { sumOf } from '../cluster/store/history/segment.ts';
 import type { RunFilter } from '../rest/backend.ts';
-import type { StateStore } from '../state/state-store.ts';
-import type { RunHistory } from '../store/history/run-history.ts';
-import { sumOf } from '../store/history/segment.ts';
 import { matchesFilter, type Page, pageOfRuns } from './run-page.ts';
 import { taskMatcher, textMatcher } from './run-search.ts';
 

@@ -9,10 +9,10 @@ import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
 import { isTerminal, type Output, type Run } from '../../protocols/schema/run.ts';
 import { pause } from '../base/lib/pause.ts';
 import type { Clock } from '../base/lib/ports.ts';
-import type { Consensus } from '../consensus/types.ts';
-import type { Mesh } from '../mesh/types.ts';
+import type { Consensus } from '../cluster/consensus/types.ts';
+import type { Mesh } from '../cluster/mesh/types.ts';
+import type { RunHistory } from '../cluster/store/history/run-history.ts';
 import type { OutputChunk } from '../rest/output-frames.ts';
-import type { RunHistory } from '../store/history/run-history.ts';
 
 const POLL_MS = 200;
 

@@ -1,9 +1,9 @@
 /** The parts of a run filter that need the names of functions and nodes. */
 
 import type { Run } from '../../protocols/schema/run.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
+import { numbered } from '../cluster/state/task-versions.ts';
 import type { RunFilter } from '../rest/backend.ts';
-import type { StateStore } from '../state/state-store.ts';
-import { numbered } from '../state/task-versions.ts';
 
 export function taskMatcher(
   { taskId, function: wanted }: RunFilter,

@@ -4,7 +4,7 @@
 import { type Answer, type ApiFailure, fail, succeed } from '../../protocols/schema/outcome.ts';
 import { isTerminal, type Run } from '../../protocols/schema/run.ts';
 import type { Cancel, Clock } from '../base/lib/ports.ts';
-import type { StateStore } from '../state/state-store.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
 
 type Waiter = (failure: ApiFailure | null) => void;
 

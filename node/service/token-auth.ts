@@ -13,10 +13,10 @@ import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { ApiToken } from '../../protocols/schema/token.ts';
 import { pause } from '../base/lib/pause.ts';
 import type { Clock } from '../base/lib/ports.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
+import { faultOf } from '../cluster/state/tokens.ts';
 import type { Principal, TokenRejection } from '../http/principal.ts';
 import type { RestBackend } from '../rest/backend.ts';
-import type { StateStore } from '../state/state-store.ts';
-import { faultOf } from '../state/tokens.ts';
 
 /**
  * How long to wait for an unknown token to replicate. A token created on another node arrives within a few heartbeats.

@@ -12,7 +12,7 @@ import type { ControlRequest, ControlResponse } from '../../protocols/schema/mes
 import { pause } from '../base/lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../base/lib/ports.ts';
 import { reasonOf } from '../base/net/broker.ts';
-import type { StateStore } from '../state/state-store.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
 import { type CallDependencies, callWithBatch } from './batch-call.ts';
 import type { Assignment, FromHost, SourceAccess, ToHost } from './host.ts';
 import type { CallOutcome } from './types.ts';

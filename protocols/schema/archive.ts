@@ -10,7 +10,7 @@ export const HASH_BYTES = 4;
 /** The default of --keep-runs. The archive also remembers about this many ids of expired runs for each tenant. */
 export const DEFAULT_KEPT_RUNS = 1_000_000;
 
-/** Sorted 32-bit hashes; see `node/state/hash-list.ts`. */
+/** Sorted 32-bit hashes; see `node/cluster/state/hash-list.ts`. */
 export const HashList = bytes(MAX_SEGMENT_RUNS * HASH_BYTES);
 
 export const Segment = Type.Object({

@@ -1,8 +1,8 @@
 /**
  * Detects from run times that a task's behaviour has changed.
  *
- * THIS RULE IS FROZEN. The replicated state records detected changes (`node/state/run-times.ts`), so every node must
- * detect the same changes. This is rule 1, which applies to commands of format 1 (`node/state/commands.ts`). To tune
+ * THIS RULE IS FROZEN. The replicated state records detected changes (`node/cluster/state/run-times.ts`), so every node must
+ * detect the same changes. This is rule 1, which applies to commands of format 1 (`node/cluster/state/commands.ts`). To tune
  * it, add a second rule for the next format. `test/unit/protocols/change.test.ts` pins its results.
  */
 import Type from 'typebox';

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { systemClock, systemRandom } from '../../node/base/os/adapters.ts';
-import { BlobStore } from '../../node/store/blobs/blob-store.ts';
+import { BlobStore } from '../../node/cluster/store/blobs/blob-store.ts';
 import { silentLogger } from '../support/silent-logger.ts';
 
 const mebibytes = Number(process.argv[2] ?? 1024);

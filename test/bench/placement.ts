@@ -9,6 +9,8 @@
 import { writeFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
 import { systemClock } from '../../node/base/os/adapters.ts';
+import { createRun } from '../../node/cluster/state/run-lifecycle.ts';
+import { nameOfFunction } from '../../node/cluster/state/task-versions.ts';
 import { Offers } from '../../node/scheduler/capacity/offer-index.ts';
 import type { DomainOffer } from '../../node/scheduler/capacity/offers.ts';
 import type { Step } from '../../node/scheduler/plan.ts';
@@ -16,8 +18,6 @@ import { ConcurrencyLimits } from '../../node/scheduler/queue/concurrency-limits
 import { FairShare } from '../../node/scheduler/queue/fair-share.ts';
 import { RunQueue } from '../../node/scheduler/queue/run-queue.ts';
 import { Scheduler } from '../../node/scheduler/scheduler.ts';
-import { createRun } from '../../node/state/run-lifecycle.ts';
-import { nameOfFunction } from '../../node/state/task-versions.ts';
 import type { Run } from '../../protocols/schema/run.ts';
 import { type Prng, prng } from '../model/simulation/prng.ts';
 import { specOf } from '../support/builders/entities.ts';

@@ -1,6 +1,6 @@
 /**
  * Lists the code that is mutated, and the unit tests that must catch the mutants. List only tests that use fakes and
- * loopback. Do not list a source that decides which addresses a node may connect to (`node/base/net/`, `node/mesh/`).
+ * loopback. Do not list a source that decides which addresses a node may connect to (`node/base/net/`, `node/cluster/mesh/`).
  */
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -102,7 +102,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   hosts: {
     sources: [
-      'node/state/{,apply/}domains.ts',
+      'node/cluster/state/{,apply/}domains.ts',
       'node/master/functions/{domain-*,url-alias}.ts',
       'node/rest/routes/{domains,tls-check}.ts',
       'node/calls/urls/cookies.ts',
@@ -113,14 +113,14 @@ export const AREAS: Readonly<Record<string, Area>> = {
   bucket: {
     sources: [
       'node/base/lib/semaphore.ts',
-      'node/store/blobs/{blob-cache,bucket,bucket-health,buckets,object-names,pending-outputs,s3-backend}.ts',
+      'node/cluster/store/blobs/{blob-cache,bucket,bucket-health,buckets,object-names,pending-outputs,s3-backend}.ts',
     ],
     // Without its endpoint, the client would connect to AWS.
-    partly: { sources: ['node/store/blobs/s3-client.ts'], mentioning: /^(?!.*(endpoint|region))/is },
+    partly: { sources: ['node/cluster/store/blobs/s3-client.ts'], mentioning: /^(?!.*(endpoint|region))/is },
     tests: ['store/{semaphore,s3-*,blob-migration}'],
   },
   blobs: {
-    sources: ['node/store/blobs/{blob-store,intact-blobs}.ts'],
+    sources: ['node/cluster/store/blobs/{blob-store,intact-blobs}.ts'],
     tests: ['store/{blob-store,blob-store-disk,intact-blobs}'],
   },
   locks: {
@@ -199,7 +199,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'cli/projects/!(intrinsics|references|output-directory|patterns).ts',
       'node/master/projects/*.ts',
-      'node/state/{,apply/}projects.ts',
+      'node/cluster/state/{,apply/}projects.ts',
     ],
     tests: ['projects/*', 'state/projects'],
   },
@@ -220,12 +220,12 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/http/tenancy.ts',
       'node/master/access/tenant-service.ts',
-      'node/state/{,apply/}tenants.ts',
+      'node/cluster/state/{,apply/}tenants.ts',
     ],
     partly: {
       sources: [
         'node/master/access/*.ts',
-        'node/state/**/*.ts',
+        'node/cluster/state/**/*.ts',
         'node/service/{cluster-view,events/event-log}.ts',
       ],
       mentioning: /tenant/i,
@@ -301,7 +301,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   revisions: {
     sources: [
-      'node/state/revisions.ts',
+      'node/cluster/state/revisions.ts',
       'node/master/functions/deploy-{revision,layers}.ts',
       'node/runtimes/{python/shadowed,javascript/legacy}.ts',
       'protocols/schema/runtime-revision.ts',
@@ -323,7 +323,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/images/!(image-worker|registry-http|registry-proxy).ts',
       'node/master/functions/image-keeper.ts',
-      'node/recovery/missing-images.ts',
+      'node/cluster/recovery/missing-images.ts',
     ],
     tests: ['images/*'],
   },

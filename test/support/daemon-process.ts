@@ -222,8 +222,8 @@ export class DaemonProcess {
   /** Inspects the node over the mesh. It authenticates with the node's own key, as a local `fsched inspect` does. */
   async inspect(): Promise<Inspection> {
     // Loading libp2p is most of a test process's start-up time, and few tests need it.
-    const { loadCredential } = await import('../../node/mesh/key-file.ts');
-    const { inspectPeer } = await import('../../node/mesh/unauthenticated-requests.ts');
+    const { loadCredential } = await import('../../node/cluster/mesh/key-file.ts');
+    const { inspectPeer } = await import('../../node/cluster/mesh/unauthenticated-requests.ts');
     const key = await loadCredential(join(this.dataDir, 'peer-key'));
     assert.ok(key);
     const outcome = await inspectPeer(this.meshTarget, key);

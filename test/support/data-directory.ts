@@ -3,10 +3,10 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { encode as encodeCbor } from 'cborg';
-import type { Configuration, Entry } from '../../node/consensus/types.ts';
-import { loadKey } from '../../node/mesh/key-file.ts';
-import { encodeCommand } from '../../node/state/commands.ts';
-import { openLevelLogStore } from '../../node/store/level-log-store.ts';
+import type { Configuration, Entry } from '../../node/cluster/consensus/types.ts';
+import { loadKey } from '../../node/cluster/mesh/key-file.ts';
+import { encodeCommand } from '../../node/cluster/state/commands.ts';
+import { openLevelLogStore } from '../../node/cluster/store/level-log-store.ts';
 import type { Command } from '../../protocols/schema/command.ts';
 
 /** Creates the key in `dataDir` if necessary, and returns the peer id of a node that starts there. */

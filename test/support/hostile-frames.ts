@@ -1,6 +1,6 @@
 /** Hostile consensus frames, of every type that could change a node's state if the node trusted the sender. */
-import type { Message } from '../../node/consensus/messages.ts';
-import type { Entry } from '../../node/consensus/types.ts';
+import type { Message } from '../../node/cluster/consensus/messages.ts';
+import type { Entry } from '../../node/cluster/consensus/types.ts';
 
 const forged = (term: number, index: number): Entry => ({
   kind: 'command',

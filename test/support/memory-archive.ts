@@ -3,10 +3,10 @@ import { hash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { encodeCommand } from '../../node/cluster/state/commands.ts';
+import type { StateStore } from '../../node/cluster/state/state-store.ts';
+import { RunHistory } from '../../node/cluster/store/history/run-history.ts';
 import { ArchiveWriter } from '../../node/master/archive/writer.ts';
-import { encodeCommand } from '../../node/state/commands.ts';
-import type { StateStore } from '../../node/state/state-store.ts';
-import { RunHistory } from '../../node/store/history/run-history.ts';
 import type { Command } from '../../protocols/schema/command.ts';
 import { type Answer, succeed } from '../../protocols/schema/outcome.ts';
 

@@ -1,6 +1,6 @@
 /** An object store in memory, with the faults of a real one. */
 import { readFile } from 'node:fs/promises';
-import type { ObjectStore, UnfinishedUpload } from '../../node/store/blobs/object-store.ts';
+import type { ObjectStore, UnfinishedUpload } from '../../node/cluster/store/blobs/object-store.ts';
 
 export class MemoryBucket implements ObjectStore {
   readonly objects = new Map<string, Uint8Array>();

@@ -1,6 +1,6 @@
 /** A `LogStore` in memory for tests and the simulator. It can lose what isn't synced, as a crash would. */
 
-import { ORIGIN } from '../../node/consensus/configuration.ts';
+import { ORIGIN } from '../../node/cluster/consensus/configuration.ts';
 import {
   INITIAL_HARD_STATE,
   type LogStart,
@@ -9,9 +9,9 @@ import {
   type LogWrite,
   type Snapshot,
   type StoredLog,
-} from '../../node/consensus/log-store.ts';
-import type { LostLog } from '../../node/consensus/lost-log.ts';
-import type { Entry, HardState } from '../../node/consensus/types.ts';
+} from '../../node/cluster/consensus/log-store.ts';
+import type { LostLog } from '../../node/cluster/consensus/lost-log.ts';
+import type { Entry, HardState } from '../../node/cluster/consensus/types.ts';
 
 /** The durable state, which survives a crash. */
 export class MemoryDisk {

@@ -1,10 +1,10 @@
 /** A `BlobSync` that uses only the embedded blob store, without an S3 bucket. */
-import { BlobSync, type BlobSyncDependencies } from '../../node/store/blobs/blob-sync.ts';
+import { BlobSync, type BlobSyncDependencies } from '../../node/cluster/store/blobs/blob-sync.ts';
 import {
   QuorumBackend,
   type QuorumBackendDependencies,
   type QuorumBackendOptions,
-} from '../../node/store/blobs/quorum-backend.ts';
+} from '../../node/cluster/store/blobs/quorum-backend.ts';
 
 type Dependencies = Omit<BlobSyncDependencies, 'blobStore' | 'quorum' | 'buckets' | 'held'> & {
   readonly blobStore: BlobSyncDependencies['blobStore'] & QuorumBackendDependencies['blobStore'];

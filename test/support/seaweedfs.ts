@@ -5,7 +5,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
-import { connectS3, type ObjectStore } from '../../node/store/blobs/object-store.ts';
+import { connectS3, type ObjectStore } from '../../node/cluster/store/blobs/object-store.ts';
 import { condaPrefix } from './conda.ts';
 import { eventually } from './eventually.ts';
 import { ownPort } from './own-port.ts';

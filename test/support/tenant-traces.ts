@@ -1,7 +1,7 @@
 /** Fills a tenant with recognizable data on real daemons, and searches every readable route for that data. */
 import assert from 'node:assert/strict';
-import { readBackup } from '../../node/recovery/backup-file.ts';
-import type { StateStore } from '../../node/state/state-store.ts';
+import { readBackup } from '../../node/cluster/recovery/backup-file.ts';
+import type { StateStore } from '../../node/cluster/state/state-store.ts';
 import { SCOPE_OF } from '../unit/rest/routes.ts';
 import type { DaemonProcess } from './daemon-process.ts';
 import { eventually } from './eventually.ts';

@@ -5,7 +5,7 @@ import type { LinkKind, LinkPass } from '../../../protocols/schema/call-link.ts'
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { PeerView } from '../../../protocols/schema/views.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { Mesh } from '../../mesh/types.ts';
+import type { Mesh } from '../../cluster/mesh/types.ts';
 
 /** A member has at most 16 gateways by default, each with two links. */
 export const MAX_UNUSED_PASSES = 64;

@@ -1,8 +1,8 @@
 /** A cluster's first join token, which is stored in a file on the founding node. */
 import type { JoinToken } from '../../../protocols/schema/token.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
 export interface FoundingTokenOptions {

@@ -8,7 +8,7 @@ import {
 } from '../../../protocols/schema/registry-login.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import { ownerOfLogin } from '../../base/secrets/sealing.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { type SecretService, STALE_KEY } from './secret-service.ts';

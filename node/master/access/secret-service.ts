@@ -10,10 +10,10 @@ import { KEY_BYTES, type SealedSecret, type Secret } from '../../../protocols/sc
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import type { KeyRing } from '../../base/secrets/key-ring.ts';
 import { keyIdOf, type Owner, open, ownerOfLogin, seal } from '../../base/secrets/sealing.ts';
-import type { Configuration, NodeId } from '../../consensus/types.ts';
-import type { Mesh } from '../../mesh/types.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import { storeOnMajority } from '../../store/majority.ts';
+import type { Configuration, NodeId } from '../../cluster/consensus/types.ts';
+import type { Mesh } from '../../cluster/mesh/types.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { storeOnMajority } from '../../cluster/store/majority.ts';
 import type { Propose } from '../propose.ts';
 
 /** The interval at which a failed rotation or resealing is retried. */

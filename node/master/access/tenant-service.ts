@@ -10,9 +10,9 @@ import {
   tenantOf,
 } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import { dayOf, incarnationOf } from '../../state/tenants.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { dayOf, incarnationOf } from '../../cluster/state/tenants.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { storedBytes } from '../files/storage-quota.ts';
 import { type Propose, unavailable } from '../propose.ts';

@@ -7,10 +7,10 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import type { ApiToken, JoinToken, TokenId, TokenState } from '../../../protocols/schema/token.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import { newToken } from '../../base/os/new-token.ts';
-import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import { faultOf } from '../../state/tokens.ts';
-import type { TokenFault } from '../../state/types.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { faultOf } from '../../cluster/state/tokens.ts';
+import type { TokenFault } from '../../cluster/state/types.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { TokenRequest } from '../requests.ts';

@@ -2,9 +2,9 @@
 import { MAX_SEGMENT_RUNS, runCount, type Segment } from '../../../protocols/schema/archive.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import { unconfirmedUntilMs } from '../../state/releases.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import { memoryBytes, sumOf } from '../../store/history/segment.ts';
+import { unconfirmedUntilMs } from '../../cluster/state/releases.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { memoryBytes, sumOf } from '../../cluster/store/history/segment.ts';
 
 /** The size limit of an archive segment. It bounds the time for which parsing a segment blocks the event loop. */
 const MAX_SEGMENT_BYTES = 2 * 1024 ** 2;

@@ -10,12 +10,12 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import { type Run, type RunSpec, runsBefore } from '../../../protocols/schema/run.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { Mutex } from '../../base/lib/mutex.ts';
-import { revisionsOf, withoutFiles } from '../../state/archive.ts';
-import { hasHash, hashOf } from '../../state/hash-list.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import { asUnavailable, expiredRun } from '../../store/history/lookup.ts';
-import type { RunHistory } from '../../store/history/run-history.ts';
-import { describeSegment, encodeSegment } from '../../store/history/segment.ts';
+import { revisionsOf, withoutFiles } from '../../cluster/state/archive.ts';
+import { hasHash, hashOf } from '../../cluster/state/hash-list.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { asUnavailable, expiredRun } from '../../cluster/store/history/lookup.ts';
+import type { RunHistory } from '../../cluster/store/history/run-history.ts';
+import { describeSegment, encodeSegment } from '../../cluster/store/history/segment.ts';
 import type { InputRequest } from '../files/run-inputs.ts';
 import { type Propose, unavailable } from '../propose.ts';
 

@@ -2,9 +2,9 @@
 import type { ArraySpec } from '../../../protocols/schema/array.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
-import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
-import type { ArrayView } from '../../state/array-view.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
+import type { ArrayView } from '../../cluster/state/array-view.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import type { Propose } from '../propose.ts';
 import type { SubmitRequest } from '../requests.ts';

@@ -5,7 +5,7 @@
 import type { ApiFailure } from '../../../protocols/schema/outcome.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
-import { type ArrayView, parametersOf, runIdOf, stateOf } from '../../state/array-view.ts';
+import { type ArrayView, parametersOf, runIdOf, stateOf } from '../../cluster/state/array-view.ts';
 import { type ArrayDependencies, isPastDeadline, submissionOf } from './context.ts';
 import { expiresAtMs, releasable } from './limits.ts';
 

@@ -14,7 +14,7 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import { Mutex } from '../../base/lib/mutex.ts';
 import { pause } from '../../base/lib/pause.ts';
-import { type ArrayView, bytesOf, rangeItem, specBytes } from '../../state/array-view.ts';
+import { type ArrayView, bytesOf, rangeItem, specBytes } from '../../cluster/state/array-view.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
 import { isTenant, unknownTenant } from '../access/tenant-service.ts';
 import { requireFeature } from '../cluster/feature-level.ts';

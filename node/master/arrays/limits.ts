@@ -1,7 +1,7 @@
 /** How long arrays are kept, how much a tenant may store, and how much of the queue an array may fill. Pure. */
 import type { ItemState } from '../../../protocols/schema/array.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { type ArrayView, isActive, isFinished, specBytes } from '../../state/array-view.ts';
+import { type ArrayView, isActive, isFinished, specBytes } from '../../cluster/state/array-view.ts';
 
 const HOUR_MS = 3_600_000;
 const KEEP_FINISHED_MS = 7 * 24 * HOUR_MS;

@@ -1,7 +1,7 @@
 /** Requests that change an array. */
 import { MAX_ARRAY_RETRIES } from '../../../protocols/schema/array.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { type ArrayView, isFinished } from '../../state/array-view.ts';
+import { type ArrayView, isFinished } from '../../cluster/state/array-view.ts';
 import { resolveFunction } from '../names.ts';
 import { unavailable } from '../propose.ts';
 import { type ArrayDependencies, arrayReference, findArray, isPastDeadline } from './context.ts';

@@ -5,10 +5,10 @@
  */
 
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
-import { memberToPlan, planMembership } from '../../consensus/membership.ts';
-import type { Consensus, ConsensusStatus, NodeId } from '../../consensus/types.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import type { ApplyResult } from '../../state/types.ts';
+import { memberToPlan, planMembership } from '../../cluster/consensus/membership.ts';
+import type { Consensus, ConsensusStatus, NodeId } from '../../cluster/consensus/types.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { ApplyResult } from '../../cluster/state/types.ts';
 
 const PERIOD_MS = 250;
 /** How long a removed node stays in the Raft configuration: a few heartbeats. */

@@ -11,10 +11,10 @@ import {
 } from '../../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
-import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
-import { silenceMs } from '../../membership/pace.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
+import { silenceMs } from '../../cluster/membership/pace.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
 const PERIOD_MS = 250;

@@ -19,10 +19,10 @@ import type { TokenId } from '../../../protocols/schema/token.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { isTokenFault, TOKEN_ADVICE } from '../../base/lib/token-advice.ts';
 import { isDialable } from '../../base/net/addresses.ts';
-import type { NodeId } from '../../consensus/types.ts';
-import { TokenBucket } from '../../mesh/token-bucket.ts';
-import type { Mesh } from '../../mesh/types.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import { TokenBucket } from '../../cluster/mesh/token-bucket.ts';
+import type { Mesh } from '../../cluster/mesh/types.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type Propose, unavailable } from '../propose.ts';
 
 export interface JoinHandlerDependencies {

@@ -6,11 +6,11 @@ import type { Member } from '../../../protocols/schema/member.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
-import { chooseSuccessor } from '../../consensus/transfer.ts';
-import type { Consensus, ConsensusStatus, NodeId } from '../../consensus/types.ts';
-import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import type { ApplyResult } from '../../state/types.ts';
+import { chooseSuccessor } from '../../cluster/consensus/transfer.ts';
+import type { Consensus, ConsensusStatus, NodeId } from '../../cluster/consensus/types.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { ApplyResult } from '../../cluster/state/types.ts';
 
 const PERIOD_MS = 250;
 /** Failed transfers back off, because writes are blocked while a transfer is in progress. */

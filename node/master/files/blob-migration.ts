@@ -4,8 +4,8 @@
  */
 import pMap from 'p-map';
 import type { Logger } from '../../base/lib/ports.ts';
-import type { BlobBackend } from '../../store/blobs/backend.ts';
-import type { BlobSync } from '../../store/blobs/blob-sync.ts';
+import type { BlobBackend } from '../../cluster/store/blobs/backend.ts';
+import type { BlobSync } from '../../cluster/store/blobs/blob-sync.ts';
 
 const CONCURRENCY = 4;
 /** A migration pass ends after this many failures in a row, so that an outage does not cost one attempt per blob. */

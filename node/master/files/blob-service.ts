@@ -9,12 +9,12 @@ import {
 } from '../../../protocols/schema/blob-storage.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import { type BlobBackend, UNREFERENCED_MS } from '../../store/blobs/backend.ts';
-import type { BlobStore } from '../../store/blobs/blob-store.ts';
-import type { BlobSync } from '../../store/blobs/blob-sync.ts';
-import type { BucketOptions } from '../../store/blobs/buckets.ts';
-import { S3Backend } from '../../store/blobs/s3-backend.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { type BlobBackend, UNREFERENCED_MS } from '../../cluster/store/blobs/backend.ts';
+import type { BlobStore } from '../../cluster/store/blobs/blob-store.ts';
+import type { BlobSync } from '../../cluster/store/blobs/blob-sync.ts';
+import type { BucketOptions } from '../../cluster/store/blobs/buckets.ts';
+import { S3Backend } from '../../cluster/store/blobs/s3-backend.ts';
 import { BlobMigration, type MigrationProgress } from './blob-migration.ts';
 import { StoreSelector, type StoreSelectorDependencies } from './store-selector.ts';
 

@@ -4,9 +4,9 @@ import { type BlobRef, type StoredFile, UPLOAD_RETENTION_MS } from '../../../pro
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { isWithin, lineageOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
-import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import type { RunHistory } from '../../store/history/run-history.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import { isTenant, unknownTenant, watchDeletion } from '../access/tenant-service.ts';
 import type { ArchiveWriter } from '../archive/writer.ts';
 import { requireFeature } from '../cluster/feature-level.ts';

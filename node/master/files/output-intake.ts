@@ -11,10 +11,10 @@ import { type Answer, fail, type Outcome, succeed } from '../../../protocols/sch
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
-import type { Mesh } from '../../mesh/types.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import { UNREFERENCED_MS } from '../../store/blobs/backend.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import type { Mesh } from '../../cluster/mesh/types.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { UNREFERENCED_MS } from '../../cluster/store/blobs/backend.ts';
 import type { FileService, FileServiceOptions } from './file-service.ts';
 import { isBelow } from './run-inputs.ts';
 

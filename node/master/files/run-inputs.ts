@@ -11,7 +11,7 @@ import {
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { isTerminal, outputFiles } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 
 type ParentOutput = Exclude<RunInput, RunFile>;
 export type InputRequest = Omit<RunFile, 'size'> | ParentOutput;

@@ -1,8 +1,8 @@
 /** What a tenant stores, and whether more fits into its quota. Pure. */
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { dependencyBlobs, retainedFiles } from '../../state/blobs.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import { dependencyBlobs, retainedFiles } from '../../cluster/state/blobs.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 
 export type StorageState = Pick<StateStore, 'tasks' | 'runs' | 'files' | 'tenants' | 'archive'>;
 

@@ -15,9 +15,9 @@ import {
 } from '../../../protocols/schema/blob-storage.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
-import type { Configuration, NodeId } from '../../consensus/types.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import type { BucketOptions, Buckets } from '../../store/blobs/buckets.ts';
+import type { Configuration, NodeId } from '../../cluster/consensus/types.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { BucketOptions, Buckets } from '../../cluster/store/blobs/buckets.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { type Propose, unavailable } from '../propose.ts';
 

@@ -13,7 +13,7 @@ import {
 import { isHostLabel } from '../../../protocols/schema/function-url.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import type { LoadOptions } from '../instances/version-loader.ts';
 import { unknownName } from '../names.ts';

@@ -5,7 +5,7 @@
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import type { BenchmarkRequest } from '../requests.ts';
 import { prepareCall } from './function-call.ts';

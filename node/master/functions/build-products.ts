@@ -8,7 +8,7 @@ import type { BlobRef, StoredFile } from '../../../protocols/schema/files.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
 type Owner = Pick<Task, 'name' | 'tenant'>;

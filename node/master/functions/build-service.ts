@@ -19,7 +19,7 @@ import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { logTail, readOutput } from '../runs/run-log-tail.ts';
 import { findProduct, hashOf, type ProductStore, retainProduct } from './build-products.ts';
 import { warningsIn } from './build-warnings.ts';

@@ -4,7 +4,7 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type Propose, unavailable } from '../propose.ts';
 
 /**

@@ -7,9 +7,9 @@ import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/
 import type { Task } from '../../../protocols/schema/task.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { Mutex } from '../../base/lib/mutex.ts';
-import { dependencyBlobs } from '../../state/blobs.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import { type FunctionKey, keyOfFunction, withEnvironment } from '../../state/task-versions.ts';
+import { dependencyBlobs } from '../../cluster/state/blobs.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { type FunctionKey, keyOfFunction, withEnvironment } from '../../cluster/state/task-versions.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
 import { overQuota } from '../files/storage-quota.ts';
 import { carryProfiles } from '../profiling/carry-over.ts';

@@ -20,6 +20,7 @@ import {
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { findProgram } from '../../images/image-root.ts';
 import type { Images } from '../../images/image-store.ts';
 import {
@@ -29,7 +30,6 @@ import {
   OWN_ARCHITECTURE,
   searchPathOf,
 } from '../../images/start.ts';
-import type { StateStore } from '../../state/state-store.ts';
 import { splitCommand } from '../../worker/command.ts';
 import { type LoginReader, openLogin } from '../access/registry-login-service.ts';
 import { unknownTenant, watchDeletion } from '../access/tenant-service.ts';

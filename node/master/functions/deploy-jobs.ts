@@ -7,8 +7,8 @@ import { createHash } from 'node:crypto';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import { incarnationOf } from '../../state/tenants.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { incarnationOf } from '../../cluster/state/tenants.ts';
 import type { CommandRun, DeployProgress, OnProgress } from './deploy-types.ts';
 
 const RETAIN_MS = 600_000;

@@ -3,7 +3,7 @@ import { supports } from '../../../protocols/schema/features.ts';
 import { isServer } from '../../../protocols/schema/function.ts';
 import { defaultRevision, hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { VersionRequest } from './deploy-types.ts';
 
 type Versions = Pick<StateStore, 'featureLevel' | 'task' | 'taskNamed'>;

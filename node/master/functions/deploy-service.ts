@@ -10,7 +10,7 @@ import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { KeyedMutex } from '../../base/lib/mutex.ts';
-import { type FunctionKey, keyOfFunction } from '../../state/task-versions.ts';
+import { type FunctionKey, keyOfFunction } from '../../cluster/state/task-versions.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
 import { unknownTenant, watchDeletion } from '../access/tenant-service.ts';
 import { requireFeature } from '../cluster/feature-level.ts';

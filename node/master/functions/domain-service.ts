@@ -8,7 +8,7 @@ import {
 } from '../../../protocols/schema/domain.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { isTenant, unknownTenant } from '../access/tenant-service.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { resolveFunction, unknownName } from '../names.ts';

@@ -6,7 +6,7 @@
 import { hostLabelOf, referenceOf, urlAccessOf } from '../../../protocols/schema/alias.ts';
 import type { Domain } from '../../../protocols/schema/domain.ts';
 import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { HostState } from './host-names.ts';
 
 export type DomainState = HostState & Pick<StateStore, 'domains' | 'aliasNamed'>;

@@ -6,7 +6,7 @@ import { type Answer, fail, type Outcome, succeed } from '../../../protocols/sch
 import { type RunSpec, runsBefore } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { admitInputs, type InputRequest, isBelow, stageInputs } from '../files/run-inputs.ts';
 import { expandTemplate, parseTemplate } from './argument-template.ts';
 import { sizeCall } from './input-size.ts';

@@ -3,7 +3,7 @@
 import { hostLabelOf, referenceOf } from '../../../protocols/schema/alias.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 
 export type HostState = Pick<StateStore, 'routeSets' | 'taskNamed' | 'aliases' | 'lambdaResources'>;
 

@@ -10,7 +10,7 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { platformOn, requirementOf } from '../../base/lib/interpreter-choice.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { fitsSystem } from '../../base/lib/system-platform.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 import type { BuildService } from './build-service.ts';
 

@@ -6,8 +6,8 @@
 import type { FunctionLoad, LoadReport, Shortage } from '../../../protocols/schema/instance.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
-import { changesFunctions } from '../../state/references.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import { changesFunctions } from '../../cluster/state/references.ts';
 import { isTenant } from '../access/tenant-service.ts';
 import type { FunctionScalerDependencies } from './function-budget.ts';
 import { type Contention, FunctionScaler } from './function-scaler.ts';

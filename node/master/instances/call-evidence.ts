@@ -5,9 +5,9 @@ import { supports } from '../../../protocols/schema/features.ts';
 import type { FunctionUse } from '../../../protocols/schema/instance.ts';
 import type { RunTime } from '../../../protocols/schema/run.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
-import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { predictedSize } from '../functions/input-size.ts';
 import type { Propose } from '../propose.ts';
 

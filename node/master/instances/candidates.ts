@@ -5,7 +5,7 @@
 import { type FunctionUse, type Instance, processesOf } from '../../../protocols/schema/instance.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import type { NodeId } from '../../consensus/types.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
 import { type DomainOffer, keyOf } from '../../scheduler/capacity/offers.ts';
 import { sumProcesses } from '../../worker/functions/budget.ts';
 import { usefulProcesses } from '../../worker/functions/local-scaling.ts';

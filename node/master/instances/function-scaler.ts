@@ -12,7 +12,7 @@ import {
 } from '../../../protocols/schema/instance.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { NodeId } from '../../consensus/types.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { Policy } from '../../invoke/policy.ts';
 import { bestCandidate, blockSize, budgetFor, nextBlock } from './block-placement.ts';
 import { heldByNode, type NodeCandidate } from './candidates.ts';

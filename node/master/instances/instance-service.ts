@@ -6,7 +6,7 @@ import { supports } from '../../../protocols/schema/features.ts';
 import type { FunctionUse, Instance } from '../../../protocols/schema/instance.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { Cancel, Logger } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
 import { UsageBatch } from '../../invoke/usage-batch.ts';
 import { isTenant } from '../access/tenant-service.ts';
 import type { Dispatcher } from '../runs/dispatcher.ts';

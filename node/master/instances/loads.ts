@@ -1,6 +1,6 @@
 /** The latest reports of all nodes: the load of each function version, and the work of each node. Pure. */
 import type { FunctionLoad, FunctionUse, LoadReport } from '../../../protocols/schema/instance.ts';
-import type { NodeId } from '../../consensus/types.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
 import { TICK_MS } from '../../invoke/policy.ts';
 import type { NodeLoad } from './imbalance.ts';
 

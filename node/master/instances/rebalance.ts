@@ -1,5 +1,5 @@
 /** Relieves busy nodes: it spreads the functions that compute most there, until no node is clearly less busy. */
-import type { NodeId } from '../../consensus/types.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
 import { lowest } from './block-placement.ts';
 import type { FunctionSpreader } from './function-spreader.ts';
 import { isClearlyBusier } from './imbalance.ts';

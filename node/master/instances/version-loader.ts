@@ -6,8 +6,8 @@ import type { HandlerException } from '../../../protocols/schema/function.ts';
 import type { PreloadStatus } from '../../../protocols/schema/preload.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
-import type { Mesh } from '../../mesh/types.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { Autoscaler } from './autoscaler.ts';
 import type { FunctionScaler } from './function-scaler.ts';
 

@@ -6,7 +6,7 @@
 
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
 import { conditions } from '../cluster/feature-level.ts';
 import type { WriteVersions } from '../functions/deploy-types.ts';

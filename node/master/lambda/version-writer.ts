@@ -4,7 +4,7 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { conditions } from '../cluster/feature-level.ts';
 import type { FileService } from '../files/file-service.ts';
 import type { DeployService } from '../functions/deploy-service.ts';

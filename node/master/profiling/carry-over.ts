@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { configOf, SETTINGS } from '../../../protocols/schema/function-config.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
 type Draft = Omit<Task, 'id'>;

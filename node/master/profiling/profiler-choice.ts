@@ -3,7 +3,7 @@
 import { isServer } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { PROFILERS, type ProfilerName, type Task } from '../../../protocols/schema/task.ts';
-import type { NodeId } from '../../consensus/types.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
 import { TRAITS } from '../../llc/profiler-traits.ts';
 import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
 import { splitCommand } from '../../worker/command.ts';

@@ -1,7 +1,7 @@
 /** Chooses the task and input size to profile in the background. Pure. */
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Profile } from '../../../protocols/schema/task.ts';
-import { hasParameters } from '../../state/inputs.ts';
+import { hasParameters } from '../../cluster/state/inputs.ts';
 import { compilesAtRunTime, MAX_AUTO_SIMULATION_S } from './profiler-choice.ts';
 
 /** The model extrapolates well from a measured size to sizes within this factor. */

@@ -6,8 +6,8 @@ import { type ApiFailure, fail, type Outcome, succeed } from '../../../protocols
 import type { Measurement, Run, RunResult } from '../../../protocols/schema/run.ts';
 import { median } from '../../../protocols/schema/statistics.ts';
 import type { Measure, ProfilePoint } from '../../../protocols/schema/task.ts';
+import { pagesOf } from '../../cluster/state/run-times.ts';
 import { TRAITS } from '../../llc/profiler-traits.ts';
-import { pagesOf } from '../../state/run-times.ts';
 
 /** The exit status after SIGILL, also of a shell whose command received the signal. */
 const SIGILL_STATUS = 128 + 4;

@@ -11,8 +11,8 @@ import { calleesOf, newestFeatureOf } from '../../../protocols/schema/route-set.
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
-import { encodeCommand } from '../../state/commands.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import { encodeCommand } from '../../cluster/state/commands.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import type { DeployService } from '../functions/deploy-service.ts';
 import type { OnProgress, Prepared } from '../functions/deploy-types.ts';

@@ -1,7 +1,7 @@
 /** The event sources of a project. They have no credentials of their own, and use those of their functions. Pure. */
 import { isDeepStrictEqual } from 'node:util';
 import { type EventSource, MAX_EVENT_SOURCES } from '../../../protocols/schema/event-source.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { ProjectRequest } from './types.ts';
 
 type Tables = Pick<StateStore, 'eventSources' | 'triggers'>;

@@ -1,6 +1,6 @@
 /** Queue limits: whether another run may wait, for the cluster and for its tenant. */
 import { lineageOf } from '../../../protocols/schema/tenant.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 
 /**
  * A tenant may fill this share of the queue space that other tenants leave free, so the next tenant always finds space

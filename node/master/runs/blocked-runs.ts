@@ -6,7 +6,7 @@ import { isTerminal, MAX_ATTEMPT_ERROR, type Run, runsBefore } from '../../../pr
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { Heap, type HeapItem } from '../../base/lib/heap.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
 export interface BlockedRunsDependencies {

@@ -1,8 +1,8 @@
 /** Sizes runs that need less than one CPU. */
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import { reservedCpus } from '../../cluster/state/cpus.ts';
 import type { Demand } from '../../scheduler/demand.ts';
-import { reservedCpus } from '../../state/cpus.ts';
 
 /**
  * Divides a handler's CPUs among the runs that share its process. A run with less than one CPU then goes to the shared

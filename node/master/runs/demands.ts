@@ -6,7 +6,8 @@ import { MAX_WAYS } from '../../../protocols/schema/fields.ts';
 import { type Instance, processesOf } from '../../../protocols/schema/instance.ts';
 import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import type { Placement } from '../../cluster/state/allocated-ways.ts';
 import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
 import type { PendingPlacements } from '../../scheduler/capacity/pending-placements.ts';
 import type { Demand } from '../../scheduler/demand.ts';
@@ -16,7 +17,6 @@ import type { FairShare } from '../../scheduler/queue/fair-share.ts';
 import type { RunQueue } from '../../scheduler/queue/run-queue.ts';
 import type { Scheduler } from '../../scheduler/scheduler.ts';
 import type { Reserved } from '../../scheduler/types.ts';
-import type { Placement } from '../../state/allocated-ways.ts';
 
 export interface DemandsDependencies extends AwaitedWaysDependencies {
   readonly scheduler: Scheduler;

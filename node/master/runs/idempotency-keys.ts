@@ -4,9 +4,9 @@ import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { parseOccurrenceKey } from '../../../protocols/schema/schedule.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import { asUnavailable } from '../../store/history/lookup.ts';
-import type { RunHistory } from '../../store/history/run-history.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { asUnavailable } from '../../cluster/store/history/lookup.ts';
+import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 
 export interface KeyScope {
   /** The tenant that is hashed into the key. If null, the key is stored as the client sent it. */

@@ -7,13 +7,13 @@
 import { supports } from '../../../protocols/schema/features.ts';
 import type { FunctionUse } from '../../../protocols/schema/instance.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import { type Allocated, NOTHING_ALLOCATED, type Placement } from '../../cluster/state/allocated-ways.ts';
+import { reservedCpus, roundCpus } from '../../cluster/state/cpus.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { keyOf } from '../../scheduler/capacity/offers.ts';
 import { type Demand, isBestEffort, type MeasuredNeed } from '../../scheduler/demand.ts';
 import type { Measurements } from '../../scheduler/types.ts';
-import { type Allocated, NOTHING_ALLOCATED, type Placement } from '../../state/allocated-ways.ts';
-import { reservedCpus, roundCpus } from '../../state/cpus.ts';
-import type { StateStore } from '../../state/state-store.ts';
 import { usesResidentProcess } from './cpu-share.ts';
 
 /**

@@ -10,7 +10,9 @@
 import { supports } from '../../../protocols/schema/features.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import type { Placement } from '../../cluster/state/allocated-ways.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { minimumWays } from '../../scheduler/capacity/offers.ts';
 import { Tally } from '../../scheduler/capacity/tally.ts';
 import { type Demand, demandOf, isBestEffort } from '../../scheduler/demand.ts';
@@ -18,8 +20,6 @@ import type { Queue } from '../../scheduler/plan.ts';
 import type { Scheduler } from '../../scheduler/scheduler.ts';
 import { constraintKey } from '../../scheduler/stack.ts';
 import type { Measurements, Reserved } from '../../scheduler/types.ts';
-import type { Placement } from '../../state/allocated-ways.ts';
-import type { StateStore } from '../../state/state-store.ts';
 import type { Demands } from './demands.ts';
 
 /**

@@ -7,11 +7,11 @@
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import { isPlaced, type Run } from '../../../protocols/schema/run.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
-import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
-import type { Mesh } from '../../mesh/types.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
+import type { Mesh } from '../../cluster/mesh/types.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { culpritOf, startedShortlyBefore } from '../../scheduler/filters/poison-runs.ts';
-import type { StateStore } from '../../state/state-store.ts';
 import type { Dispatcher } from './dispatcher.ts';
 
 const PERIOD_MS = 1_000;

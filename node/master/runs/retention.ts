@@ -5,7 +5,7 @@
 import { supports } from '../../../protocols/schema/features.ts';
 import { isTerminal, MAX_KEPT_RUNS } from '../../../protocols/schema/run.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
 const PERIOD_MS = 10_000;

@@ -4,7 +4,7 @@ import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { hasParameters, hasSecrets } from '../../state/inputs.ts';
+import { hasParameters, hasSecrets } from '../../cluster/state/inputs.ts';
 import { type CallRequest, outputsOf } from '../functions/function-call.ts';
 import { sizeCall } from '../functions/input-size.ts';
 import type { RunRequest } from '../requests.ts';

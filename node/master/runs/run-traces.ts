@@ -2,7 +2,7 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { Span, Tracing } from '../../base/tracing/tracing.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 
 export interface RunTracesDependencies {
   readonly stateStore: Pick<StateStore, 'onApplied' | 'run' | 'task'>;

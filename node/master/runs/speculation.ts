@@ -6,9 +6,9 @@
 
 import { isPlaced, isTerminal, type Run } from '../../../protocols/schema/run.ts';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
+import { createRun } from '../../cluster/state/run-lifecycle.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { MUCH_LONGER, usualSeconds } from '../../scheduler/scores/expected-duration.ts';
-import { createRun } from '../../state/run-lifecycle.ts';
-import type { StateStore } from '../../state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import type { SchedulingLoop } from './scheduling-loop.ts';
 

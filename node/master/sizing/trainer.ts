@@ -12,8 +12,8 @@ import type { WritableBlobStore } from '../../../protocols/blob/index.ts';
 import type { DroppedModel, LearnedFrom, ModelScore } from '../../../protocols/schema/model.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 import { cachePoints, isTimeToTrain, TRAINING_RULE, type TrainingRule } from './training-plan.ts';
 

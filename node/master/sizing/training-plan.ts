@@ -3,7 +3,7 @@
 import { seesCache } from '../../../predictor/types.ts';
 import type { LearnedFrom } from '../../../protocols/schema/model.ts';
 import type { Profile } from '../../../protocols/schema/task.ts';
-import type { RunTimes } from '../../state/types.ts';
+import type { RunTimes } from '../../cluster/state/types.ts';
 
 export interface TrainingRule {
   /** Train when this many more tasks have cache curves than at the last training. @default 4 */

@@ -6,7 +6,7 @@ import type { ConsumerOrder, ConsumerReport, EventSource } from '../../../protoc
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { resolveFunction } from '../names.ts';
 import { type CredentialDependencies, credentialsOf, toSecrets } from './credentials.ts';
 import { concurrencyOf, type Placement, place, placedOn } from './placement.ts';

@@ -2,7 +2,7 @@
 import { CREDENTIALS, type EventSource, kindOf } from '../../../protocols/schema/event-source.ts';
 import { type Secret, variableOf } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
 
 export interface CredentialDependencies {

@@ -9,7 +9,7 @@ import { isTerminal } from '../../../protocols/schema/run.ts';
 import { occurrenceKey, type Schedule, type ScheduleState } from '../../../protocols/schema/schedule.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { scheduledEvent } from '../../base/lib/scheduled-event.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 import type { RunService } from '../runs/run-service.ts';
 import { dueStep } from './due-times.ts';

@@ -12,8 +12,8 @@ import {
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { isRate, parseCron } from '../../base/lib/cron.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
-import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { prepareCall } from '../functions/function-call.ts';
 import { resolveFunction, resolveSchedule, unknownName } from '../names.ts';

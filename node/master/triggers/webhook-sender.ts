@@ -14,8 +14,8 @@ import { type BackOffRange, backOff, withJitter } from '../../base/lib/back-off.
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
 import type { PostFailure } from '../../base/net/http-client.ts';
 import { type Tracing, traced } from '../../base/tracing/tracing.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import type { RunHistory } from '../../store/history/run-history.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import type { Propose } from '../propose.ts';
 import { WebhookThrottle } from './webhook-throttle.ts';

@@ -4,8 +4,8 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { WebhookState } from '../../../protocols/schema/webhook.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
-import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
 import { isTenant, unknownTenant } from '../access/tenant-service.ts';
 import { requireFeature } from '../cluster/feature-level.ts';

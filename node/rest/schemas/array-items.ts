@@ -2,7 +2,7 @@
 import Type, { type Static } from 'typebox';
 import { ITEM_STATES, MAX_ARRAY_ITEMS } from '../../../protocols/schema/array.ts';
 import { nullable, whole } from '../../../protocols/schema/fields.ts';
-import { type ArrayView, runIdOf } from '../../state/array-view.ts';
+import { type ArrayView, runIdOf } from '../../cluster/state/array-view.ts';
 import type { RunView } from '../backend.ts';
 import { PageQuery } from './pages.ts';
 import { presentResult, Result } from './run-result.ts';

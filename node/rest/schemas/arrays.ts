@@ -2,8 +2,8 @@
 import Type, { type Static } from 'typebox';
 import { ArrayId, MAX_ARRAY_ITEMS, MAX_CHUNK_ITEMS } from '../../../protocols/schema/array.ts';
 import { nullable, whole } from '../../../protocols/schema/fields.ts';
+import { ARRAY_STATES, type ArrayView, isFinished, stateOf } from '../../cluster/state/array-view.ts';
 import { expiresAtMs } from '../../master/arrays/limits.ts';
-import { ARRAY_STATES, type ArrayView, isFinished, stateOf } from '../../state/array-view.ts';
 import { timestamp } from '../json.ts';
 import { SubmitBody } from './execution.ts';
 import { Timestamp } from './fields.ts';

@@ -4,7 +4,7 @@
  */
 
 import type { Clock } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { DomainOffer } from './offers.ts';
 
 /** Up to this many domains, it is cheap to scan them all for each submitted run. */

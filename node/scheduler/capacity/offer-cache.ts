@@ -5,10 +5,10 @@
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
-import { silenceMs } from '../../membership/pace.ts';
-import { AllocatedWays, type Holder, holderOf } from '../../state/allocated-ways.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import { silenceMs } from '../../cluster/membership/pace.ts';
+import { AllocatedWays, type Holder, holderOf } from '../../cluster/state/allocated-ways.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import { Offers } from './offer-index.ts';
 import { offersOf } from './offers.ts';
 

@@ -4,8 +4,8 @@
  */
 
 import type { CacheGeometry } from '../../../predictor/types.ts';
-import type { NodeId } from '../../consensus/types.ts';
-import { isSharing, type Placement } from '../../state/allocated-ways.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import { isSharing, type Placement } from '../../cluster/state/allocated-ways.ts';
 import type { WayDemand, WayRange } from '../demand.ts';
 import { OfferCounts } from './offer-counts.ts';
 import { Level, type Slot } from './offer-level.ts';

@@ -9,19 +9,19 @@
 import type { CacheGeometry } from '../../../predictor/types.ts';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import { advertisedLevel, supports } from '../../../protocols/schema/features.ts';
-import type { NodeId } from '../../consensus/types.ts';
-import { poolCapacity, sharedWays } from '../../llc/allocation/pool.ts';
-import { DEFAULT_POOL_LIMITS } from '../../llc/allocation/types.ts';
-import { bestEffortPartitions } from '../../llc/allocation/yielding.ts';
-import { popCount } from '../../llc/masks.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
 import {
   type Allocated,
   AllocatedWays,
   isAlone,
   isSharing,
   NOTHING_ALLOCATED,
-} from '../../state/allocated-ways.ts';
-import { baseCpus, roundCpus } from '../../state/cpus.ts';
+} from '../../cluster/state/allocated-ways.ts';
+import { baseCpus, roundCpus } from '../../cluster/state/cpus.ts';
+import { poolCapacity, sharedWays } from '../../llc/allocation/pool.ts';
+import { DEFAULT_POOL_LIMITS } from '../../llc/allocation/types.ts';
+import { bestEffortPartitions } from '../../llc/allocation/yielding.ts';
+import { popCount } from '../../llc/masks.ts';
 import { isBestEffort, type WayDemand, type WayRange } from '../demand.ts';
 
 /** The capacity that an LLC domain has left for the next run. */

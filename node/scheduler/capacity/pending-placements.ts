@@ -4,7 +4,7 @@
  */
 
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { AllocatedWays, holderOf, type Placement } from '../../state/allocated-ways.ts';
+import { AllocatedWays, holderOf, type Placement } from '../../cluster/state/allocated-ways.ts';
 import type { Demand } from '../demand.ts';
 
 export interface Pending {

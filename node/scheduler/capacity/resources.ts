@@ -2,9 +2,9 @@
  * Tracks the memory and extra CPUs that runs reserve on request, in addition to each run's cache ways and first CPU.
  */
 
-import type { NodeId } from '../../consensus/types.ts';
-import type { Placement } from '../../state/allocated-ways.ts';
-import { MILLI, reservedCpus, roundCpus } from '../../state/cpus.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import type { Placement } from '../../cluster/state/allocated-ways.ts';
+import { MILLI, reservedCpus, roundCpus } from '../../cluster/state/cpus.ts';
 import type { Demand } from '../demand.ts';
 import type { ClusterView } from '../types.ts';
 import { type DomainOffer, keyOf } from './offers.ts';

@@ -1,7 +1,7 @@
 /** Filters that keep no state. */
 
-import type { NodeId } from '../../consensus/types.ts';
-import { isAlone } from '../../state/allocated-ways.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import { isAlone } from '../../cluster/state/allocated-ways.ts';
 import type { DomainOffer } from '../capacity/offers.ts';
 import { fitsNow, keyOf, rangeOn } from '../capacity/offers.ts';
 import { type Demand, isBestEffort } from '../demand.ts';

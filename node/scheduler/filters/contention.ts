@@ -6,7 +6,7 @@
 import { LRUCache } from 'lru-cache';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
 import { keyOf } from '../capacity/offers.ts';
 import { Tally } from '../capacity/tally.ts';
 import { type Demand, isBestEffort } from '../demand.ts';

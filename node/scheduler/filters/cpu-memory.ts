@@ -1,6 +1,6 @@
 /** CPUs and memory: whether a node is large enough, and whether enough is free. */
 
-import { reservedCpus } from '../../state/cpus.ts';
+import { reservedCpus } from '../../cluster/state/cpus.ts';
 import type { Filter } from '../types.ts';
 
 export const cpuCount: Filter = {

@@ -13,9 +13,9 @@
  */
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import { quorum } from '../../consensus/configuration.ts';
-import type { Consensus, ConsensusStatus, NodeId } from '../../consensus/types.ts';
-import type { ApplyResult } from '../../state/types.ts';
+import { quorum } from '../../cluster/consensus/configuration.ts';
+import type { Consensus, ConsensusStatus, NodeId } from '../../cluster/consensus/types.ts';
+import type { ApplyResult } from '../../cluster/state/types.ts';
 import type { Demand } from '../demand.ts';
 import type { Filter } from '../types.ts';
 import { excluding } from './basic.ts';

@@ -6,7 +6,7 @@
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { Demand } from '../demand.ts';
 import type { Filter } from '../types.ts';
 import { excluding } from './basic.ts';

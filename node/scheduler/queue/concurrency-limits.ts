@@ -4,7 +4,7 @@
  */
 
 import type { Task } from '../../../protocols/schema/task.ts';
-import { type FunctionKey, keyOfFunction, nameOfFunction } from '../../state/task-versions.ts';
+import { type FunctionKey, keyOfFunction, nameOfFunction } from '../../cluster/state/task-versions.ts';
 import { Tally } from '../capacity/tally.ts';
 import type { Demand } from '../demand.ts';
 

@@ -5,7 +5,7 @@
 
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { isSharing } from '../../state/allocated-ways.ts';
+import { isSharing } from '../../cluster/state/allocated-ways.ts';
 import { minimumWays } from '../capacity/offers.ts';
 import { isGuaranteedRun } from '../demand.ts';
 import type { Unschedulable } from '../plan.ts';

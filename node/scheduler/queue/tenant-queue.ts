@@ -4,7 +4,7 @@
  * ways. Guaranteed runs have lists of their own, because their precedence is suspended from time to time.
  */
 import type { Run } from '../../../protocols/schema/run.ts';
-import type { FunctionKey } from '../../state/task-versions.ts';
+import type { FunctionKey } from '../../cluster/state/task-versions.ts';
 import type { Account } from './fair-share.ts';
 import { type ListItem, OrderedList } from './ordered-list.ts';
 

@@ -4,7 +4,7 @@
  */
 
 import type { Profile } from '../../../protocols/schema/task.ts';
-import type { NodeId } from '../../consensus/types.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
 import { Tally } from '../capacity/tally.ts';
 import type { Demand } from '../demand.ts';
 import type { Score } from '../types.ts';

@@ -2,7 +2,7 @@
  * Prefers domains whose unreserved CPUs are not busy with direct function calls. Such calls reserve no CPU, so they
  * never prevent a run's placement. They have CPU priority, however, so they slow the run down.
  */
-import { reservedCpus } from '../../state/cpus.ts';
+import { reservedCpus } from '../../cluster/state/cpus.ts';
 import type { Score } from '../types.ts';
 
 /** Costs are rounded to this many steps per CPU, so that noise does not outweigh the later scores. */

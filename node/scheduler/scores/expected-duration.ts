@@ -2,8 +2,8 @@
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import { median } from '../../../protocols/schema/statistics.ts';
 import type { Profile } from '../../../protocols/schema/task.ts';
+import type { RunTimes } from '../../cluster/state/types.ts';
 import { TRAITS } from '../../llc/profiler-traits.ts';
-import type { RunTimes } from '../../state/types.ts';
 
 /** A run is slow if it takes this multiple of its usual time. */
 export const MUCH_LONGER = 3;

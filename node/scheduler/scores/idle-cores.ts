@@ -2,7 +2,7 @@
  * Prefers a domain with an idle core to a domain where only SMT siblings of busy cores are free. Within a domain, the
  * kernel already prefers idle cores.
  */
-import { reservedCpus } from '../../state/cpus.ts';
+import { reservedCpus } from '../../cluster/state/cpus.ts';
 import type { Score } from '../types.ts';
 
 export const idleCores: Score = {

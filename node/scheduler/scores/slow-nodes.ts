@@ -5,8 +5,8 @@
 
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Score } from '../types.ts';
 import { MUCH_LONGER, usualSeconds } from './expected-duration.ts';
 

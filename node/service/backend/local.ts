@@ -2,8 +2,8 @@
 
 import type { Duplex } from 'node:stream';
 import type { Cancel } from '../../base/lib/ports.ts';
-import type { NodeId } from '../../consensus/types.ts';
-import { REMOVED } from '../../membership/membership.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import { REMOVED } from '../../cluster/membership/membership.ts';
 import type { Authority, RestBackend } from '../../rest/backend.ts';
 import type { BackendDependencies, BackendOptions } from './dependencies.ts';
 import type { MasterAccess } from './master-access.ts';

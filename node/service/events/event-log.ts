@@ -14,8 +14,8 @@ import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { DEFAULT_TENANT, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import { Signal } from '../../base/lib/signal.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { EventFeed } from '../../rest/backend.ts';
-import type { StateStore } from '../../state/state-store.ts';
 import { eventOf } from './event-of.ts';
 
 /** An event takes about 200 bytes. */

@@ -3,8 +3,8 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import { type ClusterEvent, MAX_REASON_LENGTH } from '../../../protocols/schema/event.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
-import type { Applied, StateStore } from '../../state/state-store.ts';
-import type { ApplyResult } from '../../state/types.ts';
+import type { Applied, StateStore } from '../../cluster/state/state-store.ts';
+import type { ApplyResult } from '../../cluster/state/types.ts';
 
 export interface EventContext {
   /** The replicated state after the command was applied. */

@@ -1,9 +1,9 @@
 /** Converts an applied command into an update of the run counters. Pure, like `event-of.ts`. */
 import type { Command } from '../../../protocols/schema/command.ts';
 import { isTerminal } from '../../../protocols/schema/run.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { ApplyResult } from '../../cluster/state/types.ts';
 import type { RunProgress } from '../../rest/backend.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import type { ApplyResult } from '../../state/types.ts';
 
 /**
  * Returns null unless the command begins an attempt or ends a run. A speculative attempt counts as an attempt but not

@@ -5,7 +5,7 @@
  */
 import type { ClusterDigest } from '../../../protocols/schema/capacity.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { ConsensusStatus } from '../../consensus/types.ts';
+import type { ConsensusStatus } from '../../cluster/consensus/types.ts';
 
 /** Half the master's heartbeat interval (see gossiper.ts). An unchanged digest within this time is a duplicate. */
 const REPEAT_MS = 500;

@@ -5,9 +5,9 @@
 
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { Signal } from '../../base/lib/signal.ts';
-import type { NodeStatusCache } from '../../membership/node-status-cache.ts';
-import { HEARTBEAT_MS, spacingMs } from '../../membership/pace.ts';
-import type { Mesh } from '../../mesh/types.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
+import { HEARTBEAT_MS, spacingMs } from '../../cluster/membership/pace.ts';
+import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { NodeStatusReporter } from './node-status.ts';
 
 /** Changes within this time are coalesced into one message, because outbound gossip has no backpressure. */

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { setImmediate as breathe } from 'node:timers/promises';
 import type { ClusterDigest, TableChecksum } from '../../../protocols/schema/capacity.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
-import type { StateStore } from '../../state/state-store.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
 
 const CHANGES = 10_000;
 const LONG_QUEUE = 5000;

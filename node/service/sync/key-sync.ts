@@ -9,10 +9,10 @@ import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import type { KeyRing } from '../../base/secrets/key-ring.ts';
 import { keyIdOf } from '../../base/secrets/sealing.ts';
-import type { Consensus, NodeId } from '../../consensus/types.ts';
-import type { Mesh } from '../../mesh/types.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import type { ApplyResult } from '../../state/types.ts';
+import type { Consensus, NodeId } from '../../cluster/consensus/types.ts';
+import type { Mesh } from '../../cluster/mesh/types.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { ApplyResult } from '../../cluster/state/types.ts';
 
 /** Interval of the periodic check. A key can become unused whenever a run ends. */
 const PERIOD_MS = 10_000;

@@ -10,8 +10,8 @@ import { type ModelVersion, SHIPPED_VERSION } from '../../../protocols/schema/mo
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
-import type { StateStore } from '../../state/state-store.ts';
-import type { BlobSync } from '../../store/blobs/blob-sync.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { BlobSync } from '../../cluster/store/blobs/blob-sync.ts';
 
 /** Backoff after a failure. */
 const RETRY: BackOffRange = { firstMs: 1_000, longestMs: 60_000 };

@@ -3,14 +3,14 @@
  * immediate. fsched knows each program from one noisy benchmark over the ways that a node can allocate.
  */
 import assert from 'node:assert/strict';
-import { emptyStatus } from '../../../node/consensus/status-view.ts';
+import { emptyStatus } from '../../../node/cluster/consensus/status-view.ts';
+import { NodeStatusCache } from '../../../node/cluster/membership/node-status-cache.ts';
+import type { Mesh } from '../../../node/cluster/mesh/types.ts';
+import { StateStore } from '../../../node/cluster/state/state-store.ts';
 import type { Lease } from '../../../node/llc/partitions/types.ts';
 import { Dispatcher } from '../../../node/master/runs/dispatcher.ts';
 import { SchedulingLoop } from '../../../node/master/runs/scheduling-loop.ts';
 import { recordedChoice, WayPlanner } from '../../../node/master/sizing/way-planner.ts';
-import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
-import type { Mesh } from '../../../node/mesh/types.ts';
-import { StateStore } from '../../../node/state/state-store.ts';
 import { describeCapacity } from '../../../node/worker/capacity.ts';
 import { ModelPredictor } from '../../../predictor/model/model-predictor.ts';
 import { readWeights, WEIGHTS_FILE } from '../../../predictor/model/shipped.ts';
@@ -26,7 +26,7 @@ import { memberOf, noticeOf, profileOf, specOf } from '../../support/builders/en
 import { handlerTask } from '../../support/builders/handler-task.ts';
 import { emptySecretService } from '../../support/empty-secret-service.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
-import { TASK } from '../../unit/state/fixtures.ts';
+import { TASK } from '../../unit/node/cluster/state/fixtures.ts';
 import type { CalledFunction } from './call-scenarios.ts';
 import type { Program } from './programs.ts';
 import { type Job, MEAN_WORK_MS, type Server } from './scenarios.ts';

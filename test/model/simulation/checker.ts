@@ -3,9 +3,9 @@
  * soon as it fails.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { quorum } from '../../../node/consensus/configuration.ts';
-import type { Message } from '../../../node/consensus/messages.ts';
-import type { Entry, NodeId } from '../../../node/consensus/types.ts';
+import { quorum } from '../../../node/cluster/consensus/configuration.ts';
+import type { Message } from '../../../node/cluster/consensus/messages.ts';
+import type { Entry, NodeId } from '../../../node/cluster/consensus/types.ts';
 import type { SimNode } from './sim-node.ts';
 
 export class Violation extends Error {

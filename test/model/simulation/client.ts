@@ -1,5 +1,5 @@
 /** Proposes commands to leaders, and records which were acknowledged as committed. */
-import type { Entry } from '../../../node/consensus/types.ts';
+import type { Entry } from '../../../node/cluster/consensus/types.ts';
 import type { Checks } from './checker.ts';
 import type { SimNode } from './sim-node.ts';
 import type { Workload } from './workload.ts';

@@ -13,9 +13,9 @@
  *
  * docs/consensus.md lists the guarantees against each kind, and `Simulation` checks them.
  */
-import { quorum } from '../../../node/consensus/configuration.ts';
-import type { Message, MessageBody } from '../../../node/consensus/messages.ts';
-import type { Configuration, Entry, NodeId } from '../../../node/consensus/types.ts';
+import { quorum } from '../../../node/cluster/consensus/configuration.ts';
+import type { Message, MessageBody } from '../../../node/cluster/consensus/messages.ts';
+import type { Configuration, Entry, NodeId } from '../../../node/cluster/consensus/types.ts';
 import { sameEntry } from './checker.ts';
 import type { Prng } from './prng.ts';
 import { EPOCH_MS, type Scenario } from './scenario.ts';

@@ -1,6 +1,6 @@
 /** Injects random faults, and can repair all of them. */
-import { applyChange } from '../../../node/consensus/configuration.ts';
-import type { Configuration, ConfigurationChange } from '../../../node/consensus/types.ts';
+import { applyChange } from '../../../node/cluster/consensus/configuration.ts';
+import type { Configuration, ConfigurationChange } from '../../../node/cluster/consensus/types.ts';
 import type { Client } from './client.ts';
 import type { Network } from './network.ts';
 import type { Prng } from './prng.ts';

@@ -1,5 +1,5 @@
 /** A network that drops, delays, duplicates and reorders, and whose links can be cut one way or both. */
-import type { NodeId } from '../../../node/consensus/types.ts';
+import type { NodeId } from '../../../node/cluster/consensus/types.ts';
 import type { Prng } from './prng.ts';
 import type { Scheduler } from './scheduler.ts';
 

@@ -1,5 +1,5 @@
 /** The parameters that a seed determines before the simulation starts. */
-import type { Configuration } from '../../../node/consensus/types.ts';
+import type { Configuration } from '../../../node/cluster/consensus/types.ts';
 import { type NetworkFaults, RELIABLE_NETWORK } from './network.ts';
 import type { Prng } from './prng.ts';
 import type { DiskFaults } from './sim-node.ts';

@@ -1,5 +1,5 @@
 /** State machines for the simulator. They only need to show whether two nodes applied the same entries. */
-import type { Restoration, StateMachine } from '../../../node/consensus/types.ts';
+import type { Restoration, StateMachine } from '../../../node/cluster/consensus/types.ts';
 
 export interface SimMachine extends StateMachine<unknown> {
   /** Returns a digest that is equal on two nodes if and only if they applied the same entries. */

@@ -6,14 +6,18 @@
  * own files.
  */
 
-import { RaftCore } from '../../../node/consensus/core.ts';
-import type { CoreOptions } from '../../../node/consensus/core-state.ts';
-import { memberToPlan, type PlannedMember, planMembership } from '../../../node/consensus/membership.ts';
-import type { Message, Persist } from '../../../node/consensus/messages.ts';
-import { VIOLATIONS, type ViolationKind } from '../../../node/consensus/protocol-violations.ts';
-import { isPlausibleTerm } from '../../../node/consensus/terms.ts';
-import { chooseSuccessor } from '../../../node/consensus/transfer.ts';
-import type { ConsensusStatus, Entry } from '../../../node/consensus/types.ts';
+import { RaftCore } from '../../../node/cluster/consensus/core.ts';
+import type { CoreOptions } from '../../../node/cluster/consensus/core-state.ts';
+import {
+  memberToPlan,
+  type PlannedMember,
+  planMembership,
+} from '../../../node/cluster/consensus/membership.ts';
+import type { Message, Persist } from '../../../node/cluster/consensus/messages.ts';
+import { VIOLATIONS, type ViolationKind } from '../../../node/cluster/consensus/protocol-violations.ts';
+import { isPlausibleTerm } from '../../../node/cluster/consensus/terms.ts';
+import { chooseSuccessor } from '../../../node/cluster/consensus/transfer.ts';
+import type { ConsensusStatus, Entry } from '../../../node/cluster/consensus/types.ts';
 import type { MemoryDisk } from '../../support/memory-log-store.ts';
 import { AppliedPrefixChecker, Checker, type Checks, Violation } from './checker.ts';
 import { Client } from './client.ts';

@@ -3,10 +3,10 @@
  * bytes.
  */
 
-import type { Restoration } from '../../../node/consensus/types.ts';
-import { encodeCommand } from '../../../node/state/commands.ts';
-import { StateStore } from '../../../node/state/state-store.ts';
-import type { ApplyResult } from '../../../node/state/types.ts';
+import type { Restoration } from '../../../node/cluster/consensus/types.ts';
+import { encodeCommand } from '../../../node/cluster/state/commands.ts';
+import { StateStore } from '../../../node/cluster/state/state-store.ts';
+import type { ApplyResult } from '../../../node/cluster/state/types.ts';
 import { tokenId } from '../../../protocols/proof/token-keys.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';

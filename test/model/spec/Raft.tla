@@ -1,5 +1,5 @@
 ------------------------------------ MODULE Raft ------------------------------------
-(* Raft as node/consensus implements it. It specifies what nodes may do, but not when. Each action names the function
+(* Raft as node/cluster/consensus implements it. It specifies what nodes may do, but not when. Each action names the function
    that it models.
 
    Appends, heartbeats and snapshot offers are not modelled as messages. Whatever a leader sends in a term is a part of

@@ -2,11 +2,11 @@
  * Records the steps of simulated Raft cores in the format of `RaftTrace.tla`. The recorder is not trusted: it maps
  * each step to actions of the specification, and TLC checks that they are enabled and lead to the core's actual state.
  */
-import { EMPTY_CONFIGURATION } from '../../../node/consensus/configuration.ts';
-import { RaftCore } from '../../../node/consensus/core.ts';
-import type { CoreOptions, CoreSeed, RandomSource } from '../../../node/consensus/core-state.ts';
-import type { Effects, Input, Message } from '../../../node/consensus/messages.ts';
-import type { Configuration, NodeId, Role } from '../../../node/consensus/types.ts';
+import { EMPTY_CONFIGURATION } from '../../../node/cluster/consensus/configuration.ts';
+import { RaftCore } from '../../../node/cluster/consensus/core.ts';
+import type { CoreOptions, CoreSeed, RandomSource } from '../../../node/cluster/consensus/core-state.ts';
+import type { Effects, Input, Message } from '../../../node/cluster/consensus/messages.ts';
+import type { Configuration, NodeId, Role } from '../../../node/cluster/consensus/types.ts';
 
 /** The part of a core's state that the specification models. */
 interface RecordedState {

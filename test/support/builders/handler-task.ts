@@ -1,6 +1,6 @@
 import { DEFAULT_SCALING, type Scaling } from '../../../protocols/schema/function.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { TASK } from '../../unit/state/fixtures.ts';
+import { TASK } from '../../unit/node/cluster/state/fixtures.ts';
 
 /** A deployed handler whose id is its name. */
 export const handlerTask = (name: string, scaling: Partial<Scaling> = {}): Task => ({

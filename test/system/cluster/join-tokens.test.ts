@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { access, cp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { inspectPeer } from '../../../node/mesh/unauthenticated-requests.ts';
+import { inspectPeer } from '../../../node/cluster/mesh/unauthenticated-requests.ts';
 import { joinCredential, tokenId } from '../../../protocols/proof/token-keys.ts';
 import type { JoinToken } from '../../../protocols/schema/token.ts';
 import { joinTokenOf } from '../../support/builders/entities.ts';

@@ -13,7 +13,7 @@ import { tcp } from '@libp2p/tcp';
 import { multiaddr } from '@multiformats/multiaddr';
 import { encode as encodeCbor } from 'cborg';
 import { createLibp2p } from 'libp2p';
-import { loadKey } from '../../../node/mesh/key-file.ts';
+import { loadKey } from '../../../node/cluster/mesh/key-file.ts';
 import { CONTROL_PROTOCOL, MAX_FRAME_BYTES } from '../../../protocols/control/index.ts';
 import { decodeAny } from '../../../protocols/wire/codec.ts';
 import { StreamReader } from '../../../protocols/wire/reader.ts';

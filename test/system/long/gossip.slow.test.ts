@@ -13,7 +13,7 @@ import { CapacityNotice, type ClusterDigest } from '../../../protocols/schema/ca
 import { encode } from '../../../protocols/wire/codec.ts';
 import { domainOf } from '../../support/builders/entities.ts';
 import { eventually } from '../../support/eventually.ts';
-import { Fleet, type Node, notice } from '../../unit/mesh/fleet.ts';
+import { Fleet, type Node, notice } from '../../unit/node/cluster/mesh/fleet.ts';
 
 /**
  * Publishes until every node in `to` has received a capacity notice from `from`. Early notices may be lost, because

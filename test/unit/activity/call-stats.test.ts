@@ -1,11 +1,11 @@
 /** Tests one node's call statistics, and the sums over several nodes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { keyOfFunction } from '../../../node/cluster/state/task-versions.ts';
 import { countCall, emptyInterval, statsRangeOf } from '../../../node/invoke/call-interval.ts';
 import { combineOverviews } from '../../../node/invoke/call-overview.ts';
 import { CallStats, summarize } from '../../../node/invoke/call-stats.ts';
 import type { FinishedCall } from '../../../node/invoke/types.ts';
-import { keyOfFunction } from '../../../node/state/task-versions.ts';
 import {
   KEPT_INTERVALS,
   MAX_LISTED_VERSIONS,

@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Mesh } from '../../../node/cluster/mesh/types.ts';
 import { ClusterActivity } from '../../../node/invoke/activity.ts';
 import { CallStats } from '../../../node/invoke/call-stats.ts';
 import { type ActivityRequest, answerActivity } from '../../../node/invoke/node-activity.ts';
 import type { HostedProcess } from '../../../node/invoke/types.ts';
-import type { Mesh } from '../../../node/mesh/types.ts';
 import { MAX_OVERVIEW_CLASSES, MAX_OVERVIEW_FUNCTIONS } from '../../../protocols/schema/call-overview.ts';
 import { MAX_LISTED_PROCESSES } from '../../../protocols/schema/function-activity.ts';
 import { type CallCache, NODE_LOST } from '../../../protocols/schema/invocation.ts';
@@ -16,7 +16,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
 import { decode, encode } from '../../../protocols/wire/codec.ts';
 import { memberOf, peerId } from '../../support/builders/entities.ts';
-import { assignment, spec, stateWithTask, TASK } from '../state/fixtures.ts';
+import { assignment, spec, stateWithTask, TASK } from '../node/cluster/state/fixtures.ts';
 
 const SHARED: CallCache = { class: 'shared', ways: 10, mask: 0xffc0, enforcement: 'shared' };
 const OWN: CallCache = { class: 'guaranteed', ways: 4, mask: 0x3c, enforcement: 'enforced' };

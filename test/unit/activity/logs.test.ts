@@ -14,7 +14,7 @@ import {
 } from '../../../protocols/schema/function-activity.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { memberOf, peerId } from '../../support/builders/entities.ts';
-import { stateWithTask, TASK } from '../state/fixtures.ts';
+import { stateWithTask, TASK } from '../node/cluster/state/fixtures.ts';
 
 const entry = (sequence: number, more = {}) =>
   ({

@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { systemClock } from '../../../node/base/os/adapters.ts';
 import { isNoExec } from '../../../node/base/os/no-exec.ts';
+import { openLevelLogStore } from '../../../node/cluster/store/level-log-store.ts';
 import { defaultsOf, type NodeConfig, readHost } from '../../../node/config/config.ts';
 import { examine } from '../../../node/doctor/doctor.ts';
 import type { openLauncher } from '../../../node/launcher/open-launcher.ts';
-import { openLevelLogStore } from '../../../node/store/level-log-store.ts';
 import { fail } from '../../../protocols/schema/outcome.ts';
 import { OWN_USER } from '../isolation/machine.ts';
 

@@ -8,7 +8,7 @@ import {
 } from '../../../node/doctor/check-members.ts';
 import { holderOf, listenersOf } from '../../../node/doctor/listeners.ts';
 import type { Inspection } from '../../../protocols/schema/views.ts';
-import { INSPECTION } from '../mesh/fleet.ts';
+import { INSPECTION } from '../node/cluster/mesh/fleet.ts';
 
 const viewOf = (name: string, more: Partial<Inspection> = {}): Inspection => ({
   ...INSPECTION,

@@ -4,13 +4,13 @@
  */
 import { deserialize, serialize } from 'node:v8';
 import { systemRandom as random, systemClock } from '../../../node/base/os/adapters.ts';
+import { TimerScope } from '../../../node/cluster/mesh/timer-scope.ts';
 import { Gateway } from '../../../node/gateway/child/gateway.ts';
 import type { SpawnGateway as Spawn } from '../../../node/gateway/gateway-link.ts';
 import { GatewayPool } from '../../../node/gateway/gateway-pool.ts';
 import type { FromGateway } from '../../../node/gateway/messages.ts';
 import type { RestOptions } from '../../../node/http/options.ts';
 import type { Invoker } from '../../../node/invoke/types.ts';
-import { TimerScope } from '../../../node/mesh/timer-scope.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../support/builders/handler-task.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { missingImages } from '../../../node/recovery/missing-images.ts';
+import { missingImages } from '../../../node/cluster/recovery/missing-images.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { handlerTask } from '../../support/builders/handler-task.ts';
 

@@ -6,7 +6,7 @@ import { ImageKeeper } from '../../../node/master/functions/image-keeper.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { stateWithTask } from '../state/fixtures.ts';
+import { stateWithTask } from '../node/cluster/state/fixtures.ts';
 
 const PERIOD_MS = 5000;
 

@@ -4,14 +4,14 @@ import assert from 'node:assert/strict';
 import { globSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { missingImages } from '../../../node/cluster/recovery/missing-images.ts';
+import { outlineOf } from '../../../node/cluster/recovery/released-backup.ts';
+import { decodeRows } from '../../../node/cluster/state/snapshot.ts';
 import { OWN_ARCHITECTURE } from '../../../node/images/start.ts';
 import { FileService } from '../../../node/master/files/file-service.ts';
 import { storedBytes } from '../../../node/master/files/storage-quota.ts';
 import { admitImage } from '../../../node/master/functions/deploy-image.ts';
 import { ImageKeeper } from '../../../node/master/functions/image-keeper.ts';
-import { missingImages } from '../../../node/recovery/missing-images.ts';
-import { outlineOf } from '../../../node/recovery/released-backup.ts';
-import { decodeRows } from '../../../node/state/snapshot.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { type Image, layerBlobs, storedLayers } from '../../../protocols/schema/oci-image.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -21,7 +21,7 @@ import { eventually } from '../../support/eventually.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { NO_IMAGES } from '../../support/no-images.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { stateWithTask, TASK } from '../state/fixtures.ts';
+import { stateWithTask, TASK } from '../node/cluster/state/fixtures.ts';
 import { contentOf, failure, storeFixture, value } from './store-fixture.ts';
 
 async function setUp({ level = 5, maxFileBytes = 2 ** 20, quota = null as number | null } = {}) {

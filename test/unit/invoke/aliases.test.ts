@@ -5,7 +5,7 @@ import type { Alias } from '../../../protocols/schema/alias.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { aliasOf } from '../../support/builders/entities.ts';
 import { handlerTask } from '../../support/builders/handler-task.ts';
-import { stateWithTask } from '../state/fixtures.ts';
+import { stateWithTask } from '../node/cluster/state/fixtures.ts';
 import { cluster } from './fixture.ts';
 
 const versionsOf = (task: Task): Task[] => [1, 2, 3].map((n) => ({ ...task, id: `f${n}` }));

@@ -8,7 +8,7 @@ import type { Instance } from '../../../protocols/schema/instance.ts';
 import type { CallResult } from '../../../protocols/schema/invocation.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
 import { handlerTask } from '../../support/builders/handler-task.ts';
-import { assignment } from '../state/fixtures.ts';
+import { assignment } from '../node/cluster/state/fixtures.ts';
 
 const REFUSED: CallResult = { type: 'not-started', message: '' };
 const served = (durationMs: number, more = {}): CallResult => ({

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { type Candidate, nextBlock } from '../../../node/master/instances/block-placement.ts';
 import { budgetOf, returnable } from '../../../node/worker/functions/budget.ts';
 import type { Instance } from '../../../protocols/schema/instance.ts';
-import { spec } from '../state/fixtures.ts';
+import { spec } from '../node/cluster/state/fixtures.ts';
 
 const EMPTY: Candidate = {
   cpus: 4,

@@ -5,10 +5,10 @@
  */
 
 import { pause } from '../../../node/base/lib/pause.ts';
+import type { Mesh } from '../../../node/cluster/mesh/types.ts';
 import { Invocations } from '../../../node/invoke/invocations.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import { InstanceService } from '../../../node/master/instances/instance-service.ts';
-import type { Mesh } from '../../../node/mesh/types.ts';
 import { CoRunnerTracker } from '../../../node/worker/co-runners.ts';
 import { type Executor, notStarted } from '../../../node/worker/exec/executor.ts';
 import { SiteSet } from '../../../node/worker/functions/site-set.ts';
@@ -23,7 +23,7 @@ import { FakeResident } from '../../support/fake-resident.ts';
 import { invokeByName } from '../../support/invoke-by-name.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
 import { NODE_A, NODE_B, notice, setUp } from '../master/runs/scheduling-fixture.ts';
-import { spec } from '../state/fixtures.ts';
+import { spec } from '../node/cluster/state/fixtures.ts';
 import { FakeExecutor } from '../worker/fakes.ts';
 
 export const MIB = 1024 ** 2;

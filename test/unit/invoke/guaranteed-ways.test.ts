@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { PEAK_MS, PeakSize } from '../../../node/master/instances/block-ways.ts';
 import { fenceOf } from '../../../protocols/schema/instance.ts';
 import { handlerTask } from '../../support/builders/handler-task.ts';
-import { assignment, spec } from '../state/fixtures.ts';
+import { assignment, spec } from '../node/cluster/state/fixtures.ts';
 import { masterRig } from './master-rig.ts';
 
 const guaranteed = (name: string, more = {}) => ({

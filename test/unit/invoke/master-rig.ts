@@ -16,7 +16,7 @@ import { NO_LIMITS, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { profileOf } from '../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
-import { spec, stateWithTask } from '../state/fixtures.ts';
+import { spec, stateWithTask } from '../node/cluster/state/fixtures.ts';
 
 export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } = {}) {
   const { stateStore, apply } = stateWithTask();

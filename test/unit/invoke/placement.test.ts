@@ -10,7 +10,7 @@ import { Candidates } from '../../../node/master/instances/candidates.ts';
 import { Loads } from '../../../node/master/instances/loads.ts';
 import { type Situation, scaleDown } from '../../../node/master/instances/scale-down.ts';
 import type { FunctionUse, Instance } from '../../../protocols/schema/instance.ts';
-import { assignment, spec, TASK } from '../state/fixtures.ts';
+import { assignment, spec, TASK } from '../node/cluster/state/fixtures.ts';
 
 const candidate = (changes: Partial<Candidate> = {}): Candidate => ({
   ...{ cpus: 4, held: 0, useful: 8, load: 0, sustainedLoad: 0, standingLoad: 0, isEntry: false },

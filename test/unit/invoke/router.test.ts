@@ -13,7 +13,7 @@ import {
 import type { CallResult } from '../../../protocols/schema/invocation.ts';
 import { handlerTask } from '../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
-import { assignment, spec, stateWithTask } from '../state/fixtures.ts';
+import { assignment, spec, stateWithTask } from '../node/cluster/state/fixtures.ts';
 
 const f = handlerTask('f');
 const SERVED: CallResult = { type: 'value', value: Buffer.of(), durationMs: 10 };

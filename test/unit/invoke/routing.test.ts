@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CallQueue, MAX_QUEUED_BYTES, MAX_QUEUED_CALLS } from '../../../node/base/lib/call-queue.ts';
+import { keyOfFunction } from '../../../node/cluster/state/task-versions.ts';
 import { CallStats, summarize } from '../../../node/invoke/call-stats.ts';
 import { LEASE_MS } from '../../../node/invoke/invocations.ts';
 import { TICK_MS } from '../../../node/invoke/policy.ts';
 import { ReplyBatch } from '../../../node/invoke/reply-batch.ts';
 import { QUEUE_TIMEOUT_MS } from '../../../node/invoke/route.ts';
-import { keyOfFunction } from '../../../node/state/task-versions.ts';
 import { NODE_LOST } from '../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../support/builders/handler-task.ts';

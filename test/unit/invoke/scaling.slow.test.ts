@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StateStore } from '../../../node/state/state-store.ts';
+import { StateStore } from '../../../node/cluster/state/state-store.ts';
 import { fenceOf } from '../../../protocols/schema/instance.ts';
 import { handlerTask } from '../../support/builders/handler-task.ts';
 import { NODE_A, NODE_B } from '../master/runs/scheduling-fixture.ts';
-import { finish, spec } from '../state/fixtures.ts';
+import { finish, spec } from '../node/cluster/state/fixtures.ts';
 import { cluster } from './fixture.ts';
 
 const ONE_CPU = { cpus: 1, ids: [NODE_A] };

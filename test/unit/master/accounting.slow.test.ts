@@ -3,13 +3,13 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
+import { AllocatedWays, type Holder, holderOf } from '../../../node/cluster/state/allocated-ways.ts';
 import type { Lease, Partitions } from '../../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import { Offers } from '../../../node/scheduler/capacity/offer-index.ts';
 import { type DomainOffer, offersOf } from '../../../node/scheduler/capacity/offers.ts';
 import { isBestEffort, type WayDemand } from '../../../node/scheduler/demand.ts';
 import { canTake } from '../../../node/scheduler/overcommit.ts';
-import { AllocatedWays, type Holder, holderOf } from '../../../node/state/allocated-ways.ts';
 import { describeCapacity } from '../../../node/worker/capacity.ts';
 import { specOf } from '../../support/builders/entities.ts';
 import { freeWaysOf, Rig, take, watched } from '../node/llc/partitions-rig.ts';

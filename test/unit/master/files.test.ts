@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
+import { createRun } from '../../../node/cluster/state/run-lifecycle.ts';
+import { StateStore } from '../../../node/cluster/state/state-store.ts';
 import { FileService } from '../../../node/master/files/file-service.ts';
 import { OutputIntake } from '../../../node/master/files/output-intake.ts';
-import { createRun } from '../../../node/state/run-lifecycle.ts';
-import { StateStore } from '../../../node/state/state-store.ts';
 import { beginMigration, DEFAULT_STORAGE } from '../../../protocols/schema/blob-storage.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { UPLOAD_RETENTION_MS } from '../../../protocols/schema/files.ts';
@@ -12,7 +12,7 @@ import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { memoryArchive } from '../../support/memory-archive.ts';
-import { assignment, finish, spec, stateWithTask } from '../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../node/cluster/state/fixtures.ts';
 
 const blob = (digit: number) => ({ sha256: String(digit).repeat(64), size: 60 });
 

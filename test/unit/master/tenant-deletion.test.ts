@@ -5,7 +5,7 @@ import { succeed } from '../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
 import { apiTokenOf, scheduleOf, webhookOf } from '../../support/builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { stateWithTask } from '../state/fixtures.ts';
+import { stateWithTask } from '../node/cluster/state/fixtures.ts';
 
 test('deleting a tenant removes its tokens, schedules and webhooks, and no others', async () => {
   const { stateStore, apply } = stateWithTask();

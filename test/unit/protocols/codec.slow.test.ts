@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { encode as encodeCbor } from 'cborg';
 import fc from 'fast-check';
 import type { TSchema } from 'typebox';
-import { decodeCommand, encodeCommand } from '../../../node/state/commands.ts';
+import { decodeCommand, encodeCommand } from '../../../node/cluster/state/commands.ts';
 import { MAX_MESSAGE_BYTES, validateDigest, validateNotice } from '../../../protocols/gossip/index.ts';
 import { CapacityNotice, ClusterDigest } from '../../../protocols/schema/capacity.ts';
 import { check, isValid } from '../../../protocols/schema/check.ts';
@@ -28,7 +28,7 @@ import { WireError } from '../../../protocols/wire/error.ts';
 import { arbitraryOf } from '../../support/arbitrary.ts';
 import { domainOf, newMemberOf, peerId, resultOf } from '../../support/builders/entities.ts';
 import { IS_THOROUGH } from '../../support/thorough.ts';
-import { notice } from '../mesh/fleet.ts';
+import { notice } from '../node/cluster/mesh/fleet.ts';
 
 const MESSAGES: Readonly<Record<string, TSchema>> = {
   BlobReply,

@@ -7,7 +7,7 @@ import { DomainService } from '../../../node/master/functions/domain-service.ts'
 import { viewDomain } from '../../../node/master/functions/domain-targets.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { domainState } from '../state/domain-fixtures.ts';
+import { domainState } from '../node/cluster/state/domain-fixtures.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { startRest } from './harness.ts';
 

@@ -5,7 +5,7 @@ import { type IncomingMessage, request } from 'node:http';
 import { describe, test } from 'node:test';
 import { HEARTBEAT_MS, streamEvents } from '../../../node/rest/event-streams.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
-import { spec } from '../state/fixtures.ts';
+import { spec } from '../node/cluster/state/fixtures.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { nobodyTrusted, noMasterAuthority, type Rest, startRest, until } from './harness.ts';
 

@@ -5,7 +5,9 @@ import { Readable } from 'node:stream';
 import type { Cancel } from '../../../node/base/lib/ports.ts';
 import { Signal } from '../../../node/base/lib/signal.ts';
 import type { DiskStatus } from '../../../node/base/os/disk-reserve.ts';
-import type { ConsensusStatus } from '../../../node/consensus/types.ts';
+import type { ConsensusStatus } from '../../../node/cluster/consensus/types.ts';
+import { ArrayTable } from '../../../node/cluster/state/arrays.ts';
+import { BucketCounters } from '../../../node/cluster/store/blobs/statistics.ts';
 import type { Principal, TokenRejection } from '../../../node/http/principal.ts';
 import type { TenantView } from '../../../node/master/access/tenant-service.ts';
 import type { IssuedToken, TokenView } from '../../../node/master/access/token-service.ts';
@@ -36,8 +38,6 @@ import type {
   RunView,
 } from '../../../node/rest/backend.ts';
 import { EventLog } from '../../../node/service/events/event-log.ts';
-import { ArrayTable } from '../../../node/state/arrays.ts';
-import { BucketCounters } from '../../../node/store/blobs/statistics.ts';
 import { tokenId } from '../../../protocols/proof/token-keys.ts';
 import { DEFAULT_STORAGE } from '../../../protocols/schema/blob-storage.ts';
 import type { Member } from '../../../protocols/schema/member.ts';
@@ -51,7 +51,7 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { AuditEntry, Scope } from '../../../protocols/schema/token.ts';
 import type { ClusterView, DriftView } from '../../../protocols/schema/views.ts';
 import { apiTokenOf, joinTokenOf } from '../../support/builders/entities.ts';
-import { stateWithTask } from '../state/fixtures.ts';
+import { stateWithTask } from '../node/cluster/state/fixtures.ts';
 import { FakeInvoker } from './fake-invoker.ts';
 import {
   aDropped,

@@ -1,9 +1,9 @@
+import { StateStore } from '../../../node/cluster/state/state-store.ts';
 import { ClusterActivity } from '../../../node/invoke/activity.ts';
 import type { DirectInvocations, FinishedCall } from '../../../node/invoke/types.ts';
-import { StateStore } from '../../../node/state/state-store.ts';
 import type { Call } from '../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { TASK } from '../state/fixtures.ts';
+import { TASK } from '../node/cluster/state/fixtures.ts';
 
 /** A fake invoker in which every function name resolves to a handler that returns its event. */
 export class FakeInvoker implements DirectInvocations {

@@ -15,7 +15,7 @@ import {
   specOf,
   webhookOf,
 } from '../../support/builders/entities.ts';
-import { candidate } from '../state/fixtures.ts';
+import { candidate } from '../node/cluster/state/fixtures.ts';
 
 export const SECRET_TOKEN = `fsa_${'5'.repeat(64)}`;
 export const NOW = Date.UTC(2025, 0, 31, 12);

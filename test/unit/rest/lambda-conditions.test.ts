@@ -7,7 +7,7 @@ import type { Propose } from '../../../node/master/propose.ts';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../support/builders/handler-task.ts';
-import { stateWithTask } from '../state/fixtures.ts';
+import { stateWithTask } from '../node/cluster/state/fixtures.ts';
 
 test('an operation that is overtaken starts five times, and one that fails otherwise only once', async (t) => {
   for (const [failure, count] of [

@@ -17,7 +17,7 @@ import {
   SET_UP,
   STALE,
 } from '../../support/lambda/error-cases.ts';
-import { TASK } from '../state/fixtures.ts';
+import { TASK } from '../node/cluster/state/fixtures.ts';
 import { outcomeOf } from './lambda-client.ts';
 import { startManaged } from './lambda-master.ts';
 

@@ -14,7 +14,7 @@ import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { handlerTask } from '../../support/builders/handler-task.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { stateWithTask } from '../state/fixtures.ts';
+import { stateWithTask } from '../node/cluster/state/fixtures.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { outcomeOf, startLambda } from './lambda-client.ts';
 

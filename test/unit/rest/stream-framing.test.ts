@@ -5,7 +5,7 @@ import { CollectedStream } from '../../../node/calls/lambda/response-streams.ts'
 import { PreludeReader } from '../../../node/calls/urls/prelude.ts';
 import { frameStream } from '../../../node/calls/urls/response.ts';
 import { mayStream } from '../../../node/invoke/policy.ts';
-import { TASK } from '../state/fixtures.ts';
+import { TASK } from '../node/cluster/state/fixtures.ts';
 
 const withPrelude = (json: string, body = ''): Buffer => Buffer.from(`${json}${'\0'.repeat(8)}${body}`);
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../../node/base/os/adapters.ts';
+import { entryAtLevel } from '../../../node/cluster/state/audit-trail.ts';
 import { clientAddress } from '../../../node/http/trusted-proxies.ts';
-import { entryAtLevel } from '../../../node/state/audit-trail.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { other, type Rest, startRest, until } from './harness.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { createRun } from '../../../node/cluster/state/run-lifecycle.ts';
 import { whyWays } from '../../../node/rest/why-ways.ts';
-import { createRun } from '../../../node/state/run-lifecycle.ts';
 import type { RunResult, RunSpec } from '../../../protocols/schema/run.ts';
 import { resultOf, specOf } from '../../support/builders/entities.ts';
 

@@ -4,7 +4,7 @@ import { PLANNER_REASONS } from '../../../node/scheduler/explain.ts';
 import { describeExplanation, nodeReason } from '../../../node/scheduler/explanation-text.ts';
 import { PLUGINS } from '../../../node/scheduler/plugins.ts';
 import { NODE_A, NODE_B, notice, setUp } from '../master/runs/scheduling-fixture.ts';
-import { spec } from '../state/fixtures.ts';
+import { spec } from '../node/cluster/state/fixtures.ts';
 
 test('a placement reason reads the same whether stored as text (below feature level 3) or as codes', async () => {
   const { scheduler, stateStore, apply } = setUp({

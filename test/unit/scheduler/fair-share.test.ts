@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { createRun } from '../../../node/cluster/state/run-lifecycle.ts';
 import { FairShare } from '../../../node/scheduler/queue/fair-share.ts';
 import { RunQueue } from '../../../node/scheduler/queue/run-queue.ts';
-import { createRun } from '../../../node/state/run-lifecycle.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import { NO_LIMITS, type Tenant } from '../../../protocols/schema/tenant.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { spec } from '../state/fixtures.ts';
+import { spec } from '../node/cluster/state/fixtures.ts';
 
 const tenantOf = (name: string, weight = 1, limits: Partial<Tenant['limits']> = {}): Tenant => ({
   name,

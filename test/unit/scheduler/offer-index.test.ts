@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import type { Placement } from '../../../node/cluster/state/allocated-ways.ts';
 import { Offers } from '../../../node/scheduler/capacity/offer-index.ts';
 import {
   afterAllocation,
@@ -12,7 +13,6 @@ import {
   waysOn,
 } from '../../../node/scheduler/capacity/offers.ts';
 import type { WayDemand } from '../../../node/scheduler/demand.ts';
-import type { Placement } from '../../../node/state/allocated-ways.ts';
 
 const NODES = ['a', 'b', 'c', 'd'];
 const offer: fc.Arbitrary<DomainOffer> = fc

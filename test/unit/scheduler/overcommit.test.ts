@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
+import { AllocatedWays, type Holder, holderOf } from '../../../node/cluster/state/allocated-ways.ts';
+import { createRun } from '../../../node/cluster/state/run-lifecycle.ts';
 import { Offers } from '../../../node/scheduler/capacity/offer-index.ts';
 import { offersOf } from '../../../node/scheduler/capacity/offers.ts';
 import type { Step } from '../../../node/scheduler/plan.ts';
 import { Scheduler } from '../../../node/scheduler/scheduler.ts';
-import { AllocatedWays, type Holder, holderOf } from '../../../node/state/allocated-ways.ts';
-import { createRun } from '../../../node/state/run-lifecycle.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import { domainOf, noticeOf, specOf } from '../../support/builders/entities.ts';
 

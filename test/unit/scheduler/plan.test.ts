@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
+import { AllocatedWays, type Holder, holderOf } from '../../../node/cluster/state/allocated-ways.ts';
+import { createRun } from '../../../node/cluster/state/run-lifecycle.ts';
+import { StateStore } from '../../../node/cluster/state/state-store.ts';
 import {
   ClusterCapacity,
   freeWaysOf,
@@ -17,14 +20,11 @@ import { Scheduler } from '../../../node/scheduler/scheduler.ts';
 import { spread } from '../../../node/scheduler/scores/spread.ts';
 import { select } from '../../../node/scheduler/select.ts';
 import type { ClusterView, Cost } from '../../../node/scheduler/types.ts';
-import { AllocatedWays, type Holder, holderOf } from '../../../node/state/allocated-ways.ts';
-import { createRun } from '../../../node/state/run-lifecycle.ts';
-import { StateStore } from '../../../node/state/state-store.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { domainOf, noticeOf, shareOf, specOf } from '../../support/builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { spec } from '../state/fixtures.ts';
+import { spec } from '../node/cluster/state/fixtures.ts';
 
 function domain(node: string, freeWays: number, changes: Partial<DomainOffer> = {}): DomainOffer {
   return { node, domain: 0, ways: 16, wayBytes: 1, freeWays, cpus: 4, freeCpus: 4, ...changes };

@@ -1,20 +1,20 @@
 /** Simulates nodes that crash because of a run or for other reasons, under the real scheduler and reconciler. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { emptyStatus } from '../../../node/consensus/status-view.ts';
-import type { ConsensusStatus } from '../../../node/consensus/types.ts';
+import { emptyStatus } from '../../../node/cluster/consensus/status-view.ts';
+import type { ConsensusStatus } from '../../../node/cluster/consensus/types.ts';
+import { NodeStatusCache } from '../../../node/cluster/membership/node-status-cache.ts';
+import type { Mesh } from '../../../node/cluster/mesh/types.ts';
 import { Dispatcher } from '../../../node/master/runs/dispatcher.ts';
 import { Reconciler } from '../../../node/master/runs/reconciler.ts';
 import { SchedulingLoop } from '../../../node/master/runs/scheduling-loop.ts';
-import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
-import type { Mesh } from '../../../node/mesh/types.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { domainOf, memberOf, noticeOf, peerId } from '../../support/builders/entities.ts';
 import { emptySecretService } from '../../support/empty-secret-service.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { spec, stateWithTask } from '../state/fixtures.ts';
+import { spec, stateWithTask } from '../node/cluster/state/fixtures.ts';
 
 const MASTER = peerId('master');
 const WAYS = 16;

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { createRun } from '../../../node/cluster/state/run-lifecycle.ts';
 import type { DomainOffer } from '../../../node/scheduler/capacity/offers.ts';
 import { type PastRun, type ReplayDependencies, replay } from '../../../node/scheduler/replay.ts';
-import { createRun } from '../../../node/state/run-lifecycle.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
-import { spec, TASK } from '../state/fixtures.ts';
+import { spec, TASK } from '../node/cluster/state/fixtures.ts';
 
 const FREE: ReplayDependencies = {
   tenants: { get: () => undefined },

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { createRun } from '../../../node/cluster/state/run-lifecycle.ts';
+import { type FunctionKey, keyOfFunction } from '../../../node/cluster/state/task-versions.ts';
 import { minimumWays } from '../../../node/scheduler/capacity/offers.ts';
 import { FairShare } from '../../../node/scheduler/queue/fair-share.ts';
 import { RunQueue } from '../../../node/scheduler/queue/run-queue.ts';
 import { MAX_GUARANTEED_STREAK } from '../../../node/scheduler/queue/tenant-queue.ts';
-import { createRun } from '../../../node/state/run-lifecycle.ts';
-import { type FunctionKey, keyOfFunction } from '../../../node/state/task-versions.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import { NO_LIMITS, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { specOf } from '../../support/builders/entities.ts';

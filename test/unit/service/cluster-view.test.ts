@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type PeerViolation, VIOLATIONS } from '../../../node/consensus/protocol-violations.ts';
-import { emptyStatus } from '../../../node/consensus/status-view.ts';
-import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
+import { type PeerViolation, VIOLATIONS } from '../../../node/cluster/consensus/protocol-violations.ts';
+import { emptyStatus } from '../../../node/cluster/consensus/status-view.ts';
+import { NodeStatusCache } from '../../../node/cluster/membership/node-status-cache.ts';
 import { viewCluster } from '../../../node/service/cluster-view.ts';
 import type { PeerView } from '../../../protocols/schema/views.ts';
 import { memberOf, noticeOf, peerId, shareOf } from '../../support/builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { assignment, spec, stateWithTask } from '../state/fixtures.ts';
+import { assignment, spec, stateWithTask } from '../node/cluster/state/fixtures.ts';
 
 test('cluster health reports a member that recently violated the Raft protocol, with a remedy', () => {
   const [self, liar] = [peerId('self'), peerId('liar')];

@@ -1,13 +1,13 @@
 /** A master that is unaware of being deposed sends requests to a worker that already follows the new master. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { emptyStatus } from '../../../node/consensus/status-view.ts';
-import type { ConsensusStatus } from '../../../node/consensus/types.ts';
+import { emptyStatus } from '../../../node/cluster/consensus/status-view.ts';
+import type { ConsensusStatus } from '../../../node/cluster/consensus/types.ts';
+import type { Mesh } from '../../../node/cluster/mesh/types.ts';
+import type { StateStore } from '../../../node/cluster/state/state-store.ts';
 import { RpcRouter } from '../../../node/daemon/rpc-router.ts';
 import { Dispatcher } from '../../../node/master/runs/dispatcher.ts';
 import { Reconciler } from '../../../node/master/runs/reconciler.ts';
-import type { Mesh } from '../../../node/mesh/types.ts';
-import type { StateStore } from '../../../node/state/state-store.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -15,7 +15,7 @@ import { memberOf, peerId } from '../../support/builders/entities.ts';
 import { emptySecretService } from '../../support/empty-secret-service.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { assignment, spec, stateWithTask } from '../state/fixtures.ts';
+import { assignment, spec, stateWithTask } from '../node/cluster/state/fixtures.ts';
 import { WorkerBench } from '../worker/worker-bench.ts';
 
 const [WORKER, OLD, NEW] = ['worker', 'old', 'new'].map(peerId) as [string, string, string];

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { encodeCommand } from '../../../node/cluster/state/commands.ts';
+import { StateStore } from '../../../node/cluster/state/state-store.ts';
 import { EventLog } from '../../../node/service/events/event-log.ts';
-import { encodeCommand } from '../../../node/state/commands.ts';
-import { StateStore } from '../../../node/state/state-store.ts';
 import { isValid } from '../../../protocols/schema/check.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { ClusterEvent, type EventFilter } from '../../../protocols/schema/event.ts';
@@ -11,7 +11,15 @@ import { prng } from '../../model/simulation/prng.ts';
 import type { SimNode } from '../../model/simulation/sim-node.ts';
 import { stateWorkload } from '../../model/simulation/workload.ts';
 import { memberOf, peerId } from '../../support/builders/entities.ts';
-import { assignment, candidate, EXPIRE, finish, spec, stateWithTask, TASK } from '../state/fixtures.ts';
+import {
+  assignment,
+  candidate,
+  EXPIRE,
+  finish,
+  spec,
+  stateWithTask,
+  TASK,
+} from '../node/cluster/state/fixtures.ts';
 
 const ALL: EventFilter = { type: null, run: null, task: null, node: null, within: null };
 const [M1, M2] = [peerId('m1'), peerId('m2')];

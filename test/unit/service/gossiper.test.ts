@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Signal } from '../../../node/base/lib/signal.ts';
-import { HEARTBEAT_MS, silenceMs, spacingMs } from '../../../node/membership/pace.ts';
+import { HEARTBEAT_MS, silenceMs, spacingMs } from '../../../node/cluster/membership/pace.ts';
 import { Gossiper, type GossiperDependencies } from '../../../node/service/status/gossiper.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:net';
 import { describe, test } from 'node:test';
 import { pause } from '../../../node/base/lib/pause.ts';
-import type { JoinFailure } from '../../../node/mesh/types.ts';
+import type { JoinFailure } from '../../../node/cluster/mesh/types.ts';
 import { invite, SILENCE_MS } from '../../../node/service/invitation.ts';
 import { memberOf, peerId } from '../../support/builders/entities.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { Fleet } from '../mesh/fleet.ts';
+import { Fleet } from '../node/cluster/mesh/fleet.ts';
 
 const HOST = '192.0.2.7:22';
 const MEMBER = peerId('member');

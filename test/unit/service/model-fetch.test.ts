@@ -7,8 +7,8 @@ import { ModelSync } from '../../../node/service/sync/model-sync.ts';
 import { FakeModelHost } from '../../support/fake-model-host.ts';
 import { quorumSync } from '../../support/quorum-sync.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { Fleet, type Node } from '../mesh/fleet.ts';
-import { candidate, stateWithTask } from '../state/fixtures.ts';
+import { Fleet, type Node } from '../node/cluster/mesh/fleet.ts';
+import { candidate, stateWithTask } from '../node/cluster/state/fixtures.ts';
 
 function follow(node: Node, voters: readonly string[]) {
   const { stateStore, apply } = stateWithTask();

@@ -5,8 +5,8 @@ import { profileOf } from '../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { FakeModelHost } from '../../support/fake-model-host.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { MemoryBlobStore } from '../mesh/fleet.ts';
-import { candidate, stateWithTask, TASK } from '../state/fixtures.ts';
+import { MemoryBlobStore } from '../node/cluster/mesh/fleet.ts';
+import { candidate, stateWithTask, TASK } from '../node/cluster/state/fixtures.ts';
 
 function setUp() {
   const { stateStore, apply } = stateWithTask();

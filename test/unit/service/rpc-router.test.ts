@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import Type from 'typebox';
-import { emptyStatus } from '../../../node/consensus/status-view.ts';
-import type { ConsensusStatus } from '../../../node/consensus/types.ts';
+import { emptyStatus } from '../../../node/cluster/consensus/status-view.ts';
+import type { ConsensusStatus } from '../../../node/cluster/consensus/types.ts';
 import { RpcRouter } from '../../../node/daemon/rpc-router.ts';
 import { Attempt, type LogLevel, RunId } from '../../../protocols/schema/fields.ts';
 import { ControlRequest } from '../../../protocols/schema/messages.ts';

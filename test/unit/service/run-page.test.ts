@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { createRun } from '../../../node/cluster/state/run-lifecycle.ts';
 import type { Cursor } from '../../../node/rest/schemas/pages.ts';
 import { pageOfRuns } from '../../../node/service/run-page.ts';
-import { createRun } from '../../../node/state/run-lifecycle.ts';
 import type { Run, RunState } from '../../../protocols/schema/run.ts';
 import { specOf } from '../../support/builders/entities.ts';
 

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { RunProgress } from '../../../node/rest/backend.ts';
 import { progressOf } from '../../../node/service/events/run-progress.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
-import { assignment, EXPIRE, finish, spec, stateWithTask } from '../state/fixtures.ts';
+import { assignment, EXPIRE, finish, spec, stateWithTask } from '../node/cluster/state/fixtures.ts';
 
 test('each placement and each end of a run is reported once, with its wait or execution time', () => {
   const { stateStore, apply } = stateWithTask();

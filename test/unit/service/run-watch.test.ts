@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RunWatch } from '../../../node/service/run-watch.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { assignment, finish, spec, stateWithTask } from '../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../node/cluster/state/fixtures.ts';
 
 test('one log entry wakes the waiters for both a run and its speculative attempt', async () => {
   const { stateStore, apply } = stateWithTask();

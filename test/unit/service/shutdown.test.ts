@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pause } from '../../../node/base/lib/pause.ts';
-import { emptyStatus } from '../../../node/consensus/status-view.ts';
+import { emptyStatus } from '../../../node/cluster/consensus/status-view.ts';
+import { NodeStatusCache } from '../../../node/cluster/membership/node-status-cache.ts';
 import { GracefulShutdown } from '../../../node/daemon/shutdown.ts';
-import { NodeStatusCache } from '../../../node/membership/node-status-cache.ts';
 import type { Fence } from '../../../protocols/schema/attempt.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
-import { stateWithTask } from '../state/fixtures.ts';
+import { stateWithTask } from '../node/cluster/state/fixtures.ts';
 
 const HELD = { runId: 'r', attempt: 1, term: 1, domain: 0, ways: 1, phase: 'running' } as const;
 const { domain: _, ways: __, phase: ___, ...FENCE } = HELD;

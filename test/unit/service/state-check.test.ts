@@ -4,7 +4,7 @@ import { StateCheck } from '../../../node/service/status/state-check.ts';
 import type { ClusterDigest } from '../../../protocols/schema/capacity.ts';
 import { peerId } from '../../support/builders/entities.ts';
 import { eventually } from '../../support/eventually.ts';
-import { spec, stateWithTask } from '../state/fixtures.ts';
+import { spec, stateWithTask } from '../node/cluster/state/fixtures.ts';
 
 const versions = { members: 0, tasks: 0, profiles: 0, runs: 0, models: 0, observations: 0 };
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { encodeCommand } from '../../../node/cluster/state/commands.ts';
+import { StateStore } from '../../../node/cluster/state/state-store.ts';
 import { TokenAuthenticator } from '../../../node/service/token-auth.ts';
-import { encodeCommand } from '../../../node/state/commands.ts';
-import { StateStore } from '../../../node/state/state-store.ts';
 import { issueAccessKey } from '../../../protocols/proof/access-keys.ts';
 import { apiTokenHash, tokenId } from '../../../protocols/proof/token-keys.ts';
 import type { Command } from '../../../protocols/schema/command.ts';

@@ -5,7 +5,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { openLevelLogStore } from '../../../node/store/level-log-store.ts';
+import { openLevelLogStore } from '../../../node/cluster/store/level-log-store.ts';
 import { LaunchBench } from './launch-bench.ts';
 
 await using bench = await LaunchBench.create();

@@ -20,7 +20,7 @@ import {
   type Delivery,
   reasonOf,
 } from '../../../base/net/broker.ts';
-import type { StateStore } from '../../../state/state-store.ts';
+import type { StateStore } from '../../../cluster/state/state-store.ts';
 import type { SecretService } from '../../access/secret-service.ts';
 import { resolveFunction } from '../../names.ts';
 import { Job, type JobDependencies, RETRY } from './job.ts';

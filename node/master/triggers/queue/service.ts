@@ -6,7 +6,7 @@ import { isWithin, type QualifiedName } from '../../../../protocols/schema/tenan
 import type { Trigger, TriggerSettings } from '../../../../protocols/schema/trigger.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import { type Credentials, reasonOf } from '../../../base/net/broker.ts';
-import type { NodeStatusCache } from '../../../membership/node-status-cache.ts';
+import type { NodeStatusCache } from '../../../cluster/membership/node-status-cache.ts';
 import { type SecretService, STALE_KEY } from '../../access/secret-service.ts';
 import { requireFeature } from '../../cluster/feature-level.ts';
 import { resolveFunction, unknownName } from '../../names.ts';

@@ -6,16 +6,16 @@
  * The rest is simplified. Commands commit immediately, the network models only unreachable nodes, spare ways are not
  * allocated, and all curves are known without a model.
  */
-import { emptyStatus } from '../../../../node/consensus/status-view.ts';
+import { emptyStatus } from '../../../../node/cluster/consensus/status-view.ts';
+import { NodeStatusCache } from '../../../../node/cluster/membership/node-status-cache.ts';
+import type { Mesh } from '../../../../node/cluster/mesh/types.ts';
+import { StateStore } from '../../../../node/cluster/state/state-store.ts';
 import { Dispatcher } from '../../../../node/master/runs/dispatcher.ts';
 import { Reconciler } from '../../../../node/master/runs/reconciler.ts';
 import { ReportHandler } from '../../../../node/master/runs/report-handler.ts';
 import { SchedulingLoop } from '../../../../node/master/runs/scheduling-loop.ts';
-import { NodeStatusCache } from '../../../../node/membership/node-status-cache.ts';
-import type { Mesh } from '../../../../node/mesh/types.ts';
 import { ClusterCapacity } from '../../../../node/scheduler/capacity/cluster-capacity.ts';
 import { Gossiper } from '../../../../node/service/status/gossiper.ts';
-import { StateStore } from '../../../../node/state/state-store.ts';
 import { chooseWays, DEFAULT_MAX_SLOWDOWN, generosity } from '../../../../predictor/choose-ways.ts';
 import { gainsFromCache } from '../../../../predictor/sensitivity.ts';
 import type { AttemptReport, Dispatch } from '../../../../protocols/schema/attempt.ts';

@@ -3,7 +3,7 @@
  */
 
 import type { Clock } from '../../../../node/base/lib/ports.ts';
-import type { MeshFailure } from '../../../../node/mesh/types.ts';
+import type { MeshFailure } from '../../../../node/cluster/mesh/types.ts';
 import {
   type Call,
   type CallResult,

@@ -1,5 +1,5 @@
 import type { Cancel, Clock } from '../../../../node/base/lib/ports.ts';
-import { TimerScope } from '../../../../node/mesh/timer-scope.ts';
+import { TimerScope } from '../../../../node/cluster/mesh/timer-scope.ts';
 
 /** The clock of one simulated process. Its timers are held while the process is paused, and cancelled when it ends. */
 export class NodeClock implements Clock {

@@ -5,15 +5,15 @@
  */
 
 import type { Logger } from '../../../../node/base/lib/ports.ts';
+import { encodeCommand } from '../../../../node/cluster/state/commands.ts';
 import { BUDGET_MOVES } from '../../../../node/master/instances/function-spreader.ts';
-import { encodeCommand } from '../../../../node/state/commands.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { isTerminal, MAX_ATTEMPTS, type Run } from '../../../../protocols/schema/run.ts';
 import { memberOf, peerId } from '../../../support/builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { MemoryDisk } from '../../../support/memory-log-store.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { TASK } from '../../../unit/state/fixtures.ts';
+import { TASK } from '../../../unit/node/cluster/state/fixtures.ts';
 import { Violation } from '../checker.ts';
 import { type Prng, prng } from '../prng.ts';
 import { Clients } from './clients.ts';

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { eventually } from '../../../support/eventually.ts';
 import { FakeNode } from '../../../support/fake-node.ts';
-import { backupOf, bytesOf, stateWithFile } from '../../../unit/recovery/fixtures.ts';
+import { backupOf, bytesOf, stateWithFile } from '../../../unit/node/cluster/recovery/fixtures.ts';
 import { Bundle } from './run-cli.ts';
 
 let bundle: Bundle;

@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { KeyRing } from '../../../../node/base/secrets/key-ring.ts';
 import { ownerOfLogin } from '../../../../node/base/secrets/sealing.ts';
-import { emptyStatus } from '../../../../node/consensus/status-view.ts';
+import { emptyStatus } from '../../../../node/cluster/consensus/status-view.ts';
+import type { Mesh } from '../../../../node/cluster/mesh/types.ts';
 import { SecretService } from '../../../../node/master/access/secret-service.ts';
-import type { Mesh } from '../../../../node/mesh/types.ts';
 import { KeySync } from '../../../../node/service/sync/key-sync.ts';
 import type { ControlRequest } from '../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
@@ -17,8 +17,8 @@ import { joinTokenOf, memberOf, peerId, webhookOf } from '../../../support/build
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
+import { spec, stateWithTask, TASK } from '../../node/cluster/state/fixtures.ts';
 import { aSource, settingsOf } from '../../sources/fixtures.ts';
-import { spec, stateWithTask, TASK } from '../../state/fixtures.ts';
 
 const NAMES = ['a', 'b', 'c', 'd', 'w'] as const;
 type Name = (typeof NAMES)[number];

@@ -13,7 +13,7 @@ import { MAX_LOGINS_PER_TENANT } from '../../../../protocols/schema/registry-log
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
 import { apiTokenOf, scheduleOf, webhookOf } from '../../../support/builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { stateWithTask, TASK } from '../../state/fixtures.ts';
+import { stateWithTask, TASK } from '../../node/cluster/state/fixtures.ts';
 
 const PLAIN = { weight: 1, limits: NO_LIMITS };
 const codeOf = (answer: Answer<unknown>) => (answer.ok ? 'OK' : answer.error.code);

@@ -5,7 +5,7 @@ import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
 import { memberOf, peerId } from '../../../support/builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { stateWithTask, TASK } from '../../state/fixtures.ts';
+import { stateWithTask, TASK } from '../../node/cluster/state/fixtures.ts';
 
 const NODE = peerId('n');
 

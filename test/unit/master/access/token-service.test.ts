@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemRandom } from '../../../../node/base/os/adapters.ts';
+import { encodeCommand } from '../../../../node/cluster/state/commands.ts';
+import { StateStore } from '../../../../node/cluster/state/state-store.ts';
 import { TokenService } from '../../../../node/master/access/token-service.ts';
-import { encodeCommand } from '../../../../node/state/commands.ts';
-import { StateStore } from '../../../../node/state/state-store.ts';
 import { apiTokenHash, joinKey, tokenId } from '../../../../protocols/proof/token-keys.ts';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';

@@ -1,18 +1,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
+import { LevelGuard } from '../../../../node/cluster/membership/level-guard.ts';
+import { NodeStatusCache } from '../../../../node/cluster/membership/node-status-cache.ts';
+import { decodeRows } from '../../../../node/cluster/state/snapshot.ts';
+import { StateStore } from '../../../../node/cluster/state/state-store.ts';
 import { LevelRaiser, requireFeature } from '../../../../node/master/cluster/feature-level.ts';
-import { LevelGuard } from '../../../../node/membership/level-guard.ts';
-import { NodeStatusCache } from '../../../../node/membership/node-status-cache.ts';
-import { decodeRows } from '../../../../node/state/snapshot.ts';
-import { StateStore } from '../../../../node/state/state-store.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { memberOf, noticeOf, peerId } from '../../../support/builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../support/silent-logger.ts';
-import { stateWithTask } from '../../state/fixtures.ts';
+import { stateWithTask } from '../../node/cluster/state/fixtures.ts';
 
 function setUp(...names: string[]) {
   const { stateStore, apply } = stateWithTask();

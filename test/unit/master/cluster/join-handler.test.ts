@@ -14,7 +14,7 @@ import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { joinTokenOf, memberOf, peerId, newMemberOf as row } from '../../../support/builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../support/silent-logger.ts';
-import { stateWithTask } from '../../state/fixtures.ts';
+import { stateWithTask } from '../../node/cluster/state/fixtures.ts';
 
 const [MASTER, FRIEND, LIAR, STRANGER] = ['master', 'friend', 'liar', 'stranger'].map(peerId) as [
   string,

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { emptyStatus } from '../../../../node/consensus/status-view.ts';
-import type { ConsensusStatus, NodeId } from '../../../../node/consensus/types.ts';
+import { emptyStatus } from '../../../../node/cluster/consensus/status-view.ts';
+import type { ConsensusStatus, NodeId } from '../../../../node/cluster/consensus/types.ts';
+import { NodeStatusCache } from '../../../../node/cluster/membership/node-status-cache.ts';
 import { LeaderTransfer } from '../../../../node/master/cluster/leader-transfer.ts';
-import { NodeStatusCache } from '../../../../node/membership/node-status-cache.ts';
 import { fail } from '../../../../protocols/schema/outcome.ts';
 import { memberOf, noticeOf, peerId } from '../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { stateWithTask } from '../../state/fixtures.ts';
+import { stateWithTask } from '../../node/cluster/state/fixtures.ts';
 
 const [A, B, C, L] = ['a', 'b', 'c', 'l'].map(peerId) as [string, string, string, string];
 

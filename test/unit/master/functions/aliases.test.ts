@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';
+import { StateStore } from '../../../../node/cluster/state/state-store.ts';
 import { type AliasChange, AliasService } from '../../../../node/master/functions/alias-service.ts';
 import { deleteTask } from '../../../../node/master/functions/delete-task.ts';
 import type { Propose } from '../../../../node/master/propose.ts';
-import { StateStore } from '../../../../node/state/state-store.ts';
 import { MAX_ALIASES_PER_FUNCTION } from '../../../../protocols/schema/alias.ts';
 import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
@@ -13,7 +13,7 @@ import { aliasOf } from '../../../support/builders/entities.ts';
 import { handlerTask } from '../../../support/builders/handler-task.ts';
 import { aRouteSet } from '../../../support/builders/routes.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
-import { spec, stateWithTask, TASK } from '../../state/fixtures.ts';
+import { spec, stateWithTask, TASK } from '../../node/cluster/state/fixtures.ts';
 
 const LIVE = { tenant: 'default', functionName: 'f', name: 'live' };
 const codeOf = (answer: Answer<unknown>): string => (answer.ok ? 'ok' : answer.error.code);

@@ -5,7 +5,7 @@ import type { Propose } from '../../../../node/master/propose.ts';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../../protocols/schema/run.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { assignment, finish, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask, TASK } from '../../node/cluster/state/fixtures.ts';
 
 function setUp(runs: number) {
   const { stateStore, apply } = stateWithTask();

@@ -21,7 +21,7 @@ import { eventually } from '../../../support/eventually.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { NO_IMAGES } from '../../../support/no-images.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { assignment, finish, stateWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, stateWithTask } from '../../node/cluster/state/fixtures.ts';
 
 /** The node to which every run is assigned. */
 export const WORKER = peerId('worker');

@@ -3,7 +3,7 @@ import { type TestContext, test } from 'node:test';
 import { NodeFitness } from '../../../../node/scheduler/filters/platform.ts';
 import { profileOf } from '../../../support/builders/entities.ts';
 import { settled } from '../../../support/fake-clock.ts';
-import { spec, TASK } from '../../state/fixtures.ts';
+import { spec, TASK } from '../../node/cluster/state/fixtures.ts';
 import { setUp } from './deploy-fixture.ts';
 
 test('dependencies are installed once per tenant, lock file and platform', async (t) => {

@@ -9,7 +9,7 @@ import { predictedSize, profilesFor } from '../../../../node/master/functions/in
 import type { FunctionSettings } from '../../../../protocols/schema/function-settings.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { profileOf } from '../../../support/builders/entities.ts';
-import { assignment, finish, LLC, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
+import { assignment, finish, LLC, spec, stateWithTask, TASK } from '../../node/cluster/state/fixtures.ts';
 
 const HANDLER = {
   deployment: { handler: { runtime: 'python', file: 'sort.py', name: 'handler' }, dependencies: null },

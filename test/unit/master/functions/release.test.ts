@@ -10,7 +10,7 @@ import { secretVariable } from '../../../../protocols/schema/secret.ts';
 import { memberOf } from '../../../support/builders/entities.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
-import { TASK } from '../../state/fixtures.ts';
+import { TASK } from '../../node/cluster/state/fixtures.ts';
 import { WORKER } from './deploy-fixture.ts';
 import { setUpStages } from './stages-fixture.ts';
 

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runsOn, systemOf } from '../../../../node/base/lib/system-platform.ts';
+import { unconfirmedUntilMs } from '../../../../node/cluster/state/releases.ts';
 import { findProduct, retainProduct } from '../../../../node/master/functions/build-products.ts';
 import { buildCode } from '../../../../node/master/functions/deploy-code-build.ts';
 import { inspectSource } from '../../../../node/master/functions/inspect-source.ts';
 import { MAX_PROCFILE_BYTES, withProcfile } from '../../../../node/master/functions/procfile.ts';
 import { ReleaseService } from '../../../../node/master/functions/release-service.ts';
 import { unusedBuilds } from '../../../../node/master/functions/unused-builds.ts';
-import { unconfirmedUntilMs } from '../../../../node/state/releases.ts';
 import { MAX_GRACE_MS } from '../../../../protocols/schema/function.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';

@@ -4,7 +4,7 @@ import type { Deployed, VersionRequest } from '../../../../node/master/functions
 import type { FunctionConfig, SettingsPatch } from '../../../../protocols/schema/function-config.ts';
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
-import { finish } from '../../state/fixtures.ts';
+import { finish } from '../../node/cluster/state/fixtures.ts';
 import { setUp } from './deploy-fixture.ts';
 
 type Files = Readonly<Record<string, string>>;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { NodeStatusCache } from '../../../../node/cluster/membership/node-status-cache.ts';
 import { BackgroundProfiler } from '../../../../node/master/profiling/background-profiler.ts';
 import { nextToProfile } from '../../../../node/master/profiling/profiling-plan.ts';
-import { NodeStatusCache } from '../../../../node/membership/node-status-cache.ts';
 import { offersOf } from '../../../../node/scheduler/capacity/offers.ts';
 import { RunWatch } from '../../../../node/service/run-watch.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
@@ -12,7 +12,7 @@ import { memberOf, noticeOf, peerId, resultOf } from '../../../support/builders/
 import { CurveFitHost } from '../../../support/curve-fit-host.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { assignment, finish, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask, TASK } from '../../node/cluster/state/fixtures.ts';
 
 const [A, B] = [peerId('a'), peerId('b')];
 const PROFILE: Profile = {

@@ -1,12 +1,12 @@
 /** A benchmark service whose measurements are scripted. */
 
 import assert from 'node:assert/strict';
+import { NodeStatusCache } from '../../../../node/cluster/membership/node-status-cache.ts';
+import { createRun } from '../../../../node/cluster/state/run-lifecycle.ts';
 import { BenchmarkService } from '../../../../node/master/profiling/benchmark-service.ts';
 import type { BenchmarkRequest, ExecuteRequest } from '../../../../node/master/requests.ts';
 import type { MeasurePlan } from '../../../../node/master/runs/run-service.ts';
-import { NodeStatusCache } from '../../../../node/membership/node-status-cache.ts';
 import type { DomainOffer } from '../../../../node/scheduler/capacity/offers.ts';
-import { createRun } from '../../../../node/state/run-lifecycle.ts';
 import type { CacheGeometry, MeasuredCurve, Prediction } from '../../../../predictor/types.ts';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type {
@@ -19,7 +19,7 @@ import type {
 import type { Measure } from '../../../../protocols/schema/task.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { finish, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
+import { finish, spec, stateWithTask, TASK } from '../../node/cluster/state/fixtures.ts';
 
 export const MIB = 1024 * 1024;
 export const DOMAIN: DomainOffer = {

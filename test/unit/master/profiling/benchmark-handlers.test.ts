@@ -4,7 +4,7 @@ import { trialBudget } from '../../../../node/master/profiling/trial-budget.ts';
 import type { BenchmarkRequest } from '../../../../node/master/requests.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { BUSY, trialsOf } from '../../../support/builders/interference.ts';
-import { TASK } from '../../state/fixtures.ts';
+import { TASK } from '../../node/cluster/state/fixtures.ts';
 import { Bench, DOMAIN, MIB, withCurve } from './benchmark-fixture.ts';
 
 const deployment = {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Measure } from '../../../../protocols/schema/task.ts';
 import { memberOf, peerId } from '../../../support/builders/entities.ts';
-import { TASK } from '../../state/fixtures.ts';
+import { TASK } from '../../node/cluster/state/fixtures.ts';
 import { Bench, CACHEGRIND, DOMAIN, message, type RunOutcome, withCurve } from './benchmark-fixture.ts';
 
 test('each profile records the memory pages of its baseline run', async () => {

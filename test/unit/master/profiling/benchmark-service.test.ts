@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { BenchmarkRequest } from '../../../../node/master/requests.ts';
-import { TASK } from '../../state/fixtures.ts';
+import { TASK } from '../../node/cluster/state/fixtures.ts';
 import {
   Bench,
   CACHEGRIND,

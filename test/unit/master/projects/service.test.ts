@@ -16,8 +16,8 @@ import { aliasOf, scheduleOf } from '../../../support/builders/entities.ts';
 import { handlerTask } from '../../../support/builders/handler-task.ts';
 import { aRoute, aRouteSet } from '../../../support/builders/routes.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
+import { stateWithTask } from '../../node/cluster/state/fixtures.ts';
 import { SQS, settingsOf } from '../../sources/fixtures.ts';
-import { stateWithTask } from '../../state/fixtures.ts';
 
 const OWNER = { tenant: 'default', name: 'shop' };
 const ROUTE = { method: 'GET', path: '/', functionName: 'a@live', payload: '2.0', access: 'public' } as const;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BlockedRuns } from '../../../../node/master/runs/blocked-runs.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
-import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../../node/cluster/state/fixtures.ts';
 
 /** The error of a run that misses its start deadline. */
 function errorOf(level: number, hasFailed: boolean): string {

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { reservedCpus } from '../../../../node/cluster/state/cpus.ts';
 import { withCpuShare } from '../../../../node/master/runs/cpu-share.ts';
 import { requireOptions } from '../../../../node/master/runs/option-checks.ts';
-import { reservedCpus } from '../../../../node/state/cpus.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
 import { handlerTask } from '../../../support/builders/handler-task.ts';
-import { finish, spec, TASK } from '../../state/fixtures.ts';
+import { finish, spec, TASK } from '../../node/cluster/state/fixtures.ts';
 import { NODE_A, notice, setUp } from './scheduling-fixture.ts';
 
 const sized = (id: string, cpus: number) => withCpuShare(spec(id, { ways: 8, needs: { cpus } }), TASK, null);

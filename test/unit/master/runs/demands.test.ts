@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { Demand } from '../../../../node/scheduler/demand.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
-import { finish, spec, TASK } from '../../state/fixtures.ts';
+import { finish, spec, TASK } from '../../node/cluster/state/fixtures.ts';
 import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 
 const instance = (id: string, changes: Partial<Demand> = {}): Demand => ({

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
 import { settled } from '../../../support/fake-clock.ts';
-import { spec } from '../../state/fixtures.ts';
+import { spec } from '../../node/cluster/state/fixtures.ts';
 import { NODE_A, notice, setUp } from './scheduling-fixture.ts';
 
 async function dispatchOf(fields: Partial<RunSpec>) {

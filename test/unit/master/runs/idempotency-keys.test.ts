@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { storedKey } from '../../../../node/master/runs/idempotency-keys.ts';
-import { spec, stateWithTask } from '../../state/fixtures.ts';
+import { spec, stateWithTask } from '../../node/cluster/state/fixtures.ts';
 
 const DEFAULT = { namespace: null, owns: (tenant: string) => tenant === 'default' };
 

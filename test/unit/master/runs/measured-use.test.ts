@@ -6,7 +6,7 @@ import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
 import type { FunctionUse } from '../../../../protocols/schema/instance.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
 import { handlerTask } from '../../../support/builders/handler-task.ts';
-import { finish, spec, TASK } from '../../state/fixtures.ts';
+import { finish, spec, TASK } from '../../node/cluster/state/fixtures.ts';
 import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 
 const MIB = 2 ** 20;

@@ -4,7 +4,7 @@ import { nodeReason } from '../../../../node/scheduler/explanation-text.ts';
 import { isPlaced, type RunSpec } from '../../../../protocols/schema/run.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';
 import { handlerTask } from '../../../support/builders/handler-task.ts';
-import { finish, spec, TASK } from '../../state/fixtures.ts';
+import { finish, spec, TASK } from '../../node/cluster/state/fixtures.ts';
 import { NODE_A, notice, setUp } from './scheduling-fixture.ts';
 
 /** The input size that has a cache curve. A run of this size needs two cache ways. */

@@ -12,7 +12,7 @@ import type { RunResult } from '../../../../protocols/schema/run.ts';
 import { dispatchOf, peerId, resultOf } from '../../../support/builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { spec, stateWithTask } from '../../state/fixtures.ts';
+import { spec, stateWithTask } from '../../node/cluster/state/fixtures.ts';
 
 const [WORKER, LIAR] = ['worker', 'liar'].map(peerId) as [string, string];
 const { runId, attempt, term } = dispatchOf();

@@ -4,7 +4,7 @@ import { Retention, type RetentionOptions } from '../../../../node/master/runs/r
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../../node/cluster/state/fixtures.ts';
 
 function setUp(options: RetentionOptions) {
   const { stateStore, apply } = stateWithTask();

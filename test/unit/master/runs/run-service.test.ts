@@ -12,7 +12,7 @@ import { aliasOf, profileOf } from '../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../support/memory-archive.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { stateWithTask, TASK } from '../../state/fixtures.ts';
+import { stateWithTask, TASK } from '../../node/cluster/state/fixtures.ts';
 
 const KEY = new Uint8Array(32);
 

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { Span } from '../../../../node/base/tracing/tracing.ts';
 import { RunTraces } from '../../../../node/master/runs/run-traces.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../../node/cluster/state/fixtures.ts';
 
 test('a run and its speculative attempt each get one span, whichever ends first', () => {
   const { stateStore, apply } = stateWithTask();

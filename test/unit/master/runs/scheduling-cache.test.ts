@@ -6,7 +6,7 @@ import type { CapacityNotice, DomainCapacity } from '../../../../protocols/schem
 import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
 import { isPlaced, type RunSpec } from '../../../../protocols/schema/run.ts';
 import { domainOf, noticeOf } from '../../../support/builders/entities.ts';
-import { finish, spec } from '../../state/fixtures.ts';
+import { finish, spec } from '../../node/cluster/state/fixtures.ts';
 import { NODE_A, NODE_B, setUp } from './scheduling-fixture.ts';
 
 const MiB = 2 ** 20;

@@ -6,7 +6,7 @@ import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { peerId } from '../../../support/builders/entities.ts';
 import type { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { settled } from '../../../support/fake-clock.ts';
-import { finish, spec, TASK } from '../../state/fixtures.ts';
+import { finish, spec, TASK } from '../../node/cluster/state/fixtures.ts';
 import { bestFit, NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 
 test("a dispatch carries the run's predicted slowdowns, so that the node can lend spare cache ways", async () => {

@@ -1,14 +1,14 @@
 /** A scheduling loop with fake workers and a fake clock. */
 
-import { emptyStatus } from '../../../../node/consensus/status-view.ts';
+import { emptyStatus } from '../../../../node/cluster/consensus/status-view.ts';
+import { NodeStatusCache } from '../../../../node/cluster/membership/node-status-cache.ts';
+import type { Mesh } from '../../../../node/cluster/mesh/types.ts';
 import { Dispatcher } from '../../../../node/master/runs/dispatcher.ts';
 import { Reconciler } from '../../../../node/master/runs/reconciler.ts';
 import {
   SchedulingLoop,
   type SchedulingLoopDependencies,
 } from '../../../../node/master/runs/scheduling-loop.ts';
-import { NodeStatusCache } from '../../../../node/membership/node-status-cache.ts';
-import type { Mesh } from '../../../../node/mesh/types.ts';
 import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import type { ControlRequest, ControlResponse } from '../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
@@ -16,7 +16,7 @@ import { domainOf, memberOf, noticeOf, peerId } from '../../../support/builders/
 import { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { stateWithTask } from '../../state/fixtures.ts';
+import { stateWithTask } from '../../node/cluster/state/fixtures.ts';
 
 export const [NODE_A, NODE_B] = [peerId('node-a'), peerId('node-b')];
 

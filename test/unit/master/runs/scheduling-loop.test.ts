@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { settled } from '../../../support/fake-clock.ts';
-import { finish, spec } from '../../state/fixtures.ts';
+import { finish, spec } from '../../node/cluster/state/fixtures.ts';
 import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 
 test('a drained node gets no runs, and a refusal by a stopping node does not use up an attempt', async () => {

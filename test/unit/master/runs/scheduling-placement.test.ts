@@ -4,7 +4,7 @@ import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
 import { memberOf, peerId, profileOf, resultOf } from '../../../support/builders/entities.ts';
 import { settled } from '../../../support/fake-clock.ts';
-import { finish, spec, TASK } from '../../state/fixtures.ts';
+import { finish, spec, TASK } from '../../node/cluster/state/fixtures.ts';
 import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 
 test('a run waits for a node with the labels that it requires, and other runs overtake it', async () => {

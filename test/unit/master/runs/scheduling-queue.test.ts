@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { PendingPlacements } from '../../../../node/scheduler/capacity/pending-placements.ts';
 import { NO_LIMITS, type TenantLimits } from '../../../../protocols/schema/tenant.ts';
 import { settled } from '../../../support/fake-clock.ts';
-import { finish, spec, TASK } from '../../state/fixtures.ts';
+import { finish, spec, TASK } from '../../node/cluster/state/fixtures.ts';
 import { NODE_A, notice, setUp } from './scheduling-fixture.ts';
 
 describe('deadlines and wait reasons', () => {

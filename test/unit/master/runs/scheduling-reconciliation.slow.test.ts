@@ -7,7 +7,7 @@ import type { HeldAttempt } from '../../../../protocols/schema/attempt.ts';
 import type { ControlResponse } from '../../../../protocols/schema/messages.ts';
 import { peerId } from '../../../support/builders/entities.ts';
 import { settled } from '../../../support/fake-clock.ts';
-import { finish, spec } from '../../state/fixtures.ts';
+import { finish, spec } from '../../node/cluster/state/fixtures.ts';
 import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 
 describe('reconciliation', () => {

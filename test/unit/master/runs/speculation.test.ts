@@ -1,11 +1,11 @@
 /** Speculative execution of runs that take much longer than usual. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { emptyStatus } from '../../../../node/consensus/status-view.ts';
+import { emptyStatus } from '../../../../node/cluster/consensus/status-view.ts';
+import { NodeStatusCache } from '../../../../node/cluster/membership/node-status-cache.ts';
 import { Dispatcher } from '../../../../node/master/runs/dispatcher.ts';
 import { SchedulingLoop } from '../../../../node/master/runs/scheduling-loop.ts';
 import { Speculation } from '../../../../node/master/runs/speculation.ts';
-import { NodeStatusCache } from '../../../../node/membership/node-status-cache.ts';
 import { usualSeconds } from '../../../../node/scheduler/scores/expected-duration.ts';
 import type { ControlRequest } from '../../../../protocols/schema/messages.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
@@ -14,7 +14,7 @@ import { domainOf, memberOf, noticeOf, peerId } from '../../../support/builders/
 import { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { assignment, finish, LLC, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
+import { assignment, finish, LLC, spec, stateWithTask, TASK } from '../../node/cluster/state/fixtures.ts';
 
 const [A, B] = [peerId('node-a'), peerId('node-b')];
 const SECONDS = 10;

@@ -12,7 +12,7 @@ import { handlerTask } from '../../../support/builders/handler-task.ts';
 import { trialsOf } from '../../../support/builders/interference.ts';
 import { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { silentLogger as logger } from '../../../support/silent-logger.ts';
-import { assignment, spec } from '../../state/fixtures.ts';
+import { assignment, spec } from '../../node/cluster/state/fixtures.ts';
 import { NODE_A, setUp } from '../runs/scheduling-fixture.ts';
 
 /** Returns the first curve exactly as it was measured. */

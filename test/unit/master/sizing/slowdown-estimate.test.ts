@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { createRun } from '../../../../node/cluster/state/run-lifecycle.ts';
 import { estimateSlowdown } from '../../../../node/master/sizing/slowdown-estimate.ts';
-import { createRun } from '../../../../node/state/run-lifecycle.ts';
 import type { Run, RunResult } from '../../../../protocols/schema/run.ts';
 import { resultOf, specOf } from '../../../support/builders/entities.ts';
 

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import type { ApplyResult } from '../../../../node/cluster/state/types.ts';
 import { Trainer } from '../../../../node/master/sizing/trainer.ts';
 import { cachePoints, isTimeToTrain, TRAINING_RULE } from '../../../../node/master/sizing/training-plan.ts';
-import type { ApplyResult } from '../../../../node/state/types.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Profile } from '../../../../protocols/schema/task.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { FakeModelHost, score, trained } from '../../../support/fake-model-host.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { candidate, LLC, stateWithTask, TASK } from '../../state/fixtures.ts';
+import { candidate, LLC, stateWithTask, TASK } from '../../node/cluster/state/fixtures.ts';
 
 const profile = (taskId: string, changes: Partial<Profile> = {}): Profile => ({
   taskId,

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { createRun } from '../../../../node/cluster/state/run-lifecycle.ts';
 import { RunService } from '../../../../node/master/runs/run-service.ts';
 import { WayPlanner } from '../../../../node/master/sizing/way-planner.ts';
 import type { DomainOffer } from '../../../../node/scheduler/capacity/offers.ts';
 import { neededBandwidth } from '../../../../node/scheduler/scores/bandwidth.ts';
-import { createRun } from '../../../../node/state/run-lifecycle.ts';
 import type { CacheGeometry, MeasuredCurve, Prediction, Predictor } from '../../../../predictor/types.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../../protocols/schema/run.ts';
@@ -14,7 +14,7 @@ import { emptySecretService } from '../../../support/empty-secret-service.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../support/memory-archive.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { assignment, finish, LLC, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
+import { assignment, finish, LLC, spec, stateWithTask, TASK } from '../../node/cluster/state/fixtures.ts';
 
 const DOMAIN: DomainOffer = {
   node: 'node-a',

@@ -8,7 +8,7 @@ import type { Schedule } from '../../../../protocols/schema/schedule.ts';
 import { scheduleOf } from '../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../../node/cluster/state/fixtures.ts';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;

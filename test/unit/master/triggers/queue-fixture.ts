@@ -8,7 +8,7 @@ import type { Secret } from '../../../../protocols/schema/secret.ts';
 import type { TriggerSettings } from '../../../../protocols/schema/trigger.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { assignment, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
+import { assignment, spec, stateWithTask, TASK } from '../../node/cluster/state/fixtures.ts';
 
 export const SETTINGS: TriggerSettings = {
   name: 'jobs',

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { ConnectionError } from '../../../../node/base/net/broker.ts';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { settled } from '../../../support/fake-clock.ts';
-import { finish } from '../../state/fixtures.ts';
+import { finish } from '../../node/cluster/state/fixtures.ts';
 import { REQUEST, SETTINGS, setUp } from './queue-fixture.ts';
 
 const codeOf = (answer: Answer<unknown>) => (answer.ok ? null : answer.error.code);

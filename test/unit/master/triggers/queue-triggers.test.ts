@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { runKey } from '../../../../node/master/triggers/queue/message-keys.ts';
-import { finish, TASK } from '../../state/fixtures.ts';
+import { finish, TASK } from '../../node/cluster/state/fixtures.ts';
 import { REQUEST, setUp } from './queue-fixture.ts';
 
 test('triggers need feature level 3', async () => {

@@ -8,7 +8,7 @@ import { MAX_PARAMETERS_BYTES } from '../../../../protocols/schema/fields.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Output, Run, RunResult } from '../../../../protocols/schema/run.ts';
 import type { Trigger } from '../../../../protocols/schema/trigger.ts';
-import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../../node/cluster/state/fixtures.ts';
 import { MESSAGE, SETTINGS } from './queue-fixture.ts';
 
 const TRIGGER = { id: 't', settings: { ...SETTINGS, timeLimitMs: 5, options: { priority: 7 } } } as Trigger;

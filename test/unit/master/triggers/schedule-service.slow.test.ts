@@ -5,7 +5,7 @@ import { ScheduleService, viewSchedule } from '../../../../node/master/triggers/
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { occurrenceKey } from '../../../../protocols/schema/schedule.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { assignment, spec, stateWithTask, TASK } from '../../state/fixtures.ts';
+import { assignment, spec, stateWithTask, TASK } from '../../node/cluster/state/fixtures.ts';
 
 const REQUEST: ScheduleRequest = {
   name: 'nightly',

@@ -7,7 +7,7 @@ import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { webhookOf } from '../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from '../../node/cluster/state/fixtures.ts';
 
 const SECRET = Uint8Array.of(1, 2, 3);
 

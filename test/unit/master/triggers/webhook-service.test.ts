@@ -6,7 +6,7 @@ import type { WebhookRequest } from '../../../../node/master/requests.ts';
 import { viewWebhooks, WebhookService } from '../../../../node/master/triggers/webhook-service.ts';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
-import { stateWithTask, TASK } from '../../state/fixtures.ts';
+import { stateWithTask, TASK } from '../../node/cluster/state/fixtures.ts';
 
 const KEY = new Uint8Array(32);
 const SECRET = Uint8Array.from(Buffer.from('0123456789abcdef01234567'));

@@ -1,0 +1,83 @@
+/**
+ * Commands for tenants. Rows name their tenant, and names can be reused, so a name is emptied twice: when its tenant is
+ * deleted, and again in the entry that creates the next one. The second time covers late writes, and the run history,
+ * which operators can read until then.
+ */
+import { runsBefore } from '../../../../protocols/schema/run.ts';
+import { DEFAULT_TENANT, isWithin, tenantOf } from '../../../../protocols/schema/tenant.ts';
+import type { State } from '../registry.ts';
+import { IN_USE, NOT_FOUND } from '../results.ts';
+import { changed, type Handlers } from './handler.ts';
+
+type IsOwned = (entity: { readonly tenant?: string }) => boolean;
+
+/** The tables that hold nothing for a tenant to read. */
+type ClusterWide = 'versions' | 'clusterKeys' | 'models' | 'members' | 'audit' | 'blobStorage';
+/** The tables whose rows end with their task. A name with tasks is in use. */
+type OfTasks = 'tasks' | 'profiles' | 'runTimes' | 'aliases' | 'lambdaResources' | 'instances';
+/** The tables that `TenantService` empties with their own commands, at the same two moments. */
+type OfService = 'tokens' | 'schedules' | 'webhooks';
+
+/** A new table does not compile until it has an entry here or in one of the three types above. */
+const EMPTIED: Record<Exclude<keyof State, ClusterWide | OfTasks | OfService>, 'always' | 'history'> = {
+  files: 'always',
+  arrays: 'always',
+  domains: 'always',
+  eventSources: 'always',
+  projects: 'always',
+  registryLogins: 'always',
+  routeSets: 'always',
+  triggers: 'always',
+  tenants: 'history',
+  runs: 'history',
+  archive: 'history',
+};
+
+export const TENANT_HANDLERS = {
+  'tenant-put': (state, { tenant }) => {
+    const { name } = tenant;
+    if (state.tenants.get(name) === undefined && losesHistory(state, name)) {
+      if (isInUse(state, name, true)) return IN_USE;
+      empty(state, name, true);
+    }
+    state.tenants.put(tenant);
+    return changed(state, 'members');
+  },
+  'tenant-delete': (state, { name }) => {
+    if (state.tenants.get(name) === undefined) return NOT_FOUND;
+    if (isInUse(state, name, false)) return IN_USE;
+    state.tenants.delete(name);
+    empty(state, name, false);
+    return changed(state, 'members');
+  },
+} satisfies Partial<Handlers>;
+
+const ownedBy =
+  (name: string): IsOwned =>
+  (entity) =>
+    isWithin(tenantOf(entity), name);
+
+/** The default tenant exists with or without its record, so its runs stay. */
+const losesHistory = ({ versions }: State, name: string): boolean =>
+  name !== DEFAULT_TENANT && versions.supports('reusedTenantNames');
+
+function isInUse(state: State, name: string, withHistory: boolean): boolean {
+  const { tenants, tasks, runs, archive } = state;
+  const isOwned = ownedBy(name);
+  const active = runs.active.all();
+  // A run of a parent tenant or of an operator may wait for the output of this tenant's runs.
+  const needed = (withHistory ? active : [])
+    .flatMap(({ spec }) => runsBefore(spec.after))
+    .flatMap((id) => runs.get(id) ?? archive.pinned.get(id) ?? []);
+  return (
+    tenants.all().some((other) => other.name !== name && isWithin(other.name, name)) ||
+    tasks.all().some(isOwned) ||
+    [...active, ...needed].some(({ spec }) => isOwned(spec))
+  );
+}
+
+function empty(state: State, name: string, withHistory: boolean): void {
+  for (const table of Object.keys(EMPTIED) as (keyof typeof EMPTIED)[])
+    if (withHistory || EMPTIED[table] === 'always') state[table].deleteWhere(ownedBy(name));
+  if (withHistory) changed(state, 'runs');
+}

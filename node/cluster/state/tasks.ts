@@ -1,0 +1,102 @@
+/** The table of tasks, with an index of the newest version of each function. */
+
+import type { BlobRef } from '../../../protocols/schema/files.ts';
+import { isSuperseded } from '../../../protocols/schema/lambda.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { dependencyBlobs } from './blobs.ts';
+import type { RowOf } from './snapshot.ts';
+import type { Table } from './table.ts';
+import { type FunctionKey, keyOfFunction, numbered, parseVersion } from './task-versions.ts';
+
+export class TaskTable implements Table {
+  readonly rowTypes = ['task'] as const;
+  readonly #tasks = new Map<string, Task>();
+  readonly #newest = new Map<FunctionKey, Task>();
+  /**
+   * When the last task below feature level 4 was created. This is not replicated state: a node knows it only if it has
+   * applied the step to level 4 since it last loaded a snapshot. No command may read it.
+   */
+  earlyUntilMs: number | undefined;
+
+  get isEmpty(): boolean {
+    return this.#tasks.size === 0;
+  }
+
+  /** Oldest first. */
+  all(): readonly Task[] {
+    return [...this.#tasks.values()];
+  }
+
+  get(id: string): Task | undefined {
+    return this.#tasks.get(id);
+  }
+
+  /** Notes that the cluster reaches feature level 4. A staged task is left out, because it is stored again later. */
+  markEarly(): void {
+    for (const { staged, createdAtMs } of this.#tasks.values())
+      if (!staged) this.earlyUntilMs = Math.max(this.earlyUntilMs ?? 0, createdAtMs);
+  }
+
+  newest(key: FunctionKey): Task | undefined {
+    return this.#newest.get(key);
+  }
+
+  named(name: string, tenant: string): Task | undefined {
+    const newest = this.#newest.get(keyOfFunction({ name, tenant }));
+    const wanted = newest === undefined ? parseVersion(name) : null;
+    if (wanted === null || !this.#newest.has(keyOfFunction({ name: wanted.name, tenant }))) return newest;
+    const id = this.versionsOf(wanted.name, tenant).find(({ version }) => version === wanted.version)?.id;
+    return id === undefined ? undefined : this.#tasks.get(id);
+  }
+
+  versionsOf(name: string, tenant: string): ReturnType<typeof numbered> {
+    return numbered(
+      this.all().filter(
+        (task) => task.name === name && tenantOf(task) === tenant && !task.staged && !isSuperseded(task),
+      ),
+    );
+  }
+
+  /** Adds a task. It replaces any staged task (a version that is still being deployed) with the same id. */
+  add(task: Task): void {
+    const staged = this.#tasks.get(task.id);
+    if (staged?.staged) this.delete(staged);
+    this.#tasks.set(task.id, task);
+    if (!isSuperseded(task)) this.#newest.set(keyOfFunction(task), task);
+  }
+
+  /** Updates a task without making it the newest version. */
+  replace(task: Task): void {
+    const key = keyOfFunction(task);
+    if (this.#newest.get(key) === this.#tasks.get(task.id)) this.#newest.set(key, task);
+    this.#tasks.set(task.id, task);
+  }
+
+  delete(task: Task): void {
+    const key = keyOfFunction(task);
+    this.#tasks.delete(task.id);
+    if (this.#newest.get(key) !== task) return;
+    const older = this.all().findLast((other) => keyOfFunction(other) === key && !isSuperseded(other));
+    if (older) this.#newest.set(key, older);
+    else this.#newest.delete(key);
+  }
+
+  rows(): RowOf<'task'>[] {
+    return this.all().map((task) => ({ type: 'task', task }));
+  }
+
+  restore({ task }: RowOf<'task'>): void {
+    this.add(task);
+  }
+
+  blobs(): Iterable<BlobRef> {
+    return [...this.all(), ...this.all().flatMap(dependencyBlobs)];
+  }
+
+  clear(): void {
+    this.#tasks.clear();
+    this.#newest.clear();
+    this.earlyUntilMs = undefined;
+  }
+}

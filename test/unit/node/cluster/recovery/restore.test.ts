@@ -1,0 +1,78 @@
+import assert from 'node:assert/strict';
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.ts';
+import { loadIdentity } from '../../../../../node/cluster/membership/cluster-identity.ts';
+import { restore } from '../../../../../node/cluster/recovery/restore.ts';
+import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
+import { openLevelLogStore } from '../../../../../node/cluster/store/level-log-store.ts';
+import { backupOf, bytesOf, stateWithFile } from './fixtures.ts';
+
+let folder: string;
+let bytes: Buffer;
+before(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'fsched-restore-'));
+  const { stateStore, files } = stateWithFile();
+  bytes = await bytesOf(backupOf(stateStore, files));
+});
+after(() => rm(folder, { recursive: true }));
+
+async function attempt(name: string, content: Uint8Array) {
+  const file = join(folder, `${name}.backup`);
+  await writeFile(file, content);
+  const dataDir = join(folder, name);
+  return { dataDir, restored: restore({ file, dataDir }, { clock: systemClock, random: systemRandom }) };
+}
+
+test('restore turns an empty directory into a single-node cluster with the state of the backup', async () => {
+  // Simulate a new file system and the leftovers of an interrupted restore.
+  for (const name of ['lost+found', 'restore.new/log'])
+    await mkdir(join(folder, 'good', name), { recursive: true });
+  const { dataDir, restored } = await attempt('good', bytes);
+  const { node, newClusterId, clusterId } = await restored;
+  assert.deepEqual((await readdir(dataDir)).sort(), ['blobs', 'log', 'log.mark', 'lost+found', 'peer-key']);
+  const [sha256 = ''] = await readdir(join(dataDir, 'blobs'));
+  assert.equal(await readFile(join(dataDir, 'blobs', sha256), 'utf8'), 'print("sorted")');
+
+  await using store = await openLevelLogStore({ directory: join(dataDir, 'log') });
+  const { image, entries, hardState } = await store.load();
+  const configurations = entries.flatMap((entry) =>
+    entry.kind === 'configuration' ? [entry.configuration] : [],
+  );
+  assert.deepEqual(configurations, [{ voters: [node], learners: [] }]);
+  assert.equal(hardState.commitIndex, entries.at(-1)?.index);
+  const stateStore = new StateStore();
+  const restoration = stateStore.restore();
+  for (let number = 0; number < (image?.chunks ?? 0); number += 1)
+    restoration.take((await store.readChunk(image?.at.index ?? 0, number)) ?? new Uint8Array());
+  restoration.finish();
+  for (const entry of entries) if (entry.kind === 'command') stateStore.apply(entry.data, entry.index);
+  assert.deepEqual(
+    [stateStore.members().length, stateStore.tasks().length, stateStore.run('r')?.state],
+    [0, 1, 'assigned'],
+  );
+  const [{ action, subject } = { action: '', subject: '' }] = stateStore.audit();
+  assert.deepEqual([action, subject], ['restore', `cluster ${clusterId} as ${newClusterId}`]);
+  const identity = await loadIdentity(store);
+  assert.deepEqual([identity?.clusterId, identity?.founder], [newClusterId, true]);
+  assert.notEqual(newClusterId, clusterId);
+});
+
+test('restoring a damaged backup leaves the file system unchanged', async () => {
+  const changed = Buffer.from(bytes);
+  const at = changed.length - 30;
+  changed[at] = (changed[at] ?? 0) ^ 1;
+  const { dataDir, restored } = await attempt('damaged', changed);
+  await assert.rejects(restored, /damaged or truncated/);
+  await assert.rejects(readdir(dataDir), { code: 'ENOENT' });
+});
+
+test('restore refuses a non-empty directory and leaves it unchanged', async () => {
+  await mkdir(join(folder, 'full'));
+  await writeFile(join(folder, 'full', 'peer-key'), 'of another');
+  const { dataDir, restored } = await attempt('full', bytes);
+  await assert.rejects(restored, /full is not empty .*peer-key.*--data-dir/);
+  assert.deepEqual(await readdir(dataDir), ['peer-key']);
+});

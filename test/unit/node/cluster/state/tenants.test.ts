@@ -1,0 +1,164 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
+import type { Command } from '../../../../../protocols/schema/command.ts';
+import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
+import { assignment, EXPIRE, finish, spec, stateWithTask, TASK } from './fixtures.ts';
+
+const DAY_MS = 86_400_000;
+const put = (name: string): Command => ({
+  type: 'tenant-put',
+  tenant: { name, weight: 2, limits: NO_LIMITS, createdAtMs: 1 },
+});
+
+/** Adds a run that is placed at `fromMs` with four cache ways, and finishes `forMs` later. */
+function ran(
+  apply: (command: Command) => unknown,
+  id: string,
+  tenant: string,
+  fromMs: number,
+  forMs: number,
+) {
+  const assigned = assignment({ ways: 4, atMs: fromMs });
+  apply({ type: 'run-create', spec: spec(id, { tenant }), assignment: assigned });
+  apply({ ...finish(id), atMs: fromMs + forMs });
+}
+
+test("a run's usage is charged to its tenant and the tenant's parents, on the day that it ends", () => {
+  const { stateStore, apply } = stateWithTask();
+  ran(apply, 'before', 'a', 0, 1000);
+  assert.equal(stateStore.tenants.account('a'), undefined, 'nothing is counted while there are no tenants');
+  for (const name of ['a', 'a.b']) apply(put(name));
+  ran(apply, 'r1', 'a.b', 1000, 500);
+  ran(apply, 'r2', 'a', DAY_MS - 100, 200);
+  ran(apply, 'r3', 'a', DAY_MS, 300);
+  assert.deepEqual(stateStore.tenants.account('a'), {
+    name: 'a',
+    runs: 3,
+    wayMs: 4 * 1000,
+    day: 1,
+    wayMsOfDay: 4 * 500,
+  });
+  assert.deepEqual([stateStore.tenants.wayMsOn('a', 1), stateStore.tenants.wayMsOn('a', 2)], [2000, 0]);
+  assert.equal(stateStore.tenants.account('a.b')?.wayMs, 2000);
+});
+
+test('tenants change the fingerprint, and a snapshot restores them with their accounts', () => {
+  const [one, other] = [stateWithTask(), stateWithTask()];
+  const before = one.stateStore.fingerprint();
+  one.apply(put('a'));
+  assert.notEqual(one.stateStore.fingerprint(), before);
+  one.apply({ type: 'tenant-delete', name: 'a' });
+  for (let index = 0; index < 2; index += 1)
+    other.apply({ type: 'member-drain', id: 'nobody', drained: true, atMs: 1 });
+  assert.deepEqual(one.stateStore.tenants.all(), []);
+  ran(one.apply, 'r', 'a', 0, 10);
+  one.apply(put('a'));
+  ran(one.apply, 'r2', 'a', 0, 10);
+  const copy = new StateStore();
+  const restoration = copy.restore();
+  for (const chunk of one.stateStore.snapshot()) restoration.take(chunk);
+  restoration.finish();
+  assert.equal(copy.fingerprint(), one.stateStore.fingerprint());
+  assert.deepEqual(copy.tenants.account('a'), one.stateStore.tenants.account('a'));
+});
+
+test('a tenant with sub-tenants, tasks or runs cannot be deleted', () => {
+  const { stateStore, apply } = stateWithTask();
+  for (const name of ['a', 'a.b', 'ab']) apply(put(name));
+  const remove = (name: string) => apply({ type: 'tenant-delete', name });
+  assert.deepEqual(remove('a'), { ok: false, code: 'IN_USE' });
+  apply({ type: 'task-create', task: { ...TASK, id: 't', tenant: 'a.b' } });
+  assert.deepEqual(remove('a.b'), { ok: false, code: 'IN_USE' });
+  apply({ type: 'task-delete', taskId: 't' });
+  apply({ type: 'run-create', spec: spec('r', { tenant: 'a.b' }), assignment: null });
+  assert.deepEqual(remove('a.b'), { ok: false, code: 'IN_USE' });
+  apply({ ...EXPIRE, runId: 'r', atMs: 9 });
+  assert.deepEqual(
+    [remove('a.b').ok, remove('a').ok, remove('a')],
+    [true, true, { ok: false, code: 'NOT_FOUND' }],
+  );
+  assert.deepEqual(
+    stateStore.tenants.all().map(({ name }) => name),
+    ['ab'],
+  );
+});
+
+test('tenants can have functions with the same name', () => {
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'task-create', task: { ...TASK, id: 't', tenant: 'a' } });
+  assert.deepEqual(
+    [stateStore.taskNamed(TASK.name)?.id, stateStore.taskNamed(TASK.name, 'a')?.id],
+    [TASK.id, 't'],
+  );
+  apply({ type: 'task-delete', taskId: 't' });
+  assert.equal(stateStore.taskNamed(TASK.name, 'a'), undefined);
+});
+
+test('a queued run can expire, but a placed or finished run cannot', () => {
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'run-create', spec: spec('waits'), assignment: null });
+  apply({ type: 'run-create', spec: spec('placed'), assignment: assignment() });
+  assert.equal(apply({ ...EXPIRE, runId: 'waits', atMs: 9 }).ok, true);
+  assert.deepEqual(
+    [stateStore.run('waits')?.state, stateStore.run('waits')?.finishedAtMs, stateStore.queueLength],
+    ['timed_out', 9, 0],
+  );
+  for (const runId of ['placed', 'waits'])
+    assert.deepEqual(apply({ ...EXPIRE, runId, atMs: 9 }), { ok: false, code: 'STALE' });
+});
+
+const CALLS: Command = {
+  type: 'call-usage',
+  usage: [{ tenant: 'default', calls: 3, callMs: 40, wayMs: 80 }],
+  atMs: 5,
+};
+
+function atLevel(level: number) {
+  const state = stateWithTask();
+  assert.ok(state.apply({ type: 'feature-level', level, members: [] }).ok);
+  return state;
+}
+
+test('from feature level 4, calls and runs are counted in a cluster without tenants', () => {
+  const accounts = [3, 4].map((level) => {
+    const { stateStore, apply } = atLevel(level);
+    apply(CALLS);
+    ran(apply, 'r', 'default', 0, 10);
+    return stateStore.tenants.account('default');
+  });
+  assert.deepEqual(accounts, [
+    undefined,
+    { name: 'default', runs: 1, calls: 3, callMs: 40, wayMs: 120, day: 0, wayMsOfDay: 120 },
+  ]);
+});
+
+test("from feature level 4, the default tenant's usage survives the deletion of the last tenant", () => {
+  const calls = [3, 4].map((level) => {
+    const { stateStore, apply } = atLevel(level);
+    for (const command of [put('a'), CALLS, { type: 'tenant-delete', name: 'a' } as const]) apply(command);
+    return stateStore.tenants.account('default')?.calls;
+  });
+  assert.deepEqual(calls, [undefined, 3]);
+});
+
+test("from feature level 4, usage reported after a tenant's deletion is charged only to its parent", () => {
+  const calls = [3, 4].map((level) => {
+    const { stateStore, apply } = atLevel(level);
+    apply(put('a'));
+    apply({ type: 'call-usage', usage: [{ tenant: 'a.gone', calls: 1, callMs: 1 }], atMs: 5 });
+    return ['a', 'a.gone'].map((name) => stateStore.tenants.account(name)?.calls);
+  });
+  assert.deepEqual(calls, [
+    [1, 1],
+    [1, undefined],
+  ]);
+});
+
+test("reported cache usage is capped so that a tenant's account can still be written to a snapshot", () => {
+  const { stateStore, apply } = atLevel(4);
+  const usage = Array.from({ length: 100 }, () => ({ tenant: 'default', calls: 1, callMs: 1, wayMs: 1e14 }));
+  apply({ type: 'call-usage', usage, atMs: 5 });
+  const { wayMs, wayMsOfDay } = stateStore.tenants.account('default') ?? assert.fail();
+  assert.deepEqual([wayMs, wayMsOfDay], [Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER]);
+});

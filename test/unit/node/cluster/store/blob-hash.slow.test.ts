@@ -1,0 +1,68 @@
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import type { Clock } from '../../../../../node/base/lib/ports.ts';
+import { systemClock } from '../../../../../node/base/os/adapters.ts';
+import { HashPool } from '../../../../../node/cluster/store/blobs/hash-pool.ts';
+
+describe('HashPool', () => {
+  let directory = '';
+  before(async () => {
+    directory = await mkdtemp(join(tmpdir(), 'fsched-hash-'));
+  });
+  after(() => rm(directory, { recursive: true, force: true }));
+
+  test('the hash pool returns the right hash for each of many concurrent requests', async () => {
+    await using pool = new HashPool({}, { clock: systemClock });
+    const hashed = Array.from({ length: 6 }, async (_, index) => {
+      const content = Buffer.alloc(index * 700_000, index);
+      const path = join(directory, `${index}`);
+      await writeFile(path, content);
+      assert.deepEqual(await pool.hashFile(path), {
+        sha256: createHash('sha256').update(content).digest('hex'),
+        size: content.length,
+      });
+    });
+    await Promise.all(hashed);
+  });
+
+  test('the hash pool reports why a file could not be hashed, and continues with the next file', async () => {
+    await using pool = new HashPool({}, { clock: systemClock });
+    await assert.rejects(pool.hashFile(join(directory, 'missing')), { code: 'FAILED', message: /ENOENT/ });
+    await writeFile(join(directory, 'there'), '');
+    assert.equal((await pool.hashFile(join(directory, 'there'))).size, 0);
+  });
+
+  test('the hash pool stops its thread when idle and starts another when needed', async () => {
+    let idle: (() => void) | null = null;
+    const clock: Clock = {
+      ...systemClock,
+      after: (_delayMs, task) => {
+        idle = task;
+        return () => {
+          idle = null;
+        };
+      },
+    };
+    await using pool = new HashPool({}, { clock });
+    await writeFile(join(directory, 'idle'), 'x');
+    assert.equal(pool.active, false);
+    const first = await pool.hashFile(join(directory, 'idle'));
+    assert.equal(pool.active, true);
+    (idle as (() => void) | null)?.();
+    assert.equal(pool.active, false);
+    assert.deepEqual(await pool.hashFile(join(directory, 'idle')), first);
+  });
+
+  test('the hash pool rejects pending and later requests once it is stopped', async () => {
+    const pool = new HashPool({}, { clock: systemClock });
+    const pending = assert.rejects(pool.hashFile(join(directory, 'idle')), { code: 'STOPPED' });
+    await pool.stop();
+    await pending;
+    await assert.rejects(pool.hashFile(join(directory, 'idle')), { code: 'STOPPED' });
+    await pool.stop();
+  });
+});
