@@ -18,7 +18,7 @@ const ESM = {
   banner: { js: "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);" },
 };
 /**
- * Build options for node/runtimes, which run on the function's Node. CommonJS starts faster, because it needs no ES
+ * Build options for node/code/runtimes, which run on the function's Node. CommonJS starts faster, because it needs no ES
  * module loader.
  */
 const COMMONJS = { format: 'cjs', outExtension: { '.js': '.cjs' }, target: 'node20' };
@@ -37,7 +37,7 @@ async function bundle(source, directory) {
     minify: source.endsWith('tsc-program.ts'),
     legalComments: 'none',
     logLevel: 'warning',
-    ...(source.startsWith('runtimes/') ? COMMONJS : ESM),
+    ...(source.startsWith('code/runtimes/') ? COMMONJS : ESM),
   });
   return outputFiles[0];
 }
@@ -46,9 +46,9 @@ const filesIn = (folder) => readdirSync(join(root, folder)).map((name) => join(r
 
 /** Returns the source files of each C bridge program, keyed by the program's name. */
 function bridges() {
-  const lambda = filesIn('node/runtimes/provided');
+  const lambda = filesIn('node/code/runtimes/provided');
   const shared = lambda.filter((path) => !['main.c', 'calls.c'].includes(basename(path)));
-  return { 'lambda-bridge': lambda, 'server-bridge': [...shared, ...filesIn('node/runtimes/http')] };
+  return { 'lambda-bridge': lambda, 'server-bridge': [...shared, ...filesIn('node/code/runtimes/http')] };
 }
 
 /** Compiles a bridge for each architecture that has a compiler here. Returns the file names. */

@@ -23,8 +23,8 @@ export async function uploadCode(
     file_name: basename(file),
   });
   if (!(await stat(path).catch(() => null))?.isDirectory()) return upload(path);
-  const { ignoreRules, packDirectory } = await import('../../node/bundle/pack.ts');
-  const { checkEnclosingWorkspace } = await import('../../node/environments/enclosing-workspace.ts');
+  const { ignoreRules, packDirectory } = await import('../../node/code/bundle/pack.ts');
+  const { checkEnclosingWorkspace } = await import('../../node/code/environments/enclosing-workspace.ts');
   const enclosing = checkEnclosingWorkspace(path);
   if (!enclosing.ok) throw new CliError(EXIT.USAGE, enclosing.error);
   if (enclosing.value !== null) report(`warning: ${enclosing.value}`);

@@ -6,7 +6,7 @@ import { type FSWatcher, lstatSync, readdirSync, statSync, watch } from 'node:fs
 import { basename, dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { orNull } from '../../node/base/lib/or-null.ts';
-import { ignoreRules } from '../../node/bundle/pack.ts';
+import { ignoreRules } from '../../node/code/bundle/pack.ts';
 
 /** The file writes of one editor save, or of one checkout, are assumed to be at most this far apart. */
 const QUIET_MS = 30;

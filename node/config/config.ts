@@ -6,7 +6,7 @@ import type { ReserveSize } from '../base/os/disk-reserve.ts';
 import { homeDirectory } from '../base/os/home.ts';
 import { machineMemoryBytes } from '../base/os/machine.ts';
 import type { UidRange } from '../base/os/uid-range.ts';
-import type { BuildNetwork } from '../environments/proxy/build-network.ts';
+import type { BuildNetwork } from '../code/environments/proxy/build-network.ts';
 
 /** A node's configuration. `load.ts` gathers, validates and freezes it. */
 export interface NodeConfig {

@@ -14,7 +14,6 @@ import type { TokenId } from '../../protocols/schema/token.ts';
 import type { Clock, Logger, Random } from '../base/lib/ports.ts';
 import type { KeyRing } from '../base/secrets/key-ring.ts';
 import type { Tracing } from '../base/tracing/tracing.ts';
-import type { Bundles } from '../bundle/types.ts';
 import type { Consensus, NodeId } from '../cluster/consensus/types.ts';
 import type { NodeStatusCache } from '../cluster/membership/node-status-cache.ts';
 import type { Mesh } from '../cluster/mesh/types.ts';
@@ -22,7 +21,8 @@ import { entryAtLevel } from '../cluster/state/audit-trail.ts';
 import type { StateStore } from '../cluster/state/state-store.ts';
 import type { ApplyResult } from '../cluster/state/types.ts';
 import type { RunHistory } from '../cluster/store/history/run-history.ts';
-import type { Images } from '../images/image-store.ts';
+import type { Bundles } from '../code/bundle/types.ts';
+import type { Images } from '../code/images/image-store.ts';
 import {
   type FoundingTokenDependencies,
   type FoundingTokenOptions,

@@ -5,9 +5,9 @@
 import { chmod, lchown, link, mkdir, open, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
-import { type ArchiveEntry, type FileEntry, readEntries } from '../bundle/entries.ts';
-import { ArchiveError, type ArchiveLimits, archiveFaultOf, formatOf } from '../bundle/member.ts';
-import { resolveLinks } from '../bundle/paths.ts';
+import { type ArchiveEntry, type FileEntry, readEntries } from '../code/bundle/entries.ts';
+import { ArchiveError, type ArchiveLimits, archiveFaultOf, formatOf } from '../code/bundle/member.ts';
+import { resolveLinks } from '../code/bundle/paths.ts';
 import type { Owner } from './workspace/work-directory.ts';
 
 const LIMITS: ArchiveLimits = { maxBytes: 512 * 1024 ** 2, maxMembers: 10_000, maxDepth: 32 };

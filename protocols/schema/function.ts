@@ -99,7 +99,7 @@ export const CodeBuild = Type.Object({
 });
 export type CodeBuild = Value<typeof CodeBuild>;
 
-/** Which files of its Lambda layers a function also finds in its code. See node/runtimes/layer-copies.ts. */
+/** Which files of its Lambda layers a function also finds in its code. See node/code/runtimes/layer-copies.ts. */
 const LayerCopies = oneOf(['all', 'data']);
 export type LayerCopies = Value<typeof LayerCopies>;
 

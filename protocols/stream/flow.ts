@@ -3,7 +3,7 @@
  * between a worker and a runtime. The receiver always reads the connection, so a slow client delays no other call.
  * Pure.
  *
- * node/runtimes/javascript/response-stream.ts and node/runtimes/provided/bridge.h duplicate these constants.
+ * node/code/runtimes/javascript/response-stream.ts and node/code/runtimes/provided/bridge.h duplicate these constants.
  */
 
 /** A sender waits while this many bytes are unacknowledged. */

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { searchPathOf } from '../../node/base/os/search-path.ts';
-import { programPath } from '../../node/runtimes/programs.ts';
+import { programPath } from '../../node/code/runtimes/programs.ts';
 import { directoryWith, type FileContents } from '../support/builders/directories.ts';
 import { PASSWORD, startRegistry } from '../support/package-registry.ts';
 import { committedFiles, deployed, output } from '../support/projects.ts';

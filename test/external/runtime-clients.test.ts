@@ -11,7 +11,7 @@ import { answersOfAws, installClients } from '../support/runtime-clients/aws-cli
 import { RECORDING } from '../support/runtime-clients/case.ts';
 import { NODE_CASES } from '../support/runtime-clients/node-cases.ts';
 import { PYTHON_CASES } from '../support/runtime-clients/python-cases.ts';
-import { runtimes } from '../unit/runtimes/harness.ts';
+import { runtimes } from '../unit/node/code/runtimes/harness.ts';
 
 test("AWS's runtime clients give the recorded responses", async (t) => {
   const python = runtimes.python?.executable ?? assert.fail('Python is not installed');

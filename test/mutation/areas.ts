@@ -154,7 +154,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['commands/*', 'rest/{event-sources,exec,tenant-routes}', 'ui/routes'],
   },
   builds: {
-    sources: ['node/environments/command/!(toolchains).ts', 'node/base/lib/shell-quote.ts'],
+    sources: ['node/code/environments/command/!(toolchains).ts', 'node/base/lib/shell-quote.ts'],
     tests: ['environments/build-{command,steps}'],
   },
   admission: {
@@ -205,9 +205,9 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   layers: {
     sources: [
-      'node/runtimes/{layers,layer-copies,javascript/layer-packages}.ts',
+      'node/code/runtimes/{layers,layer-copies,javascript/layer-packages}.ts',
       'node/worker/{isolation/opt-view,workspace/lambda-layers,workspace/layer-copies}.ts',
-      'node/manifests/in-layers.ts',
+      'node/code/manifests/in-layers.ts',
     ],
     tests: [
       'runtimes/{layers,layer-packages}',
@@ -303,15 +303,15 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/cluster/state/revisions.ts',
       'node/master/functions/deploy-{revision,layers}.ts',
-      'node/runtimes/{python/shadowed,javascript/legacy}.ts',
+      'node/code/runtimes/{python/shadowed,javascript/legacy}.ts',
       'protocols/schema/runtime-revision.ts',
     ],
     tests: ['{state,master/functions,runtimes}/revisions', 'runtimes/legacy'],
   },
   python: {
     sources: [
-      'node/manifests/python/{own-project,workspace-member}.ts',
-      'node/runtimes/{python/virtual-environment,http/start-file}.ts',
+      'node/code/manifests/python/{own-project,workspace-member}.ts',
+      'node/code/runtimes/{python/virtual-environment,http/start-file}.ts',
     ],
     tests: [
       'environments/own-project',
@@ -321,7 +321,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   images: {
     sources: [
-      'node/images/!(image-worker|registry-http|registry-proxy).ts',
+      'node/code/images/!(image-worker|registry-http|registry-proxy).ts',
       'node/master/functions/image-keeper.ts',
       'node/cluster/recovery/missing-images.ts',
     ],
@@ -339,7 +339,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/master/functions/{build-products,command-service,deploy-code-build,inspect-source,procfile,release-service,sketch-code,stage-spec,unused-builds}.ts',
       'node/{state/releases,lib/system-platform,bundle/digest,environments/command/toolchains}.ts',
-      'node/runtimes/javascript/web-application.ts',
+      'node/code/runtimes/javascript/web-application.ts',
     ],
     tests: [
       'master/functions/{build-command,release,stage-decisions}',

@@ -5,8 +5,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import { extract } from '../../node/bundle/extract.ts';
-import { type BuilderOptions, openBuilder } from '../../node/environments/builder.ts';
+import { extract } from '../../node/code/bundle/extract.ts';
+import { type BuilderOptions, openBuilder } from '../../node/code/environments/builder.ts';
 import {
   type BuildStep,
   ENVIRONMENT_FILE,

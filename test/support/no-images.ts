@@ -1,4 +1,4 @@
-import type { Images } from '../../node/images/image-store.ts';
+import type { Images } from '../../node/code/images/image-store.ts';
 import { fail } from '../../protocols/schema/outcome.ts';
 
 const missing = async () => fail({ code: 'MISSING', message: 'this test has no images' } as const);

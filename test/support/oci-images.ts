@@ -5,7 +5,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { packTar, type TarHeader } from 'modern-tar';
-import { OWN_ARCHITECTURE } from '../../node/images/start.ts';
+import { OWN_ARCHITECTURE } from '../../node/code/images/start.ts';
 
 /** The entries of a tar archive by path. Each value is a file's content, or a tar header with an optional body. */
 export type Members = Readonly<

@@ -7,9 +7,9 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import { openBundleFiles } from '../../node/bundle/files.ts';
-import type { BuilderOptions } from '../../node/environments/builder.ts';
-import { detectDependencies } from '../../node/environments/detect.ts';
+import { openBundleFiles } from '../../node/code/bundle/files.ts';
+import type { BuilderOptions } from '../../node/code/environments/builder.ts';
+import { detectDependencies } from '../../node/code/environments/detect.ts';
 import { directoryWith, type FileContents } from './builders/directories.ts';
 import { buildOf } from './builds.ts';
 

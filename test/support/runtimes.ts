@@ -1,4 +1,4 @@
-import { defaultsOf, RuntimeFinder } from '../../node/runtimes/installed.ts';
+import { defaultsOf, RuntimeFinder } from '../../node/code/runtimes/installed.ts';
 
 /** Finds the default interpreter of each language, ignoring interpreters installed by version managers. */
 export const findRuntimes = async ({ searchPath }: { searchPath: string }) =>

@@ -2,10 +2,10 @@
 import { existsSync, mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
 import { orNull } from '../../../node/base/lib/or-null.ts';
-import { ArchiveError } from '../../../node/bundle/member.ts';
-import { ignoreRules, packDirectory } from '../../../node/bundle/pack.ts';
-import { writeTar } from '../../../node/bundle/write-tar.ts';
-import { checkEnclosingWorkspace } from '../../../node/environments/enclosing-workspace.ts';
+import { ArchiveError } from '../../../node/code/bundle/member.ts';
+import { ignoreRules, packDirectory } from '../../../node/code/bundle/pack.ts';
+import { writeTar } from '../../../node/code/bundle/write-tar.ts';
+import { checkEnclosingWorkspace } from '../../../node/code/environments/enclosing-workspace.ts';
 import { parseJson } from '../../../protocols/input/text.ts';
 import { LAYERS_DIRECTORY } from '../../../protocols/schema/function.ts';
 import { CONFIG_FILE } from '../../../protocols/schema/function-config.ts';

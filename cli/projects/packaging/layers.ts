@@ -1,9 +1,9 @@
 /** Prepares a function's layers for the directory of its bundle that nodes show at /opt. */
 import { existsSync, statSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
-import { readEntries } from '../../../node/bundle/entries.ts';
-import { archiveFaultOf, BUNDLE_LIMITS, formatOf } from '../../../node/bundle/member.ts';
-import { ignoreRules } from '../../../node/bundle/pack.ts';
+import { readEntries } from '../../../node/code/bundle/entries.ts';
+import { archiveFaultOf, BUNDLE_LIMITS, formatOf } from '../../../node/code/bundle/member.ts';
+import { ignoreRules } from '../../../node/code/bundle/pack.ts';
 import { ProjectError } from '../reading/document.ts';
 import { selectedBy } from '../reading/patterns.ts';
 import type { Layer } from '../reading/plan.ts';

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { orNull } from '../../../node/base/lib/or-null.ts';
-import { ignoreRules } from '../../../node/bundle/pack.ts';
+import { ignoreRules } from '../../../node/code/bundle/pack.ts';
 import { selectedBy } from '../reading/patterns.ts';
 import { copyFile } from './staging.ts';
 

@@ -14,8 +14,8 @@ import {
 } from 'node:fs';
 import { basename, dirname, isAbsolute, join, normalize, relative } from 'node:path';
 import { orNull } from '../../../node/base/lib/or-null.ts';
-import { extract } from '../../../node/bundle/extract.ts';
-import { archiveFaultOf } from '../../../node/bundle/member.ts';
+import { extract } from '../../../node/code/bundle/extract.ts';
+import { archiveFaultOf } from '../../../node/code/bundle/member.ts';
 import { ProjectError } from '../reading/document.ts';
 
 export type Excludes = (path: string, isDirectory: boolean) => boolean;

@@ -2,7 +2,7 @@
 import { closeSync, openSync, readFileSync, readSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { orNull } from '../../../node/base/lib/or-null.ts';
-import { decodeText } from '../../../node/bundle/text.ts';
+import { decodeText } from '../../../node/code/bundle/text.ts';
 import type { Inputs } from './reading.ts';
 
 export interface ProjectTree {

@@ -1,6 +1,6 @@
 /** Turns `pipCmdExtraArgs` of serverless-python-requirements into the pip.conf that a build reads from the bundle. */
 import { posix } from 'node:path';
-import { isPypi } from '../../../node/manifests/python/formats/translation.ts';
+import { isPypi } from '../../../node/code/manifests/python/formats/translation.ts';
 import type { Section } from '../reading/section.ts';
 import { PACKAGE_FIRST } from './script.ts';
 

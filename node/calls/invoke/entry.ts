@@ -1,6 +1,7 @@
 /** The entry `POST /functions/NAME/invoke`: the body is the event, and the response is the return value. */
 import type { IncomingHttpHeaders } from 'node:http';
 import { type ExecutedCall, MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
+import { isJson } from '../../code/runtimes/json-syntax.ts';
 import { identify, needsToken } from '../../http/auth.ts';
 import { type ApiError, unwrap } from '../../http/errors.ts';
 import { type Exchange, sendBody } from '../../http/exchange.ts';
@@ -12,7 +13,6 @@ import { tenantAccessOf } from '../../http/tenancy.ts';
 import { refuseUnknownKeys } from '../../http/unknown-keys.ts';
 import { validated } from '../../http/validation.ts';
 import type { ResolvedTask } from '../../invoke/types.ts';
-import { isJson } from '../../runtimes/json-syntax.ts';
 import { cacheHeader } from '../cache-header.ts';
 import type { Control } from '../control.ts';
 import type { CallInput, Entry } from '../serve.ts';

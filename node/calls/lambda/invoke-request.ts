@@ -2,11 +2,11 @@
 import { hash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { isUnpublished } from '../../../protocols/schema/lambda.ts';
+import { isJson } from '../../code/runtimes/json-syntax.ts';
 import { ApiError } from '../../http/errors.ts';
 import { LambdaError } from '../../http/lambda/errors.ts';
 import type { Principal } from '../../http/principal.ts';
 import type { ResolvedTask } from '../../invoke/types.ts';
-import { isJson } from '../../runtimes/json-syntax.ts';
 
 const INVOCATION_TYPES = ['RequestResponse', 'Event', 'DryRun'] as const;
 /** A name, a partial ARN or an ARN, with an optional qualifier. Region and account are ignored. */

@@ -3,7 +3,7 @@
  * what `awslambda.HttpResponseStream.from` writes. The bytes are untrusted. Pure.
  */
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { isJson } from '../../runtimes/json-syntax.ts';
+import { isJson } from '../../code/runtimes/json-syntax.ts';
 import { decodeStreamHead, type HttpResponse, MAX_HEADER_BYTES } from './response.ts';
 
 export const PRELUDE_TYPE = 'application/vnd.awslambda.http-integration-response';

@@ -1,7 +1,7 @@
 /** The messages between a gateway's `Borrower` and its `Lender` in the daemon. They must arrive in order. */
 import type { CallTiming } from '../../../protocols/schema/call-timing.ts';
 import type { FinishedCache } from '../../../protocols/schema/invocation.ts';
-import type { Frame } from '../../runtimes/protocol.ts';
+import type { Frame } from '../../code/runtimes/protocol.ts';
 import type { LoanEnd, LoanKind, LoanTerms, LoanUse } from '../../worker/functions/types.ts';
 import type { Fault } from '../../worker/handlers/faults.ts';
 

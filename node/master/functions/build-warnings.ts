@@ -1,6 +1,6 @@
 /** Picks the warnings of the build program and the installers out of a build's log. */
 import { stripVTControlCharacters } from 'node:util';
-import { withoutCredentials } from '../../manifests/inputs.ts';
+import { withoutCredentials } from '../../code/manifests/inputs.ts';
 
 const MAX_WARNINGS = 10;
 const MAX_LENGTH = 400;

@@ -20,8 +20,8 @@ import {
 } from '../../../protocols/schema/secret.ts';
 import { flagNameOf } from '../../../protocols/schema/setting-kinds.ts';
 import { MAX_VARIABLES_BYTES, type Task } from '../../../protocols/schema/task.ts';
-import { modeImpliedBy } from '../../images/start.ts';
-import { LANGUAGES } from '../../runtimes/registry.ts';
+import { modeImpliedBy } from '../../code/images/start.ts';
+import { LANGUAGES } from '../../code/runtimes/registry.ts';
 import type { UpdateRequest } from './deploy-types.ts';
 
 type Named = readonly { readonly name: string }[];

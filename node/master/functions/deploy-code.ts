@@ -5,12 +5,12 @@ import { CONFIG_FILE, type FunctionConfig } from '../../../protocols/schema/func
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { revisionHas } from '../../../protocols/schema/runtime-revision.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { haveSameFiles } from '../../bundle/compare.ts';
-import { digestDirectory } from '../../bundle/digest.ts';
-import { openBundleFiles } from '../../bundle/files.ts';
-import type { Bundles } from '../../bundle/types.ts';
-import { SETTINGS_FILES } from '../../environments/job.ts';
-import { shadowWarnings } from '../../runtimes/python/shadowed.ts';
+import { haveSameFiles } from '../../code/bundle/compare.ts';
+import { digestDirectory } from '../../code/bundle/digest.ts';
+import { openBundleFiles } from '../../code/bundle/files.ts';
+import type { Bundles } from '../../code/bundle/types.ts';
+import { SETTINGS_FILES } from '../../code/environments/job.ts';
+import { shadowWarnings } from '../../code/runtimes/python/shadowed.ts';
 import { functionNameOf } from '../runs/submission.ts';
 import type { Target } from './deploy-revision.ts';
 import type { Code } from './deploy-types.ts';

@@ -21,15 +21,15 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { findProgram } from '../../images/image-root.ts';
-import type { Images } from '../../images/image-store.ts';
+import { findProgram } from '../../code/images/image-root.ts';
+import type { Images } from '../../code/images/image-store.ts';
 import {
   argumentVector,
   chooseMode,
   choosePort,
   OWN_ARCHITECTURE,
   searchPathOf,
-} from '../../images/start.ts';
+} from '../../code/images/start.ts';
 import { splitCommand } from '../../worker/command.ts';
 import { type LoginReader, openLogin } from '../access/registry-login-service.ts';
 import { unknownTenant, watchDeletion } from '../access/tenant-service.ts';

@@ -6,8 +6,8 @@ import { LAYERS_DIRECTORY, type LayerCopies } from '../../../protocols/schema/fu
 import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
 import { hasBehaviour, revisionOf } from '../../../protocols/schema/runtime-revision.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { openBundleFiles } from '../../bundle/files.ts';
-import { layerCopiesIn } from '../../runtimes/layer-copies.ts';
+import { openBundleFiles } from '../../code/bundle/files.ts';
+import { layerCopiesIn } from '../../code/runtimes/layer-copies.ts';
 import type { ClusterState } from '../cluster/feature-level.ts';
 import { type CodeDependencies, readCode } from './deploy-code.ts';
 

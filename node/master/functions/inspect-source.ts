@@ -2,9 +2,9 @@
 import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { LANGUAGE_IDS, parseRuntimeName, type Runtime } from '../../../protocols/schema/runtime-version.ts';
-import type { BundleFiles } from '../../bundle/types.ts';
-import { detectDependencies } from '../../environments/detect.ts';
-import { detectServer } from '../../runtimes/http/detect.ts';
+import type { BundleFiles } from '../../code/bundle/types.ts';
+import { detectDependencies } from '../../code/environments/detect.ts';
+import { detectServer } from '../../code/runtimes/http/detect.ts';
 import { functionNameOf } from '../runs/submission.ts';
 import { type Inspection, type InspectOptions, inspectBundle } from './inspect-bundle.ts';
 import { checkSettings } from './read-config.ts';

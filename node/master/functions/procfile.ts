@@ -4,7 +4,7 @@ import { Command, MAX_COMMAND_BYTES } from '../../../protocols/schema/fields.ts'
 import { type FunctionConfig, PROCFILE } from '../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { revisionHas } from '../../../protocols/schema/runtime-revision.ts';
-import { decodeText } from '../../bundle/text.ts';
+import { decodeText } from '../../code/bundle/text.ts';
 
 export interface Configured {
   readonly config: FunctionConfig;

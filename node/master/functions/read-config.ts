@@ -14,11 +14,11 @@ import {
 } from '../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { MAX_VARIABLES_BYTES, VARIABLE_RULE, Variables } from '../../../protocols/schema/task.ts';
-import { decodeText } from '../../bundle/text.ts';
-import type { BundleFiles } from '../../bundle/types.ts';
-import { detectHandler } from '../../runtimes/detect.ts';
-import { exportsWebApplication } from '../../runtimes/javascript/web-application.ts';
-import { detectBootstrap } from '../../runtimes/provided/detect.ts';
+import { decodeText } from '../../code/bundle/text.ts';
+import type { BundleFiles } from '../../code/bundle/types.ts';
+import { detectHandler } from '../../code/runtimes/detect.ts';
+import { exportsWebApplication } from '../../code/runtimes/javascript/web-application.ts';
+import { detectBootstrap } from '../../code/runtimes/provided/detect.ts';
 import { type Configured, MAX_PROCFILE_BYTES, type OwnStart, withProcfile } from './procfile.ts';
 
 const MAX_CONFIG_BYTES = 64 * 1024;

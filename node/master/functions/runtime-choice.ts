@@ -11,9 +11,9 @@ import {
 } from '../../../protocols/schema/runtime-version.ts';
 import { platformOn } from '../../base/lib/interpreter-choice.ts';
 import { excludesVersion, isSpecifier } from '../../base/lib/version-range.ts';
-import type { BundleFiles } from '../../bundle/types.ts';
-import { LANGUAGES } from '../../runtimes/registry.ts';
-import type { VersionRule } from '../../runtimes/types.ts';
+import type { BundleFiles } from '../../code/bundle/types.ts';
+import { LANGUAGES } from '../../code/runtimes/registry.ts';
+import type { VersionRule } from '../../code/runtimes/types.ts';
 
 export interface RuntimeChoice {
   readonly requirement: InterpreterRequirement;

@@ -12,7 +12,7 @@ import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { parseVersion } from '../../cluster/state/task-versions.ts';
-import { definesOnlyHandler } from '../../runtimes/detect.ts';
+import { definesOnlyHandler } from '../../code/runtimes/detect.ts';
 import { isArchive, unpack } from '../../worker/archive.ts';
 import { splitCommand } from '../../worker/command.ts';
 import { warmWords } from '../../worker/warm/shims.ts';

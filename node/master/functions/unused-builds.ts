@@ -1,7 +1,7 @@
 /** Finds the projects in a bundle that need a build command, for a deployment that has none. */
 import { readJson } from '../../../protocols/input/text.ts';
-import type { BundleFiles } from '../../bundle/types.ts';
-import { tableAt } from '../../manifests/inputs.ts';
+import type { BundleFiles } from '../../code/bundle/types.ts';
+import { tableAt } from '../../code/manifests/inputs.ts';
 
 const MAX_PACKAGE_BYTES = 1024 ** 2;
 const COMMANDS = {

@@ -1,6 +1,6 @@
 /** Infers a function's start command and input size when the request omits them. Pure. */
 import { extname } from 'node:path';
-import { shebangOf } from '../../runtimes/shebang.ts';
+import { shebangOf } from '../../code/runtimes/shebang.ts';
 
 /** The interpreter for each file extension, in lower case. */
 const INTERPRETERS: Readonly<Record<string, string>> = {

@@ -11,7 +11,7 @@ import type { Inspection } from '../../../protocols/schema/views.ts';
 import type { InterpreterOffers } from '../../base/lib/interpreter-choice.ts';
 import type { MachineReading } from '../../base/os/machine.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
-import { OWN_ARCHITECTURE } from '../../images/start.ts';
+import { OWN_ARCHITECTURE } from '../../code/images/start.ts';
 import type { Topology } from '../../llc/types.ts';
 import type { Interpreters } from '../../worker/interpreters.ts';
 import type { ProfilerSet } from '../../worker/profilers/profiler-set.ts';

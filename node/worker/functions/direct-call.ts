@@ -15,7 +15,7 @@ import {
   qualifierVariables,
   STREAM_VARIABLES,
   type StreamFrameKind,
-} from '../../runtimes/protocol.ts';
+} from '../../code/runtimes/protocol.ts';
 import {
   type Fault,
   faultOf,

@@ -2,7 +2,7 @@
 import type { CallStream, StreamProducer } from '../../../protocols/schema/call-stream.ts';
 import { ReceiveWindow } from '../../../protocols/stream/flow.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
-import type { StreamFrameKind, StreamSignal } from '../../runtimes/protocol.ts';
+import type { StreamFrameKind, StreamSignal } from '../../code/runtimes/protocol.ts';
 
 /** A handler whose client has gone has this long to return. After that, its process is replaced. */
 export const CANCEL_GRACE_MS = 2000;

@@ -5,9 +5,9 @@
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { FinishedCache } from '../../../protocols/schema/invocation.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
+import type { Frame } from '../../code/runtimes/protocol.ts';
 import { isSameCache } from '../../llc/classes/member.ts';
 import type { ClassMember } from '../../llc/classes/types.ts';
-import type { Frame } from '../../runtimes/protocol.ts';
 import type { Fault } from '../handlers/faults.ts';
 import type { HandlerProcess, ProcessBorrower } from '../handlers/handler-process.ts';
 import type { CallRunner } from './call-runner.ts';

@@ -6,7 +6,7 @@ import type { Call, CallCache, CallResult, FinishedCache } from '../../../protoc
 import type { PreloadStatus } from '../../../protocols/schema/preload.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import type { Frame } from '../../runtimes/protocol.ts';
+import type { Frame } from '../../code/runtimes/protocol.ts';
 import type { Fault } from '../handlers/faults.ts';
 import type { Activity, ProcessBorrower } from '../handlers/handler-process.ts';
 import type { PipeReference, ServerAddress } from '../handlers/process-port.ts';

@@ -10,7 +10,7 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
 import { afterUnpaused } from '../../base/lib/paused-time.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
-import { type HandlerResponse, headerField, qualifierVariables } from '../../runtimes/protocol.ts';
+import { type HandlerResponse, headerField, qualifierVariables } from '../../code/runtimes/protocol.ts';
 import {
   KILLED,
   type LaunchedProcess,

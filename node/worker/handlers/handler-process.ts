@@ -7,7 +7,7 @@ import { DEFAULT_GRACE_MS, isServer } from '../../../protocols/schema/function.t
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
-import type { Frame } from '../../runtimes/protocol.ts';
+import type { Frame } from '../../code/runtimes/protocol.ts';
 import { type Executor, type LaunchFailure, notStarted, type ProcessEnd } from '../exec/executor.ts';
 import type { ManagedOrder } from '../isolation/priority/managed-process.ts';
 import type { UidLease } from '../isolation/types.ts';

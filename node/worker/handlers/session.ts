@@ -14,7 +14,7 @@ import {
   PROCESS_ID,
   type StreamFrameKind,
   type StreamSignal,
-} from '../../runtimes/protocol.ts';
+} from '../../code/runtimes/protocol.ts';
 import type { Fault } from './faults.ts';
 import type { ProcessListener, ResidentProcess } from './process-port.ts';
 

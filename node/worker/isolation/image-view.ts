@@ -3,8 +3,8 @@
  * The only host files exposed are fsched's own programs and the name resolver's configuration.
  */
 import { IMAGE_WORK_DIRECTORY } from '../../../protocols/schema/oci-image.ts';
-import type { MountPoints } from '../../images/root.ts';
-import { PROGRAM_DIRECTORY } from '../../runtimes/programs.ts';
+import type { MountPoints } from '../../code/images/root.ts';
+import { PROGRAM_DIRECTORY } from '../../code/runtimes/programs.ts';
 import { showFiles } from './layer-view.ts';
 import type { RunAccess } from './types.ts';
 

@@ -5,11 +5,11 @@
 import { join } from 'node:path';
 import { variableOf } from '../../../protocols/schema/secret.ts';
 import { runsOn, systemOf } from '../../base/lib/system-platform.ts';
-import type { CommandRequest } from '../../environments/job.ts';
-import { SOCKET_NAME } from '../../environments/proxy/relay-address.ts';
-import type { BuildProxy } from '../../environments/proxy/server.ts';
-import { shellEnvironment } from '../../runtimes/http/runtime.ts';
-import type { Interpreter } from '../../runtimes/types.ts';
+import type { CommandRequest } from '../../code/environments/job.ts';
+import { SOCKET_NAME } from '../../code/environments/proxy/relay-address.ts';
+import type { BuildProxy } from '../../code/environments/proxy/server.ts';
+import { shellEnvironment } from '../../code/runtimes/http/runtime.ts';
+import type { Interpreter } from '../../code/runtimes/types.ts';
 import { notStarted } from '../exec/executor.ts';
 import { MOUNT_POINTS } from '../isolation/types.ts';
 import { makeDirectory, makeLink } from './directories.ts';

@@ -3,7 +3,7 @@ import { cp, lstat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buildsDependencies, ENVIRONMENT_FILE } from '../../../protocols/schema/function.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import type { BundleLease, BundleSource } from '../../bundle/types.ts';
+import type { BundleLease, BundleSource } from '../../code/bundle/types.ts';
 import { invalidRun, type LaunchFailure, type LaunchSpec, notStarted, usesBundle } from '../exec/executor.ts';
 import { type BundleKind, MOUNT_POINTS } from '../isolation/types.ts';
 import { showCode, withNodeModules } from './code-layout.ts';

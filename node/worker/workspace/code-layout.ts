@@ -9,7 +9,7 @@ import pMap from 'p-map';
 import { isServer } from '../../../protocols/schema/function.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { requirementOf } from '../../base/lib/interpreter-choice.ts';
-import type { BundleLease, BundleSource } from '../../bundle/types.ts';
+import type { BundleLease, BundleSource } from '../../code/bundle/types.ts';
 import { ancestorsOf, exempt, makeDirectory, makeLink } from './directories.ts';
 import type { Plan, RunContext } from './step.ts';
 

@@ -1,6 +1,6 @@
 /** Runs a release command or a one-off command in place of the function, with the function's environment. */
-import { lambdaVariables } from '../../runtimes/command.ts';
-import { serverVariables, shellEnvironment } from '../../runtimes/http/runtime.ts';
+import { lambdaVariables } from '../../code/runtimes/command.ts';
+import { serverVariables, shellEnvironment } from '../../code/runtimes/http/runtime.ts';
 import type { Argv } from '../exec/driver.ts';
 import { linkAliases } from './handler.ts';
 import { checkArguments } from './program.ts';

@@ -9,16 +9,16 @@ import { INLINE_OUTPUT_BYTES } from '../../../protocols/schema/fields.ts';
 import { isServer, MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { formatBytes } from '../../base/lib/format.ts';
-import { PRIVATE_PORT_ON_NODE } from '../../runtimes/http/runtime.ts';
+import { PRIVATE_PORT_ON_NODE } from '../../code/runtimes/http/runtime.ts';
 import {
   type Call,
   encodeCall,
   headerField,
   MAX_SINGLE_USE_BYTES,
   qualifierVariables,
-} from '../../runtimes/protocol.ts';
-import { RUNTIMES } from '../../runtimes/registry.ts';
-import type { HandlerOptions } from '../../runtimes/types.ts';
+} from '../../code/runtimes/protocol.ts';
+import { RUNTIMES } from '../../code/runtimes/registry.ts';
+import type { HandlerOptions } from '../../code/runtimes/types.ts';
 import { type Collected, invalidRun, notStarted } from '../exec/executor.ts';
 import { exempt, makeDirectory, makeLink } from './directories.ts';
 import { imageCommand } from './image.ts';

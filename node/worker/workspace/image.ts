@@ -9,18 +9,18 @@ import {
 } from '../../../protocols/schema/oci-image.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
-import type { BundleLease } from '../../bundle/types.ts';
-import { findProgram, readImageAccounts } from '../../images/image-root.ts';
+import type { BundleLease } from '../../code/bundle/types.ts';
+import { findProgram, readImageAccounts } from '../../code/images/image-root.ts';
 import {
   argumentVector,
   homeOfImage,
   OWN_ARCHITECTURE,
   searchPathOf,
   variablesOfImage,
-} from '../../images/start.ts';
-import { serverCommand } from '../../runtimes/http/runtime.ts';
-import { bridgeCommand } from '../../runtimes/provided/runtime.ts';
-import type { HandlerOptions, SandboxCommand } from '../../runtimes/types.ts';
+} from '../../code/images/start.ts';
+import { serverCommand } from '../../code/runtimes/http/runtime.ts';
+import { bridgeCommand } from '../../code/runtimes/provided/runtime.ts';
+import type { HandlerOptions, SandboxCommand } from '../../code/runtimes/types.ts';
 import { splitCommand } from '../command.ts';
 import type { Argv } from '../exec/driver.ts';
 import { invalidRun, type LaunchFailure, type LaunchSpec, notStarted } from '../exec/executor.ts';

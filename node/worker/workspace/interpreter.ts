@@ -5,7 +5,7 @@
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { SHEBANG_BYTES, shebangOf, substitutesFor } from '../../runtimes/shebang.ts';
+import { SHEBANG_BYTES, shebangOf, substitutesFor } from '../../code/runtimes/shebang.ts';
 import type { Plan, RunContext, WorkspaceServices } from './step.ts';
 
 /**

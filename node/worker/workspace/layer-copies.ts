@@ -2,9 +2,9 @@
 import { chmod, link, lstat, mkdir, readdir, realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { LayerCopies } from '../../../protocols/schema/function.ts';
-import { openBundleFiles } from '../../bundle/files.ts';
-import type { BundleSource } from '../../bundle/types.ts';
-import { layerCopiesIn, packageOf } from '../../runtimes/layer-copies.ts';
+import { openBundleFiles } from '../../code/bundle/files.ts';
+import type { BundleSource } from '../../code/bundle/types.ts';
+import { layerCopiesIn, packageOf } from '../../code/runtimes/layer-copies.ts';
 import { ancestorsOf } from './directories.ts';
 
 const find = (path: string) => lstat(path).catch(() => null);

@@ -2,7 +2,7 @@
 import { chmod, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { wantsLayer } from '../../../protocols/schema/function.ts';
-import type { BundleSource } from '../../bundle/types.ts';
+import type { BundleSource } from '../../code/bundle/types.ts';
 import type { LaunchSpec } from '../exec/executor.ts';
 import { layersOf } from '../isolation/layer-view.ts';
 import { exempt, makeDirectory } from './directories.ts';

@@ -1,5 +1,5 @@
 /** Sets up network access for a run that overrides the node's default. */
-import { NEEDS_SANDBOX } from '../../environments/proxy/build-network.ts';
+import { NEEDS_SANDBOX } from '../../code/environments/proxy/build-network.ts';
 import { notStarted } from '../exec/executor.ts';
 import { PREPARED, type StepFactory } from './step.ts';
 

@@ -2,7 +2,7 @@
  * Reads the frames that a single-use process wrote to its response file, with the same rules as for a resident
  * process.
  */
-import { type HandlerResponse, invalid } from '../../runtimes/protocol.ts';
+import { type HandlerResponse, invalid } from '../../code/runtimes/protocol.ts';
 import { protocolError, Session } from '../handlers/session.ts';
 
 /**

@@ -2,7 +2,7 @@
 import { delimiter } from 'node:path';
 import { DEFAULT_SCALING } from '../../../protocols/schema/function.ts';
 import { variableOf } from '../../../protocols/schema/secret.ts';
-import { withLayerPaths } from '../../runtimes/layers.ts';
+import { withLayerPaths } from '../../code/runtimes/layers.ts';
 import { type LaunchSpec, notStarted } from '../exec/executor.ts';
 import { loginName } from '../isolation/accounts.ts';
 import { homeOf, temporaryDirectoryOf } from './layout.ts';

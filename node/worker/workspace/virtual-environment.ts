@@ -5,14 +5,14 @@ import pMap from 'p-map';
 import { buildsDependencies, isServer } from '../../../protocols/schema/function.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { requirementOf } from '../../base/lib/interpreter-choice.ts';
-import { readerOf } from '../../bundle/files.ts';
-import { NODE_PACKAGES_FILE } from '../../environments/python/site-packages.ts';
-import { readOwnProject } from '../../manifests/python/own-project.ts';
+import { readerOf } from '../../code/bundle/files.ts';
+import { NODE_PACKAGES_FILE } from '../../code/environments/python/site-packages.ts';
+import { readOwnProject } from '../../code/manifests/python/own-project.ts';
 import {
   type Entry,
   type Packages,
   virtualEnvironmentOf,
-} from '../../runtimes/python/virtual-environment.ts';
+} from '../../code/runtimes/python/virtual-environment.ts';
 import { ancestorsOf, exempt, makeDirectory, makeFile, makeLink } from './directories.ts';
 import { findInterpreter } from './runtime.ts';
 import { type Plan, PREPARED, type StepFactory } from './step.ts';

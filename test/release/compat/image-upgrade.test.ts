@@ -1,7 +1,7 @@
 /** Tests deploys of images, and of a handler beside a Procfile, at each step of a rolling upgrade from 0.2.0. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { OWN_ARCHITECTURE } from '../../../node/images/start.ts';
+import { OWN_ARCHITECTURE } from '../../../node/code/images/start.ts';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { BUNDLE, DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';

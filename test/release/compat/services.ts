@@ -9,7 +9,7 @@ import { get } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import { OWN_ARCHITECTURE } from '../../../node/images/start.ts';
+import { OWN_ARCHITECTURE } from '../../../node/code/images/start.ts';
 import type { DaemonProcess } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';

@@ -8,7 +8,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import { lambdaVariables } from '../../../node/runtimes/command.ts';
+import { lambdaVariables } from '../../../node/code/runtimes/command.ts';
 import { errorAnswer, type HandlerCase, logAnswers, valueAnswer } from './case.ts';
 
 const [PYTHON, NODE_22, NODE_24] = ['4.2.3', '3.3.0', '4.0.2'];

@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { after, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import { OWN_ARCHITECTURE } from '../../../node/images/start.ts';
+import { OWN_ARCHITECTURE } from '../../../node/code/images/start.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { compileImageProgram } from '../../support/image-program.ts';

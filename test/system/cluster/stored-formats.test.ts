@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { OWN_ARCHITECTURE } from '../../../node/images/start.ts';
+import { OWN_ARCHITECTURE } from '../../../node/code/images/start.ts';
 import { startAny } from '../../release/compat/any-daemon.ts';
 import { type Fixture, unpack } from '../../release/compat/fixture.ts';
 import { callImage, callServices, readServices, serviceFlags } from '../../release/compat/services.ts';

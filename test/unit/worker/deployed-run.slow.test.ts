@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemOf } from '../../../node/base/lib/system-platform.ts';
-import type { ProxyUse } from '../../../node/environments/proxy/build-network.ts';
+import type { ProxyUse } from '../../../node/code/environments/proxy/build-network.ts';
 import type { FunctionServices } from '../../../node/worker/workspace/step.ts';
 import { LOCK_FILE } from '../../../protocols/schema/function.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';

@@ -1,7 +1,7 @@
 /** The order, window and cancellation of a handler's stream. test/system/cluster/streaming.test.ts has real processes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { StreamSignal } from '../../../node/runtimes/protocol.ts';
+import type { StreamSignal } from '../../../node/code/runtimes/protocol.ts';
 import { HandlerStream } from '../../../node/worker/functions/handler-stream.ts';
 import type { CallStream } from '../../../protocols/schema/call-stream.ts';
 import { MAX_CHUNK_BYTES, SendWindow } from '../../../protocols/stream/flow.ts';

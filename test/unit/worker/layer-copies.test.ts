@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, symlinkSync } from 'node:fs';
 import { mock, test } from 'node:test';
-import { openBundleFiles } from '../../../node/bundle/files.ts';
+import { openBundleFiles } from '../../../node/code/bundle/files.ts';
 import { withLayerCopies } from '../../../node/worker/workspace/layer-copies.ts';
 import { LAYERS_DIRECTORY, type LayerCopies } from '../../../protocols/schema/function.ts';
 import { scratch } from '../../support/builders/directories.ts';

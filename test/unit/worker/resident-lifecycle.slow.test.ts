@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { FrameReader } from '../../../node/runtimes/protocol.ts';
+import { FrameReader } from '../../../node/code/runtimes/protocol.ts';
 import { type Executor, NO_USERS } from '../../../node/worker/exec/executor.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { DEFAULT_SCALING, lastIdleTimeoutMs } from '../../../protocols/schema/function.ts';

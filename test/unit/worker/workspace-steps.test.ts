@@ -10,7 +10,7 @@ import {
   symlinkSync,
 } from 'node:fs';
 import { describe, type TestContext, test } from 'node:test';
-import type { BundleSource } from '../../../node/bundle/types.ts';
+import type { BundleSource } from '../../../node/code/bundle/types.ts';
 import { commandStep } from '../../../node/worker/workspace/command.ts';
 import { layersStep, withWritableFiles } from '../../../node/worker/workspace/layers.ts';
 import type {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { isServer } from '../../../../protocols/schema/function.ts';
 import { type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { readProcess } from '../../../base/os/procfs.ts';
-import { SOCKET_NAME } from '../../../runtimes/http/runtime.ts';
+import { SOCKET_NAME } from '../../../code/runtimes/http/runtime.ts';
 import type { ProcessListener, ResidentProcess } from '../../handlers/process-port.ts';
 import { readTreeMemory } from '../../isolation/memory-usage.ts';
 import { findMembers } from '../../quota/run-usage.ts';

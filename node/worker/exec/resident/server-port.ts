@@ -5,7 +5,7 @@
 import { closeSync, constants, fstatSync, openSync } from 'node:fs';
 import { type OnReadOpts, Socket } from 'node:net';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
-import { SOCKET_NAME } from '../../../runtimes/http/runtime.ts';
+import { SOCKET_NAME } from '../../../code/runtimes/http/runtime.ts';
 import type { ServerAddress, ServerConnection, ServerPort } from '../../handlers/process-port.ts';
 import { O_PATH } from '../../workspace/untrusted-entry.ts';
 import { HttpConnection } from './server-connection.ts';

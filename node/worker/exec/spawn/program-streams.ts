@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { orNull } from '../../../base/lib/or-null.ts';
-import { CALLS_DESCRIPTOR, RESPONSES_DESCRIPTOR } from '../../../runtimes/protocol.ts';
+import { CALLS_DESCRIPTOR, RESPONSES_DESCRIPTOR } from '../../../code/runtimes/protocol.ts';
 import { FILTER_DESCRIPTOR } from '../../isolation/seccomp/filter.ts';
 import type { Owner } from '../../workspace/work-directory.ts';
 import type { ResidentHooks } from '../executor.ts';

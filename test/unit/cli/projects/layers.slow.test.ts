@@ -12,7 +12,7 @@ import {
 import { buildOf, stageLayer } from '../../../../cli/projects/packaging/layers.ts';
 import { unpack } from '../../../../cli/projects/packaging/staging.ts';
 import type { Layer } from '../../../../cli/projects/reading/plan.ts';
-import { openBundleFiles } from '../../../../node/bundle/files.ts';
+import { openBundleFiles } from '../../../../node/code/bundle/files.ts';
 import { directoryWith } from '../../../support/builders/directories.ts';
 import { planOf, sam } from './read.ts';
 

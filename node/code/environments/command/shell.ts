@@ -1,0 +1,73 @@
+/** The environment in which a build command and its installers run. */
+import { rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
+import { shellQuoted } from '../../../base/lib/shell-quote.ts';
+import type { BuildJob, CommandRequest } from '../job.ts';
+import type { Words, Workspace } from '../workspace.ts';
+
+/** A function's own values of these variables describe where it runs, and would cut the build off from its proxy. */
+const RESERVED = /^(?:HOME|TMPDIR|(?:https?|all|no)_proxy)$/i;
+
+/**
+ * Merges the variables of a build command. The function's variables override the node's, except for the reserved ones.
+ * @param base the variables of any build on this node
+ * @param programs the directory that comes first on the PATH
+ */
+export function commandVariables(
+  { treeDirectory, shell, variables }: CommandRequest,
+  base: NodeJS.ProcessEnv,
+  programs: string,
+): NodeJS.ProcessEnv {
+  const own = Object.fromEntries(Object.entries(variables).filter(([name]) => !RESERVED.test(name)));
+  const list = (...parts: (string | undefined)[]) => parts.filter(Boolean).join(delimiter) || undefined;
+  const packages = join(treeDirectory, 'node_modules/.bin');
+  return {
+    ...base,
+    ...shell.variables,
+    CI: 'true',
+    ...own,
+    PATH: list(programs, shell.variables.PATH, packages, own.PATH, base.PATH),
+    PYTHONPATH: list(shell.variables.PYTHONPATH, own.PYTHONPATH),
+    // Java takes its home directory from /etc/passwd, but Maven's settings are in HOME.
+    MAVEN_OPTS: [`-Duser.home=${base.HOME}`, own.MAVEN_OPTS, base.MAVEN_OPTS].filter(Boolean).join(' '),
+  };
+}
+
+export class Shell {
+  readonly #tree: string;
+  readonly #workspace: Workspace;
+  readonly #variables: NodeJS.ProcessEnv;
+
+  constructor(command: CommandRequest, workspace: Workspace) {
+    const { job, programs, variables } = workspace;
+    this.#tree = command.treeDirectory;
+    this.#workspace = workspace;
+    this.#variables = commandVariables(command, variables, programs);
+    if (job.step.runtime === 'java') this.#variables.JAVA_HOME = join(job.interpreter, '../..');
+    const [, npm] = job.installer.words;
+    const ofNpm = npm === undefined ? {} : { npm, npx: join(dirname(npm), 'npx-cli.js') };
+    for (const [name, program] of Object.entries({ ...ofNpm, ...command.shell.aliases }))
+      this.link(name, program);
+    if (job.step.runtime === 'python' && job.pythonInstaller !== undefined)
+      this.#providePip(job.pythonInstaller);
+  }
+
+  /** The virtual environment has no pip, and the node's own may install for another Python version. */
+  #providePip({ name, words }: BuildJob['installer']): void {
+    const pip = [...words, ...(name === 'uv' ? ['pip'] : [])].map(shellQuoted).join(' ');
+    for (const each of ['pip', 'pip3'])
+      writeFileSync(join(this.#workspace.programs, each), `#!/bin/sh\nexec ${pip} "$@"\n`, { mode: 0o700 });
+  }
+
+  /** Puts a program first on the PATH. */
+  link(name: string, program: string): void {
+    const path = join(this.#workspace.programs, name);
+    rmSync(path, { force: true });
+    symlinkSync(program, path);
+  }
+
+  /** Runs a program in the tree, with all its output on standard error. Throws if it fails. */
+  run(name: string, words: Words): void {
+    this.#workspace.run(name, words, this.#variables, this.#tree);
+  }
+}

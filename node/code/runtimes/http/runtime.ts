@@ -1,0 +1,94 @@
+/** The runtime for web servers. A bridge process starts the server and connects the worker to the server's port. */
+import { existsSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { DEFAULT_GRACE_MS } from '../../../../protocols/schema/function.ts';
+import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
+import { NODE_HEADER_LIMIT, protocolArguments } from '../command.ts';
+import { PROGRAM_DIRECTORY } from '../programs.ts';
+import type { Code, HandlerOptions, HandlerRuntime, Interpreter, SandboxCommand } from '../types.ts';
+
+const BRIDGE = join(PROGRAM_DIRECTORY, `server-bridge-${process.arch}`);
+/** The relay's Unix socket in the run directory. Must match SOCKET_NAME in relay.c. */
+export const SOCKET_NAME = 'server.sock';
+/** The default PORT with network access. It hides the node's port of that number, so it is not a common one. */
+export const PRIVATE_PORT_ON_NODE = 20_000;
+
+export const serverVariables = ({
+  name,
+  version,
+  memoryBytes,
+}: HandlerOptions['function']): SandboxCommand['variables'] => ({
+  // Many servers take their address from HOST, and would otherwise listen on all addresses of the node.
+  HOST: '127.0.0.1',
+  // Knative's and Cloud Run's names for the function and its version.
+  K_SERVICE: name,
+  K_REVISION: `${name}-${version}`,
+  // Tell Go's garbage collector the memory limit, because it does not read the cgroup's limit.
+  ...(memoryBytes !== null && { GOMEMLIMIT: String(Math.floor(0.9 * memoryBytes)) }),
+  // Disable gunicorn's timeout. Otherwise gunicorn would treat a frozen process as hung, and kill it during the
+  // next call.
+  GUNICORN_CMD_ARGS: '--timeout 0',
+  NODE_OPTIONS: NODE_HEADER_LIMIT,
+});
+
+/** @param server the server's argument vector; the first word is looked up in the PATH of the process */
+export function serverCommand(
+  options: HandlerOptions,
+  server: readonly string[],
+): Outcome<SandboxCommand, string> {
+  const { handler, isNetworkShared, privatePort, graceMs = DEFAULT_GRACE_MS, runDirectory } = options;
+  if (!existsSync(BRIDGE))
+    return fail(
+      `this node cannot run web servers because ${BRIDGE} is missing; install a release package, or build fsched with a C compiler`,
+    );
+  const network = privatePort !== undefined ? 'supervised' : isNetworkShared ? 'shared' : 'private';
+  return succeed({
+    words: [
+      BRIDGE,
+      ...protocolArguments(options),
+      ...[network, handler.port ?? 0, privatePort ?? 0, graceMs].map(String),
+      handler.eventPath ?? '/',
+      runDirectory,
+      ...server,
+    ],
+    variables: serverVariables(options.function),
+    readOnly: [PROGRAM_DIRECTORY],
+  });
+}
+
+/** What a shell command needs to find the function's interpreter and the commands of its installed packages. */
+export function shellEnvironment(
+  interpreter: Interpreter | null,
+  code: Code,
+  memoryBytes: number | null,
+): Omit<SandboxCommand, 'words'> {
+  if (interpreter === null) return { variables: {}, readOnly: [PROGRAM_DIRECTORY] };
+  const { language, installed } = interpreter;
+  const script = language.scriptCommand(installed, code);
+  const packages = [code.codeDirectory, code.environmentDirectory ?? []].flat();
+  const commands = packages.map((directory) => join(directory, language.packageCommands));
+  return {
+    variables: {
+      ...script.variables,
+      ...language.serverVariables?.(memoryBytes),
+      PATH: [...new Set([...(script.variables.PATH?.split(delimiter) ?? []), ...commands])].join(delimiter),
+    },
+    // Point these program names at the selected interpreter, because in the interpreter's own directory they may name
+    // a different version. A virtual environment has them already.
+    ...(code.virtualEnvironment === undefined && {
+      aliases: Object.fromEntries(language.programNames.map((name) => [name, installed.executable])),
+    }),
+    readOnly: script.readOnly,
+  };
+}
+
+function shellCommand(options: HandlerOptions): Outcome<SandboxCommand, string> {
+  const { handler, interpreter } = options;
+  if (handler.command === undefined) return fail('the web server has no command; deploy it with --serve');
+  const bridge = serverCommand(options, ['/bin/sh', '-c', handler.command]);
+  if (!bridge.ok) return bridge;
+  const shell = shellEnvironment(interpreter, options, options.function.memoryBytes);
+  return succeed({ ...bridge.value, ...shell, variables: { ...bridge.value.variables, ...shell.variables } });
+}
+
+export const http: HandlerRuntime = { command: 'serve', handlerCommand: shellCommand };

@@ -1,0 +1,161 @@
+/**
+ * The worker's end of the runtime protocol (docs/runtime-protocol.md). A frame is a header line and LENGTH bytes:
+ *
+ *     to the runtime:    ID DEADLINE TRACEPARENT LENGTH [VARIABLES]
+ *     from the runtime:  ID KIND LENGTH
+ *
+ * A call with the variable FSCHED_STREAM may be answered by `head`, any number of `data` and `end`, before its `value`
+ * or `exception`. After `head`, the runtime gets `ID ack BYTES 0` (protocols/stream/flow.ts) and `ID cancel 0 0`.
+ *
+ * A runtime loads the handler, sends `ready`, and serves calls until the end of its input. The function can write to
+ * the same descriptor as its runtime, so nothing in a frame is trusted.
+ */
+import { type HandlerException, MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
+import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { MAX_CHUNK_BYTES } from '../../../protocols/stream/flow.ts';
+import { isJson } from './json-syntax.ts';
+import { readErrorDocument } from './provided/error-document.ts';
+
+/** The descriptors of a resident process's pipes. They must match `launcher.h`. */
+export const CALLS_DESCRIPTOR = 5;
+export const RESPONSES_DESCRIPTOR = 6;
+/** The id of a frame that is about the process and not about a call. */
+export const PROCESS_ID = '-';
+
+const MAX_HEADER_BYTES = 512;
+/** The most bytes that a runtime sends for a single call: `ready`, `retire` and the response. */
+export const MAX_SINGLE_USE_BYTES = 3 * MAX_HEADER_BYTES + MAX_VALUE_BYTES;
+const BODY_LIMITS = {
+  ready: 0,
+  retire: 0,
+  value: MAX_VALUE_BYTES,
+  exception: 256 * 1024,
+  stdout: 64 * 1024,
+  stderr: 64 * 1024,
+  head: 1024,
+  data: MAX_CHUNK_BYTES,
+  end: 0,
+};
+const HEADER = new RegExp(`^([!-~]+) (${Object.keys(BODY_LIMITS).join('|')}) (\\d{1,15})$`);
+const NEWLINE = 10;
+
+export interface Frame {
+  readonly id: string;
+  readonly kind: keyof typeof BODY_LIMITS;
+  readonly body: Buffer;
+}
+
+export type StreamFrameKind = 'head' | 'data' | 'end';
+
+export interface StreamSignal {
+  readonly kind: 'ack' | 'cancel';
+  readonly bytes: number;
+}
+
+export const STREAM_VARIABLES = { FSCHED_STREAM: '1' };
+
+export const encodeSignal = (id: string, { kind, bytes }: StreamSignal): Buffer =>
+  Buffer.from(`${id} ${kind} ${bytes} 0\n`);
+
+export interface Call {
+  /** Printable ASCII without spaces. */
+  readonly id: string;
+  readonly event: Uint8Array;
+  readonly traceparent?: string | undefined;
+  /** Environment variables for the duration of the call. */
+  readonly variables?: Readonly<Record<string, string>> | undefined;
+}
+
+export type HandlerResponse = { readonly value: Uint8Array } | { readonly exception: HandlerException };
+
+export const headerField = (text: string): string => text.replace(/[^!-~]/g, '_') || '-';
+
+/** Tells a runtime which alias or version a call named, for the invoked ARN in its context. */
+export const qualifierVariables = (qualifier: string | undefined): Call['variables'] =>
+  qualifier === undefined ? undefined : { FSCHED_QUALIFIER: qualifier };
+
+export const invalid = (problem: string) =>
+  fail(
+    `the handler's response ${problem}: the function must not write to or close descriptors that it did not open`,
+  );
+
+/** @param deadlineMs milliseconds since the epoch */
+export function encodeCall({ id, event, traceparent = '', variables }: Call, deadlineMs: number): Buffer {
+  const rest = variables === undefined ? '' : ` ${JSON.stringify(variables)}`;
+  const header = `${id} ${Math.floor(deadlineMs)} ${headerField(traceparent)} ${event.length}${rest}\n`;
+  return Buffer.concat([Buffer.from(header), event]);
+}
+
+/** Splits a byte stream into frames. It copies what it retains, so the caller may reuse its buffer. */
+export class FrameReader {
+  #header = '';
+  #frame: Frame | null = null;
+  #filled = 0;
+
+  /** Whether the stream so far ends inside a frame. */
+  get isInsideFrame(): boolean {
+    return this.#frame !== null || this.#header !== '';
+  }
+
+  /** Returns the frames that `chunk` completes. After a failure, the rest of the stream cannot be read. */
+  read(chunk: Buffer): Outcome<Frame[], string> {
+    const frames: Frame[] = [];
+    for (let at = 0; at < chunk.length; ) {
+      if (this.#frame === null) {
+        const newline = chunk.indexOf(NEWLINE, at);
+        this.#header += chunk.toString('latin1', at, newline < 0 ? chunk.length : newline);
+        if (this.#header.length > MAX_HEADER_BYTES) return invalid('has no valid header');
+        if (newline < 0) break;
+        const opened = openFrame(this.#header);
+        if (!opened.ok) return opened;
+        this.#frame = opened.value;
+        this.#header = '';
+        this.#filled = 0;
+        at = newline + 1;
+      }
+      const copied = chunk.copy(this.#frame.body, this.#filled, at);
+      at += copied;
+      this.#filled += copied;
+      if (this.#filled < this.#frame.body.length) break;
+      frames.push(this.#frame);
+      this.#frame = null;
+    }
+    return succeed(frames);
+  }
+}
+
+function openFrame(header: string): Outcome<Frame, string> {
+  const [, id, name, digits] = HEADER.exec(header) ?? [];
+  if (id === undefined) return invalid('has no valid header');
+  const kind = name as Frame['kind'];
+  const length = Number(digits);
+  if (length > BODY_LIMITS[kind])
+    return invalid(`has ${length} bytes, over the limit of ${BODY_LIMITS[kind]}`);
+  return succeed({ id, kind, body: Buffer.allocUnsafe(length) });
+}
+
+/**
+ * Cuts out the middle of a long text. Both ends stay, because Python prints the innermost stack frame last and Node
+ * prints it first.
+ */
+function shorten(text: string, limit: number): string {
+  const half = limit / 2 - 1;
+  return (text.length <= limit ? text : `${text.slice(0, half)}…${text.slice(-half)}`).toWellFormed();
+}
+
+function decodeException(body: Buffer): Outcome<HandlerResponse, string> {
+  const sent = JSON.parse(body.toString()) ?? {};
+  const { type, message, stack } =
+    typeof sent.document === 'string' ? readErrorDocument(sent.type, sent.document) : sent;
+  if (typeof type !== 'string' || typeof message !== 'string' || typeof stack !== 'string')
+    return invalid('has an exception without type, message or stack');
+  return succeed({
+    exception: { type: shorten(type, 256), message: shorten(message, 4096), stack: shorten(stack, 16_384) },
+  });
+}
+
+/** Validates a frame's body. A returned value is valid UTF-8 JSON, byte for byte as the runtime wrote it. */
+export function decodeBody(kind: 'value' | 'exception', body: Buffer): Outcome<HandlerResponse, string> {
+  if (!isJson(body)) return invalid('is not valid JSON');
+  return kind === 'value' ? succeed({ value: body }) : decodeException(body);
+}

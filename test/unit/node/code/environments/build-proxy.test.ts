@@ -1,0 +1,91 @@
+/** Tests which connections the build proxy allows. No test here opens a connection. */
+import assert from 'node:assert/strict';
+import { isIP } from 'node:net';
+import { describe, test } from 'node:test';
+import { DialRules } from '../../../../../node/base/net/dial-rules.ts';
+import { upstreamFor } from '../../../../../node/base/net/upstream-proxy.ts';
+import {
+  buildNetworkWarning,
+  proxyUseOf,
+} from '../../../../../node/code/environments/proxy/build-network.ts';
+import { Dialer, Refusal } from '../../../../../node/code/environments/proxy/dialer.ts';
+
+const NAMES: Readonly<Record<string, readonly string[]>> = {
+  'public.test': ['192.0.2.1'],
+  'private.test': ['10.0.0.1'],
+  'mixed.test': ['10.0.0.1', '192.0.2.1'],
+  'metadata.test': ['169.254.169.254'],
+  'self.test': ['192.0.2.9'],
+};
+
+async function routeOf(url: string, { registries = [''], allowed = [''], proxy = '' } = {}): Promise<string> {
+  const dialer = new Dialer(
+    { registries, upstream: { http: proxy, https: proxy, noProxy: '' } },
+    {
+      rules: new DialRules({ listen: [], allowed }),
+      ownAddresses: ['192.0.2.9'],
+      lookup: async (host) =>
+        (NAMES[host] ?? assert.fail('unknown')).map((address) => ({ address, family: isIP(address) })),
+    },
+  );
+  return dialer.route(new URL(url)).then(
+    (route) => (route instanceof URL ? route.host : route.map(({ address }) => address).join()),
+    (error) => (error instanceof Refusal ? String(/--allow-.*?(?= and|$)/.exec(error.message)) : 'failed'),
+  );
+}
+
+describe('the route of a build', () => {
+  test('the build proxy routes a build only to permitted addresses', async () => {
+    assert.equal(await routeOf('https://mixed.test'), '192.0.2.1');
+    assert.equal(await routeOf('https://private.test'), '--allow-registry private.test:443');
+    assert.equal(await routeOf('http://0xa000001:81'), '--allow-registry 10.0.0.1:81');
+    assert.equal(await routeOf('https://private.test', { registries: ['private.test'] }), '10.0.0.1');
+    assert.equal(await routeOf('https://private.test', { allowed: ['10.0.0.0/8'] }), '10.0.0.1');
+    assert.equal(await routeOf('https://unknown.test'), 'failed');
+    for (const host of ['metadata.test', '169.254.169.254', '[::ffff:a9fe:a9fe]', '2852039166'])
+      assert.equal(await routeOf(`http://${host}`, { registries: ['metadata.test'] }), '--allow-dial', host);
+  });
+
+  test("the build proxy connects to the node's own machine only on the port of an allowed registry", async () => {
+    const options = { allowed: ['0.0.0.0/0', '::/0'], registries: ['127.0.0.1:5000'] };
+    for (const host of ['self.test', '127.0.0.1', '[::1]', '[::ffff:7f00:1]', '0.0.0.0', '[::]'])
+      assert.match(await routeOf(`http://${host}:8200`, options), /^--allow-registry/, host);
+    assert.equal(await routeOf('http://127.0.0.1:5000', options), '127.0.0.1');
+  });
+
+  test("the build proxy uses the operator's proxy, unless the target is known to be private", async () => {
+    const options = { proxy: 'proxy.test:3128', registries: ['private.test:8443'] };
+    for (const host of ['public.test', 'unknown.test', 'private.test:8443'])
+      assert.equal(await routeOf(`https://${host}`, options), 'proxy.test:3128', host);
+    for (const host of ['private.test', 'mixed.test', 'metadata.test', '10.0.0.1'])
+      assert.match(await routeOf(`https://${host}`, options), /^--allow/, host);
+  });
+
+  test("the build proxy bypasses the operator's proxy for hosts in NO_PROXY", () => {
+    const noProxy = '.a.test, b.test:8080,10.0.0.0/8 *.c.test|172.16.*,::1';
+    const settings = { http: 'plain.test:1', https: 'socks5h://secure.test', noProxy };
+    const proxyOf = (url: string) => upstreamFor(settings, new URL(url))?.hostname;
+    for (const host of ['a.test', 'x.a.test', 'b.test:8080', '10.1.2.3', 'x.c.test', '172.16.0.1', '[::1]'])
+      assert.equal(proxyOf(`http://${host}`), undefined, host);
+    assert.deepEqual(['http://xa.test', 'https://b.test'].map(proxyOf), ['plain.test', 'secure.test']);
+    assert.equal(upstreamFor({ ...settings, noProxy: '*' }, new URL('http://x.test')), null);
+    assert.throws(() => upstreamFor({ ...settings, http: 'ftp://x.test' }, new URL('http://y.test')));
+  });
+});
+
+test('builds use the proxy in new clusters, and a node warns if its builds bypass the proxy', () => {
+  for (const [buildNetwork, predatesProxy, sandboxed, use, advice] of [
+    ['auto', false, true, 'preferred', undefined],
+    ['auto', true, true, 'off', '--build-network proxy'],
+    ['auto', false, false, 'preferred', '--sandbox on'],
+    ['proxy', true, true, 'required', undefined],
+    ['proxy', true, false, 'required', '--sandbox on'],
+    ['host', false, false, 'off', undefined],
+  ] as const) {
+    assert.equal(proxyUseOf(buildNetwork, predatesProxy), use);
+    const warningOf = (builds: boolean) =>
+      buildNetworkWarning({ builds, buildNetwork }, { predatesProxy, sandboxed });
+    assert.equal(warningOf(true)?.match(/with (--\S+ \w+)/)?.[1], advice);
+    assert.equal(warningOf(false), null);
+  }
+});

@@ -1,0 +1,147 @@
+import assert from 'node:assert/strict';
+import { chmodSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, type TestContext, test } from 'node:test';
+import { parse } from 'smol-toml';
+import { openBuilder } from '../../../../../node/code/environments/builder.ts';
+import { type InstallerSettings, SETTINGS_VARIABLE } from '../../../../../node/code/environments/job.ts';
+import type { Runtime } from '../../../../../protocols/schema/function.ts';
+import { directoryWith, type FileContents } from '../../../../support/builders/directories.ts';
+
+async function commandFor(
+  t: TestContext,
+  runtime: Runtime,
+  files: FileContents,
+  env = {},
+  platform = 'here',
+  isProxied = false,
+) {
+  const HOME = directoryWith(t, {
+    'bin/uv': '\x7fELF',
+    'bin/mvn': '',
+    'lib/node_modules/npm/bin/npm-cli.js': '',
+    ...files,
+  });
+  chmodSync(join(HOME, 'bin/uv'), 0o755);
+  symlinkSync('../lib/node_modules/npm/bin/npm-cli.js', join(HOME, 'bin/npm'));
+  const runtimes = { [runtime]: { executable: join(HOME, 'bin', runtime), platform: 'here' } };
+  const builder = await openBuilder({ searchPath: join(HOME, 'bin'), env: { HOME, ...env }, runtimes });
+  const command = builder.command({
+    step: { stage: 'resolve', runtime, platform },
+    entry: 'app',
+    codeDirectory: '/code',
+    workDirectory: '/run',
+    isProxied,
+  });
+  if (!command.ok) throw new Error(command.error);
+  const settings: InstallerSettings = JSON.parse(command.value.variables[SETTINGS_VARIABLE] ?? '');
+  return { HOME, ...command.value, ...settings, uv: parse(settings.files['.config/uv/uv.toml'] ?? '') };
+}
+
+describe('a build command', () => {
+  test("the builder passes only pip's registry, proxy and CA settings to uv", async (t) => {
+    const files = {
+      '.pip/pip.conf':
+        '[install]\nindex_url: https://u:secret@index.test\ntarget = withheld\n[global]\nindex-url = withheld\ncert = ~/ca.pem\nfind-links =\n  ~/wheels\n  /absent',
+      '.npmrc': 'registry=withheld',
+      '.netrc': 'withheld',
+      'ca.pem': 'certificate',
+      'wheels/a.whl': '',
+    };
+    const env = {
+      no_proxy: 'a.test',
+      FSCHED_TOKEN: 'withheld',
+      UV_PUBLISH_TOKEN: 'withheld',
+      PIP_USER: 'withheld',
+    };
+    const command = await commandFor(t, 'python', files, env);
+    const wheels = join(command.HOME, 'wheels');
+    assert.deepEqual(
+      [command.uv['index-url'], command.uv['find-links']],
+      ['https://u:secret@index.test', [wheels]],
+    );
+    assert.ok(command.readOnly.includes(wheels));
+    assert.equal(
+      command.files[command.variables.SSL_CERT_FILE?.replace('/run/build/home/', '') ?? ''],
+      'certificate',
+    );
+    assert.equal(command.variables.no_proxy, 'a.test');
+    assert.doesNotMatch(JSON.stringify(command), /withheld/);
+    assert.doesNotMatch(command.words.join(), /secret/);
+  });
+
+  test("the builder prefers uv's index setting to pip's", async (t) => {
+    const files = {
+      '.config/uv/uv.toml': 'cache-dir = "withheld"\n[[index]]\nurl = "https://uv.test"\ndefault = true',
+    };
+    const { uv } = await commandFor(t, 'python', files, { PIP_INDEX_URL: 'withheld' });
+    assert.match(JSON.stringify(uv.index), /uv\.test/);
+    assert.doesNotMatch(JSON.stringify(uv), /withheld/);
+  });
+
+  test("the builder merges npm's settings in order of precedence", async (t) => {
+    const files = {
+      'etc/npmrc': 'registry = global',
+      '.npmrc': `prefix=withheld\r\n//a.test/:_authToken=\${TOKEN}\r\n`,
+    };
+    const command = await commandFor(t, 'node', files, {
+      TOKEN: 'secret',
+      NPM_CONFIG_REGISTRY: 'variable',
+      npm_config_cache: 'withheld',
+    });
+    assert.ok(
+      command.files['.npmrc']?.endsWith(
+        'registry=global\n//a.test/:_authToken=secret\nregistry="variable"\n',
+      ),
+    );
+    assert.doesNotMatch(JSON.stringify(command), /withheld|TOKEN/);
+  });
+
+  test('the builder uses pip if the uv command is only a shim', async (t) => {
+    assert.match((await commandFor(t, 'python', { 'bin/uv': '#!/bin/sh' })).words.join(), /"name":"pip"/);
+  });
+
+  test('the builder refuses a build for another platform or with a damaged configuration file', async (t) => {
+    await assert.rejects(commandFor(t, 'node', {}, {}, 'there'), /\bthere\b.*node.*\bhere\b/);
+    await assert.rejects(commandFor(t, 'python', { '.config/uv/uv.toml': '[' }), /cannot parse .*uv\.toml/);
+  });
+});
+
+describe('a proxied build', () => {
+  const proxied = async (t: TestContext, runtime: Runtime, files: FileContents, env = {}) => {
+    const { routes, ...given } = await commandFor(t, runtime, files, env, 'here', true);
+    assert.doesNotMatch(JSON.stringify(given), /upstream/);
+    const hosts = routes.registries.map((url) => new URL(url).host);
+    return { ...given, ...routes.upstream, hosts: hosts.sort() };
+  };
+
+  test("a proxied build may reach pip's and uv's indexes, and is not told the operator's proxy", async (t) => {
+    const files = {
+      '.pip/pip.conf': '[global]\nindex-url = https://u:p@a.test/simple\nproxy = http://pip.upstream',
+      '.config/uv/uv.toml': 'https-proxy = "http://uv.upstream"\n[[index]]\nurl = "http://b.test:81"',
+    };
+    const env = { UV_INDEX: 'own=https://c.test', ALL_PROXY: 'http://all.upstream', no_proxy: 'no.upstream' };
+    const { hosts, http, https, noProxy } = await proxied(t, 'python', files, env);
+    assert.deepEqual(hosts, ['a.test', 'b.test:81', 'c.test']);
+    assert.deepEqual([http, https, noProxy], ['http://pip.upstream', 'http://uv.upstream', 'no.upstream']);
+  });
+
+  test("a proxied build may reach npm's registries", async (t) => {
+    const npmrc =
+      '@s:registry="http://a.test:81/"\n//b.test:82/:_authToken=x\nproxy=http://npm.upstream ; own';
+    const { hosts, https } = await proxied(t, 'node', { '.npmrc': npmrc });
+    assert.deepEqual([hosts, https], [['a.test:81', 'b.test:82'], 'http://npm.upstream']);
+  });
+
+  test("a proxied build may reach Maven's mirrors", async (t) => {
+    const xml = `<settings><!-- <url>http://comment.test</url> -->
+      <mirrors><mirror><url> http://a.test:81/m2 </url></mirror></mirrors>
+      <proxies>
+        <proxy><active>false</active><host>off.upstream</host></proxy>
+        <proxy><host>maven.upstream</host><username>u</username><password>a&amp;b</password></proxy>
+      </proxies></settings>`;
+    const { hosts, https, files } = await proxied(t, 'java', { '.m2/settings.xml': xml });
+    assert.deepEqual([hosts, https], [['a.test:81'], 'http://u:a%26b@maven.upstream:8080']);
+    assert.match(files['.m2/settings.xml'] ?? '', /a\.test:81.*<port>3128</s);
+  });
+});

@@ -1,0 +1,213 @@
+/** The bridge to a web server as a process. It runs without a sandbox, so the network is shared. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { type IncomingMessage, request } from 'node:http';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Duplex } from 'node:stream';
+import { buffer, text } from 'node:stream/consumers';
+import { test } from 'node:test';
+import { SOCKET_NAME, serverCommand } from '../../../../../node/code/runtimes/http/runtime.ts';
+import {
+  CALLS_DESCRIPTOR,
+  type HandlerResponse,
+  RESPONSES_DESCRIPTOR,
+} from '../../../../../node/code/runtimes/protocol.ts';
+import { dial } from '../../../../../node/worker/exec/resident/server-port.ts';
+import { Session } from '../../../../../node/worker/handlers/session.ts';
+import type { HandlerException } from '../../../../../protocols/schema/function.ts';
+
+/** The event selects the response. `raw` is written to the socket as Latin-1. */
+const SERVER = `
+const waiting = [];
+const server = require('node:http').createServer(async (request, response) => {
+  if (request.url === '/echo') return request.pipe(response);
+  if (request.url === '/forever') return response.on('close', () => console.log('closed')).write('first');
+  const { raw, size, group, stop, exit } = await require('node:stream/consumers').json(request);
+  if (exit) process.exit(exit);
+  if (stop) server.close(), setInterval(() => {}, 1000), response.setHeader('connection', 'close');
+  if (raw !== undefined) return request.socket.end(raw, 'latin1');
+  if (size) return response.end('1'.repeat(size));
+  if (group) return waiting.push(response) === group && waiting.splice(0).forEach((each, n) => each.end(String(n)));
+  const { method, url, headers, socket } = request;
+  response.end(JSON.stringify({ method, url, headers, port: socket.localPort, peer: socket.remotePort }));
+}).listen(process.env.PORT, '127.0.0.1');
+`;
+const TRACE = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
+
+const connectTo = (directory: string) =>
+  dial({ path: join(directory, SOCKET_NAME), uid: process.getuid?.() ?? 0 });
+
+function start(source = SERVER, program = process.execPath, env = {}) {
+  const directory = mkdtempSync(join(tmpdir(), `fsched-${'long'.repeat(30)}-`));
+  writeFileSync(join(directory, 'server.cjs'), source);
+  const command = serverCommand(
+    {
+      ...{ runDirectory: directory, codeDirectory: directory, environmentDirectory: null, interpreter: null },
+      ...{ responsePath: null, isNetworkShared: true },
+      handler: { runtime: 'http', file: 'server.cjs', name: 'server', eventPath: '/events?a=1' },
+      function: { name: 'f', version: 1, memoryBytes: null },
+    },
+    [program, 'server.cjs'],
+  );
+  assert.ok(command.ok);
+  const [bridge, ...words] = command.value.words;
+  const stdio = ['ignore', 'pipe', 'ignore', 'ignore', 'ignore', 'pipe', 'pipe'] as const;
+  const child = spawn(bridge, words, { cwd: directory, detached: true, env, stdio: [...stdio] });
+  const started = Promise.withResolvers<HandlerException | null>();
+  const retired = Promise.withResolvers<void>();
+  const session = new Session({
+    onReady: () => started.resolve(null),
+    onFault: ({ error }) => started.resolve(error),
+    onRetire: retired.resolve,
+    onOutput() {},
+  });
+  const calls = (child.stdio.at(CALLS_DESCRIPTOR) as Duplex).on('error', () => {}).resume();
+  session.connect({ send: (frame) => calls.write(frame), drainOutput() {}, unreadBytes: () => 0 });
+  child.stdio.at(RESPONSES_DESCRIPTOR)?.on('data', (bytes) => session.onResponse(bytes));
+  const closed = once(child, 'close').finally(() => session.close());
+  const connect = () => connectTo(directory);
+  let count = 0;
+  return {
+    ...{
+      directory,
+      connect,
+      closed,
+      stdout: child.stdout as Duplex,
+      started: started.promise,
+      retired: retired.promise,
+    },
+    /** Returns the call's value, the type of its exception, or `lost`. */
+    async call(event: object) {
+      const { promise, resolve } = Promise.withResolvers<HandlerResponse | null>();
+      session.submit({
+        ...{ id: `c${count++}`, event: Buffer.from(JSON.stringify(event)), traceparent: TRACE },
+        ...{ onSend: () => 1234, onOutput() {}, onLost: () => resolve(null), onResponse: resolve },
+      });
+      const response = await promise;
+      if (response === null) return 'lost';
+      return 'value' in response
+        ? JSON.parse(Buffer.from(response.value).toString())
+        : response.exception.type;
+    },
+    async [Symbol.asyncDispose]() {
+      if (child.pid && child.exitCode === null) process.kill(-child.pid, 'SIGKILL');
+      await closed;
+      rmSync(directory, { recursive: true });
+    },
+  };
+}
+
+test('the bridge delivers events and relays connections to a web server', async (t) => {
+  await using server = start();
+  assert.equal(await server.started, null);
+
+  await t.test('an event is posted with its id, deadline and trace', async () => {
+    const { method, url, headers } = await server.call({});
+    assert.deepEqual(
+      [
+        method,
+        url,
+        headers['content-type'],
+        headers['x-request-id'],
+        headers['x-fsched-deadline-ms'],
+        headers.traceparent,
+      ],
+      ['POST', '/events?a=1', 'application/json', 'c0', '1234', TRACE],
+    );
+  });
+
+  await t.test('each form of response becomes a value or an exception', async () => {
+    const ok = 'HTTP/1.1 200 OK\r\nConnection: close\r\n';
+    for (const [raw, expected] of [
+      [`${ok}Transfer-Encoding: chunked\r\n\r\n2\r\n[1\r\n1\r\n]\r\n0\r\n\r\n`, [1]],
+      ['HTTP/1.0 201 Created\r\n\r\n\xc3\xa9 "x"', 'é "x"'],
+      [`HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n${ok}Content-Length: 1\r\n\r\n7`, 7],
+      ['HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n', null],
+      ['HTTP/1.0 302 Found\r\n\r\n', 'Server.Status302'],
+      ['HTTP/1.0 500 Oops\r\n\r\n\xff', 'Server.Status500'],
+      [`${ok}\r\n\x89PNG`, 'Server.BinaryResponse'],
+      [`${ok}\r\n\xed\xa0\x80`, 'Server.BinaryResponse'],
+      [`${ok}Content-Length: 9\r\n\r\n12`, 'Server.ConnectionError'],
+      [`${ok}Transfer-Encoding: chunked\r\n\r\n1\r\n1\r\n`, 'Server.ConnectionError'],
+      ['SSH-2.0\r\n', 'Server.ConnectionError'],
+    ] as const)
+      assert.deepEqual(await server.call({ raw }), expected, raw);
+    assert.equal(await server.call({ size: 6 * 1024 ** 2 + 1 }), 'Function.ResponseSizeTooLarge');
+  });
+
+  await t.test('calls overlap', async () => {
+    const values = await Promise.all(Array.from({ length: 10 }, () => server.call({ group: 10 })));
+    assert.deepEqual(values.sort(), [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+  });
+
+  await t.test('a relayed body that exceeds all buffers comes back unchanged', async () => {
+    const body = randomBytes(8 * 1024 ** 2);
+    const sent = request({ createConnection: server.connect, method: 'PUT', path: '/echo' }).end(body);
+    const [response] = (await once(sent, 'response')) as [IncomingMessage];
+    assert.ok(body.equals(await buffer(response)));
+  });
+
+  await t.test('the server sees the end of a relayed connection', async () => {
+    const socket = server.connect();
+    socket.write('GET /forever HTTP/1.1\r\nHost: a\r\n\r\n');
+    assert.match(String(await once(socket, 'data')), /first/);
+    socket.destroy();
+    assert.equal(String(await once(server.stdout, 'data')), 'closed\n');
+  });
+
+  await t.test(
+    "a server that exits takes the bridge with it, and its call gets the process's fault",
+    async () => {
+      assert.match(await server.call({ exit: 7 }), /^(lost|Server\.ConnectionError)$/);
+      assert.deepEqual(await server.closed, [7, null]);
+    },
+  );
+});
+
+test("the bridge sends no traffic to another process that takes the server's port", async () => {
+  await using server = start();
+  const { port } = await server.call({ stop: true });
+  let connections = 0;
+  await using other = createServer((socket) => {
+    connections++;
+    socket.destroy();
+  }).listen(port, '127.0.0.1');
+  await once(other, 'listening');
+  assert.equal(await server.call({}), 'Server.ConnectionError');
+  assert.equal(await text(server.connect().end()), '');
+  assert.equal(connections, 0);
+  await server.retired;
+});
+
+test("the bridge repeats a benchmark's call and times each repetition", async () => {
+  await using server = start(SERVER, process.execPath, { FSCHED_PROFILE_FILE: 'calls' });
+  assert.equal((await server.call({})).method, 'POST');
+  const durations = readFileSync(join(server.directory, 'calls'), 'utf8').split(' ').map(Number);
+  assert.ok(durations.length >= 2 && durations.every((seconds) => seconds > 0), String(durations));
+});
+
+test("the daemon does not follow a symbolic link that replaces the bridge's socket", async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'fsched-socket-'));
+  await using other = createServer((socket) => socket.destroy()).listen(join(directory, 'other'));
+  await once(other, 'listening');
+  symlinkSync('other', join(directory, SOCKET_NAME));
+  await assert.rejects(once(connectTo(directory), 'connect'), /replaced/);
+  rmSync(directory, { recursive: true });
+});
+
+test('a server that exits before it accepts a connection never becomes ready', async () => {
+  // This server listens and then exits, as gunicorn does if the application fails at import.
+  await using listening =
+    start(`require('node:net').createServer().listen(process.env.PORT, '127.0.0.1', () => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
+    process.exit(3);
+  });`);
+  await using missing = start('', '/nonexistent');
+  assert.equal((await listening.started)?.type, 'Runtime.ExitError');
+  assert.equal((await missing.started)?.type, 'Runtime.InvalidEntrypoint');
+});
