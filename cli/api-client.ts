@@ -9,8 +9,8 @@ import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import { readSmallFileSync } from '../node/base/os/small-file.ts';
-import { CLI_ACCEPT } from '../node/http/http-headers.ts';
-import { explainProxyError } from '../node/http/proxy-errors.ts';
+import { CLI_ACCEPT } from '../node/calls/http/http-headers.ts';
+import { explainProxyError } from '../node/calls/http/proxy-errors.ts';
 import {
   type AnyRequest,
   Encoded,

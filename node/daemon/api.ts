@@ -1,9 +1,9 @@
 /** Builds authentication, the REST server and the backend behind it. */
 
 import { VERSION } from '../base/lib/version.ts';
+import type { GatewayPool } from '../calls/gateway/gateway-pool.ts';
+import type { TlsFiles } from '../calls/http/tls.ts';
 import type { NodeConfig } from '../config/config.ts';
-import type { GatewayPool } from '../gateway/gateway-pool.ts';
-import type { TlsFiles } from '../http/tls.ts';
 import { LocalCallers, trustedUsers } from '../rest/local-callers.ts';
 import { createRestServer } from '../rest/server.ts';
 import { createBackend } from '../service/backend.ts';

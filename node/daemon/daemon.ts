@@ -6,6 +6,7 @@
 import { uptime } from 'node:os';
 import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import { systemClock } from '../base/os/adapters.ts';
+import type { SourceAccess } from '../calls/sources/host.ts';
 import type { ConsensusDriver } from '../cluster/consensus/driver.ts';
 import { LogStoreError } from '../cluster/consensus/log-store.ts';
 import { rebuild } from '../cluster/recovery/rebuild.ts';
@@ -13,7 +14,6 @@ import type { StateStore } from '../cluster/state/state-store.ts';
 import type { ApplyResult } from '../cluster/state/types.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { type ConfigChanges, LiveConfig } from '../config/live.ts';
-import type { SourceAccess } from '../sources/host.ts';
 import { createApi } from './api.ts';
 import { openCluster } from './cluster.ts';
 import { type Context, createContext, type StartOptions } from './context.ts';

@@ -1,8 +1,8 @@
 /** Connects the gateway processes to the replicated state and to this node's call path. */
 import { availableParallelism } from 'node:os';
-import { GatewayPool } from '../gateway/gateway-pool.ts';
-import type { CallListeners } from '../gateway/handoff.ts';
-import { spawnGateway } from '../gateway/spawn-gateway.ts';
+import { GatewayPool } from '../calls/gateway/gateway-pool.ts';
+import type { CallListeners } from '../calls/gateway/handoff.ts';
+import { spawnGateway } from '../calls/gateway/spawn-gateway.ts';
 import { type ClusterParts, otlpResource } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { InvocationParts } from './invocations.ts';

@@ -1,9 +1,9 @@
 /** Builds the direct invocation path. */
 import { join } from 'node:path';
-import { Invocations } from '../invoke/invocations.ts';
-import { FunctionHistory } from '../logs/history.ts';
-import type { OtlpLogs } from '../logs/otlp-logs.ts';
-import { QUEUE_BYTES } from '../logs/writer.ts';
+import { FunctionHistory } from '../calls/logs/history.ts';
+import type { OtlpLogs } from '../calls/logs/otlp-logs.ts';
+import { QUEUE_BYTES } from '../calls/logs/writer.ts';
+import { Invocations } from '../calls/routing/invocations.ts';
 import { sampleSize } from '../master/functions/input-size.ts';
 import { type ClusterParts, otlpResource } from './cluster.ts';
 import type { Context } from './context.ts';
@@ -55,7 +55,7 @@ export async function openInvocations(
 /** Opens the OTLP log exporter. Returns null, without loading the library, if no collector is configured. */
 async function openExporter({ config, clock, log }: Context, node: string): Promise<OtlpLogs | null> {
   if (config.otlpLogsEndpoint === null) return null;
-  const { OtlpLogs } = await import('../logs/otlp-logs.ts');
+  const { OtlpLogs } = await import('../calls/logs/otlp-logs.ts');
   const resource = otlpResource(config.name, node);
   return new OtlpLogs({ endpoint: config.otlpLogsEndpoint, resource }, { clock, logger: log('logs') });
 }

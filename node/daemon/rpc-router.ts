@@ -6,12 +6,12 @@ import type { ControlRequest, ControlResponse } from '../../protocols/schema/mes
 import type { Outcome } from '../../protocols/schema/outcome.ts';
 import { pause } from '../base/lib/pause.ts';
 import type { Clock } from '../base/lib/ports.ts';
+import type { Invocations } from '../calls/routing/invocations.ts';
 import { decodeCheckpoint, encodeCheckpoint } from '../cluster/consensus/codec.ts';
 import type { SnapshotChunk } from '../cluster/consensus/snapshotter.ts';
 import type { Consensus, NodeId } from '../cluster/consensus/types.ts';
 import type { Mesh } from '../cluster/mesh/types.ts';
 import type { ApplyResult } from '../cluster/state/types.ts';
-import type { Invocations } from '../invoke/invocations.ts';
 import type { Master } from '../master/master.ts';
 import { awaitApplied } from '../service/propagation.ts';
 import type { KeySync } from '../service/sync/key-sync.ts';

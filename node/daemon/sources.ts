@@ -1,6 +1,6 @@
 /** Builds the runner of this node's event source consumers. */
-import { SourceRunner } from '../sources/runner.ts';
-import { hostSpawner } from '../sources/spawn-host.ts';
+import { SourceRunner } from '../calls/sources/runner.ts';
+import { hostSpawner } from '../calls/sources/spawn-host.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { InvocationParts } from './invocations.ts';

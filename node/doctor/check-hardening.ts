@@ -5,9 +5,9 @@ import { tokenProblem } from '../../protocols/schema/token.ts';
 import type { Clock } from '../base/lib/ports.ts';
 import { isLoopback } from '../base/net/addresses.ts';
 import { readSmallFile } from '../base/os/small-file.ts';
+import { certificateWarning, loadTls, TlsError } from '../calls/http/tls.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { formatDuration } from '../config/values.ts';
-import { certificateWarning, loadTls, TlsError } from '../http/tls.ts';
 import { type Finding, finding } from './finding.ts';
 
 const OTHERS = 0o077;

@@ -7,22 +7,27 @@ import { errorCodes, type FastifyReply, type FastifyRequest, fastify } from 'fas
 import type { Logger } from '../base/lib/ports.ts';
 import { VERSION } from '../base/lib/version.ts';
 import type { Tracing } from '../base/tracing/tracing.ts';
-import { apiEntry } from '../calls/api-entries.ts';
-import { INVOKE_ROUTE, type Query } from '../calls/invoke/entry.ts';
-import type { OpenEntry } from '../calls/serve.ts';
-import { checkScope, identify, needsToken } from '../http/auth.ts';
-import { proxiedAddress } from '../http/client.ts';
-import { ApiError, INTERNAL_ERROR, noMaster, respondAndClose, toApiError } from '../http/errors.ts';
-import { isRead, loggable, NOT_MASTER_HEADER } from '../http/http-headers.ts';
-import { checkEncoding, checkJsonType, parseJsonBody } from '../http/json-body.ts';
-import { lambdaErrorOf, STS_PATH } from '../http/lambda/errors.ts';
-import type { RawBodies } from '../http/lambda/raw-body.ts';
-import { drainRest } from '../http/linger.ts';
-import type { Principal } from '../http/principal.ts';
-import { anonymousCounter, callerCounter, type RateCounter, type RateLimits } from '../http/rate-limits.ts';
-import { traceIdOfRequest, traceRequest } from '../http/request-trace.ts';
-import { checkTenant } from '../http/tenancy.ts';
-import { serializerCompiler, validatorCompiler } from '../http/validation.ts';
+import { apiEntry } from '../calls/entries/api-entries.ts';
+import { INVOKE_ROUTE, type Query } from '../calls/entries/invoke/entry.ts';
+import type { OpenEntry } from '../calls/entries/serve.ts';
+import { checkScope, identify, needsToken } from '../calls/http/auth.ts';
+import { proxiedAddress } from '../calls/http/client.ts';
+import { ApiError, INTERNAL_ERROR, noMaster, respondAndClose, toApiError } from '../calls/http/errors.ts';
+import { isRead, loggable, NOT_MASTER_HEADER } from '../calls/http/http-headers.ts';
+import { checkEncoding, checkJsonType, parseJsonBody } from '../calls/http/json-body.ts';
+import { lambdaErrorOf, STS_PATH } from '../calls/http/lambda/errors.ts';
+import type { RawBodies } from '../calls/http/lambda/raw-body.ts';
+import { drainRest } from '../calls/http/linger.ts';
+import type { Principal } from '../calls/http/principal.ts';
+import {
+  anonymousCounter,
+  callerCounter,
+  type RateCounter,
+  type RateLimits,
+} from '../calls/http/rate-limits.ts';
+import { traceIdOfRequest, traceRequest } from '../calls/http/request-trace.ts';
+import { checkTenant } from '../calls/http/tenancy.ts';
+import { serializerCompiler, validatorCompiler } from '../calls/http/validation.ts';
 import { addAuditHook, checkConfig } from './audit.ts';
 import { isOversized, jsonTooLarge, oversized } from './body-limits.ts';
 import type { Forwarder } from './forward.ts';

@@ -2,9 +2,9 @@
 import type { FastifyRequest, RouteOptions } from 'fastify';
 import { printable } from '../../protocols/schema/text.ts';
 import { MAX_SUBJECT } from '../../protocols/schema/token.ts';
-import { unwrap } from '../http/errors.ts';
-import { isRead } from '../http/http-headers.ts';
-import type { Principal } from '../http/principal.ts';
+import { unwrap } from '../calls/http/errors.ts';
+import { isRead } from '../calls/http/http-headers.ts';
+import type { Principal } from '../calls/http/principal.ts';
 import type { AuditEvent } from '../master/requests.ts';
 import type { App, RouteContext } from './routes/context.ts';
 

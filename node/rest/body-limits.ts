@@ -1,8 +1,8 @@
 /** The size limits of request bodies. Each refusal names the limit that applies to the request, and a remedy. */
 import type { IncomingMessage } from 'node:http';
 import type { FastifyRequest } from 'fastify';
-import { ApiError } from '../http/errors.ts';
-import type { RestOptions } from '../http/options.ts';
+import { ApiError } from '../calls/http/errors.ts';
+import type { RestOptions } from '../calls/http/options.ts';
 import { MAX_SECRETS_JSON_BYTES } from './schemas/secrets.ts';
 
 /** The allowance for boundaries, part headers and fields, in addition to the file. */

@@ -1,7 +1,7 @@
 /** The certificate of a node's listeners: loads and reloads it, and warns before it expires. */
 
 import type { Cancel, Clock, Logger } from '../base/lib/ports.ts';
-import { certificateWarning, loadTls, TlsError, type TlsFiles, type TlsPair } from '../http/tls.ts';
+import { certificateWarning, loadTls, TlsError, type TlsFiles, type TlsPair } from '../calls/http/tls.ts';
 
 /** The interval between checks of the certificate's expiry. */
 const EXPIRY_PERIOD_MS = 12 * 3_600_000;

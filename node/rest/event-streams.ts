@@ -5,8 +5,8 @@
 import type { ClusterEvent, EventFilter, EventId } from '../../protocols/schema/event.ts';
 import { pause } from '../base/lib/pause.ts';
 import type { Cancel, Clock } from '../base/lib/ports.ts';
-import { ApiError } from '../http/errors.ts';
-import type { Principal } from '../http/principal.ts';
+import { ApiError } from '../calls/http/errors.ts';
+import type { Principal } from '../calls/http/principal.ts';
 import type { EventFeed, RestBackend } from './backend.ts';
 import { toJson } from './json.ts';
 

@@ -11,14 +11,14 @@ import {
 import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https';
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../base/lib/ports.ts';
-import { type HandedConnection, handOff } from '../gateway/handoff.ts';
-import type { LocalUser } from '../http/auth.ts';
-import { Connections } from '../http/connections.ts';
-import { ApiError, respondAndClose } from '../http/errors.ts';
-import type { RestOptions } from '../http/options.ts';
-import { SlowClientGuard, type Transfer } from '../http/pace.ts';
-import type { TlsPair } from '../http/tls.ts';
-import { isWebSocketHandshake, responseToHandshake } from '../http/upgrades.ts';
+import { type HandedConnection, handOff } from '../calls/gateway/handoff.ts';
+import type { LocalUser } from '../calls/http/auth.ts';
+import { Connections } from '../calls/http/connections.ts';
+import { ApiError, respondAndClose } from '../calls/http/errors.ts';
+import type { RestOptions } from '../calls/http/options.ts';
+import { SlowClientGuard, type Transfer } from '../calls/http/pace.ts';
+import type { TlsPair } from '../calls/http/tls.ts';
+import { isWebSocketHandshake, responseToHandshake } from '../calls/http/upgrades.ts';
 import { isOversized } from './body-limits.ts';
 import { framingError, normalizeTarget } from './request-target.ts';
 

@@ -6,9 +6,9 @@ import { LRUCache } from 'lru-cache';
 import { Counter, Registry } from 'prom-client';
 import { MISS_CAUSES, PHASES, type TimingSums } from '../../protocols/schema/call-timing.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
-import { CacheCounts } from '../invoke/call-counts.ts';
-import { addTiming, NO_TIMINGS } from '../invoke/latency-split.ts';
-import type { FinishedCall } from '../invoke/types.ts';
+import { CacheCounts } from '../calls/routing/call-counts.ts';
+import { addTiming, NO_TIMINGS } from '../calls/routing/latency-split.ts';
+import type { FinishedCall } from '../calls/routing/types.ts';
 import { WeightedHistogram } from './weighted-histogram.ts';
 
 /** Bounds the number of series. At this limit, the series of the least recently called function are dropped. */

@@ -7,7 +7,7 @@ import {
   refusalOf,
   unknownKeys,
   warningOf,
-} from '../http/unknown-keys.ts';
+} from '../calls/http/unknown-keys.ts';
 import { toleranceOf } from './tolerant-routes.ts';
 
 const NO_KEYS: Described = { properties: {} };

@@ -1,9 +1,9 @@
 /** The limits on API requests that may last long: their share of the connections, and the life of their token. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { ApiError, respondAndClose } from '../http/errors.ts';
-import { isRead } from '../http/http-headers.ts';
-import { isStillAuthenticated } from '../http/open-responses.ts';
-import { tenantAccessOf } from '../http/tenancy.ts';
+import { ApiError, respondAndClose } from '../calls/http/errors.ts';
+import { isRead } from '../calls/http/http-headers.ts';
+import { isStillAuthenticated } from '../calls/http/open-responses.ts';
+import { tenantAccessOf } from '../calls/http/tenancy.ts';
 import type { RouteContext } from './routes/context.ts';
 
 /**

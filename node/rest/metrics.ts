@@ -2,7 +2,7 @@
 
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import type { Cancel } from '../base/lib/ports.ts';
-import type { CallGateways } from '../gateway/handoff.ts';
+import type { CallGateways } from '../calls/gateway/handoff.ts';
 import type { RestBackend } from './backend.ts';
 import { blobMetrics } from './blob-metrics.ts';
 import { InvocationMetrics } from './invocation-metrics.ts';

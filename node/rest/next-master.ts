@@ -5,7 +5,7 @@
 import type { FastifyReply } from 'fastify';
 import { pause } from '../base/lib/pause.ts';
 import type { Cancel, Clock } from '../base/lib/ports.ts';
-import type { RestOptions } from '../http/options.ts';
+import type { RestOptions } from '../calls/http/options.ts';
 import type { Authority, RestBackend } from './backend.ts';
 import { clientSignal } from './routes/context.ts';
 

@@ -5,9 +5,9 @@
  */
 import type { FastifyRequest } from 'fastify';
 import { advertisedLevel, SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
-import { ApiError } from '../http/errors.ts';
-import { CLI_ACCEPT } from '../http/http-headers.ts';
-import { type Described, NONE } from '../http/unknown-keys.ts';
+import { ApiError } from '../calls/http/errors.ts';
+import { CLI_ACCEPT } from '../calls/http/http-headers.ts';
+import { type Described, NONE } from '../calls/http/unknown-keys.ts';
 import type { RestBackend } from './backend.ts';
 
 /**

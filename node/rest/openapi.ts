@@ -1,7 +1,7 @@
 /** Generates the OpenAPI document from the validation schemas, so that the two cannot diverge. */
 import { fastifySwagger } from '@fastify/swagger';
 import Type from 'typebox';
-import type { RouteScope } from '../http/principal.ts';
+import type { RouteScope } from '../calls/http/principal.ts';
 import { withComponents } from './components.ts';
 import type { App } from './routes/context.ts';
 

@@ -3,7 +3,12 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:
 import { request as httpRequest } from 'node:http';
 import type { Duplex, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { CLIENT_ADDRESS_HEADER, endToEndHeaders, hasBody, NOT_MASTER_HEADER } from '../http/http-headers.ts';
+import {
+  CLIENT_ADDRESS_HEADER,
+  endToEndHeaders,
+  hasBody,
+  NOT_MASTER_HEADER,
+} from '../calls/http/http-headers.ts';
 
 const MAX_REFUSAL_BYTES = 64 * 1024;
 

@@ -1,8 +1,8 @@
 /** Gives every request one host, a path and a known framing, as RFC 9112, sections 3.2 and 6.1, require of a server. */
 import type { IncomingMessage } from 'node:http';
 import { hasOtherCoding } from '../base/net/hop-by-hop.ts';
-import { ApiError } from '../http/errors.ts';
-import { isValidHost } from '../http/http-headers.ts';
+import { ApiError } from '../calls/http/errors.ts';
+import { isValidHost } from '../calls/http/http-headers.ts';
 
 const ABSOLUTE = /^https?:\/\/([^/?#@]+)([/?].*)?$/i;
 

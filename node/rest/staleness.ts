@@ -3,7 +3,7 @@
  * their age. Any node can serve them, even while there is no master.
  */
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { isRead } from '../http/http-headers.ts';
+import { isRead } from '../calls/http/http-headers.ts';
 import type { RestBackend } from './backend.ts';
 
 /** The value for an age that cannot be represented (RFC 9111, section 1.2.2). */

@@ -6,7 +6,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import type { Clock } from '../base/lib/ports.ts';
-import type { RestOptions } from '../http/options.ts';
+import type { RestOptions } from '../calls/http/options.ts';
 import { idempotencyKey } from './routes/context.ts';
 
 /**

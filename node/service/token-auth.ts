@@ -13,9 +13,9 @@ import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { ApiToken } from '../../protocols/schema/token.ts';
 import { pause } from '../base/lib/pause.ts';
 import type { Clock } from '../base/lib/ports.ts';
+import type { Principal, TokenRejection } from '../calls/http/principal.ts';
 import type { StateStore } from '../cluster/state/state-store.ts';
 import { faultOf } from '../cluster/state/tokens.ts';
-import type { Principal, TokenRejection } from '../http/principal.ts';
 import type { RestBackend } from '../rest/backend.ts';
 
 /**

@@ -4,7 +4,7 @@
  */
 
 import { createFschedClient, type Refusal } from '../../client/index.ts';
-import { explainProxyError } from '../http/proxy-errors.ts';
+import { explainProxyError } from '../calls/http/proxy-errors.ts';
 import { plainText } from './plain-text.ts';
 
 /** `UNREACHABLE` means that there was no response. */

@@ -1,5 +1,5 @@
 /** Renders one endpoint as a section of a page. */
-import { STATUS_OF } from '../../node/http/errors.ts';
+import { STATUS_OF } from '../../node/calls/http/errors.ts';
 import type { Answer, Media, OpenApiDocument, Operation } from './document.ts';
 import { fieldsOf, plain, tableOf, typeLink, wordsOf } from './fields.ts';
 

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import type { Invoker } from '../../node/invoke/types.ts';
+import type { Invoker } from '../../node/calls/routing/types.ts';
 import { succeed } from '../../protocols/schema/outcome.ts';
 import { aRoute, aRouteSet } from '../support/builders/routes.ts';
 import { requestUrl } from '../support/lambda/url-request.ts';

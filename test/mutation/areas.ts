@@ -24,7 +24,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   authorizers: {
     sources: [
-      'node/calls/authorizers/*.ts',
+      'node/calls/entries/authorizers/*.ts',
       'node/base/lib/wildcard.ts',
       'protocols/schema/{authorizer,linear-pattern}.ts',
       'cli/projects/**/authorizers.ts',
@@ -33,9 +33,9 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   calls: {
     sources: [
-      'node/calls/{*,invoke/*,urls/*}.ts',
+      'node/calls/entries/{*,invoke/*,urls/*}.ts',
       'node/rest/{request-target,control/*}.ts',
-      'node/http/{exchange,json-body,rate-limits}.ts',
+      'node/calls/http/{exchange,json-body,rate-limits}.ts',
     ],
     tests: [
       'gateway/{same-path,cached-state}',
@@ -44,7 +44,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
   },
   paths: {
-    sources: ['node/calls/urls/{ambiguity,path-readings,router}.ts'],
+    sources: ['node/calls/entries/urls/{ambiguity,path-readings,router}.ts'],
     tests: ['rest/{path-readings,http-routes,authorizer-functions}'],
   },
   revocation: {
@@ -53,27 +53,27 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   latency: {
     sources: [
-      'node/worker/functions/sampling/*.ts',
-      'node/invoke/latency-split.ts',
+      'node/calls/host/sampling/*.ts',
+      'node/calls/routing/latency-split.ts',
       'node/ui/shared/latency-text.ts',
     ],
     tests: ['activity/{sampling,latency-split}', 'gateway/lent-timing'],
   },
   gateways: {
     sources: [
-      'node/gateway/{gateway-*,demand,message-batch,simple-request,tunnels}.ts',
-      'node/gateway/peers/{link-passes,peer-host,peer-route,peer-router,placements}.ts',
-      'node/gateway/child/!(gateway-worker).ts',
+      'node/calls/gateway/{gateway-*,demand,message-batch,simple-request,tunnels}.ts',
+      'node/calls/gateway/peers/{link-passes,peer-host,peer-route,peer-router,placements}.ts',
+      'node/calls/gateway/child/!(gateway-worker).ts',
     ],
     tests: ['gateway/*'],
   },
   links: {
-    sources: ['node/gateway/peers/peer-links.ts', 'protocols/call-link/*.ts'],
+    sources: ['node/calls/gateway/peers/peer-links.ts', 'protocols/call-link/*.ts'],
     tests: ['gateway/peers', 'protocols/{call-streams,socket-stream}'],
   },
   streaming: {
     sources: [
-      'node/calls/{urls/{client-stream,prelude},lambda/response-streams}.ts',
+      'node/calls/entries/{urls/{client-stream,prelude},lambda/response-streams}.ts',
       'node/{worker/functions/handler-stream,runtimes/javascript/response-stream}.ts',
       'protocols/stream/*.ts',
     ],
@@ -87,7 +87,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   requests: {
     sources: [
-      'node/http/{request-trace,unknown-keys}.ts',
+      'node/calls/http/{request-trace,unknown-keys}.ts',
       'node/rest/{key-hooks,tolerant-routes,body-limits}.ts',
     ],
     tests: ['rest/{unknown-keys,submit,body-limits,upload}', 'tracing/request-trace'],
@@ -97,7 +97,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['rest/{certificate,http-servers,connections,tls}'],
   },
   proxies: {
-    sources: ['node/http/{trusted-proxies,client}.ts'],
+    sources: ['node/calls/http/{trusted-proxies,client}.ts'],
     tests: ['rest/trusted-proxies'],
   },
   hosts: {
@@ -105,7 +105,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/cluster/state/{,apply/}domains.ts',
       'node/master/functions/{domain-*,url-alias}.ts',
       'node/rest/routes/{domains,tls-check}.ts',
-      'node/calls/urls/cookies.ts',
+      'node/calls/entries/urls/cookies.ts',
       'protocols/schema/domain.ts',
     ],
     tests: ['state/domains', 'rest/{domains,domain-hosts}', 'master/functions/url-alias'],
@@ -133,8 +133,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   sources: {
     sources: [
-      'node/sources/{batch-call,consumer,delivery,host,runner,tally,types,window}.ts',
-      'node/sources/{sqs/*,kafka/{commits,offsets,partition,records}}.ts',
+      'node/calls/sources/{batch-call,consumer,delivery,host,runner,tally,types,window}.ts',
+      'node/calls/sources/{sqs/*,kafka/{commits,offsets,partition,records}}.ts',
       'node/master/{sources/*,projects/project-sources}.ts',
       'cli/{triggers/dropped-flags,projects/removed-triggers}.ts',
       'protocols/schema/event-{filter,source-fields,source-mapping}.ts',
@@ -142,7 +142,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['sources/*', 'projects/{service,event-sources}', 'rest/lambda-mappings'],
   },
   brokers: {
-    sources: ['node/sources/{kafka/{client,source},rabbitmq/*,until-raised}.ts'],
+    sources: ['node/calls/sources/{kafka/{client,source},rabbitmq/*,until-raised}.ts'],
     tests: ['sources/{kafka-source,rabbitmq}'],
   },
   commands: {
@@ -218,7 +218,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   tenancy: {
     sources: [
-      'node/http/tenancy.ts',
+      'node/calls/http/tenancy.ts',
       'node/master/access/tenant-service.ts',
       'node/cluster/state/{,apply/}tenants.ts',
     ],
@@ -238,7 +238,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
   },
   invocation: {
-    sources: ['node/invoke/*.ts'],
+    sources: ['node/calls/routing/*.ts'],
     tests: ['invoke/*', 'activity/*', 'logs/{history,pages}'],
   },
   priority: {
@@ -250,16 +250,16 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['isolation/{call-protection,cpu-priorities}'],
   },
   domains: {
-    sources: ['node/worker/functions/{domain-choice,domain-loads,site-domains}.ts'],
+    sources: ['node/calls/host/{domain-choice,domain-loads,site-domains}.ts'],
     tests: ['worker/{domain-choice,site-domains,site-weights}'],
   },
   'log-lines': {
-    sources: ['node/worker/functions/{call-log,line-buffer}.ts'],
+    sources: ['node/calls/host/{call-log,line-buffer}.ts'],
     partly: {
       sources: [
-        'node/worker/functions/{direct-call,site-processes}.ts',
+        'node/calls/host/{direct-call,site-processes}.ts',
         'node/worker/handlers/session.ts',
-        'node/logs/history.ts',
+        'node/calls/logs/history.ts',
       ],
       mentioning: /endLines|lineOwner|lineEnd|#deliver|resetLimits|MAX_LOG_TEXT|splitsPair|\brest\b/,
     },
@@ -267,8 +267,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   loans: {
     sources: [
-      'node/gateway/loans/*.ts',
-      'node/worker/functions/{site-loans,process-loan,server-call,server-log}.ts',
+      'node/calls/gateway/loans/*.ts',
+      'node/calls/host/{site-loans,process-loan,server-call,server-log}.ts',
       'node/worker/exec/resident/{server-port,server-connection,response-parser}.ts',
     ],
     tests: [
@@ -365,7 +365,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   scaling: {
     sources: [
-      'node/worker/functions/{function-site,local-scaling,site-queue,site-scaler,budget}.ts',
+      'node/calls/host/{function-site,local-scaling,site-queue,site-scaler,budget}.ts',
       'node/master/instances/*.ts',
     ],
     tests: ['invoke/*', 'master/sizing/call-evidence'],

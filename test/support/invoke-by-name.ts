@@ -1,6 +1,6 @@
 import type { Random } from '../../node/base/lib/ports.ts';
-import { drawVersion } from '../../node/invoke/resolver.ts';
-import type { Invoker } from '../../node/invoke/types.ts';
+import { drawVersion } from '../../node/calls/routing/resolver.ts';
+import type { Invoker } from '../../node/calls/routing/types.ts';
 import type { Call, ExecutedCall } from '../../protocols/schema/invocation.ts';
 import { type Answer, succeed } from '../../protocols/schema/outcome.ts';
 import type { Task } from '../../protocols/schema/task.ts';

@@ -1,5 +1,5 @@
 import { PassThrough } from 'node:stream';
-import type { Exchange } from '../../node/http/exchange.ts';
+import type { Exchange } from '../../node/calls/http/exchange.ts';
 import type { Header } from '../../protocols/schema/call-stream.ts';
 
 /** An exchange that records what is done to its response. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path';
 import { test } from 'node:test';
-import { STATUS_OF } from '../../node/http/errors.ts';
+import { STATUS_OF } from '../../node/calls/http/errors.ts';
 import { anchorOf } from '../../site/links.ts';
 import { DOCUMENTS as NAVIGATED, ROOT } from '../../site/navigation.ts';
 

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { STATUS_OF } from '../../node/http/errors.ts';
+import { STATUS_OF } from '../../node/calls/http/errors.ts';
 import { deadLinks } from '../../site/dead-links.ts';
 import { anchorOf, relink } from '../../site/links.ts';
 import { readOpenApi } from '../../site/rest/document.ts';

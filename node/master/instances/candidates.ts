@@ -5,10 +5,10 @@
 import { type FunctionUse, type Instance, processesOf } from '../../../protocols/schema/instance.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import { sumProcesses } from '../../calls/host/budget.ts';
+import { usefulProcesses } from '../../calls/host/local-scaling.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { type DomainOffer, keyOf } from '../../scheduler/capacity/offers.ts';
-import { sumProcesses } from '../../worker/functions/budget.ts';
-import { usefulProcesses } from '../../worker/functions/local-scaling.ts';
 import type { Demands } from '../runs/demands.ts';
 import { type Candidate, lowest } from './block-placement.ts';
 import type { InstanceLedger } from './ledger.ts';

@@ -12,8 +12,8 @@ import {
 } from '../../../protocols/schema/instance.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Policy } from '../../calls/routing/policy.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
-import type { Policy } from '../../invoke/policy.ts';
 import { bestCandidate, blockSize, budgetFor, nextBlock } from './block-placement.ts';
 import { heldByNode, type NodeCandidate } from './candidates.ts';
 import { FunctionBudget, type FunctionScalerDependencies } from './function-budget.ts';

@@ -4,8 +4,8 @@
  */
 import { supports } from '../../../protocols/schema/features.ts';
 import { type Instance, processesOf } from '../../../protocols/schema/instance.ts';
+import { sumProcesses } from '../../calls/host/budget.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
-import { sumProcesses } from '../../worker/functions/budget.ts';
 import { blockSize, budgetFor, lowest } from './block-placement.ts';
 import type { NodeCandidate } from './candidates.ts';
 import type { FunctionBudget, FunctionScalerDependencies } from './function-budget.ts';

@@ -5,8 +5,8 @@
 import type { Command } from '../../../protocols/schema/command.ts';
 import { fenceOf, type Instance, isGuarantee, processesOf } from '../../../protocols/schema/instance.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import { policyOf } from '../../calls/routing/policy.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { policyOf } from '../../invoke/policy.ts';
 import { type DomainOffer, keyOf } from '../../scheduler/capacity/offers.ts';
 import { Tally } from '../../scheduler/capacity/tally.ts';
 import type { Propose } from '../propose.ts';

@@ -1,7 +1,7 @@
 /** The latest reports of all nodes: the load of each function version, and the work of each node. Pure. */
 import type { FunctionLoad, FunctionUse, LoadReport } from '../../../protocols/schema/instance.ts';
+import { TICK_MS } from '../../calls/routing/policy.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
-import { TICK_MS } from '../../invoke/policy.ts';
 import type { NodeLoad } from './imbalance.ts';
 
 /** A node's last report stays valid for this long, even if the node has died. */

@@ -2,7 +2,7 @@
 
 import { hostLabelOf, referenceOf } from '../../../protocols/schema/alias.ts';
 import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
-import type { ResolvedTask } from '../../invoke/types.ts';
+import type { ResolvedTask } from '../../calls/routing/types.ts';
 import type { RestBackend } from '../backend.ts';
 
 /** Resolves the alias. Returns null unless the host name label names an alias that has a URL. */

@@ -1,8 +1,8 @@
 /** URLs that were configured through Lambda's API. Such URLs belong to a function or alias, and not to a version. */
 import { hostPrefixOf } from '../../../protocols/schema/function-url.ts';
 import { type LambdaResource, urlAccessOf } from '../../../protocols/schema/lambda.ts';
-import type { Host } from '../../calls/urls/host.ts';
-import type { ResolvedTask } from '../../invoke/types.ts';
+import type { Host } from '../../calls/entries/urls/host.ts';
+import type { ResolvedTask } from '../../calls/routing/types.ts';
 
 export const referenceOfResource = ({ functionName, alias }: LambdaResource): string =>
   alias === null ? functionName : `${functionName}@${alias}`;

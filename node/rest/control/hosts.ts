@@ -6,8 +6,8 @@ import { functionOfHost, hostPrefixOf } from '../../../protocols/schema/function
 import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT, type QualifiedName } from '../../../protocols/schema/tenant.ts';
 import { cookieDomainsAt, type OwnNames, reservedBy } from '../../base/net/domain-names.ts';
-import type { FunctionHost, Host } from '../../calls/urls/host.ts';
-import type { ResolvedTask } from '../../invoke/types.ts';
+import type { FunctionHost, Host } from '../../calls/entries/urls/host.ts';
+import type { ResolvedTask } from '../../calls/routing/types.ts';
 import type { RestBackend } from '../backend.ts';
 import { resolveAliasHost } from './alias-url.ts';
 import { configuredHost, referenceOfResource } from './configured-url.ts';

@@ -7,21 +7,21 @@ import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { MAX_PARAMETERS_BYTES } from '../../../protocols/schema/fields.ts';
 import { printable } from '../../../protocols/schema/text.ts';
-import { LAMBDA_INVOKE, LAMBDA_STREAM } from '../../calls/lambda/entry.ts';
+import { LAMBDA_INVOKE, LAMBDA_STREAM } from '../../calls/entries/lambda/entry.ts';
 import {
   type InvokeRequest,
   parseInvoke,
   refuseUnpublished,
   retryKeyOf,
-} from '../../calls/lambda/invoke-request.ts';
-import { ApiError, noMaster, unwrap } from '../../http/errors.ts';
-import type { HttpHead } from '../../http/exchange.ts';
-import { identifySigner } from '../../http/lambda/authenticate.ts';
-import { LambdaError, STS_PATH } from '../../http/lambda/errors.ts';
-import { type BodyLimit, EVENT_LIMIT, type RawBodies } from '../../http/lambda/raw-body.ts';
-import { includes, type Principal } from '../../http/principal.ts';
-import { traceOf } from '../../http/request-trace.ts';
-import { tenantAccessOf } from '../../http/tenancy.ts';
+} from '../../calls/entries/lambda/invoke-request.ts';
+import { ApiError, noMaster, unwrap } from '../../calls/http/errors.ts';
+import type { HttpHead } from '../../calls/http/exchange.ts';
+import { identifySigner } from '../../calls/http/lambda/authenticate.ts';
+import { LambdaError, STS_PATH } from '../../calls/http/lambda/errors.ts';
+import { type BodyLimit, EVENT_LIMIT, type RawBodies } from '../../calls/http/lambda/raw-body.ts';
+import { includes, type Principal } from '../../calls/http/principal.ts';
+import { traceOf } from '../../calls/http/request-trace.ts';
+import { tenantAccessOf } from '../../calls/http/tenancy.ts';
 import type { Forwarder } from '../forward.ts';
 import { type App, idempotencyKey, type RouteContext } from '../routes/context.ts';
 import { callerIdentityRoute } from './caller-identity.ts';

@@ -6,8 +6,8 @@ import type { FastifyContextConfig, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { type AliasKey, hostLabelOf, referenceOf, urlAccessOf } from '../../../protocols/schema/alias.ts';
 import { isHostLabel } from '../../../protocols/schema/function-url.ts';
-import { unwrap } from '../../http/errors.ts';
-import { qualify, sees, tenantAccessOf } from '../../http/tenancy.ts';
+import { unwrap } from '../../calls/http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../calls/http/tenancy.ts';
 import { type AliasView, unknownAlias } from '../../master/functions/alias-service.ts';
 import { missingUrlAlias } from '../../master/functions/url-alias.ts';
 import {

@@ -1,9 +1,9 @@
 /** Requests that read arrays: list, status, items and results. */
 import type { FastifyRequest } from 'fastify';
 import { pause } from '../../base/lib/pause.ts';
+import { ApiError, unwrap } from '../../calls/http/errors.ts';
+import { sees, tenantAccessOf } from '../../calls/http/tenancy.ts';
 import { type ArrayView, isFinished } from '../../cluster/state/array-view.ts';
-import { ApiError, unwrap } from '../../http/errors.ts';
-import { sees, tenantAccessOf } from '../../http/tenancy.ts';
 import { unknownArray } from '../../master/arrays/context.ts';
 import type { RestBackend, RunView } from '../backend.ts';
 import {

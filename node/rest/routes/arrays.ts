@@ -2,9 +2,9 @@
 import type { Static } from 'typebox';
 import { MAX_ARRAY_ITEMS } from '../../../protocols/schema/array.ts';
 import { elementSources, memberSource } from '../../base/lib/json-source.ts';
-import { ApiError, unwrap } from '../../http/errors.ts';
-import { traceOf } from '../../http/request-trace.ts';
-import { tenantAccessOf } from '../../http/tenancy.ts';
+import { ApiError, unwrap } from '../../calls/http/errors.ts';
+import { traceOf } from '../../calls/http/request-trace.ts';
+import { tenantAccessOf } from '../../calls/http/tenancy.ts';
 import type { ArrayRequest } from '../../master/arrays/intake.ts';
 import {
   AppendBody,

@@ -2,7 +2,7 @@
 import { Readable } from 'node:stream';
 import Type from 'typebox';
 import { isPlaced, type Run, type RunResult } from '../../../protocols/schema/run.ts';
-import { ApiError, unwrap } from '../../http/errors.ts';
+import { ApiError, unwrap } from '../../calls/http/errors.ts';
 import { masterErrors, RawBody } from '../schemas/fields.ts';
 import { OutputQuery, RunParams } from '../schemas/runs.ts';
 import type { App, RouteContext } from './context.ts';

@@ -2,8 +2,8 @@
 import Type, { type Static } from 'typebox';
 import { CallOverview, InstanceList, ListedInstance } from '../../../protocols/schema/call-overview.ts';
 import { ProcessId } from '../../../protocols/schema/function-activity.ts';
-import { unwrap } from '../../http/errors.ts';
-import { tenantAccessOf } from '../../http/tenancy.ts';
+import { unwrap } from '../../calls/http/errors.ts';
+import { tenantAccessOf } from '../../calls/http/tenancy.ts';
 import { jsonOf, toJson } from '../json.ts';
 import { localErrors, masterErrors } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';

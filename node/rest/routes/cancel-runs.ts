@@ -1,8 +1,8 @@
 /** Cancels many runs in one request. */
 import Type, { type Static } from 'typebox';
 import { RunId } from '../../../protocols/schema/fields.ts';
-import { unwrap } from '../../http/errors.ts';
-import { sees, type TenantAccess, tenantAccessOf } from '../../http/tenancy.ts';
+import { unwrap } from '../../calls/http/errors.ts';
+import { sees, type TenantAccess, tenantAccessOf } from '../../calls/http/tenancy.ts';
 import { masterErrors, Refusal } from '../schemas/fields.ts';
 import { Result } from '../schemas/run-result.ts';
 import type { App, RouteContext } from './context.ts';

@@ -1,9 +1,9 @@
 /** Routes for the cluster's members and state. */
 
 import type { Static } from 'typebox';
-import { unwrap } from '../../http/errors.ts';
-import { CLI_ACCEPT } from '../../http/http-headers.ts';
-import { tenantAccessOf } from '../../http/tenancy.ts';
+import { unwrap } from '../../calls/http/errors.ts';
+import { CLI_ACCEPT } from '../../calls/http/http-headers.ts';
+import { tenantAccessOf } from '../../calls/http/tenancy.ts';
 import {
   ChangedLogLevel,
   Cluster,

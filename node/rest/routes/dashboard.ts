@@ -4,7 +4,7 @@
  */
 import type { FastifyReply } from 'fastify';
 import Type from 'typebox';
-import { ApiError } from '../../http/errors.ts';
+import { ApiError } from '../../calls/http/errors.ts';
 import { readDashboard } from '../dashboard-files.ts';
 import type { App } from './context.ts';
 

@@ -1,8 +1,8 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { ApiError, unwrap } from '../../http/errors.ts';
-import { preferredWaitMs } from '../../http/http-headers.ts';
-import { includes } from '../../http/principal.ts';
-import { qualify, tenantAccessOf } from '../../http/tenancy.ts';
+import { ApiError, unwrap } from '../../calls/http/errors.ts';
+import { preferredWaitMs } from '../../calls/http/http-headers.ts';
+import { includes } from '../../calls/http/principal.ts';
+import { qualify, tenantAccessOf } from '../../calls/http/tenancy.ts';
 import type { VersionRequest } from '../../master/functions/deploy-types.ts';
 import {
   DeployBody,

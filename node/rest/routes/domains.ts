@@ -4,8 +4,8 @@ import type { Static } from 'typebox';
 import { parseTarget } from '../../../protocols/schema/domain.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import { parseDomainName, parseDomainPattern, reservedBy } from '../../base/net/domain-names.ts';
-import { ApiError, unwrap } from '../../http/errors.ts';
-import { sees, tenantAccessOf } from '../../http/tenancy.ts';
+import { ApiError, unwrap } from '../../calls/http/errors.ts';
+import { sees, tenantAccessOf } from '../../calls/http/tenancy.ts';
 import {
   DomainAnswer,
   DomainBody,

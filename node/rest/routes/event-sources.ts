@@ -1,8 +1,8 @@
 /** Routes for event sources. A change needs the `operate` scope, because it makes nodes connect to other hosts. */
 import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
-import { unwrap } from '../../http/errors.ts';
-import { qualify, sees, tenantAccessOf } from '../../http/tenancy.ts';
+import { unwrap } from '../../calls/http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../calls/http/tenancy.ts';
 import { unknownName } from '../../master/names.ts';
 import {
   presentSource,

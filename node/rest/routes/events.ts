@@ -1,9 +1,9 @@
 /** The cluster's event stream. Any node serves it. */
 import { pipeline, Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
-import { needsToken } from '../../http/auth.ts';
-import { ApiError } from '../../http/errors.ts';
-import { tenantAccessOf } from '../../http/tenancy.ts';
+import { needsToken } from '../../calls/http/auth.ts';
+import { ApiError } from '../../calls/http/errors.ts';
+import { tenantAccessOf } from '../../calls/http/tenancy.ts';
 import { EventStreams, streamEvents } from '../event-streams.ts';
 import { EventQuery, EventStream } from '../schemas/events.ts';
 import { localErrors } from '../schemas/fields.ts';

@@ -1,8 +1,8 @@
 /** The failed deployments that the master remembers. */
 import Type, { type Static } from 'typebox';
 import { nullable } from '../../../protocols/schema/fields.ts';
-import { ApiError, unwrap } from '../../http/errors.ts';
-import { sees, tenantAccessOf } from '../../http/tenancy.ts';
+import { ApiError, unwrap } from '../../calls/http/errors.ts';
+import { sees, tenantAccessOf } from '../../calls/http/tenancy.ts';
 import { FAILURE_LIMITS, type FailedDeploy } from '../../master/functions/failed-deploys.ts';
 import { toJson } from '../json.ts';
 import { masterErrors } from '../schemas/fields.ts';

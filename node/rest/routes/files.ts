@@ -3,8 +3,8 @@ import type { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import { isTerminal, outputFiles, type Run } from '../../../protocols/schema/run.ts';
-import { ApiError, unwrap } from '../../http/errors.ts';
-import { sees, tenantAccessOf } from '../../http/tenancy.ts';
+import { ApiError, unwrap } from '../../calls/http/errors.ts';
+import { sees, tenantAccessOf } from '../../calls/http/tenancy.ts';
 import { InvokeAnswer } from '../schemas/deployments.ts';
 import { MessageBody, masterErrors, RawBody } from '../schemas/fields.ts';
 import {

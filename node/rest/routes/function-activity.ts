@@ -1,10 +1,10 @@
 /** Logs, statistics and instances of a function. Any node serves them, with or without a master. */
 import Type from 'typebox';
 import { FunctionLog, FunctionStats, MAX_SEARCH } from '../../../protocols/schema/function-activity.ts';
-import { InvokeParams } from '../../calls/invoke/schema.ts';
-import { ApiError, unwrap } from '../../http/errors.ts';
-import { tenantAccessOf } from '../../http/tenancy.ts';
-import type { TimeRange } from '../../invoke/types.ts';
+import { InvokeParams } from '../../calls/entries/invoke/schema.ts';
+import { ApiError, unwrap } from '../../calls/http/errors.ts';
+import { tenantAccessOf } from '../../calls/http/tenancy.ts';
+import type { TimeRange } from '../../calls/routing/types.ts';
 import { jsonOf, toJson } from '../json.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';

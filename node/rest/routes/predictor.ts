@@ -1,7 +1,7 @@
 /** The predictor: generosity, versions of the model, training, explanations. */
 import type { Static } from 'typebox';
-import { ApiError, unwrap } from '../../http/errors.ts';
-import { tenantAccessOf } from '../../http/tenancy.ts';
+import { ApiError, unwrap } from '../../calls/http/errors.ts';
+import { tenantAccessOf } from '../../calls/http/tenancy.ts';
 import type { ExplainRequest } from '../../master/requests.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {

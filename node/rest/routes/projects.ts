@@ -4,11 +4,11 @@
  */
 import type { FastifyRequest } from 'fastify';
 import type { Project } from '../../../protocols/schema/project.ts';
-import { providerWarnings } from '../../calls/authorizers/provider-warnings.ts';
-import { ApiError, unwrap } from '../../http/errors.ts';
-import { preferredWaitMs } from '../../http/http-headers.ts';
-import { includes } from '../../http/principal.ts';
-import { qualify, sees, tenantAccessOf } from '../../http/tenancy.ts';
+import { providerWarnings } from '../../calls/entries/authorizers/provider-warnings.ts';
+import { ApiError, unwrap } from '../../calls/http/errors.ts';
+import { preferredWaitMs } from '../../calls/http/http-headers.ts';
+import { includes } from '../../calls/http/principal.ts';
+import { qualify, sees, tenantAccessOf } from '../../calls/http/tenancy.ts';
 import { unknownName } from '../../master/names.ts';
 import type { ProjectView } from '../../master/projects/types.ts';
 import { auditEventOf } from '../audit.ts';

@@ -3,9 +3,9 @@
  * URL.
  */
 import type { RouteSet } from '../../../protocols/schema/route-set.ts';
-import { providerWarnings } from '../../calls/authorizers/provider-warnings.ts';
-import { unwrap } from '../../http/errors.ts';
-import { qualify, sees, tenantAccessOf } from '../../http/tenancy.ts';
+import { providerWarnings } from '../../calls/entries/authorizers/provider-warnings.ts';
+import { unwrap } from '../../calls/http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../calls/http/tenancy.ts';
 import { unknownName } from '../../master/names.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {

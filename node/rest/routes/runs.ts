@@ -3,9 +3,9 @@
 import { pipeline } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import type { Run } from '../../../protocols/schema/run.ts';
+import { ApiError, failureToError, unwrap } from '../../calls/http/errors.ts';
+import { qualify, sees, type TenantAccess, tenantAccessOf } from '../../calls/http/tenancy.ts';
 import { expiredRun } from '../../cluster/store/history/lookup.ts';
-import { ApiError, failureToError, unwrap } from '../../http/errors.ts';
-import { qualify, sees, type TenantAccess, tenantAccessOf } from '../../http/tenancy.ts';
 import type { RestBackend } from '../backend.ts';
 import { HEARTBEAT_MS } from '../event-streams.ts';
 import { frameOutput } from '../output-framer.ts';

@@ -1,7 +1,7 @@
 /** Routes for cron schedules. */
 import type { FastifyRequest } from 'fastify';
-import { ApiError, unwrap } from '../../http/errors.ts';
-import { qualify, sees, tenantAccessOf } from '../../http/tenancy.ts';
+import { ApiError, unwrap } from '../../calls/http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../calls/http/tenancy.ts';
 import type { ScheduleView } from '../../master/triggers/schedule-service.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {

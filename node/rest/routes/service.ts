@@ -1,8 +1,8 @@
 /** Routes that every node serves locally: health, metrics, the OpenAPI document and an index. */
 import Type from 'typebox';
 import { VERSION } from '../../base/lib/version.ts';
-import { needsToken } from '../../http/auth.ts';
-import { ApiError, noMaster } from '../../http/errors.ts';
+import { needsToken } from '../../calls/http/auth.ts';
+import { ApiError, noMaster } from '../../calls/http/errors.ts';
 import { localErrors, RawBody } from '../schemas/fields.ts';
 import {
   Caller,

@@ -1,8 +1,8 @@
 /** Tasks: upload, look up, delete. */
 import { fastifyMultipart } from '@fastify/multipart';
 import type { Static } from 'typebox';
-import { ApiError, unwrap } from '../../http/errors.ts';
-import { qualify, sees, tenantAccessOf } from '../../http/tenancy.ts';
+import { ApiError, unwrap } from '../../calls/http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../calls/http/tenancy.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { pageOf } from '../schemas/pages.ts';
 import {

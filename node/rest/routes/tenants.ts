@@ -1,8 +1,8 @@
 /** Routes for tenants, their limits and their usage. */
 import type { Static } from 'typebox';
 import type { TenantLimits } from '../../../protocols/schema/tenant.ts';
-import { unwrap } from '../../http/errors.ts';
-import { sees, tenantAccessOf } from '../../http/tenancy.ts';
+import { unwrap } from '../../calls/http/errors.ts';
+import { sees, tenantAccessOf } from '../../calls/http/tenancy.ts';
 import { MessageBody, masterErrors } from '../schemas/fields.ts';
 import { presentTenant, TenantAnswer, TenantBody, TenantList, TenantParams } from '../schemas/tenants.ts';
 import type { App, RouteContext } from './context.ts';

@@ -1,7 +1,7 @@
 /** The route that a proxy, such as Caddy with on-demand TLS, asks before it obtains a certificate for a name. */
 import Type from 'typebox';
 import { hostNameOf } from '../../../protocols/schema/function-url.ts';
-import { ApiError, unwrap } from '../../http/errors.ts';
+import { ApiError, unwrap } from '../../calls/http/errors.ts';
 import { describeHost } from '../control/hosts.ts';
 import { HostName } from '../schemas/domains.ts';
 import { localErrors } from '../schemas/fields.ts';

@@ -1,6 +1,6 @@
 /** Routes for API tokens, join tokens and the audit trail. */
 import type { Static } from 'typebox';
-import { ApiError, unwrap } from '../../http/errors.ts';
+import { ApiError, unwrap } from '../../calls/http/errors.ts';
 import type { TokenRequest } from '../../master/requests.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {

@@ -3,8 +3,8 @@
  * to another host.
  */
 import type { Static } from 'typebox';
-import { unwrap } from '../../http/errors.ts';
-import { qualify, sees, tenantAccessOf } from '../../http/tenancy.ts';
+import { unwrap } from '../../calls/http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../calls/http/tenancy.ts';
 import { unknownName } from '../../master/names.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {

@@ -2,8 +2,8 @@
 import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
-import { ApiError, unwrap } from '../../http/errors.ts';
-import { qualify, sees, tenantAccessOf } from '../../http/tenancy.ts';
+import { ApiError, unwrap } from '../../calls/http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../calls/http/tenancy.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
   presentWebhook,

@@ -7,7 +7,7 @@ import { FunctionConfig, SettingsPatch } from '../../../protocols/schema/functio
 import { type Secret, secretNameOf, secretVariable } from '../../../protocols/schema/secret.ts';
 import { VARIABLE_RULE, Variable } from '../../../protocols/schema/task.ts';
 import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
-import { ApiError } from '../../http/errors.ts';
+import { ApiError } from '../../calls/http/errors.ts';
 import type { DeployRequest, UpdateRequest } from '../../master/functions/deploy-types.ts';
 import { SecretsField, toSecrets } from './secrets.ts';
 import { TaskAnswer } from './tasks.ts';

@@ -13,7 +13,7 @@ import {
   toSourceSettings,
 } from '../../../protocols/schema/event-source-fields.ts';
 import { nullable } from '../../../protocols/schema/fields.ts';
-import { ApiError } from '../../http/errors.ts';
+import { ApiError } from '../../calls/http/errors.ts';
 import type { SourceView } from '../../master/sources/service.ts';
 import { jsonProperties, timestamp, toJson } from '../json.ts';
 import { named, Timestamp } from './fields.ts';

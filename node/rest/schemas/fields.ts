@@ -3,7 +3,7 @@ import type { Readable } from 'node:stream';
 import Type, { type TProperties, type TSchema } from 'typebox';
 import { InputSize, MAX_INPUT_SIZE } from '../../../protocols/schema/fields.ts';
 import { RUN_OPTIONS } from '../../../protocols/schema/run-options.ts';
-import { type ApiErrorCode, STATUS_OF } from '../../http/errors.ts';
+import { type ApiErrorCode, STATUS_OF } from '../../calls/http/errors.ts';
 
 export { TIMESTAMP_PATTERN, Timestamp } from '../../../protocols/schema/option-kinds.ts';
 export { toNeeds } from '../../../protocols/schema/run-options.ts';

@@ -7,7 +7,7 @@ import { FunctionName, nullable } from '../../../protocols/schema/fields.ts';
 import { MAX_PROJECT_FUNCTIONS, MAX_PROJECT_SCHEDULES, Project } from '../../../protocols/schema/project.ts';
 import { Schedule } from '../../../protocols/schema/schedule.ts';
 import type { QualifiedName } from '../../../protocols/schema/tenant.ts';
-import { ApiError } from '../../http/errors.ts';
+import { ApiError } from '../../calls/http/errors.ts';
 import type { ProjectRequest, ProjectView } from '../../master/projects/types.ts';
 import { timestamp } from '../json.ts';
 import { DeployBody, toDeployRequest } from './deploy-requests.ts';

@@ -7,7 +7,7 @@ import {
   RUN_OPTIONS,
   type RunOptions,
 } from '../../../protocols/schema/run-options.ts';
-import { ApiError } from '../../http/errors.ts';
+import { ApiError } from '../../calls/http/errors.ts';
 import { jsonOf } from '../json.ts';
 
 type Side = 'request' | 'response';

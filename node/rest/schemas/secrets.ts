@@ -10,7 +10,7 @@ import {
   SecretName,
   variableOf,
 } from '../../../protocols/schema/secret.ts';
-import { ApiError } from '../../http/errors.ts';
+import { ApiError } from '../../calls/http/errors.ts';
 
 /** The maximum size of the secrets as JSON, allowing for base64 and white space. */
 export const MAX_SECRETS_JSON_BYTES = 2 * MAX_SECRETS_BYTES;

@@ -4,7 +4,7 @@ import { nullable } from '../../../protocols/schema/fields.ts';
 import { LimitStatus } from '../../../protocols/schema/limits.ts';
 import { TenantName } from '../../../protocols/schema/tenant.ts';
 import { Scope } from '../../../protocols/schema/token.ts';
-import type { Principal } from '../../http/principal.ts';
+import type { Principal } from '../../calls/http/principal.ts';
 import type { RestBackend } from '../backend.ts';
 import { named } from './fields.ts';
 

@@ -7,7 +7,7 @@ import {
   TriggerSettings,
 } from '../../../protocols/schema/trigger.ts';
 import type { Credentials } from '../../base/net/broker.ts';
-import { ApiError } from '../../http/errors.ts';
+import { ApiError } from '../../calls/http/errors.ts';
 import type { TriggerRequest, TriggerView } from '../../master/triggers/queue/service.ts';
 import { jsonProperties, timestamp, toJson } from '../json.ts';
 import { SubmitBody } from './execution.ts';

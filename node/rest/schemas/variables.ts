@@ -7,7 +7,7 @@ import {
   type Variable,
   Variables,
 } from '../../../protocols/schema/task.ts';
-import { ApiError } from '../../http/errors.ts';
+import { ApiError } from '../../calls/http/errors.ts';
 
 export const VariablesField = Type.Unsafe<Readonly<Record<string, string>>>({
   type: 'object',

@@ -5,14 +5,14 @@
  * starts one without delay.
  */
 import assert from 'node:assert/strict';
-import { TICK_MS } from '../../../node/invoke/policy.ts';
+import { sumProcesses } from '../../../node/calls/host/budget.ts';
+import { DomainLoads } from '../../../node/calls/host/domain-loads.ts';
+import { usefulProcesses } from '../../../node/calls/host/local-scaling.ts';
+import { SiteDomains } from '../../../node/calls/host/site-domains.ts';
+import { TICK_MS } from '../../../node/calls/routing/policy.ts';
 import type { Lease } from '../../../node/llc/partitions/types.ts';
 import { TRAFFIC_ROUND_MS, TrafficLimit, type TrafficSource } from '../../../node/llc/traffic-limit.ts';
 import { InstanceService } from '../../../node/master/instances/instance-service.ts';
-import { sumProcesses } from '../../../node/worker/functions/budget.ts';
-import { DomainLoads } from '../../../node/worker/functions/domain-loads.ts';
-import { usefulProcesses } from '../../../node/worker/functions/local-scaling.ts';
-import { SiteDomains } from '../../../node/worker/functions/site-domains.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { type FunctionUse, fenceOf } from '../../../protocols/schema/instance.ts';
 import { prng } from '../../model/simulation/prng.ts';

@@ -28,7 +28,7 @@ import {
   webhookOf,
 } from '../../support/builders/entities.ts';
 import { aRoute, aRouteSet } from '../../support/builders/routes.ts';
-import { aSource, settingsOf } from '../../unit/sources/fixtures.ts';
+import { aSource, settingsOf } from '../../unit/node/calls/sources/fixtures.ts';
 import { AllocationMachine } from './allocation.ts';
 import { type Prng, prng } from './prng.ts';
 import { ChainMachine, type SimMachine } from './sim-machine.ts';

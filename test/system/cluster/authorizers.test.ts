@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { KEY_COOLDOWN_MS } from '../../../node/calls/authorizers/signing-keys.ts';
+import { KEY_COOLDOWN_MS } from '../../../node/calls/entries/authorizers/signing-keys.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { removedTriggers } from '../../../cli/projects/deploy/removed-triggers.ts';
 import { droppedFlags } from '../../../cli/triggers/dropped-flags.ts';
 import { type SourceFields, toSourceFields } from '../../../protocols/schema/event-source-fields.ts';
-import { KAFKA, SQS, settingsOf, TARGET } from '../sources/fixtures.ts';
+import { KAFKA, SQS, settingsOf, TARGET } from '../node/calls/sources/fixtures.ts';
 
 test('a repeated add names each setting that it would reset by leaving it out', () => {
   const dropped = (stored: SourceFields, given: SourceFields) =>

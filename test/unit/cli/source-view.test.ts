@@ -9,7 +9,7 @@ import type { SourceStatus } from '../../../node/master/sources/status.ts';
 import { presentSource } from '../../../node/rest/schemas/event-sources.ts';
 import { sourceMetrics } from '../../../node/rest/source-metrics.ts';
 import { triggerRows } from '../../../node/ui/shared/trigger-rows.ts';
-import { aSource, KAFKA, SQS, settingsOf } from '../sources/fixtures.ts';
+import { aSource, KAFKA, SQS, settingsOf } from '../node/calls/sources/fixtures.ts';
 
 const status: SourceStatus = {
   ...{ state: 'stalled', error: 'stuck', backlog: 0, inProgress: 5, messagesPerSecond: 6, nodes: ['a', 'b'] },

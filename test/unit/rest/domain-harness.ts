@@ -1,8 +1,8 @@
 /** A REST server over a real state, domain service and resolver. Functions return their request context. */
 
-import type { RestOptions } from '../../../node/http/options.ts';
-import { Resolver } from '../../../node/invoke/resolver.ts';
-import type { Invoker } from '../../../node/invoke/types.ts';
+import type { RestOptions } from '../../../node/calls/http/options.ts';
+import { Resolver } from '../../../node/calls/routing/resolver.ts';
+import type { Invoker } from '../../../node/calls/routing/types.ts';
 import { DomainService } from '../../../node/master/functions/domain-service.ts';
 import { viewDomain } from '../../../node/master/functions/domain-targets.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';

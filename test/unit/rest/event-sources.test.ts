@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { succeed } from '../../../protocols/schema/outcome.ts';
-import { aSource, SQS, settingsOf } from '../sources/fixtures.ts';
+import { aSource, SQS, settingsOf } from '../node/calls/sources/fixtures.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { nobodyTrusted, startRest } from './harness.ts';
 

@@ -1,6 +1,6 @@
+import { ClusterActivity } from '../../../node/calls/routing/activity.ts';
+import type { DirectInvocations, FinishedCall } from '../../../node/calls/routing/types.ts';
 import { StateStore } from '../../../node/cluster/state/state-store.ts';
-import { ClusterActivity } from '../../../node/invoke/activity.ts';
-import type { DirectInvocations, FinishedCall } from '../../../node/invoke/types.ts';
 import type { Call } from '../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { TASK } from '../node/cluster/state/fixtures.ts';

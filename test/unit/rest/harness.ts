@@ -6,7 +6,7 @@ import { type Duplex, duplexPair } from 'node:stream';
 import type { Clock } from '../../../node/base/lib/ports.ts';
 import { systemClock, systemRandom } from '../../../node/base/os/adapters.ts';
 import { SocketOwners } from '../../../node/base/os/socket-owners.ts';
-import type { RestOptions } from '../../../node/http/options.ts';
+import type { RestOptions } from '../../../node/calls/http/options.ts';
 import type { Authority } from '../../../node/rest/backend.ts';
 import { LocalCallers, trustedUsers } from '../../../node/rest/local-callers.ts';
 import { createRestServer, type RestDependencies, type RestServer } from '../../../node/rest/server.ts';

@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { describe, type TestContext, test } from 'node:test';
-import { type RestOptions, restDefaults } from '../../../node/http/options.ts';
+import { type RestOptions, restDefaults } from '../../../node/calls/http/options.ts';
 import { HttpServers } from '../../../node/rest/http-servers.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 

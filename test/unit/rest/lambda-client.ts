@@ -1,7 +1,7 @@
 /** A REST server with a fake backend, and a client that signs its requests. */
 
 import { systemClock } from '../../../node/base/os/adapters.ts';
-import type { Principal } from '../../../node/http/principal.ts';
+import type { Principal } from '../../../node/calls/http/principal.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { signedHeaders } from '../../support/lambda/sign.ts';
 import { FakeBackend } from './fake-backend.ts';

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { test } from 'node:test';
-import type { ApiError } from '../../../node/http/errors.ts';
+import type { ApiError } from '../../../node/calls/http/errors.ts';
 import { configuredHost } from '../../../node/rest/control/configured-url.ts';
 import {
   ARCHITECTURE,

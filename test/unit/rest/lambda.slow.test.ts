@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../../node/base/os/adapters.ts';
-import type { RestOptions } from '../../../node/http/options.ts';
-import type { Invoker } from '../../../node/invoke/types.ts';
+import type { RestOptions } from '../../../node/calls/http/options.ts';
+import type { Invoker } from '../../../node/calls/routing/types.ts';
 import { NODE_LOST } from '../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { requestUrl } from '../../support/lambda/url-request.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
-import { OpenResponses, RECHECK_MS } from '../../../node/http/open-responses.ts';
+import { OpenResponses, RECHECK_MS } from '../../../node/calls/http/open-responses.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readHead } from '../../../node/gateway/simple-request.ts';
+import { readHead } from '../../../node/calls/gateway/simple-request.ts';
 import { framingError, normalizeTarget } from '../../../node/rest/request-target.ts';
 
 function normalized(url: string, ...rawHeaders: string[]) {

@@ -1,5 +1,5 @@
 /** The required scope of every route. Each GET route also exists as HEAD. */
-import type { RouteScope } from '../../../node/http/principal.ts';
+import type { RouteScope } from '../../../node/calls/http/principal.ts';
 
 export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'DELETE /arrays/{array_id}': 'submit',

@@ -7,7 +7,7 @@ import { describe, test } from 'node:test';
 import { connect as connectByTls } from 'node:tls';
 import type { Clock } from '../../../node/base/lib/ports.ts';
 import { systemClock } from '../../../node/base/os/adapters.ts';
-import { SlowClientGuard } from '../../../node/http/pace.ts';
+import { SlowClientGuard } from '../../../node/calls/http/pace.ts';
 import { Authority, noCertificates } from '../../support/certificates.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { nobodyTrusted, other, sendRaw, startRest, until } from './harness.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { ApiError } from '../../../node/http/errors.ts';
+import type { ApiError } from '../../../node/calls/http/errors.ts';
 import { toTriggerRequest } from '../../../node/rest/schemas/triggers.ts';
 
 const read = (url: string) =>

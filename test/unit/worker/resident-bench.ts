@@ -1,7 +1,7 @@
 /** Deploys handlers on a worker with real processes, and calls them directly. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
-import type { Budget, LogChunk, Site, Sites } from '../../../node/worker/functions/types.ts';
+import type { Budget, LogChunk, Site, Sites } from '../../../node/calls/host/types.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { DEFAULT_SCALING, type Scaling } from '../../../protocols/schema/function.ts';
 import { dispatchOf } from '../../support/builders/entities.ts';

@@ -1,8 +1,8 @@
 /** A real worker with fake programs, files and master. */
 
+import { SiteSet } from '../../../node/calls/host/site-set.ts';
 import { UnenforcedPartitions } from '../../../node/llc/partitions/unenforced.ts';
 import type { Topology } from '../../../node/llc/types.ts';
-import { SiteSet } from '../../../node/worker/functions/site-set.ts';
 import type { Delivery } from '../../../node/worker/outbox.ts';
 import { Worker } from '../../../node/worker/worker.ts';
 import type { AttemptReport, Dispatch, StartedNotice } from '../../../protocols/schema/attempt.ts';

@@ -3,7 +3,7 @@ import Type from 'typebox';
 import { AliasName } from '../../../../protocols/schema/alias.ts';
 import type { Value } from '../../../../protocols/schema/fields.ts';
 import { Description } from '../../../../protocols/schema/lambda.ts';
-import { ApiError } from '../../../http/errors.ts';
+import { ApiError } from '../../../calls/http/errors.ts';
 import type { AliasChange, AliasView } from '../../../master/functions/alias-service.ts';
 import { LATEST, notFound } from '../../../master/lambda/lookup.ts';
 import { RevisionId } from './function-requests.ts';

@@ -7,7 +7,7 @@ import { Description, MAX_TAGS } from '../../../../protocols/schema/lambda.ts';
 import { RuntimeName } from '../../../../protocols/schema/runtime-version.ts';
 import { Variable } from '../../../../protocols/schema/task.ts';
 import { PLAIN_TEXT, printable } from '../../../../protocols/schema/text.ts';
-import { ApiError } from '../../../http/errors.ts';
+import { ApiError } from '../../../calls/http/errors.ts';
 import type { Configuration } from '../../../master/lambda/versions.ts';
 import { unsupported } from './operation.ts';
 

@@ -1,6 +1,6 @@
 /** Operations on functions and their versions. */
 
-import { ApiError } from '../../../http/errors.ts';
+import { ApiError } from '../../../calls/http/errors.ts';
 import { type Found, LATEST, revisionOf } from '../../../master/lambda/lookup.ts';
 import { changeTags } from '../../../master/lambda/resources.ts';
 import {

@@ -11,7 +11,7 @@ import {
   MappingChanges,
   toMapping,
 } from '../../../../protocols/schema/event-source-mapping.ts';
-import { ApiError, unwrap } from '../../../http/errors.ts';
+import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { changedTags } from '../../../master/lambda/resources.ts';
 import type { SourceView } from '../../../master/sources/service.ts';
 import { settingsOf } from '../../schemas/event-sources.ts';

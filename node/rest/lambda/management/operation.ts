@@ -4,8 +4,8 @@ import { explain, isValid } from '../../../../protocols/schema/check.ts';
 import type { Value } from '../../../../protocols/schema/fields.ts';
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
 import { printable } from '../../../../protocols/schema/text.ts';
-import { ApiError, unwrap } from '../../../http/errors.ts';
-import { LambdaError } from '../../../http/lambda/errors.ts';
+import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import { LambdaError } from '../../../calls/http/lambda/errors.ts';
 import type { NamedFailure, Target } from '../../../master/lambda/lookup.ts';
 import type { LambdaService } from '../../../master/lambda/service.ts';
 

@@ -2,7 +2,7 @@
  * Pagination. A page marker (the cursor) holds the last key of its page, so no item is skipped or repeated if the list
  * changes between requests. Pure.
  */
-import { ApiError } from '../../../http/errors.ts';
+import { ApiError } from '../../../calls/http/errors.ts';
 import { malformed } from './operation.ts';
 
 /** Lambda's maximum page size, regardless of MaxItems. */

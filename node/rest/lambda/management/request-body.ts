@@ -3,8 +3,8 @@
  * JSON.parse, so its text is cut out first and decoded in pieces.
  */
 import { setImmediate } from 'node:timers/promises';
-import { ApiError } from '../../../http/errors.ts';
-import { LambdaError } from '../../../http/lambda/errors.ts';
+import { ApiError } from '../../../calls/http/errors.ts';
+import { LambdaError } from '../../../calls/http/lambda/errors.ts';
 
 /** Lambda's limit, which allows a ZipFile of 50 MiB. */
 export const MAX_CODE_REQUEST_BYTES = 70_167_211;

@@ -3,10 +3,10 @@
 import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
-import { noMaster, unwrap } from '../../../http/errors.ts';
-import { isRead } from '../../../http/http-headers.ts';
-import type { BodyLimit, RawBodies } from '../../../http/lambda/raw-body.ts';
-import { tenantAccessOf } from '../../../http/tenancy.ts';
+import { noMaster, unwrap } from '../../../calls/http/errors.ts';
+import { isRead } from '../../../calls/http/http-headers.ts';
+import type { BodyLimit, RawBodies } from '../../../calls/http/lambda/raw-body.ts';
+import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { Forwarder } from '../../forward.ts';
 import type { App, RouteContext } from '../../routes/context.ts';
 import { ALIAS_OPERATIONS } from './aliases.ts';

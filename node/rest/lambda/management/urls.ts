@@ -3,7 +3,7 @@ import Type from 'typebox';
 import { Cors } from '../../../../protocols/schema/cors.ts';
 import { oneOf, type Value } from '../../../../protocols/schema/fields.ts';
 import { AuthType } from '../../../../protocols/schema/lambda.ts';
-import { ApiError } from '../../../http/errors.ts';
+import { ApiError } from '../../../calls/http/errors.ts';
 import { type Found, isVersionNumber, type Target } from '../../../master/lambda/lookup.ts';
 import {
   createUrl,

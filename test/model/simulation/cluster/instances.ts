@@ -4,8 +4,8 @@
  */
 
 import type { Cancel, Clock } from '../../../../node/base/lib/ports.ts';
+import { sumProcesses } from '../../../../node/calls/host/budget.ts';
 import type { Executor } from '../../../../node/worker/exec/executor.ts';
-import { sumProcesses } from '../../../../node/worker/functions/budget.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { fenceOf, type Instance } from '../../../../protocols/schema/instance.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';

@@ -5,19 +5,19 @@
 
 import type { Logger, Random } from '../../../../node/base/lib/ports.ts';
 import { KeyRing } from '../../../../node/base/secrets/key-ring.ts';
+import { SiteSet } from '../../../../node/calls/host/site-set.ts';
+import { Invocations } from '../../../../node/calls/routing/invocations.ts';
 import { ConsensusDriver } from '../../../../node/cluster/consensus/driver.ts';
 import { NodeStatusCache } from '../../../../node/cluster/membership/node-status-cache.ts';
 import { StateStore } from '../../../../node/cluster/state/state-store.ts';
 import type { ApplyResult } from '../../../../node/cluster/state/types.ts';
 import { RunHistory } from '../../../../node/cluster/store/history/run-history.ts';
 import { deliverReport, deliverStarted, fetchChunk, RpcRouter } from '../../../../node/daemon/rpc-router.ts';
-import { Invocations } from '../../../../node/invoke/invocations.ts';
 import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced.ts';
 import type { Topology } from '../../../../node/llc/types.ts';
 import { Master, type MasterOptions } from '../../../../node/master/master.ts';
 import { MasterLifecycle } from '../../../../node/service/master-lifecycle.ts';
 import { RunWatch } from '../../../../node/service/run-watch.ts';
-import { SiteSet } from '../../../../node/worker/functions/site-set.ts';
 import { Worker } from '../../../../node/worker/worker.ts';
 import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';

@@ -15,11 +15,11 @@ if (process.argv[1] === import.meta.filename) {
   const early = [];
   const hold = (messages) => early.push(messages);
   process.on('message', hold);
-  const { BUSY } = await import('../../../../node/gateway/loans/borrower.ts');
-  const { WAIT_MS } = await import('../../../../node/gateway/loans/local-route.ts');
+  const { BUSY } = await import('../../../../node/calls/gateway/loans/borrower.ts');
+  const { WAIT_MS } = await import('../../../../node/calls/gateway/loans/local-route.ts');
   BUSY.calls = 1;
   Object.assign(WAIT_MS, { expected: 1000, longest: 1000 });
-  await import('../../../../node/gateway/child/gateway-worker.ts');
+  await import('../../../../node/calls/gateway/child/gateway-worker.ts');
   flushCompileCache();
   process.off('message', hold);
   for (const messages of early) process.emit('message', messages);

@@ -17,8 +17,8 @@ import { joinTokenOf, memberOf, peerId, webhookOf } from '../../../support/build
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
+import { aSource, settingsOf } from '../../node/calls/sources/fixtures.ts';
 import { spec, stateWithTask, TASK } from '../../node/cluster/state/fixtures.ts';
-import { aSource, settingsOf } from '../../sources/fixtures.ts';
 
 const NAMES = ['a', 'b', 'c', 'd', 'w'] as const;
 type Name = (typeof NAMES)[number];

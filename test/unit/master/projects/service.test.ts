@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { failureToError } from '../../../../node/http/errors.ts';
+import { failureToError } from '../../../../node/calls/http/errors.ts';
 import type { Prepared } from '../../../../node/master/functions/deploy-types.ts';
 import { RouteService } from '../../../../node/master/functions/route-service.ts';
 import { ProjectService } from '../../../../node/master/projects/project-service.ts';
@@ -16,8 +16,8 @@ import { aliasOf, scheduleOf } from '../../../support/builders/entities.ts';
 import { handlerTask } from '../../../support/builders/handler-task.ts';
 import { aRoute, aRouteSet } from '../../../support/builders/routes.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
+import { SQS, settingsOf } from '../../node/calls/sources/fixtures.ts';
 import { stateWithTask } from '../../node/cluster/state/fixtures.ts';
-import { SQS, settingsOf } from '../../sources/fixtures.ts';
 
 const OWNER = { tenant: 'default', name: 'shop' };
 const ROUTE = { method: 'GET', path: '/', functionName: 'a@live', payload: '2.0', access: 'public' } as const;

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { SILENCE_MS } from '../../../../node/master/sources/coordinator.ts';
 import { PLACEMENT_MS } from '../../../../node/master/sources/placement.ts';
 import type { ConsumerReport } from '../../../../protocols/schema/event-source.ts';
-import { aSource, SQS, settingsOf } from '../../sources/fixtures.ts';
+import { aSource, SQS, settingsOf } from '../../node/calls/sources/fixtures.ts';
 import { JOBS, setUp } from './master-fixture.ts';
 
 test('a source moves when its node falls silent, drains or leaves, and two sources get two nodes', async () => {

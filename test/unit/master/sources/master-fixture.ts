@@ -5,8 +5,8 @@ import { type SourceRequest, SourceService } from '../../../../node/master/sourc
 import type { ConsumerReport } from '../../../../protocols/schema/event-source.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
+import { aReport, settingsOf } from '../../node/calls/sources/fixtures.ts';
 import { domainState } from '../../node/cluster/state/domain-fixtures.ts';
-import { aReport, settingsOf } from '../../sources/fixtures.ts';
 
 export const JOBS = { tenant: 'default', name: 'jobs' };
 const KEY = 'a'.repeat(32);

@@ -8,7 +8,7 @@ import {
   placedOn,
 } from '../../../../node/master/sources/placement.ts';
 import type { ConsumerReport } from '../../../../protocols/schema/event-source.ts';
-import { aReport } from '../../sources/fixtures.ts';
+import { aReport } from '../../node/calls/sources/fixtures.ts';
 
 const BUSY = { backlog: { messages: 1000, partitions: null } };
 const { grow, shrink, move } = PLACEMENT_MS;

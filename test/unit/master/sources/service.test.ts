@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { sourceConflictOf } from '../../../../node/master/projects/project-sources.ts';
 import { MAX_EVENT_SOURCES } from '../../../../protocols/schema/event-source.ts';
 import { fail } from '../../../../protocols/schema/outcome.ts';
+import { aSource, KAFKA, SQS, settingsOf } from '../../node/calls/sources/fixtures.ts';
 import { TASK } from '../../node/cluster/state/fixtures.ts';
-import { aSource, KAFKA, SQS, settingsOf } from '../../sources/fixtures.ts';
 import { JOBS, setUp } from './master-fixture.ts';
 
 test("a source uses its own credentials, keeps them unless they are replaced, and otherwise gets only its function's", async () => {

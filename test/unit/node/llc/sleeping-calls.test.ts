@@ -1,10 +1,10 @@
 /** Guaranteed calls that sleep, from a site's domains down to the masks of the emulated kernel. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { DomainLoads } from '../../../../node/calls/host/domain-loads.ts';
+import { SiteDomains } from '../../../../node/calls/host/site-domains.ts';
 import { PROBATION_CALLS, SLEEP_POLL_MS } from '../../../../node/llc/classes/sleeping-calls.ts';
 import { popCount } from '../../../../node/llc/masks.ts';
-import { DomainLoads } from '../../../../node/worker/functions/domain-loads.ts';
-import { SiteDomains } from '../../../../node/worker/functions/site-domains.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { dispatchOf } from '../../../support/builders/entities.ts';
 import { settled } from '../../../support/fake-clock.ts';

@@ -8,7 +8,7 @@ import {
   traceIdOfRequest,
   traceOf,
   traceRequest,
-} from '../../../../../node/http/request-trace.ts';
+} from '../../../../../node/calls/http/request-trace.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
 const TRACE = 'a'.repeat(32);

@@ -7,7 +7,7 @@ import type { EventSource } from '../../../../../protocols/schema/event-source.t
 import { MAX_PROJECTS_PER_TENANT, type Project } from '../../../../../protocols/schema/project.ts';
 import { aliasOf, scheduleOf } from '../../../../support/builders/entities.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
-import { aSource, SQS, settingsOf } from '../../../sources/fixtures.ts';
+import { aSource, SQS, settingsOf } from '../../calls/sources/fixtures.ts';
 import { domainState } from './domain-fixtures.ts';
 import { TASK } from './fixtures.ts';
 

@@ -1,0 +1,16 @@
+import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
+
+/**
+ * Returns the response header that describes a call's cache allocation, as an RFC 8941 dictionary. The mask is
+ * hexadecimal, as in resctrl. Returns no header if the call reached no process, or ran on a node that does not report
+ * cache allocations.
+ */
+export function cacheHeader({ cache }: ExecutedCall): Readonly<Record<string, string>> {
+  if (cache === undefined) return {};
+  const mask = cache.mask === null ? '' : `, mask="${cache.mask.toString(16)}"`;
+  const sharers = cache.sharers === undefined ? '' : `, sharers=${cache.sharers}`;
+  const timeShared = cache.timeShared ? ', time-shared' : '';
+  return {
+    'fsched-cache': `class=${cache.class}, ways=${cache.ways}${mask}, enforcement=${cache.enforcement}${sharers}${timeShared}`,
+  };
+}

@@ -1,0 +1,72 @@
+/**
+ * What the call path needs from its node. The daemon provides it directly (rest/control/). A gateway provides it
+ * through messages to the daemon, and caches the answers (../gateway/child/).
+ */
+import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import type { Answer } from '../../../protocols/schema/outcome.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import type { TraceParent } from '../../../protocols/schema/trace.ts';
+import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
+import type { Tracing } from '../../base/tracing/tracing.ts';
+import type { Authenticator, TrustOptions } from '../http/auth.ts';
+import type { Exchange } from '../http/exchange.ts';
+import type { OpenResponses } from '../http/open-responses.ts';
+import type { RateCounter } from '../http/rate-limits.ts';
+import type { Refusal, ResolvedTask } from '../routing/types.ts';
+import type { Authorizers } from './authorizers/authorizers.ts';
+import type { SigningKey } from './authorizers/key-set.ts';
+import type { KeySource } from './authorizers/signing-keys.ts';
+import type { Retries } from './lambda/retry-guard.ts';
+import type { Host } from './urls/host.ts';
+
+/**
+ * Questions to the daemon, with plain data in and out. A gateway caches each successful answer until the cluster
+ * state changes, and for 30 s at most. Lookups of the state fail with UNAVAILABLE if the node is cut off.
+ */
+export interface Lookups {
+  /** See `Invoker.resolve`. */
+  function(reference: string, tenant: string): Promise<Answer<ResolvedTask>>;
+  /** Describes what the function URL listener serves under a name, in lower case and without a port. */
+  host(hostName: string): Promise<Answer<Host>>;
+  /** See `SigningKeys.find`. */
+  signingKeys(source: KeySource, kid: string): Promise<Answer<readonly SigningKey[]>>;
+}
+
+export type LookUp = <Name extends keyof Lookups>(
+  name: Name,
+  ...query: Parameters<Lookups[Name]>
+) => ReturnType<Lookups[Name]>;
+
+export interface Served {
+  readonly route: string;
+  readonly status: number;
+  readonly seconds: number;
+  readonly traceparent: TraceParent | null;
+  readonly refusal?: Refusal | undefined;
+}
+
+/** One per listener, because each listener has its own rate limits and connection shares. */
+export interface Control {
+  readonly options: TrustOptions;
+  readonly authenticator: Authenticator;
+  readonly lookUp: LookUp;
+  readonly responses: Pick<OpenResponses, 'watch'>;
+  readonly retries: Retries;
+  readonly authorizers: Authorizers;
+  /** Counts a request against a rate limit. @throws ApiError RATE_LIMITED */
+  count(counter: RateCounter): Promise<void> | void;
+  /**
+   * Counts the exchange against its function's share of the connections until it closes. Idempotent. A gateway leaves
+   * this to `invoke`.
+   * @throws ApiError QUEUE_FULL
+   */
+  hold(exchange: Exchange, task: Task): void;
+  /** See `Invoker.invoke`. A queued call is dropped once its exchange has closed. @throws ApiError QUEUE_FULL */
+  invoke(task: ResolvedTask, call: Call, exchange: Exchange): Promise<Answer<ExecutedCall>>;
+  /** Counts a finished request in the metrics, and a refusal in its function's statistics. */
+  observe(exchange: Exchange, served: Served): void;
+  readonly tracing?: Tracing | undefined;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Pick<Logger, 'error'>;
+}

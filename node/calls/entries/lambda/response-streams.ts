@@ -1,0 +1,134 @@
+/** Adapts a handler's stream to Invoke and to InvokeWithResponseStream. Both pass its bytes on unchanged. */
+import type { Readable } from 'node:stream';
+import type { CallStream, StreamProducer } from '../../../../protocols/schema/call-stream.ts';
+import { MAX_VALUE_BYTES } from '../../../../protocols/schema/function.ts';
+import type { ExecutedCall } from '../../../../protocols/schema/invocation.ts';
+import type { Clock } from '../../../base/lib/ports.ts';
+import type { Exchange } from '../../http/exchange.ts';
+import type { encodeEvent } from './event-encoding.ts';
+import { type CallFacts, completionOf } from './invoke-result.ts';
+
+const NO_BYTES = Buffer.alloc(0);
+
+const failed = (call: ExecutedCall, type: string, message: string): ExecutedCall => ({
+  ...call,
+  type: 'error',
+  failure: 'limit',
+  error: { type, message, stack: '' },
+});
+
+abstract class HandlerOutput implements CallStream {
+  readonly request = null;
+  protected state: 'new' | 'open' | 'ended' = 'new';
+
+  abstract attach(producer: StreamProducer): void;
+  abstract write(chunk: Uint8Array): boolean;
+
+  openInput(): Readable {
+    throw new Error('an event has no input stream');
+  }
+
+  begin(): void {
+    this.state = 'open';
+  }
+
+  end(): void {
+    this.state = 'ended';
+  }
+
+  /**
+   * Turns a successful call into a failure if its stream has not ended. A runtime is untrusted, and may report success
+   * too early.
+   */
+  protected checked(call: ExecutedCall): ExecutedCall {
+    return call.type === 'value' && this.state === 'open'
+      ? failed(call, 'Runtime.TruncatedResponse', 'the call ended before its response stream')
+      : call;
+  }
+}
+
+/** Collects a handler's stream for Invoke, which returns the whole body at once. The body need not be JSON. */
+export class CollectedStream extends HandlerOutput {
+  /** Collect into one buffer, because a list of tiny chunks would use many times more memory than their content. */
+  #body = NO_BYTES;
+  #bytes = 0;
+  #producer: StreamProducer | undefined;
+
+  attach(producer: StreamProducer): void {
+    this.#producer = producer;
+  }
+
+  write(chunk: Uint8Array): boolean {
+    if (this.#bytes > MAX_VALUE_BYTES) return true;
+    const at = this.#bytes;
+    this.#bytes += chunk.length;
+    if (this.#bytes > MAX_VALUE_BYTES) this.#producer?.onCancel();
+    else {
+      if (this.#bytes > this.#body.length) this.#body = Buffer.concat([this.#body], 2 * this.#bytes);
+      this.#body.set(chunk, at);
+    }
+    return true;
+  }
+
+  resultOf(call: ExecutedCall): ExecutedCall {
+    if (this.#bytes > MAX_VALUE_BYTES) {
+      const message = `the response is over the limit of ${MAX_VALUE_BYTES} bytes; use InvokeWithResponseStream`;
+      return failed(call, 'Function.ResponseSizeTooLarge', message);
+    }
+    if (call.type === 'error' || this.state !== 'ended') return this.checked(call);
+    return { ...call, value: this.#body.subarray(0, this.#bytes) };
+  }
+}
+
+interface EventStreamOptions {
+  readonly encode: typeof encodeEvent;
+  readonly facts: CallFacts;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+}
+
+/** InvokeWithResponseStream returns `PayloadChunk` events, and then `InvokeComplete` with any error. */
+export class EventStream extends HandlerOutput {
+  beganAtMs: number | undefined;
+  readonly #exchange: Exchange;
+  readonly #options: EventStreamOptions;
+
+  constructor(exchange: Exchange, options: EventStreamOptions) {
+    super();
+    this.#exchange = exchange;
+    this.#options = options;
+  }
+
+  attach(producer: StreamProducer): void {
+    this.#exchange.onDrain(() => producer.onDrain());
+    if (this.#exchange.isClosed) producer.onCancel();
+    else this.#exchange.onClose(() => producer.onCancel());
+  }
+
+  write(chunk: Uint8Array): boolean {
+    return this.#send(this.#options.encode('PayloadChunk', 'application/octet-stream', chunk));
+  }
+
+  /** Ends the event stream. If the handler did not stream, its return value is sent as one chunk. */
+  complete(call: ExecutedCall): void {
+    const { encode, facts } = this.#options;
+    if (call.type === 'value' && this.state === 'new') this.write(call.value);
+    const completion = Buffer.from(JSON.stringify(completionOf(this.checked(call), facts)));
+    this.#send(encode('InvokeComplete', 'application/json', completion));
+    this.#exchange.end();
+  }
+
+  #send(event: Uint8Array): boolean {
+    if (this.beganAtMs === undefined) {
+      const { facts, headers, clock } = this.#options;
+      this.beganAtMs = clock.monotonicMs();
+      this.#exchange.begin(200, [
+        ...Object.entries(headers),
+        ['content-type', 'application/vnd.amazon.eventstream'],
+        ['x-amz-executed-version', facts.version],
+        ['x-accel-buffering', 'no'],
+      ]);
+    }
+    return this.#exchange.write(event);
+  }
+}

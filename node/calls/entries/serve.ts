@@ -1,0 +1,110 @@
+/**
+ * The path of every direct call: authenticate, limit, resolve, share, execute and record. It is the same for all
+ * entries, and runs in the daemon at low load and in gateway processes under load.
+ */
+import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import { readTraceParent, type TraceParent } from '../../../protocols/schema/trace.ts';
+import { checkScope } from '../http/auth.ts';
+import { type ApiError, INTERNAL_ERROR, toApiError, unwrap } from '../http/errors.ts';
+import type { Exchange } from '../http/exchange.ts';
+import { isStillAuthenticated } from '../http/open-responses.ts';
+import type { Principal } from '../http/principal.ts';
+import { anonymousCounter, callerCounter, publicCallCounter } from '../http/rate-limits.ts';
+import { beginRequestSpan } from '../http/request-trace.ts';
+import { drawVersion } from '../routing/resolver.ts';
+import type { Refusal, ResolvedTask } from '../routing/types.ts';
+import type { Control } from './control.ts';
+import { watchCredentials } from './revocation.ts';
+
+/** The status in metrics for a client that disconnected before its response began, as in nginx. */
+const CLIENT_CLOSED = 499;
+
+export type CallInput = Pick<Call, 'event' | 'wantsLogTail' | 'stream'>;
+
+/**
+ * How one request is decoded and answered. The methods are called in this order, and each may throw an `ApiError` to
+ * refuse the request. If the selected version is deleted before the call starts, the order begins again, because the
+ * next version may have other access rules.
+ */
+export interface Entry {
+  /** The label in metrics and traces. */
+  readonly route: string;
+  /** Set by `refuse` if the request was not admitted, and its function is known. */
+  readonly refusal?: Refusal | undefined;
+  /**
+   * Returns the caller, or null if the call needs no fsched credentials.
+   * @param countAnonymous counts the request against its address, once; call it before costly work for a stranger
+   */
+  authenticate(countAnonymous: () => Promise<void>): Promise<Principal | null>;
+  /** Returns the function to call, or null after responding without a call. */
+  select(principal: Principal | null): Promise<ResolvedTask | null>;
+  /** @param task the version that was drawn */
+  prepare(task: ResolvedTask): Promise<CallInput> | CallInput;
+  respond(task: ResolvedTask, result: ExecutedCall): void;
+  refuse(error: ApiError): void;
+}
+
+export type OpenEntry = (exchange: Exchange, control: Control, requestId: string) => Entry;
+
+/** Serves one request. Never rejects. */
+export async function serve(open: OpenEntry, exchange: Exchange, control: Control): Promise<void> {
+  const { clock, logger } = control;
+  const { method, headers } = exchange.head;
+  const [requestId, startedAtMs] = [control.random.id(), clock.monotonicMs()];
+  const entry = open(exchange, control, requestId);
+  let traceparent: TraceParent | null = readTraceParent(headers.traceparent);
+  let span: ReturnType<typeof beginRequestSpan> = null;
+  try {
+    for (;;) {
+      const hadArrived = exchange.isComplete;
+      const principal = await admit(entry, exchange, control);
+      // Only admitted requests get a span, so that strangers cannot flood the traces.
+      span ??= beginRequestSpan(control, method, entry.route, traceparent);
+      traceparent = span?.at ?? traceparent;
+      const selected = await entry.select(principal);
+      if (selected === null) break;
+      const task = drawVersion(selected, control.random);
+      control.hold(exchange, task);
+      const { event, stream, wantsLogTail = false } = await entry.prepare(task);
+      // A client can hold back its body until its token is revoked, and its tenant's name belongs to another.
+      const isStale = !hadArrived && Boolean(principal?.tokenId);
+      if (
+        isStale &&
+        !(await isStillAuthenticated(headers.authorization, exchange.client, control.authenticator))
+      )
+        continue;
+      const plain: Call = { requestId, event, wantsLogTail, stream };
+      const call = traceparent === null ? plain : { ...plain, traceparent };
+      const unwatch = call.stream && principal?.tokenId ? watchCredentials(exchange, task, control) : null;
+      const invoked = control.invoke(task, call, exchange);
+      const answer = await (unwatch === null ? invoked : invoked.finally(unwatch));
+      if (!answer.ok && answer.error.code === 'NOT_FOUND') continue;
+      entry.respond(task, unwrap(answer));
+      break;
+    }
+  } catch (error) {
+    const known = toApiError(error);
+    if (known === null) logger.error({ err: error, requestId, route: entry.route }, 'request failed');
+    entry.refuse(known ?? INTERNAL_ERROR);
+  }
+  const [status, seconds] = [exchange.status ?? CLIENT_CLOSED, (clock.monotonicMs() - startedAtMs) / 1000];
+  span?.end(exchange.status);
+  control.observe(exchange, { route: entry.route, status, seconds, traceparent, refusal: entry.refusal });
+}
+
+async function admit(entry: Entry, { client }: Exchange, control: Control): Promise<Principal | null> {
+  let counted: Promise<void> | undefined;
+  const countAnonymous = (): Promise<void> =>
+    (counted ??= (async () => control.count(anonymousCounter(client)))());
+  let principal: Principal | null;
+  try {
+    principal = await entry.authenticate(countAnonymous);
+  } catch (error) {
+    await countAnonymous();
+    throw error;
+  }
+  const counter = principal === null ? publicCallCounter(client) : callerCounter(client, principal, 'call');
+  if (counter !== null) await control.count(counter);
+  if (principal !== null) checkScope(principal, 'submit');
+  return principal;
+}

@@ -1,0 +1,137 @@
+/** The HTTP client's end of a streamed call. Frames the response so that a failed response never looks complete. */
+import type { Readable } from 'node:stream';
+import type {
+  CallStream,
+  Header,
+  RequestHead,
+  ResponseHead,
+  StreamProducer,
+} from '../../../../protocols/schema/call-stream.ts';
+import type { Clock } from '../../../base/lib/ports.ts';
+import type { Exchange } from '../../http/exchange.ts';
+import { PRELUDE_TYPE, PreludeReader } from './prelude.ts';
+import { frameStream, permittedHeaders } from './response.ts';
+
+export interface ClientStreamOptions {
+  readonly request: RequestHead | null;
+  /** Adds the function URL listener's own headers to the function's response headers. */
+  readonly decorate: (headers: readonly Header[]) => readonly Header[];
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+}
+
+export class ClientStream implements CallStream {
+  readonly request: RequestHead | null;
+  /**
+   * When the response began. Undefined while nothing has been sent, so that a different response is still possible.
+   */
+  beganAtMs: number | undefined;
+  /** What is wrong with the function's response. */
+  problem: string | null = null;
+  readonly #exchange: Exchange;
+  readonly #options: ClientStreamOptions;
+  #state: 'new' | 'body' | 'bodiless' | 'tunnel' | 'ended' | 'cancelled' = 'new';
+  #producer: StreamProducer | undefined;
+  #prelude: PreludeReader | undefined;
+  /** The bytes that remain of the declared Content-Length. Null if none was declared. */
+  #missingBytes: number | null = null;
+
+  constructor(exchange: Exchange, options: ClientStreamOptions) {
+    this.request = options.request;
+    this.#exchange = exchange;
+    this.#options = options;
+  }
+
+  attach(producer: StreamProducer): void {
+    if (this.#producer === undefined) {
+      this.#exchange.onDrain(() => this.#producer?.onDrain());
+      this.#exchange.onClose(() => this.#cancel());
+    }
+    this.#producer = producer;
+    if (this.#state === 'cancelled') producer.onCancel();
+    else if (this.#exchange.isClosed) this.#cancel();
+  }
+
+  openInput(): Readable {
+    return this.#exchange.openInput();
+  }
+
+  begin({ status, headers }: ResponseHead): void {
+    if (this.#state !== 'new') return;
+    if (this.request === null && headers[0]?.[1] === PRELUDE_TYPE) this.#prelude = new PreludeReader();
+    else if (status === 101) this.#upgrade(permittedHeaders(headers));
+    else this.#writeHead(status, permittedHeaders(headers));
+  }
+
+  write(chunk: Uint8Array): boolean {
+    if (this.#state === 'tunnel') return this.#exchange.write(chunk);
+    if (this.#state === 'new') return this.#readPrelude(chunk);
+    if (this.#state !== 'body' || chunk.length === 0) return true;
+    if (this.#missingBytes !== null) {
+      this.#missingBytes -= chunk.length;
+      // The client would read the surplus bytes as the response to its next request on this connection.
+      if (this.#missingBytes < 0) return this.#refuse('the body is longer than its Content-Length');
+    }
+    return this.#exchange.write(chunk);
+  }
+
+  end(): void {
+    const state = this.#state;
+    if (state === 'cancelled' || state === 'ended') return;
+    if (state === 'new') this.#refuse('the stream ended before its status and headers were complete');
+    else if (state === 'body' && (this.#missingBytes ?? 0) > 0)
+      this.#refuse('the body is shorter than its Content-Length');
+    else {
+      this.#state = 'ended';
+      this.#exchange.end();
+    }
+  }
+
+  /** Finishes a response that has begun. Call this once the function call has its result. */
+  close(): void {
+    if (this.#state === 'bodiless') this.#exchange.end();
+    else if (this.#state !== 'ended') this.#exchange.breakOff();
+    this.#state = 'ended';
+  }
+
+  #readPrelude(chunk: Uint8Array): boolean {
+    const read = this.#prelude?.read(chunk) ?? null;
+    if (read === null) return true;
+    if (!read.ok) return this.#refuse(read.error);
+    this.#writeHead(read.value.status, read.value.headers);
+    return this.write(read.value.body);
+  }
+
+  #writeHead(status: number, given: readonly Header[]): void {
+    const framing = frameStream(status, this.#options.decorate(given), this.#exchange.head.method);
+    this.#state = framing.hasBody ? 'body' : 'bodiless';
+    this.#missingBytes = framing.length;
+    this.#send(status, framing.headers);
+    // Do not flush the headers before a body of known length, so that a short body shares one packet with them.
+    if (framing.length === null || !framing.hasBody) this.#exchange.flush();
+  }
+
+  #upgrade(given: readonly Header[]): void {
+    const own = this.#options.decorate(given).filter(([name]) => name !== 'content-length');
+    this.#state = 'tunnel';
+    this.#send(101, [...own, ['connection', 'Upgrade'], ['upgrade', 'websocket']]);
+    this.#exchange.flush();
+  }
+
+  #send(status: number, headers: readonly Header[]): void {
+    this.beganAtMs = this.#options.clock.monotonicMs();
+    this.#exchange.begin(status, headers);
+  }
+
+  #refuse(problem: string): true {
+    this.problem = problem;
+    if (this.beganAtMs !== undefined) this.#exchange.breakOff();
+    this.#cancel();
+    return true;
+  }
+
+  #cancel(): void {
+    if (this.#state === 'ended' || this.#state === 'cancelled') return;
+    this.#state = 'cancelled';
+    this.#producer?.onCancel();
+  }
+}

@@ -1,0 +1,144 @@
+/** The parts of an HTTP request that a function may see, independent of the payload format. */
+import { isUtf8 } from 'node:buffer';
+import type { Header, RequestHead } from '../../../../protocols/schema/call-stream.ts';
+import { hasBehaviour } from '../../../../protocols/schema/runtime-revision.ts';
+import type { Task } from '../../../../protocols/schema/task.ts';
+import { isLoopback } from '../../../base/net/addresses.ts';
+import { isEndToEnd } from '../../../base/net/hop-by-hop.ts';
+import type { Exchange } from '../../http/exchange.ts';
+import { hasBody } from '../../http/http-headers.ts';
+import type { Principal } from '../../http/principal.ts';
+import { isWebSocketHandshake } from '../../http/upgrades.ts';
+import { GRANT_HEADER, type Grant, grantHeaderOf, isGrantHeader } from '../authorizers/grant.ts';
+
+/** Frameworks trust these headers, so only a reverse proxy may send them. */
+const PROXY_HEADERS = ['forwarded', 'x-forwarded-host', 'x-forwarded-prefix', 'x-real-ip', 'x-request-id'];
+/** These change the path that gunicorn serves, so not even a proxy may send them once a route has checked that path. */
+const PATH_HEADERS = ['script_name', 'path_info'];
+/** CGI and WSGI servers and adapters take these for a proxy's headers, but a proxy does not remove them. */
+const LOOK_ALIKE = /^(?=.*[_.])x[-_.](forwarded[-_.]|real[-_.]ip$|request[-_.]id$)/;
+const OWN_CREDENTIALS = /^Bearer +fsa_|fs[aj]_[\da-f]{64}|Credential=FS/i;
+/** Behind the Lambda Web Adapter, servers trust this header to hold an authorizer's claims. */
+const ADAPTER_CONTEXT = /^x.amzn.request.context$/;
+const PORT = /:(\d*)$/;
+
+/** Whether a value holds a token or a signature for the cluster. */
+export const isOwnCredential = (value: string): boolean => OWN_CREDENTIALS.test(value);
+
+export interface RequestHeader {
+  /** The name as the client first spelled it. */
+  readonly spelling: string;
+  readonly values: readonly string[];
+}
+
+export interface HttpRequest {
+  readonly method: string;
+  readonly rawPath: string;
+  readonly rawQuery: string;
+  /** The headers, keyed by lower-case name. */
+  readonly headers: ReadonlyMap<string, RequestHeader>;
+  readonly hostName: string;
+  readonly protocol: string;
+  readonly sourceIp: string;
+  readonly principal: Principal | null;
+}
+
+type Incoming = Pick<Exchange, 'head' | 'client'>;
+
+/** A proxy on this machine needs no `--trusted-proxy` for its headers to reach a function. */
+const isFromProxy = ({ isProxied, address }: Incoming['client']): boolean => isProxied || isLoopback(address);
+
+export function describeRequest(
+  request: Incoming,
+  principal: Principal | null,
+  url: string = request.head.url,
+): HttpRequest {
+  const { method, httpVersion, headers } = request.head;
+  const queryAt = url.indexOf('?');
+  return {
+    method,
+    rawPath: queryAt < 0 ? url : url.slice(0, queryAt),
+    rawQuery: queryAt < 0 ? '' : url.slice(queryAt + 1),
+    headers: headersOf(request, principal, textOf),
+    hostName: (headers.host ?? '').replace(PORT, ''),
+    protocol: `HTTP/${httpVersion}`,
+    sourceIp: request.client.address,
+    principal,
+  };
+}
+
+interface Admission {
+  readonly principal: Principal | null;
+  readonly requestId: string;
+  readonly grant: Grant | null;
+}
+
+/** Returns the request line and headers for a function that is a web server. Header bytes are not re-encoded. */
+export function requestHeadOf(
+  request: Incoming,
+  task: Pick<Task, 'deployment'>,
+  { principal, requestId, grant }: Admission,
+  routedTarget?: string,
+): RequestHead {
+  const { head, client } = request;
+  const named = headersOf(request, principal, String);
+  // The listener has already handled `Expect`.
+  named.delete('expect');
+  if (!isFromProxy(client)) for (const name of PROXY_HEADERS) named.delete(name);
+  if (!isFromProxy(client) || routedTarget !== undefined) for (const name of PATH_HEADERS) named.delete(name);
+  const host = head.headers.host ?? '';
+  for (const [name, spelling, value] of [
+    ['host', 'Host', host],
+    ['x-forwarded-host', 'X-Forwarded-Host', host],
+    ['x-request-id', 'X-Request-Id', requestId],
+  ] as const)
+    if (!named.has(name)) named.set(name, { spelling, values: [value] });
+  const headers: Header[] = [];
+  if (grant !== null || hasBehaviour(task, 'noAdapterContext'))
+    for (const name of named.keys()) if (ADAPTER_CONTEXT.test(name)) named.delete(name);
+  if (grant !== null) headers.push([GRANT_HEADER, grantHeaderOf(grant)]);
+  for (const { spelling, values } of named.values())
+    for (const value of values) headers.push([spelling, value]);
+  const input = isWebSocketHandshake(head) ? 'websocket' : hasBody(head) ? 'body' : 'none';
+  return { method: head.method, target: routedTarget ?? head.url, headers, input };
+}
+
+function headersOf(
+  { head, client }: Incoming,
+  principal: Principal | null,
+  decode: (latin1: string) => string,
+): Map<string, RequestHeader> {
+  const { rawHeaders } = head;
+  const isPassed = isEndToEnd(head.headers);
+  const headers = new Map<string, { readonly spelling: string; readonly values: string[] }>();
+  for (let at = 0; at < rawHeaders.length; at += 2) {
+    const spelling = rawHeaders[at] as string;
+    const name = spelling.toLowerCase();
+    if (!isPassed(name) || isGrantHeader(name) || LOOK_ALIKE.test(name)) continue;
+    const value = decode(rawHeaders[at + 1] as string);
+    if (headers.get(name)?.values.push(value) === undefined) headers.set(name, { spelling, values: [value] });
+  }
+  // Functions are untrusted, so they never see credentials for the cluster, not even through a public URL.
+  if (principal !== null || headers.get('authorization')?.values.some(isOwnCredential))
+    headers.delete('authorization');
+  const isBelieved = isFromProxy(client);
+  const fromProxy = (name: string): string | undefined =>
+    isBelieved ? headers.get(name)?.values.join(',') : undefined;
+  const scheme = fromProxy('x-forwarded-proto') ?? (client.isTls ? 'https' : 'http');
+  const port = Number(PORT.exec(head.headers.host ?? '')?.[1]) || (scheme === 'https' ? 443 : 80);
+  const forwardedFor = fromProxy('x-forwarded-for') ?? client.address;
+  return headers
+    .set('x-forwarded-for', { spelling: 'X-Forwarded-For', values: [forwardedFor] })
+    .set('x-forwarded-proto', { spelling: 'X-Forwarded-Proto', values: [scheme] })
+    .set('x-forwarded-port', { spelling: 'X-Forwarded-Port', values: [String(port)] });
+}
+
+/**
+ * Decodes a header value as UTF-8 if it is valid UTF-8. Node reads header bytes as Latin-1, but response headers are
+ * written as UTF-8.
+ */
+function textOf(latin1: string): string {
+  if (!/[\x80-\xff]/.test(latin1)) return latin1;
+  const bytes = Buffer.from(latin1, 'latin1');
+  return isUtf8(bytes) ? bytes.toString() : latin1;
+}

@@ -1,0 +1,114 @@
+/** A gateway's side of its loans: executes calls on processes that it borrows from the daemon. */
+import { LRUCache } from 'lru-cache';
+import type { Call, ExecutedCall } from '../../../../protocols/schema/invocation.ts';
+import type { Task } from '../../../../protocols/schema/task.ts';
+import { CallSampler } from '../../host/sampling/call-sampler.ts';
+import type { LoanKind, LoanTerms } from '../../host/types.ts';
+import type { Borrowed, GatewayParts } from './borrowed.ts';
+import { BorrowedProcess } from './borrowed-process.ts';
+import { BorrowedServer } from './borrowed-server.ts';
+import { LocalRoute } from './local-route.ts';
+import type { ToBorrower } from './messages.ts';
+
+/** A function version is busy once it gets this many calls in one period, and stays busy through the next period. */
+export const BUSY = { calls: 20, periodMs: 100 };
+const MAX_COUNTED_VERSIONS = 1024;
+
+export type BorrowerDependencies = GatewayParts;
+
+export class Borrower {
+  readonly #deps: BorrowerDependencies;
+  readonly #rates = new LRUCache<string, { calls: number; periodEndsAtMs: number; busyUntilMs: number }>({
+    max: MAX_COUNTED_VERSIONS,
+  });
+  readonly #routes = { pipes: new Map<string, LocalRoute>(), slot: new Map<string, LocalRoute>() };
+  readonly #requests = new Map<number, (terms: LoanTerms | null) => void>();
+  readonly #loans = new Map<number, Borrowed>();
+  /** By the path of their socket. */
+  readonly #servers = new Map<string, BorrowedServer>();
+  /** The checks that wait for their replies, oldest first. */
+  readonly #checks: ((isStopped: boolean) => void)[] = [];
+  readonly #sampler: CallSampler;
+  #nextLoan = 0;
+
+  constructor(dependencies: BorrowerDependencies) {
+    this.#deps = dependencies;
+    this.#sampler = new CallSampler(dependencies.clock);
+  }
+
+  /**
+   * Executes a call on a borrowed process. Resolves with null if the call has not started, and must be forwarded to the
+   * daemon. Only a busy function borrows processes.
+   */
+  invoke({ id }: Pick<Task, 'id'>, call: Call): Promise<ExecutedCall | null> {
+    if (!this.#countCall(id)) return Promise.resolve(null);
+    return this.#routeOf(id, call.stream?.request ? 'slot' : 'pipes').invoke(call);
+  }
+
+  receive(message: ToBorrower): void {
+    if (message.type === 'lent') this.#requests.get(message.loan)?.(message.terms);
+    else if (message.type === 'checked') this.#checks.shift()?.(message.isStopped);
+    else this.#loans.get(message.loan)?.receive(message);
+  }
+
+  /** Counts a call, and returns whether the version is busy. */
+  #countCall(taskId: string): boolean {
+    const nowMs = this.#deps.clock.monotonicMs();
+    let rate = this.#rates.get(taskId);
+    if (rate === undefined) {
+      rate = { calls: 0, periodEndsAtMs: 0, busyUntilMs: 0 };
+      this.#rates.set(taskId, rate);
+    }
+    if (nowMs >= rate.periodEndsAtMs)
+      Object.assign(rate, { calls: 0, periodEndsAtMs: nowMs + BUSY.periodMs });
+    if (++rate.calls >= BUSY.calls) rate.busyUntilMs = rate.periodEndsAtMs + BUSY.periodMs;
+    return nowMs < rate.busyUntilMs;
+  }
+
+  #routeOf(taskId: string, kind: LoanKind): LocalRoute {
+    let route = this.#routes[kind].get(taskId);
+    if (route === undefined) {
+      route = new LocalRoute({
+        borrow: (onChange) => this.#borrow(taskId, kind, onChange),
+        onUnused: () => this.#routes[kind].delete(taskId),
+        clock: this.#deps.clock,
+      });
+      this.#routes[kind].set(taskId, route);
+    }
+    return route;
+  }
+
+  #borrow(taskId: string, kind: LoanKind, onChange: () => void): Promise<Borrowed | null> {
+    const loan = this.#nextLoan++;
+    return new Promise((resolve) => {
+      // The process is opened synchronously, because the next message may already recall it.
+      this.#requests.set(loan, (terms) => {
+        this.#requests.delete(loan);
+        const process = terms && this.#open(loan, terms, onChange);
+        if (process !== null) this.#loans.set(loan, process);
+        resolve(process);
+      });
+      this.#deps.send({ type: 'borrow', loan, taskId, kind });
+    });
+  }
+
+  #open(loan: number, terms: LoanTerms, onChange: () => void): Borrowed | null {
+    const onReturned = (returned: number): void => {
+      if ('server' in terms && this.#loans.get(returned)?.isReturned) this.#servers.delete(terms.server.path);
+      this.#loans.delete(returned);
+    };
+    const dependencies = { ...this.#deps, onChange, onReturned, check: this.#check, sampler: this.#sampler };
+    if ('pipes' in terms) return BorrowedProcess.open(loan, terms, dependencies);
+    const known = this.#servers.get(terms.server.path);
+    known?.add(loan, terms);
+    const server = known ?? new BorrowedServer(loan, terms, dependencies);
+    this.#servers.set(terms.server.path, server);
+    return server;
+  }
+
+  readonly #check = (loan: number): Promise<boolean> =>
+    new Promise((resolve) => {
+      this.#checks.push(resolve);
+      this.#deps.send({ type: 'check', loan });
+    });
+}

@@ -1,0 +1,42 @@
+/** Starts a gateway as a child process, with Node's IPC channel, which can carry sockets. */
+import { fork } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { VERSION } from '../../base/lib/version.ts';
+import type { SpawnGateway } from './gateway-link.ts';
+import type { FromGateway } from './messages.ts';
+
+const PROGRAM = import.meta.url.endsWith('.ts') ? './child/gateway-worker.ts' : './gateway-worker.js';
+/** The variables that configure the export of spans. */
+const INHERITED = /^(OTEL_.*|NODE_EXTRA_CA_CERTS|SSL_CERT_(FILE|DIR))$/;
+const STDERR_CHARS = 2000;
+
+export const spawnGateway: SpawnGateway = (onMessage) => {
+  const child = fork(fileURLToPath(new URL(PROGRAM, import.meta.url)), [VERSION], {
+    serialization: 'advanced',
+    execArgv: [],
+    env: {
+      ...Object.fromEntries(Object.entries(process.env).filter(([name]) => INHERITED.test(name))),
+      MALLOC_ARENA_MAX: '2',
+    },
+    stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+  });
+  let stderr = '';
+  child.stderr?.setEncoding('utf8').on('data', (text: string) => {
+    stderr = (stderr + text).slice(-STDERR_CHARS);
+  });
+  child.on('message', (messages: readonly FromGateway[]) => messages.forEach(onMessage));
+  return {
+    exited: new Promise((resolve) => {
+      child.on('error', (error) => resolve(error.message));
+      child.once('close', (status, signal) => resolve(`${signal ?? `status ${status}`} ${stderr}`.trim()));
+    }),
+    send(messages, socket): void {
+      // Detach the socket from its server. Otherwise Node would make the server's `close` wait for this child process,
+      // even after the child has exited.
+      if (socket !== undefined) Object.assign(socket, { server: null });
+      // A write fails only if the child is gone, which `exited` reports.
+      if (child.connected) child.send(messages, socket, { keepOpen: true }, () => undefined);
+    },
+    kill: () => void child.kill('SIGKILL'),
+  };
+};

@@ -1,0 +1,160 @@
+/**
+ * Executes the calls of one site (a function version on one node) in the site's cache ways, and measures a
+ * sample of them.
+ */
+import { availableParallelism } from 'node:os';
+import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import type { CallTiming } from '../../../protocols/schema/call-timing.ts';
+import { type CallSample, MAX_CALL_SAMPLES } from '../../../protocols/schema/instance.ts';
+import type { CallResult, FinishedCache } from '../../../protocols/schema/invocation.ts';
+import type { QueuedCall } from '../../base/lib/call-queue.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import type { CoRunnerTracker } from '../../worker/co-runners.ts';
+import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
+import { DirectCall } from './direct-call.ts';
+import type { CallSampler } from './sampling/call-sampler.ts';
+import { Measurement, type ProcessReading } from './sampling/measurement.ts';
+import { ServerCall } from './server-call.ts';
+import type { SiteDomains } from './site-domains.ts';
+import type { SiteProcesses } from './site-processes.ts';
+import type { Budget, MeasuredCall, SamplingTerms, SiteListener } from './types.ts';
+
+export interface CallRunnerDependencies extends Pick<SiteListener, 'onLog' | 'sizeOf'> {
+  readonly domains: SiteDomains;
+  readonly processes: SiteProcesses;
+  readonly coRunners: CoRunnerTracker;
+  readonly sampler: CallSampler;
+  readonly clock: Clock;
+}
+
+export class CallRunner {
+  readonly #deps: CallRunnerDependencies;
+  readonly #samples: CallSample[] = [];
+  /** The calls that the daemon itself has in each process. */
+  readonly #ownCalls = new WeakMap<HandlerProcess, number>();
+  #executing = 0;
+  /** By domain: the site's calls there, which together count as one co-runner. */
+  readonly #present = new Map<number, { calls: number; readonly leave: () => void }>();
+
+  constructor(dependencies: CallRunnerDependencies) {
+    this.#deps = dependencies;
+  }
+
+  get executing(): number {
+    return this.#executing;
+  }
+
+  /** Executes one call. The process is reserved synchronously, before this method returns its promise. */
+  async run(
+    { call, sinceMs }: QueuedCall,
+    process: HandlerProcess,
+    order: Dispatch,
+    budget: Budget,
+  ): Promise<CallResult> {
+    const { domains, processes, onLog, sampler, clock } = this.#deps;
+    const [{ timeLimitMs }, { domain }] = [order, process.order];
+    const vacate = this.occupy(1, domain);
+    const priority = process.resident?.priority;
+    priority?.follow(order);
+    const wasTimeShared = order.maxSlowdown === undefined ? undefined : priority?.watchTimeSharing();
+    let measurement: Measurement | undefined;
+    const context = {
+      pauses: priority,
+      clock,
+      timeLimitMs,
+      queuedAtMs: sinceMs,
+      onLog,
+      onHead: () => measurement?.noteHead(),
+      initOutput: processes.beginCall(process),
+    };
+    const direct = call.stream?.request
+      ? new ServerCall(
+          { stream: call.stream, head: call.stream.request, traceparent: call.traceparent },
+          process,
+          context,
+        )
+      : new DirectCall(call, process, context);
+    this.#countOwn(process, 1);
+    const endLog = processes.serverLogOf(process)?.begin();
+    const { span: begun, leave } = domains.enterCall(domains.at(domain), process);
+    const span = begun instanceof Promise ? await begun : begun;
+    // Cold starts are too rare and too slow to be left to chance.
+    const isFirst = process.session.served === 0 && process.uses.call === 1;
+    const weight = isFirst ? 1 : sampler.draw(order.taskId);
+    const terms = weight === null ? undefined : this.samplingTerms(process, order, budget.concurrency);
+    const startup = terms && startupOf(process, clock.nowMs());
+    if (terms && weight !== null)
+      measurement = new Measurement(
+        { ...terms, weight },
+        { read: () => this.#read(process), sampler, clock },
+      );
+    const result = await direct.start();
+    this.#countOwn(process, -1);
+    const cpuMs = measurement?.stop() ?? 0;
+    const cache: FinishedCache = wasTimeShared?.() ? { ...span.end(), timeShared: true } : span.end();
+    leave();
+    endLog?.(result.type === 'error' ? call.requestId : null);
+    if (terms?.wantsCpuTime && !isFirst && result.type === 'value')
+      this.addSample({ event: call.event, cpuMs, cache });
+    vacate();
+    if (result.type === 'not-started') return result;
+    const timing = measurement?.timing(result.durationMs);
+    return timing ? { ...result, cache, timing: { ...timing, ...startup } } : { ...result, cache };
+  }
+
+  /** Counts `calls` more calls as executing, until the returned function is called. Call that function only once. */
+  occupy(calls: number, domain: number): Cancel {
+    this.#executing += calls;
+    const here = this.#present.get(domain) ?? { calls: 0, leave: this.#deps.coRunners.enter(domain) };
+    this.#present.set(domain, here);
+    here.calls += calls;
+    return () => {
+      this.#executing -= calls;
+      here.calls -= calls;
+      if (here.calls > 0) return;
+      here.leave();
+      this.#present.delete(domain);
+    };
+  }
+
+  addSample({ event, cpuMs, cache }: MeasuredCall): void {
+    if (cpuMs <= 0 || this.#samples.length >= MAX_CALL_SAMPLES) return;
+    const wasAlone = cache.class === 'guaranteed' && cache.sharers === undefined;
+    this.#samples.push({ inputSize: this.#deps.sizeOf(event), cpuMs, cache, wasAlone });
+  }
+
+  takeSamples(): CallSample[] {
+    return this.#samples.splice(0);
+  }
+
+  /** Returns undefined if the process has not been launched. */
+  samplingTerms(
+    { resident }: HandlerProcess,
+    { taskId, slowdowns, guaranteedWays }: Dispatch,
+    concurrency: number,
+  ): SamplingTerms | undefined {
+    if (resident === null) return undefined;
+    const wantsCpuTime = concurrency === 1 && (slowdowns ?? guaranteedWays) !== undefined;
+    const cpus = resident.cpus.length || availableParallelism();
+    return { taskId, pid: resident.pid, cpus, concurrency, wantsCpuTime };
+  }
+
+  #countOwn(process: HandlerProcess, change: 1 | -1): void {
+    this.#ownCalls.set(process, (this.#ownCalls.get(process) ?? 0) + change);
+  }
+
+  #read(process: HandlerProcess): ProcessReading {
+    const otherCalls = Math.max(0, process.uses.call - (this.#ownCalls.get(process) ?? 0));
+    return {
+      callMs: process.activity.callMs,
+      otherCalls,
+      pausedMs: process.resident?.priority?.pausedMs ?? 0,
+      sample: process.resident?.sample() ?? null,
+    };
+  }
+}
+
+const startupOf = ({ createdAtMs, startupMs }: HandlerProcess, nowMs: number): Pick<CallTiming, 'startup'> =>
+  startupMs === null
+    ? {}
+    : { startup: { tookMs: startupMs, endedAgoMs: Math.max(0, nowMs - createdAtMs - startupMs) } };

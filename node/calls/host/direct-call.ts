@@ -1,0 +1,194 @@
+/** One direct invocation on one process, with its time limit, log and result. */
+import type { OutputStream } from '../../../protocols/schema/attempt.ts';
+import {
+  type Call,
+  type CallResult,
+  LOG_TAIL_BYTES,
+  notStarted,
+  STREAMED_VALUE,
+} from '../../../protocols/schema/invocation.ts';
+import { afterUnpaused, type PausedTime } from '../../base/lib/paused-time.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import {
+  type HandlerResponse,
+  headerField,
+  qualifierVariables,
+  STREAM_VARIABLES,
+  type StreamFrameKind,
+} from '../../code/runtimes/protocol.ts';
+import {
+  type Fault,
+  faultOf,
+  INSTANCE_STOPPED,
+  invalidFunction,
+  logFlood,
+  timedOut,
+} from '../../worker/handlers/faults.ts';
+import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
+import type { Exchange } from '../../worker/handlers/session.ts';
+import { CallLog, MAX_LOG_BYTES } from './call-log.ts';
+import { HandlerStream } from './handler-stream.ts';
+import type { LogChunk } from './types.ts';
+
+export interface CallContext {
+  readonly timeLimitMs: number;
+  /** The pauses of the process, which do not count against the time limit. */
+  readonly pauses?: Pick<PausedTime, 'pausedMs'> | undefined;
+  readonly queuedAtMs: number;
+  /** The output that the process wrote while loading the handler, if this is the first call of the process. */
+  readonly initOutput: Uint8Array;
+  readonly onLog: (chunk: LogChunk) => void;
+  /** Called just before a streamed response begins. */
+  readonly onHead?: (() => void) | undefined;
+  readonly clock: Clock;
+}
+
+/** The parts of a handler process that a call needs. A gateway implements them for a process that it has borrowed. */
+export interface CallProcess
+  extends Pick<
+    HandlerProcess,
+    'session' | 'resident' | 'startupMs' | 'usedAtMs' | 'fault' | 'end' | 'retire'
+  > {
+  readonly uses: { readonly call: number };
+  acquire(use: 'call'): void;
+  release(use: 'call'): void;
+}
+
+/**
+ * Returns why a process ended without loading its handler. Returns null if the handler did load, or if the function is
+ * not the cause.
+ */
+export function initFaultOf({ startupMs, launchFailure, fault, end }: HandlerProcess): Fault | null {
+  if (launchFailure?.code === 'BAD_COMMAND') return invalidFunction(launchFailure.message);
+  if (startupMs !== null || end === null || fault === INSTANCE_STOPPED) return null;
+  const cause = fault ?? faultOf(end);
+  return end.killed && cause.failure === 'crash' ? null : { failure: 'init', error: cause.error };
+}
+
+/**
+ * Whether the call is a cold start. Check this before the call reserves the process. Until a process is first used,
+ * `usedAtMs` is the time when it became ready.
+ */
+export const isColdStart = (
+  {
+    session,
+    uses,
+    usedAtMs,
+  }: Pick<CallProcess, 'uses' | 'usedAtMs'> & { readonly session: { readonly served: number } },
+  { queuedAtMs }: CallContext,
+): boolean => session.served === 0 && uses.call === 0 && usedAtMs >= queuedAtMs;
+
+export class DirectCall implements Exchange {
+  readonly id: string;
+  readonly event: Uint8Array;
+  readonly traceparent: string | undefined;
+  readonly variables: Exchange['variables'];
+  readonly #requestId: string;
+  readonly #process: CallProcess;
+  readonly #context: CallContext;
+  readonly #result = Promise.withResolvers<CallResult>();
+  readonly #client: Call['stream'];
+  #stream: HandlerStream | undefined;
+  #log: CallLog | null = null;
+  #tail: Uint8Array | null;
+  #sentAtMs: number | null = null;
+  readonly #isCold: boolean;
+  #endPriority: Cancel | undefined;
+  #cancelLimit: Cancel | null = null;
+
+  /** Reserves the process. The caller must call `start`. */
+  constructor(call: Call, process: CallProcess, context: CallContext) {
+    this.id = headerField(call.requestId);
+    this.event = call.event;
+    this.traceparent = call.traceparent;
+    const variables = qualifierVariables(call.qualifier);
+    this.variables = call.stream ? { ...variables, ...STREAM_VARIABLES } : variables;
+    this.#client = call.stream;
+    this.#requestId = call.requestId;
+    this.#tail = call.wantsLogTail ? context.initOutput : null;
+    this.#process = process;
+    this.#context = context;
+    this.#isCold = isColdStart(process, context);
+    process.acquire('call');
+  }
+
+  start(): Promise<CallResult> {
+    const { session, resident } = this.#process;
+    this.#endPriority = resident?.priority?.begin('call');
+    if (session.has(this.id)) this.#finish(notStarted(`request ${this.id} is already in progress`));
+    else session.submit(this);
+    return this.#result.promise;
+  }
+
+  onSend(): number {
+    const { clock, pauses, timeLimitMs } = this.#context;
+    this.#sentAtMs = clock.monotonicMs();
+    this.#cancelLimit = afterUnpaused(clock, pauses, timeLimitMs, () => this.#abandon(timedOut(timeLimitMs)));
+    return clock.nowMs() + timeLimitMs;
+  }
+
+  onOutput(stream: OutputStream, bytes: Buffer, isOwn: boolean): void {
+    if (!isOwn) return;
+    if (this.#tail !== null)
+      this.#tail = Buffer.concat([this.#tail, bytes.subarray(-LOG_TAIL_BYTES)]).subarray(-LOG_TAIL_BYTES);
+    this.#log ??= new CallLog(this.#requestId, this.#context);
+    if (!this.#log.write(stream, bytes)) this.#abandon(logFlood(MAX_LOG_BYTES));
+  }
+
+  onStream(kind: StreamFrameKind, body: Buffer): boolean {
+    if (this.#client === undefined) return false;
+    if (this.#stream === undefined) this.#context.onHead?.();
+    this.#stream ??= new HandlerStream(this.#client, {
+      signal: (signal) => this.#process.session.signal(this, signal),
+      onOverdue: () => this.#abandon(INSTANCE_STOPPED),
+      clock: this.#context.clock,
+    });
+    return this.#stream.receive(kind, body);
+  }
+
+  onResponse(response: HandlerResponse): void {
+    if ('value' in response) this.#finish({ type: 'value', value: response.value, ...this.#measurements() });
+    else this.#fail({ failure: 'exception', error: response.exception });
+  }
+
+  onLost(progress: 'queued' | 'unread' | 'read'): void {
+    const { fault, end } = this.#process;
+    if (progress === 'read') this.#fail(fault ?? faultOf(end));
+    else this.#finish(notStarted("the handler's process ended before it read the call; see its logs"));
+  }
+
+  /**
+   * Gives up on this call. A single call cannot be interrupted, so the process is killed as soon as its other calls
+   * have ended.
+   */
+  #abandon(fault: Fault): void {
+    this.#process.session.abandon(this);
+    this.#process.retire();
+    this.#fail(fault);
+  }
+
+  #fail(fault: Fault): void {
+    // A client ends an event stream by disconnecting, so a handler failure after the disconnect is not an error.
+    if (this.#stream?.isCancelled)
+      this.#finish({ type: 'value', value: STREAMED_VALUE, ...this.#measurements() });
+    else this.#finish({ type: 'error', ...fault, ...this.#measurements() });
+  }
+
+  #finish(result: CallResult): void {
+    this.#cancelLimit?.();
+    this.#log?.endLines();
+    this.#stream?.close();
+    this.#endPriority?.();
+    this.#process.release('call');
+    this.#result.resolve(result);
+  }
+
+  #measurements(): { durationMs: number; coldStartMs?: number; logTail?: Uint8Array } {
+    const { startupMs } = this.#process;
+    return {
+      durationMs: this.#sentAtMs === null ? 0 : this.#context.clock.monotonicMs() - this.#sentAtMs,
+      ...(this.#isCold && startupMs !== null && { coldStartMs: startupMs }),
+      ...(this.#tail !== null && { logTail: this.#tail }),
+    };
+  }
+}

@@ -1,0 +1,280 @@
+/**
+ * A site is one function version on the LLC domains of one node. It keeps its processes in line with the master's
+ * dispatch and its budget. `site-queue.ts` passes calls to them.
+ */
+import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import { lastIdleTimeoutMs } from '../../../protocols/schema/function.ts';
+import type { CallSample } from '../../../protocols/schema/instance.ts';
+import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
+import type { PreloadStatus } from '../../../protocols/schema/preload.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+import type { Topology } from '../../llc/types.ts';
+import type { CoRunnerTracker } from '../../worker/co-runners.ts';
+import { INSTANCE_STOPPED } from '../../worker/handlers/faults.ts';
+import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
+import { isInterchangeable, type ProcessPool, scalingOf } from '../../worker/handlers/process-pool.ts';
+import { CallRunner } from './call-runner.ts';
+import type { CallSampler } from './sampling/call-sampler.ts';
+import { type SiteDomain, SiteDomains, type SiteDomainsDependencies } from './site-domains.ts';
+import { SiteLoans } from './site-loans.ts';
+import { LOADING, preloadStep } from './site-preload.ts';
+import { SiteProcesses, type StartFailure } from './site-processes.ts';
+import { type Running, SiteQueue, type SiteState } from './site-queue.ts';
+import { SiteScaler } from './site-scaler.ts';
+import {
+  type Borrower,
+  type Budget,
+  type Excess,
+  type Loan,
+  NO_BUDGET,
+  type ProcessView,
+  type Site,
+  type SiteListener,
+} from './types.ts';
+
+/**
+ * The minimum idle timeout, so that a process survives the gaps between consecutive calls even if the function sets 0.
+ */
+const MIN_IDLE_MS = 1000;
+/** A process counts as in use for this long after a call. */
+const IN_USE_MS = 10_000;
+
+/** Stands for a domain that this node does not have. */
+const NO_DOMAIN = { cpus: [], ways: 0, wayBytes: 0 };
+
+export interface SiteDependencies extends SiteDomainsDependencies {
+  readonly pool: ProcessPool;
+  readonly topology: Pick<Topology, 'domains'>;
+  readonly coRunners: CoRunnerTracker;
+  readonly sampler: CallSampler;
+  readonly clock: Clock;
+}
+
+export class FunctionSite implements Site {
+  readonly #listener: SiteListener;
+  readonly #deps: SiteDependencies & { readonly onClosed: () => void };
+  readonly #domainIds: readonly number[] | undefined;
+  readonly #state: SiteState = { running: null, budget: NO_BUDGET };
+  readonly #queue: SiteQueue;
+  #needsPreload = false;
+  #isShrinking = false;
+  #closed: Promise<void> | null = null;
+
+  /** @param domainIds the domains that the site may use; by default, that of its first dispatch */
+  constructor(
+    listener: SiteListener,
+    domainIds: readonly number[] | undefined,
+    dependencies: SiteDependencies & { readonly onClosed: () => void },
+  ) {
+    this.#listener = listener;
+    this.#domainIds = domainIds;
+    this.#deps = dependencies;
+    this.#queue = new SiteQueue(this.#state, {
+      clock: dependencies.clock,
+      onUnfit: (problem) => listener.onUnfit(problem),
+      onCallEnd: () => this.#noteShrunk(),
+    });
+  }
+
+  get order(): Dispatch | null {
+    return this.#state.running?.order ?? null;
+  }
+
+  hasDomain(id: number): boolean {
+    return this.#state.running?.domains.all.some((each) => each.id === id) === true;
+  }
+
+  get calls(): number {
+    return this.#queue.executing + this.#queue.length;
+  }
+
+  get capacity(): number {
+    const { busy, concurrency } = this.#state.budget;
+    const useful = Math.min(busy, this.#state.running?.scaler.useful ?? 1) * concurrency;
+    // Slots that are lent to a gateway reduce the capacity, but never below one process, because the site can take
+    // them back.
+    return Math.min(useful, Math.max(concurrency, useful - (this.#state.running?.loans.slots ?? 0)));
+  }
+
+  get processesInUse(): number {
+    const sinceMs = this.#deps.clock.monotonicMs() - IN_USE_MS;
+    return (this.#state.running?.processes.all ?? []).filter(
+      ({ uses, session, usedAtMs }) => uses.call > 0 || (session.served > 0 && usedAtMs >= sinceMs),
+    ).length;
+  }
+
+  get excess(): Excess {
+    const { processes, busy, concurrency } = this.#state.budget;
+    return {
+      processes: (this.#state.running?.processes.all.length ?? 0) - processes,
+      busy: Math.ceil(this.#queue.executing / concurrency) - busy,
+    };
+  }
+
+  setOrder(order: Dispatch): void {
+    if (this.#closed !== null) return;
+    const running = this.#state.running;
+    if (running === null) this.#state.running = this.#open(order);
+    else {
+      const isOutdated = !isInterchangeable(running.order, order);
+      if (isOutdated) running.processes.shrinkTo(0);
+      this.#needsPreload ||= isOutdated;
+      const hasNewTerms =
+        order.timeLimitMs !== running.order.timeLimitMs ||
+        order.guaranteedWays !== running.order.guaranteedWays ||
+        (order.slowdowns === undefined) !== (running.order.slowdowns === undefined);
+      if (hasNewTerms) running.loans.recallAll();
+      running.order = order;
+      for (const { resident } of running.processes.all) resident?.priority?.follow(order);
+      running.domains.update(order);
+    }
+    this.review();
+  }
+
+  setBudget(budget: Budget): void {
+    if (this.#closed !== null) return;
+    const before = this.#state.budget;
+    this.#state.budget = budget;
+    if (this.#state.running !== null) this.#state.running.domains.mostWays = budget.mostWays;
+    this.#needsPreload ||= budget.loaded > before.loaded;
+    if (budget.processes < before.processes) this.#state.running?.processes.shrinkTo(budget.processes);
+    const { processes, busy } = this.excess;
+    this.#isShrinking = processes > 0 || busy > 0;
+    const hasNewTerms = budget.concurrency !== before.concurrency || budget.mostWays !== before.mostWays;
+    if (busy > 0 || hasNewTerms) this.recallLoans();
+    this.#queue.pump();
+    this.#loadMinimum();
+  }
+
+  call(call: Call): Promise<CallResult> {
+    return this.#queue.call(call);
+  }
+
+  async lend(borrower: Borrower): Promise<Loan | null> {
+    const loan = this.#state.running?.loans.request(borrower) ?? null;
+    this.#queue.pump();
+    return loan;
+  }
+
+  recallLoans(): void {
+    this.#state.running?.loans.recallAll();
+  }
+
+  preload(count: number, sinceMs: number): PreloadStatus {
+    const { processes, loaded } = this.#state.budget;
+    if (this.#state.running === null || processes === 0) return LOADING;
+    const status = preloadStep(this.#state.running, Math.min(processes, Math.max(1, count, loaded)), sinceMs);
+    if (!('problem' in status)) return status;
+    this.#listener.onUnfit(status.problem);
+    return LOADING;
+  }
+
+  processes(): readonly ProcessView[] {
+    const running = this.#state.running;
+    return (running?.processes.all ?? []).flatMap((process) => {
+      const { createdAtMs, takesWork, state, uses } = process;
+      if (running === null || (!takesWork && uses.call === 0)) return [];
+      const shown = !takesWork ? 'draining' : state === 'loading' || uses.call > 0 ? 'active' : 'idle';
+      const { id: domain, member } = running.domains.at(process.order.domain);
+      const [id, sample] = [idOf(process), () => process.resident?.sample() ?? null];
+      return { id, domain, state: shown, cache: member.cache, calls: uses.call, createdAtMs, sample };
+    });
+  }
+
+  stopProcess(id: string): boolean {
+    const process = this.#state.running?.processes.all.find((each) => idOf(each) === id);
+    process?.stop(INSTANCE_STOPPED);
+    this.#needsPreload ||= process !== undefined;
+    return process !== undefined;
+  }
+
+  /** Returns how many processes the site could keep busy, by the latest measurements and regardless of its budget. */
+  usefulProcesses(): number {
+    this.#state.running?.scaler.review(this.#state.running.order);
+    return this.#state.running?.scaler.useful ?? 1;
+  }
+
+  takeSamples(): CallSample[] {
+    return this.#state.running?.runner.takeSamples() ?? [];
+  }
+
+  /** Expires idle processes and reviews the scaling. Call this about once a second. */
+  review(): void {
+    if (this.#state.running === null || this.#closed !== null) return;
+    const { order, processes, scaler } = this.#state.running;
+    const [scaling, { loaded }] = [scalingOf(order), this.#state.budget];
+    const sinceMs = (idleMs: number): number =>
+      this.#deps.clock.monotonicMs() - Math.max(MIN_IDLE_MS, idleMs);
+    // The last process may stay longer. It ends with the site's budget if its version is not current.
+    processes.expire(sinceMs(scaling.idleTimeoutMs), Math.max(1, loaded));
+    processes.expire(sinceMs(lastIdleTimeoutMs(scaling)), loaded);
+    // If a durable run took one of the processes that the site must keep loaded, take that process back once it is
+    // idle. Otherwise the process would expire in the pool.
+    if (processes.all.length < this.#state.budget.loaded) scaler.adopt(1);
+    scaler.review(order);
+    this.#queue.pump();
+    this.#loadMinimum();
+  }
+
+  close(): Promise<void> {
+    this.#closed ??= this.#close();
+    return this.#closed;
+  }
+
+  async #close(): Promise<void> {
+    this.#state.budget = NO_BUDGET;
+    this.#queue.cancelScaling();
+    this.#queue.pump();
+    const all = this.#state.running?.processes.all ?? [];
+    for (const process of all) process.stop(INSTANCE_STOPPED);
+    await Promise.all(all.map(({ gone }) => gone));
+    await this.#state.running?.domains.close();
+    this.#deps.onClosed();
+  }
+
+  #open(order: Dispatch): Running {
+    const { pool, topology, coRunners, sampler, clock } = this.#deps;
+    const { onLog, sizeOf } = this.#listener;
+    const ids = this.#domainIds ?? [order.domain];
+    const listed = ids.map((id) => topology.domains.find((each) => each.id === id) ?? { ...NO_DOMAIN, id });
+    const domains = new SiteDomains(order, listed, this.#deps);
+    domains.mostWays = this.#state.budget.mostWays;
+    const onChange = this.#onChange.bind(this);
+    // The call that showed the need goes first.
+    const onSpread = (domain: SiteDomain): void =>
+      queueMicrotask(() => scaler.spread(domain, this.#state.budget));
+    const countQueued = (): number => this.#queue.length;
+    const processes = new SiteProcesses({ pool, domains, clock, onLog, onChange, onSpread, countQueued });
+    const scaler = new SiteScaler({ pool, processes, domains, clock });
+    const runner = new CallRunner({ domains, processes, coRunners, sampler, onLog, sizeOf, clock });
+    const onReturn = (): void => {
+      this.#queue.pump();
+      this.#noteShrunk();
+    };
+    const loans = new SiteLoans({ domains, processes, runner, onLog, onReturn, clock });
+    return { order, domains, processes, scaler, runner, loans };
+  }
+
+  #onChange(event: 'ready' | 'lost' | 'crashed' | StartFailure): void {
+    if (this.#state.running === null || this.#closed !== null) return;
+    const { processes } = this.#state.running;
+    if (event === 'ready') this.#queue.noteReady();
+    else if (event === 'crashed') this.#needsPreload ||= processes.restarts.isEager;
+    else if (typeof event === 'object' && !processes.all.some(({ takesWork }) => takesWork))
+      this.#queue.failStart(event);
+    this.#queue.pump();
+    this.#loadMinimum();
+    this.#noteShrunk();
+  }
+
+  #loadMinimum(): void {
+    if (this.#needsPreload && this.#state.running !== null)
+      this.#needsPreload = !this.#state.running.scaler.preload(this.#state.budget.loaded);
+  }
+
+  #noteShrunk(): void {
+    if (this.#isShrinking && this.#closed === null) this.#listener.onShrunk();
+  }
+}
+
+const idOf = ({ order }: HandlerProcess): string => order.runId.replace(/^resident/, '');

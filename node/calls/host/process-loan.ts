@@ -1,0 +1,169 @@
+/**
+ * One loan to a gateway: the pipes of a process with all its slots, or one slot of a web server. The loan is counted
+ * like that many calls in progress, so budgets, cache classes and freezing treat it as they treat the daemon's calls.
+ */
+import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import type { FinishedCache } from '../../../protocols/schema/invocation.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
+import type { Frame } from '../../code/runtimes/protocol.ts';
+import { isSameCache } from '../../llc/classes/member.ts';
+import type { ClassMember } from '../../llc/classes/types.ts';
+import type { Fault } from '../../worker/handlers/faults.ts';
+import type { HandlerProcess, ProcessBorrower } from '../../worker/handlers/handler-process.ts';
+import type { CallRunner } from './call-runner.ts';
+import type { ServerLog } from './server-log.ts';
+import type { SiteDomains } from './site-domains.ts';
+import type { SiteProcesses } from './site-processes.ts';
+import type { Borrower, Loan, LoanAccess, LoanTerms, LoanUse, LogChunk } from './types.ts';
+
+/** Each message wakes the gateway, so only one in this many reports is answered with the use of the process. */
+const REPORTS_PER_USE = 8;
+
+export interface LoanDependencies {
+  readonly domains: Pick<SiteDomains, 'at' | 'enter' | 'sleepsOnWays'>;
+  readonly processes: Pick<SiteProcesses, 'beginCall' | 'serverLogOf'>;
+  readonly runner: Pick<CallRunner, 'occupy' | 'samplingTerms' | 'addSample'>;
+  readonly onLog: (chunk: LogChunk) => void;
+  /** Called when a borrower has given slots back. */
+  readonly onReturn: () => void;
+}
+
+interface LoanOptions {
+  readonly process: HandlerProcess;
+  readonly access: LoanAccess;
+  readonly borrower: Borrower;
+  readonly order: Dispatch;
+  readonly concurrency: number;
+}
+
+export interface LoanEvents {
+  /** Called when the loan has been recalled or has ended. */
+  onClosing(loan: ProcessLoan): void;
+  onReport(): void;
+}
+
+export class ProcessLoan implements Loan, ProcessBorrower {
+  /** Resolves when the function's cache class is ready for the borrower's calls. */
+  readonly ready: Promise<void>;
+  slots: number;
+  readonly #options: LoanOptions;
+  readonly #deps: LoanDependencies & LoanEvents;
+  readonly #member: ClassMember;
+  readonly #serverLog: ServerLog | null;
+  readonly #cleanups: Cancel[] = [];
+  /** The cache allocation that the borrower knows. Null until the loan is ready. */
+  #cache: FinishedCache | null = null;
+  #vacate: Cancel;
+  /** The number of calls as which the process counts this loan. */
+  #uses = 1;
+  #reports = 0;
+  #isRecalled = false;
+
+  constructor(options: LoanOptions, dependencies: LoanDependencies & LoanEvents) {
+    const { process, access, concurrency, order, borrower } = options;
+    const { domains, processes, runner } = dependencies;
+    this.#options = options;
+    this.#deps = dependencies;
+    this.slots = 'pipes' in access ? concurrency : 1;
+    processes.beginCall(process);
+    process.acquire('call');
+    const domain = domains.at(process.order.domain);
+    this.#member = domain.member;
+    this.#vacate = runner.occupy(this.slots, domain.id);
+    this.#serverLog = processes.serverLogOf(process);
+    const endLog = this.#serverLog?.begin();
+    const priority = process.resident?.priority;
+    priority?.follow(order);
+    const endPriority = priority?.begin('call');
+    const unwatch = priority?.watchPauses((isPaused) => borrower.onPause(isPaused));
+    const { span, leave } = domains.enter(domain, process);
+    this.#cleanups.push(process.addBorrower(this), leave, () => {
+      endLog?.(null);
+      unwatch?.();
+      endPriority?.();
+    });
+    this.ready = Promise.resolve(span).then((begun) => {
+      this.#cache = this.#member.current;
+      borrower.onUse(process.uses.call);
+      this.#cleanups.unshift(
+        this.#member.watch(() => this.reviewCache()),
+        () => void begun.end(),
+      );
+    });
+  }
+
+  get terms(): LoanTerms {
+    const { process, access, order, concurrency } = this.#options;
+    const cache = this.#cache ?? this.#member.current;
+    const sampling = this.#deps.runner.samplingTerms(process, order, concurrency);
+    return { ...access, slots: this.slots, timeLimitMs: order.timeLimitMs, cache, sampling };
+  }
+
+  get isStopped(): boolean {
+    return this.#options.process.isStopped();
+  }
+
+  onRecall(): void {
+    if (this.#isRecalled) return;
+    this.#isRecalled = true;
+    this.#deps.onClosing(this);
+    this.#options.borrower.onRecall();
+  }
+
+  readonly onEnd: ProcessBorrower['onEnd'] = (end) => this.#options.borrower.onEnd(end);
+
+  /** Tells the borrower if the cache allocation of its calls has changed. */
+  reviewCache(): void {
+    const { current } = this.#member;
+    if (this.#cache === null || isSameCache(current, this.#cache)) return;
+    this.#cache = current;
+    this.#options.borrower.onCache(current);
+  }
+
+  report({ logs, failures, sample, ...activity }: LoanUse): void {
+    const { process, borrower } = this.#options;
+    const { processes, runner, onLog, onReport } = this.#deps;
+    process.addActivity(activity);
+    for (const chunk of logs) onLog(chunk);
+    for (const failure of failures) this.#serverLog?.link(failure);
+    if (sample !== null) runner.addSample(sample);
+    onReport();
+    if (process.resident?.priority?.pausesNeighbours) this.onRecall();
+    if (++this.#reports % REPORTS_PER_USE === 0) borrower.onUse(process.uses.call);
+    if (activity.calls > 0) processes.beginCall(process);
+  }
+
+  handOver(callIds: readonly string[], onFrame: (frame: Frame) => void): void {
+    this.onRecall();
+    this.#options.process.takePipesBack({ callIds, onFrame });
+  }
+
+  send(frame: Buffer): void {
+    this.#options.process.session.write(frame);
+  }
+
+  shrink(slots: number, state: 'usable' | 'unusable'): void {
+    const { process } = this.#options;
+    const vacate = this.#vacate;
+    this.#vacate = slots === 0 ? () => undefined : this.#deps.runner.occupy(slots, process.order.domain);
+    this.slots = slots;
+    vacate();
+    if (state === 'unusable') process.retire();
+    for (; this.#uses < slots; this.#uses++) process.acquire('call');
+    for (; this.#uses > slots; this.#uses--) process.release('call');
+    this.#deps.onReturn();
+  }
+
+  kill(fault: Fault): void {
+    this.#options.process.kill(fault);
+  }
+
+  close(state: 'usable' | 'unusable'): void {
+    const { process, access } = this.#options;
+    this.#deps.onClosing(this);
+    for (const cleanup of this.#cleanups) cleanup();
+    if (state === 'unusable') process.retire();
+    if ('pipes' in access) process.takePipesBack(null);
+    this.shrink(0, state);
+  }
+}

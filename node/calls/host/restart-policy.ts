@@ -1,0 +1,41 @@
+/** Decides when a function may start its next process after a crash or a load failure. */
+import { backOff } from '../../base/lib/back-off.ts';
+import type { Fault } from '../../worker/handlers/faults.ts';
+
+/**
+ * This many consecutive crashed processes are replaced without backoff, so that one bad event does not delay the next
+ * call.
+ */
+const FREE_RESTARTS = 2;
+/** The backoff after a crash. Calls wait until it has passed. */
+const AFTER_CRASH = { firstMs: 50, longestMs: 1000 };
+/** The backoff after the handler failed to load. Calls fail immediately until it has passed. */
+const AFTER_INIT_FAILURE = { firstMs: 100, longestMs: 10_000 };
+
+export class RestartPolicy {
+  /** Why the last process could not load the handler. */
+  initFault: Fault | null = null;
+  #failures = 0;
+  #notBeforeMs = Number.NEGATIVE_INFINITY;
+
+  /** Whether to replace a process before a call needs one. */
+  get isEager(): boolean {
+    return this.initFault === null && this.#failures <= FREE_RESTARTS;
+  }
+
+  delayMs(nowMs: number): number {
+    return Math.max(0, this.#notBeforeMs - nowMs);
+  }
+
+  recordLoad(): void {
+    this.initFault = null;
+  }
+
+  recordEnd(hasServed: boolean, initFault: Fault | null, nowMs: number): void {
+    this.#failures = hasServed ? 1 : this.#failures + 1;
+    this.initFault = initFault;
+    this.#notBeforeMs = nowMs;
+    if (initFault !== null) this.#notBeforeMs += backOff(AFTER_INIT_FAILURE, this.#failures - 1);
+    else if (!this.isEager) this.#notBeforeMs += backOff(AFTER_CRASH, this.#failures - FREE_RESTARTS - 1);
+  }
+}

@@ -1,0 +1,288 @@
+/** The LLC domains on which one site may run its processes: their cache classes, and the choice among them. */
+import { UNKNOWN_PRESSURE } from '../../../predictor/interference.ts';
+import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import { extraWaysFor } from '../../llc/classes/claim.ts';
+import { SLEEP_POLL_MS, SleepingCalls } from '../../llc/classes/sleeping-calls.ts';
+import type {
+  CallSpan,
+  ClassMember,
+  ClassRequest,
+  GuaranteeRoom,
+  Occupant,
+} from '../../llc/classes/types.ts';
+import type { Partitions } from '../../llc/partitions/types.ts';
+import type { LlcDomain } from '../../llc/types.ts';
+import type { Estimate } from '../../worker/handlers/use-meter.ts';
+import { type CallProfile, cheapest, type DomainOption, Spreader } from './domain-choice.ts';
+import { type DomainLoad, type DomainLoads, pressureOf } from './domain-loads.ts';
+
+export interface SiteDomainsDependencies {
+  readonly partitions: Pick<Partitions, 'joinClass' | 'sharedWays'>;
+  readonly loads: DomainLoads;
+  readonly clock: Pick<Clock, 'monotonicMs' | 'every'>;
+}
+
+/** A call on a domain. The caller ends the span, and then calls `leave` once. */
+export interface Stay {
+  readonly span: CallSpan | Promise<CallSpan>;
+  readonly leave: Cancel;
+}
+
+/** The part of a handler process that shows whether its call sleeps. */
+export interface CallingProcess {
+  readonly resident: {
+    readonly priority?: { isComputing(): boolean } | null | undefined;
+    sample(): { readonly cpuMs: number } | null;
+  } | null;
+}
+
+/** A call with a slowdown limit that nothing enforces weighs as much as this many best-effort calls. */
+const UNENFORCED_LIMIT_WEIGHT = 30;
+
+type Measured = Pick<Estimate, 'cpuShare' | 'callMs' | 'startMs'>;
+
+/** One function on one domain. It joins its cache class there on first use. */
+export class SiteDomain implements DomainOption {
+  readonly id: number;
+  readonly cpuList: readonly number[];
+  readonly cpus: number;
+  readonly ways: number;
+  readonly load: DomainLoad;
+  readonly #partitions: SiteDomainsDependencies['partitions'];
+  #order: Dispatch;
+  #member: ClassMember | null = null;
+
+  constructor(
+    order: Dispatch,
+    { id, cpus, ways }: LlcDomain,
+    { partitions, loads }: SiteDomainsDependencies,
+  ) {
+    this.id = id;
+    this.cpuList = cpus;
+    this.cpus = Math.max(1, cpus.length);
+    this.ways = ways;
+    this.load = loads.of(id);
+    this.#partitions = partitions;
+    this.#order = order;
+  }
+
+  /** The dispatch from which processes start on this domain. */
+  get order(): Dispatch {
+    return { ...this.#order, domain: this.id };
+  }
+
+  get member(): ClassMember {
+    this.#member ??= this.#partitions.joinClass(classRequest(this.order));
+    return this.#member;
+  }
+
+  get sharedWays(): number {
+    return this.#partitions.sharedWays(this.id) ?? this.ways;
+  }
+
+  get room(): GuaranteeRoom | null {
+    return this.#order.guaranteedWays === undefined ? null : this.member.room;
+  }
+
+  update(order: Dispatch): void {
+    this.#order = order;
+    void this.#member?.update(classRequest(this.order));
+  }
+
+  async close(): Promise<void> {
+    await this.#member?.close();
+  }
+}
+
+export class SiteDomains {
+  readonly all: readonly SiteDomain[];
+  /** The number of CPUs in all domains. */
+  readonly cpus: number;
+  readonly #deps: SiteDomainsDependencies;
+  /** The domain of the latest call. */
+  latest: SiteDomain;
+  /** The most exclusive ways that the site's calls may have at once, on all domains together. */
+  mostWays = Number.POSITIVE_INFINITY;
+  readonly #occupants = new Map<object, Occupant & { calls: number }>();
+  readonly #spreader = new Spreader();
+  readonly #sleeping: SleepingCalls;
+  /** The site's own part of the domains' loads. */
+  readonly #own = { stays: 0, cpus: 0 };
+  #order: Dispatch;
+  #measured: Measured = { cpuShare: null, callMs: 0, startMs: 0 };
+  #profile: CallProfile;
+
+  /** @param domains at least one. Ties go to the domain of `order`, and then to the following ones. */
+  constructor(order: Dispatch, domains: readonly LlcDomain[], dependencies: SiteDomainsDependencies) {
+    const home = Math.max(
+      0,
+      domains.findIndex(({ id }) => id === order.domain),
+    );
+    this.all = [...domains.slice(home), ...domains.slice(0, home)].map(
+      (each) => new SiteDomain(order, each, dependencies),
+    );
+    this.cpus = domains.reduce((sum, { cpus }) => sum + cpus.length, 0);
+    this.latest = this.all[0] as SiteDomain;
+    this.#deps = dependencies;
+    this.#sleeping = new SleepingCalls(dependencies.clock);
+    this.#order = order;
+    this.#profile = this.#profileOf(this.#measured);
+  }
+
+  at(id: number): SiteDomain {
+    return this.all.find((each) => each.id === id) ?? (this.all[0] as SiteDomain);
+  }
+
+  update(order: Dispatch): void {
+    this.#order = order;
+    for (const each of this.all) each.update(order);
+    this.measured(this.#measured);
+  }
+
+  measured(estimate: Measured): void {
+    this.#measured = estimate;
+    this.#profile = this.#profileOf(estimate);
+  }
+
+  /**
+   * The CPUs that the site may fill with processes: those that others leave free, but at least its fair share. While the
+   * CPUs are full, another process serves no more calls, and loading it takes CPU time from those that wait.
+   */
+  get cpusLeft(): number {
+    const othersCpus = this.all.reduce((sum, { load }) => sum + load.cpus, -this.#own.cpus);
+    return Math.max(this.cpus - Math.max(0, othersCpus), this.cpus * this.#deps.loads.shareOf(this));
+  }
+
+  /** The best domain for a new process. */
+  forStart(): SiteDomain {
+    this.#deps.loads.refresh();
+    return cheapest(this.all, this.#profile) as SiteDomain;
+  }
+
+  /**
+   * Chooses the domain for a call. `spreadTo` is a domain that would serve later calls so much better that it should
+   * get a process.
+   * @param warm the domains with a process that can take the call; at least one
+   */
+  choose(warm: { has(id: number): boolean }): {
+    readonly domain: SiteDomain;
+    readonly spreadTo: SiteDomain | null;
+  } {
+    const { loads, clock } = this.#deps;
+    loads.refresh();
+    const domain = cheapest(
+      this.all.filter(({ id }) => warm.has(id)),
+      this.#profile,
+    ) as SiteDomain;
+    return { domain, spreadTo: this.#spreader.review(domain, this.all, this.#profile, clock.monotonicMs()) };
+  }
+
+  /**
+   * Counts a call of `process` in the domain's load and in its cache class.
+   * @param isLoading whether the process is loading its handler instead, which takes a whole CPU
+   */
+  enter(domain: SiteDomain, process: object, isLoading = false): Stay {
+    const { guaranteedWays, slowdowns, maxSlowdown } = this.#order;
+    const leave = this.#count(domain, isLoading ? { ...this.#profile, cpus: 1 } : this.#profile);
+    if (!isLoading) this.latest = domain;
+    if (guaranteedWays === undefined) return { span: domain.member.beginCall(), leave };
+    const occupant = this.#occupants.get(process) ?? {
+      mostWays: this.#allowed(guaranteedWays),
+      extraWays: this.#deps.loads.isSaturated(domain.id)
+        ? 0
+        : extraWaysFor(guaranteedWays, slowdowns, maxSlowdown),
+      calls: 0,
+    };
+    this.#occupants.set(process, occupant);
+    occupant.calls += 1;
+    return {
+      span: domain.member.beginCall(occupant),
+      leave: () => {
+        leave();
+        if (--occupant.calls === 0) this.#occupants.delete(process);
+      },
+    };
+  }
+
+  /** Like `enter`, for a single call, which may return its guaranteed ways while it sleeps. */
+  enterCall(domain: SiteDomain, process: CallingProcess): Stay {
+    const stay = this.enter(domain, process);
+    const occupant = this.#occupants.get(process);
+    if (occupant === undefined || domain.room === null) return stay;
+    const watch = (span: CallSpan): CallSpan =>
+      this.#sleeping.watch(span, {
+        member: domain.member,
+        occupant,
+        isComputing: () => process.resident?.priority?.isComputing() ?? true,
+        cpuMs: () => process.resident?.sample()?.cpuMs ?? Number.NaN,
+        squeezesOthers: () => 2 * domain.sharedWays < domain.ways && this.#deps.loads.isShared(domain.id),
+        isSaturated: () => this.#deps.loads.isSaturated(domain.id),
+      });
+    return { ...stay, span: stay.span instanceof Promise ? stay.span.then(watch) : watch(stay.span) };
+  }
+
+  /** Whether calls have guaranteed ways and wait long enough to return them. A lent process could not do that. */
+  get sleepsOnWays(): boolean {
+    const { cpus, callMs } = this.#profile;
+    return (1 - cpus) * callMs >= 2 * SLEEP_POLL_MS && this.latest.room !== null;
+  }
+
+  #count(domain: SiteDomain, weight: CallProfile): Cancel {
+    const [{ loads }, own] = [this.#deps, this.#own];
+    const leave = loads.enter(domain.id, weight, weight.neededWays > 0);
+    own.cpus += weight.cpus;
+    if (own.stays++ === 0) loads.busySites.set(this, this.#order);
+    return () => {
+      leave();
+      own.cpus = --own.stays === 0 ? 0 : own.cpus - weight.cpus;
+      if (own.stays === 0) loads.busySites.delete(this);
+    };
+  }
+
+  /** The ways that the tenant's limit leaves for one more busy process. */
+  #allowed(need: number): number {
+    if (!Number.isFinite(this.mostWays)) return this.mostWays;
+    const left = this.#occupants
+      .values()
+      .reduce((sum, { mostWays }) => sum - Math.min(need, mostWays), this.mostWays);
+    return Math.max(0, Math.min(need, left));
+  }
+
+  async close(): Promise<void> {
+    this.#sleeping.stop();
+    await Promise.all(this.all.map((each) => each.close()));
+  }
+
+  /** A function that has not been measured is assumed to only compute. */
+  #profileOf({ cpuShare, callMs, startMs }: Measured): CallProfile {
+    const { slowdowns, yields, bandwidthBytesPerSecond: traffic, guaranteedWays = 0 } = this.#order;
+    const { maxSlowdown, sensitivity = 1, pressure } = this.#order;
+    const slowdown = Math.max(1, slowdowns?.[0] ?? 1);
+    const stalled = ((yields?.waiting ?? 0) + slowdown - 1) / slowdown;
+    const predicted = slowdowns === undefined ? UNKNOWN_PRESSURE : stalled;
+    // A guaranteed class is safe from its neighbours. Without resctrl, a neighbour on the same domain must be paused.
+    const hasTarget = guaranteedWays > 0 || maxSlowdown !== undefined;
+    const weight = !hasTarget ? 1 : this.latest.room === null ? UNENFORCED_LIMIT_WEIGHT : 0;
+    return {
+      ...{ cpus: cpuShare ?? 1, callMs, startMs, neededWays: guaranteedWays },
+      sensitivity: weight * (Math.max(slowdown, sensitivity) - 1),
+      pressure: Math.min(1, pressure ?? (traffic === undefined ? predicted : pressureOf(traffic))),
+    };
+  }
+}
+
+function classRequest({
+  taskId,
+  domain,
+  slowdowns,
+  yields,
+  ways,
+  tenant,
+  guaranteedWays,
+}: Dispatch): ClassRequest {
+  const curve = slowdowns === undefined ? null : { slowdowns, wanted: ways, waiting: 0, ...yields };
+  const guarantee =
+    guaranteedWays === undefined ? null : { tenant: tenant?.name ?? '', ways: guaranteedWays };
+  return { taskId, domain, curve, guarantee };
+}

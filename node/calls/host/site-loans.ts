@@ -1,0 +1,138 @@
+/**
+ * Lends the processes of one site (a function version on one node) to gateways, which then call the processes
+ * without the daemon.
+ *
+ * Calls that queue at the site take precedence: the site recalls loans for them, and lends fewer slots for a while.
+ */
+import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
+import type { CallRunner } from './call-runner.ts';
+import { type LoanDependencies, ProcessLoan } from './process-loan.ts';
+import type { SiteProcesses } from './site-processes.ts';
+import type { Borrower, Budget, Loan, LoanAccess, LoanKind } from './types.ts';
+
+/**
+ * A gateway's request to borrow a process waits this long for an idle process, which is long enough for the scaler to
+ * start one.
+ */
+export const LOAN_WAIT_MS = 100;
+/** After the site recalls a loan, the number of lent slots may not grow for this long. */
+export const CEILING_MS = 250;
+/**
+ * The minimum time between recalls. A loan that is not returned within this time is busy with a long call, so others
+ * are recalled.
+ */
+const RECALL_GAP_MS = 10;
+
+export interface SiteLoansDependencies extends LoanDependencies {
+  readonly processes: LoanDependencies['processes'] & Pick<SiteProcesses, 'choose'>;
+  readonly runner: LoanDependencies['runner'] & Pick<CallRunner, 'executing'>;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+}
+
+interface Request {
+  readonly borrower: Borrower;
+  readonly sinceMs: number;
+  readonly resolve: (loan: Promise<Loan> | null) => void;
+}
+
+function accessTo(process: HandlerProcess, kind: LoanKind): LoanAccess | null {
+  const { server, resident } = process;
+  if (resident?.priority?.pausesNeighbours) return null;
+  if (kind === 'slot') {
+    server?.keepIdle(0);
+    return server && { server: server.address };
+  }
+  const pipes = process.lendPipes();
+  return pipes && { pipes };
+}
+
+export class SiteLoans {
+  readonly #deps: SiteLoansDependencies;
+  readonly #requests: Request[] = [];
+  /** Loans that have not been recalled, oldest first. */
+  readonly #open = new Set<ProcessLoan>();
+  #ceiling = { slots: 0, setAtMs: Number.NEGATIVE_INFINITY };
+
+  constructor(dependencies: SiteLoansDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** The number of lent slots that have not been recalled. */
+  get slots(): number {
+    let slots = 0;
+    for (const loan of this.#open) slots += loan.slots;
+    return slots;
+  }
+
+  /** When the oldest waiting request for a process arrived. */
+  get waitingSinceMs(): number | undefined {
+    return this.#requests[0]?.sinceMs;
+  }
+
+  /** Queues a request for a loan. The caller must then call `grant`, which settles the request. */
+  request(borrower: Borrower): Promise<Loan | null> {
+    const sinceMs = this.#deps.clock.monotonicMs();
+    return new Promise((resolve) => this.#requests.push({ borrower, sinceMs, resolve }));
+  }
+
+  /**
+   * Lends processes for the requests that arrived before `beforeMs`, and refuses the requests that cannot be served.
+   */
+  grant(order: Dispatch, budget: Budget, beforeMs: number): void {
+    const { processes, runner, clock } = this.#deps;
+    for (let first = this.#requests[0]; first !== undefined; first = this.#requests[0]) {
+      const nowMs = clock.monotonicMs();
+      const [{ borrower, sinceMs }, { busy, concurrency }] = [first, budget];
+      const wanted = borrower.kind === 'pipes' ? concurrency : 1;
+      const ceiling =
+        nowMs < this.#ceiling.setAtMs + CEILING_MS ? this.#ceiling.slots : Number.POSITIVE_INFINITY;
+      const isRefused =
+        this.#deps.domains.sleepsOnWays ||
+        this.slots + wanted > Math.min(ceiling, busy * concurrency) ||
+        nowMs - sinceMs >= LOAN_WAIT_MS;
+      const mustWait = runner.executing + wanted > busy * concurrency || sinceMs >= beforeMs;
+      const process = isRefused || mustWait ? null : processes.choose(concurrency - wanted + 1);
+      if (process === null && !isRefused) return;
+      this.#requests.shift();
+      const access = process && accessTo(process, borrower.kind);
+      const loan = process && access && this.#lend({ process, access, borrower, order, concurrency });
+      first.resolve(loan ? loan.ready.then(() => loan) : null);
+    }
+  }
+
+  /**
+   * Recalls the oldest loans for the calls that are queued at the site. A web server's recalled slots may all be taken
+   * by long requests, so the number doubles while the first call waits.
+   */
+  recallFor(queued: number, waitedMs: number): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (this.#open.size === 0 || nowMs < this.#ceiling.setAtMs + RECALL_GAP_MS) return;
+    let missing = queued * 2 ** Math.floor(waitedMs / RECALL_GAP_MS);
+    for (const loan of this.#open) {
+      loan.onRecall();
+      if ('pipes' in loan.terms || --missing === 0) break;
+    }
+    this.#ceiling = { slots: this.slots, setAtMs: nowMs };
+  }
+
+  recallAll(): void {
+    for (const loan of this.#open) loan.onRecall();
+    for (const { resolve } of this.#requests.splice(0)) resolve(null);
+  }
+
+  #lend(options: ConstructorParameters<typeof ProcessLoan>[0]): ProcessLoan {
+    const loan = new ProcessLoan(options, {
+      ...this.#deps,
+      onClosing: (closing) => this.#open.delete(closing),
+      // A cache class announces only changes for the worse, so improvements are found here.
+      onReport: () => {
+        if (this.#deps.domains.sleepsOnWays) this.recallAll();
+        for (const each of this.#open) each.reviewCache();
+      },
+    });
+    this.#open.add(loan);
+    return loan;
+  }
+}

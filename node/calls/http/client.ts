@@ -1,0 +1,45 @@
+/** Who is at the other end of a request, before any credentials are checked. */
+import type { IncomingHttpHeaders } from 'node:http';
+import type { Socket } from 'node:net';
+import type { NodeId } from '../../../protocols/schema/fields.ts';
+import { CLIENT_ADDRESS_HEADER } from './http-headers.ts';
+import type { RestOptions } from './options.ts';
+import { clientAddress, isTrustedProxy, readAddress } from './trusted-proxies.ts';
+
+export interface Client {
+  /**
+   * The address for limits, logs and events. Empty for a client that has gone, and for a request that a member has
+   * forwarded, unless it came through a trusted proxy.
+   */
+  readonly address: string;
+  /** Whether the request came through a trusted proxy, so that `address` need not be the connection's. */
+  readonly isProxied: boolean;
+  readonly isTls: boolean;
+  /** The member that forwarded the request over the mesh, or null if it arrived at one of this node's listeners. */
+  readonly member: NodeId | null;
+  /** The connection, by which a local user is recognized. */
+  readonly socket: Socket;
+}
+
+export function clientOf(
+  socket: Socket,
+  headers: IncomingHttpHeaders,
+  { tls, trustedProxies }: Pick<RestOptions, 'tls' | 'trustedProxies'>,
+  member: NodeId | null,
+): Client {
+  const isTls = tls !== null;
+  if (member !== null) {
+    const reported = readAddress(String(headers[CLIENT_ADDRESS_HEADER] ?? ''));
+    return { address: reported ?? '', isProxied: reported !== null, isTls, member, socket };
+  }
+  const peer = (socket.remoteAddress ?? '').replace(/^::ffff:(?=\d+\.)/, '');
+  const isProxied = isTrustedProxy(peer, trustedProxies);
+  const address = isProxied
+    ? clientAddress(peer, String(headers['x-forwarded-for'] ?? ''), trustedProxies)
+    : peer;
+  return { address, isProxied, isTls, member, socket };
+}
+
+/** The address for logs and the audit log, which name only the clients of trusted proxies. */
+export const proxiedAddress = ({ address, isProxied }: Client): string | undefined =>
+  isProxied ? address : undefined;

@@ -1,0 +1,135 @@
+/**
+ * Shares the connections of one listener between the requests that may wait: calls, waits for runs, streams and
+ * transfers. These requests may use three quarters of the connections, so that probes, operators and short requests
+ * can always connect.
+ *
+ * There are no fixed quotas. A request is admitted while the number of free connections exceeds a fraction of the
+ * number that its tenant and its function already hold (dynamic thresholds: Choudhury and Hahne, 1998). One function
+ * alone can take two thirds of the pool, and competing functions converge on equal shares as their requests end.
+ */
+import type { FastifyReply } from 'fastify';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
+import { isLoopback, networkOf } from '../../base/net/addresses.ts';
+import type { ConnectionLimits } from './connections.ts';
+import { ApiError } from './errors.ts';
+
+const POOL_SHARE = 0.75;
+
+export interface Holder {
+  readonly tenant: string;
+  /** What the request waits for, such as `function resize`. */
+  readonly subject: string;
+}
+
+/**
+ * Returns the name under which a function's share of the connections is counted. Direct and durable calls to all
+ * versions of the function use the same share.
+ */
+export const functionSubject = (name: string): string => `function ${name}`;
+
+export const holderOf = (task: Task): Holder => ({
+  tenant: tenantOf(task),
+  subject: functionSubject(task.name),
+});
+
+export const overShare = ({ subject }: Holder, closesConnection: boolean): ApiError =>
+  new ApiError(
+    'QUEUE_FULL',
+    `${subject} has too many requests in progress for its share of this node's connections; this request did not start, so retry later or use another node`,
+    { 'retry-after': '1', ...(closesConnection && { connection: 'close' }) },
+  );
+
+type Account = readonly [key: string, weight: number];
+
+/**
+ * Returns the accounts that a connection is charged to. They include the top-level tenant, because a tenant can name
+ * any number of sub-tenants.
+ */
+const accountsOf = ({ tenant, subject }: Holder): readonly Account[] => [
+  [`${tenant.split('.', 1)[0]}.`, 1 / 8],
+  [tenant, 1 / 8],
+  [`${tenant} ${subject}`, 1 / 4],
+];
+
+class Pool {
+  readonly #size: number;
+  readonly #held = new Map<string, number>();
+  used = 0;
+
+  constructor(connections: number) {
+    this.#size = Math.ceil(connections * POOL_SHARE);
+  }
+
+  admits(accounts: readonly Account[]): boolean {
+    const mustStayFree = accounts.reduce(
+      (sum, [key, weight]) => sum + weight * (this.#held.get(key) ?? 0),
+      0,
+    );
+    return this.#size - this.used > mustStayFree;
+  }
+
+  add(accounts: readonly Account[], change: 1 | -1): void {
+    this.used += change;
+    for (const [key] of accounts) {
+      const held = (this.#held.get(key) ?? 0) + change;
+      if (held === 0) this.#held.delete(key);
+      else this.#held.set(key, held);
+    }
+  }
+}
+
+export class ConnectionShares {
+  readonly #limits: ConnectionLimits;
+  readonly #listener: Pool;
+  /**
+   * One connection pool per client network. The per-address limit is also shared between tenants, because a load
+   * balancer sends the requests of all tenants and its own probes from one address.
+   */
+  readonly #networks = new Map<string, Pool>();
+
+  constructor(limits: ConnectionLimits) {
+    this.#limits = limits;
+    this.#listener = new Pool(limits.maxConnections);
+  }
+
+  /**
+   * Takes a connection slot, and returns a function that must be called once to release it. Returns null if the holder
+   * has used up its share.
+   * @param address the client's address, or empty if the connection is charged to no client
+   */
+  take(holder: Holder, address: string): Cancel | null {
+    const network = address === '' || isLoopback(address) ? null : networkOf(address);
+    const accounts = accountsOf(holder);
+    const remote =
+      network === null
+        ? null
+        : (this.#networks.get(network) ?? new Pool(this.#limits.maxConnectionsPerAddress));
+    if (!this.#listener.admits(accounts) || remote?.admits(accounts) === false) return null;
+    const count = (change: 1 | -1): void => {
+      this.#listener.add(accounts, change);
+      if (network === null || remote === null) return;
+      remote.add(accounts, change);
+      if (remote.used === 0) this.#networks.delete(network);
+      else this.#networks.set(network, remote);
+    };
+    count(1);
+    return () => count(-1);
+  }
+
+  /**
+   * Counts the request against the holder's share of the connections until its response ends. Returns a 429 error if
+   * the holder's share is used up.
+   */
+  hold(reply: FastifyReply, holder: Holder, address: string): ApiError | null {
+    if (reply.raw.destroyed) return null;
+    const release = this.take(holder, address);
+    // Closing before the body is read could reset the connection and lose the response.
+    if (release === null) return overShare(holder, reply.request.raw.complete);
+    // Raise the listener limit, because a streamed response already has as many listeners as Node allows without a
+    // warning.
+    reply.raw.setMaxListeners(reply.raw.getMaxListeners() + 1).once('close', release);
+    return null;
+  }
+}

@@ -1,0 +1,63 @@
+/** Reads request bodies unparsed, within a memory budget that all requests of a listener share. */
+import type { ServerResponse } from 'node:http';
+import { MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
+import { ApiError, failureToError } from '../errors.ts';
+
+const BUDGET_BYTES = 256 * 1024 ** 2;
+/** Bodies up to this size are accepted even when large bodies have used up the memory budget. */
+const SMALL_BYTES = 64 * 1024;
+
+export const eventTooLarge = (): ApiError =>
+  new ApiError('TOO_LARGE', `the event is larger than the limit of ${MAX_EVENT_BYTES} bytes; send less data`);
+
+export interface BodyLimit {
+  readonly maxBytes: number;
+  readonly tooLarge: () => ApiError;
+}
+export const EVENT_LIMIT: BodyLimit = { maxBytes: MAX_EVENT_BYTES, tooLarge: eventTooLarge };
+
+export class RawBodies {
+  readonly #bodies = new WeakMap<ServerResponse, Promise<Buffer>>();
+  #usedBytes = 0;
+
+  /**
+   * Reads the request's body. Repeated calls return the same body, which counts against the memory budget until the
+   * response ends.
+   */
+  read({ raw }: { readonly raw: ServerResponse }, limit = EVENT_LIMIT): Promise<Buffer> {
+    const body = this.#bodies.get(raw) ?? this.#collect(raw, limit);
+    this.#bodies.set(raw, body);
+    return body;
+  }
+
+  #collect(response: ServerResponse, { maxBytes, tooLarge }: BodyLimit): Promise<Buffer> {
+    const request = response.req;
+    return new Promise((resolve, reject) => {
+      const chunks: Buffer[] = [];
+      let size = 0;
+      const stop = (error: ApiError): void => {
+        request.off('data', onData).off('end', onEnd);
+        reject(error);
+      };
+      const onData = (chunk: Buffer): void => {
+        chunks.push(chunk);
+        size += chunk.length;
+        this.#usedBytes += chunk.length;
+        if (size > maxBytes) stop(tooLarge());
+        else if (size > SMALL_BYTES && this.#usedBytes > BUDGET_BYTES) {
+          const message = `requests in progress exceed this node's buffer of ${BUDGET_BYTES} bytes; try again`;
+          stop(failureToError({ code: 'QUEUE_FULL', message }));
+        }
+      };
+      const onEnd = (): void => resolve(Buffer.concat(chunks.splice(0), size));
+      const onClose = (): void => {
+        this.#usedBytes -= size;
+        if (!request.readableEnded) stop(new ApiError('BAD_REQUEST', 'the body ended early; send it again'));
+      };
+      if (response.destroyed) return onClose();
+      if (Number(request.headers['content-length']) > maxBytes) return stop(tooLarge());
+      response.once('close', onClose);
+      request.on('data', onData).once('end', onEnd);
+    });
+  }
+}

@@ -1,0 +1,85 @@
+/** The directory of one function: its logs, its statistics, and a file that identifies their owner. */
+import { readdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import Type from 'typebox';
+import { isValid } from '../../../protocols/schema/check.ts';
+import { moment, type Value } from '../../../protocols/schema/fields.ts';
+import { writeDurably } from '../../base/os/durable-file.ts';
+import { Series } from './series.ts';
+
+const OWNER_FILE = 'function.json';
+
+const Owner = Type.Object({
+  tenant: Type.String(),
+  name: Type.String(),
+  taskIds: Type.Array(Type.String()),
+  deletedUntilMs: Type.Object({ logs: moment(), stats: moment() }),
+});
+
+function parseOwner(text: string): Value<typeof Owner> | null {
+  try {
+    const owner: unknown = JSON.parse(text);
+    return isValid(Owner, owner) ? owner : null;
+  } catch {
+    return null;
+  }
+}
+
+export class FunctionFiles {
+  readonly tenant: string;
+  readonly name: string;
+  readonly logs: Series;
+  readonly stats: Series;
+  /** The task ids of the function's versions, as last seen. Unlike names, task ids are never reused. */
+  taskIds: readonly string[] = [];
+  /** Whether the function has been deleted. */
+  isDeleted = false;
+  readonly #directory: string;
+  #saved = '';
+
+  constructor(directory: string, { tenant, name }: { readonly tenant: string; readonly name: string }) {
+    this.#directory = directory;
+    this.tenant = tenant;
+    this.name = name;
+    this.logs = new Series(directory, 'logs');
+    this.stats = new Series(directory, 'stats');
+  }
+
+  /** Loads a directory. Returns null if it has no owner, as after a crash during its creation or deletion. */
+  static async load(directory: string): Promise<FunctionFiles | null> {
+    const names = await readdir(directory);
+    const text = names.includes(OWNER_FILE) ? await readFile(join(directory, OWNER_FILE), 'utf8') : '';
+    const owner = parseOwner(text);
+    if (owner === null) return null;
+    const files = new FunctionFiles(directory, owner);
+    files.#saved = text;
+    files.taskIds = owner.taskIds;
+    for (const kind of ['logs', 'stats'] as const) {
+      files[kind].deletedUntilMs = owner.deletedUntilMs[kind];
+      await files[kind].load(names);
+    }
+    return files;
+  }
+
+  get series(): readonly Series[] {
+    return [this.logs, this.stats];
+  }
+
+  /** Creates the directory and its owner file, or updates the file if it is out of date. */
+  async saveOwner(): Promise<void> {
+    const { tenant, name, taskIds, logs, stats } = this;
+    const deletedUntilMs = { logs: logs.deletedUntilMs, stats: stats.deletedUntilMs };
+    const text = JSON.stringify({ tenant, name, taskIds, deletedUntilMs });
+    if (text !== this.#saved) await writeDurably(join(this.#directory, OWNER_FILE), text);
+    this.#saved = text;
+  }
+
+  /** Makes the next save rewrite the owner file. Call it after a failed write, since the directory may be gone. */
+  forgetSaved(): void {
+    this.#saved = '';
+  }
+
+  remove(): Promise<void> {
+    return rm(this.#directory, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,238 @@
+/** Collects logs, statistics and instance lists from all members. This works without a master. */
+import pMap from 'p-map';
+import type { CallOverview, InstanceList, ListedInstance } from '../../../protocols/schema/call-overview.ts';
+import { supports } from '../../../protocols/schema/features.ts';
+import {
+  type FunctionLog,
+  type FunctionStats,
+  INTERVAL_MS,
+  type NodeStats,
+  type ProcessReport,
+  type StatsRange,
+} from '../../../protocols/schema/function-activity.ts';
+import type { Member } from '../../../protocols/schema/member.ts';
+import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+import type { Mesh } from '../../cluster/mesh/types.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { keyOfFunction } from '../../cluster/state/task-versions.ts';
+import { sumCaches, sumGuarantees } from './call-counts.ts';
+import { statsRangeOf } from './call-interval.ts';
+import { combineOverviews } from './call-overview.ts';
+import { summarize } from './call-stats.ts';
+import { summarizeTimings, sumTimings } from './latency-split.ts';
+import { combineLogs, cursorKey, NOT_STORED, parseCursor, sumGaps } from './log-pages.ts';
+import { sumRefusals } from './refusal-log.ts';
+import type { FunctionActivity, LogQuery, ResolvedTask, TimeRange } from './types.ts';
+
+const TIMEOUT_MS = 2_000;
+/** The timeout for statistics of a time range, which nodes read from disk. */
+const RANGE_TIMEOUT_MS = 8_000;
+const PARALLEL_REQUESTS = 32;
+
+export interface ActivityDependencies {
+  readonly stateStore: StateStore;
+  readonly mesh: Pick<Mesh, 'call'>;
+  readonly clock: Pick<Clock, 'nowMs'>;
+}
+
+interface Collected {
+  readonly member: Member;
+  readonly response: ControlResponse | null;
+}
+
+/**
+ * Restricts a node's statistics to `range`. A node of an older release ignores the range and sends the statistics of
+ * its last 15 minutes.
+ */
+function inRange(range: StatsRange | undefined, part: NodeStats): NodeStats {
+  if (range === undefined || part.gaps !== undefined) return part;
+  const intervals = part.intervals
+    .filter(({ atMs }) => atMs >= range.sinceMs && atMs < range.untilMs)
+    .map((each) => ({ ...each, atMs: each.atMs - ((each.atMs - range.sinceMs) % range.stepMs) }));
+  return { intervals, gaps: [NOT_STORED] };
+}
+
+const unreachable = (collected: readonly Collected[]): string[] =>
+  collected.flatMap(({ member, response }) => (response === null ? member.name : []));
+
+type Unnumbered = Omit<ListedInstance, 'version'>;
+
+const fromReport = ({ name, ...report }: ProcessReport, member: Member): Unnumbered => ({
+  ...report,
+  functionName: name,
+  node: member.name,
+  ways: report.cache.class === 'guaranteed' ? report.cache.ways : 0,
+});
+
+/**
+ * Derives the process list of a node that runs an older release from the node's instance records. Such a node reports
+ * no processes, but runs one process per record. Once all members are upgraded, a record only limits the number of
+ * processes, and the result is empty.
+ */
+function fromRecords(member: Member, stateStore: StateStore): readonly Unnumbered[] {
+  if (supports(stateStore.featureLevel, 'budgets')) return [];
+  return stateStore.instances.onNode(member.id).map(({ spec, assignment, state, isAllocated }) => ({
+    id: spec.id,
+    tenant: tenantOf(spec),
+    functionName: stateStore.task(spec.taskId)?.name ?? spec.taskId,
+    taskId: spec.taskId,
+    state,
+    node: member.name,
+    domain: assignment.domain,
+    ways: isAllocated ? assignment.ways : 0,
+    cache: null,
+    calls: null,
+    mode: spec.mode,
+    createdAtMs: spec.createdAtMs,
+  }));
+}
+
+export class ClusterActivity implements FunctionActivity {
+  readonly #deps: ActivityDependencies;
+
+  constructor(dependencies: ActivityDependencies) {
+    this.#deps = dependencies;
+  }
+
+  async stats(task: ResolvedTask, asked: TimeRange = {}): Promise<FunctionStats> {
+    const { stateStore, clock } = this.#deps;
+    const range = statsRangeOf(asked, clock.nowMs());
+    // A node of an older release cannot filter by version, so all versions are included until every member is
+    // upgraded.
+    const selected = supports(stateStore.featureLevel, 'aliases') ? task.selection?.versions : undefined;
+    const only = selected?.map(({ id }) => id);
+    const collected = await this.#collect(
+      () => ({
+        type: 'function-stats',
+        taskId: task.id,
+        ...(only && { only }),
+        ...(range && { range }),
+      }),
+      range && RANGE_TIMEOUT_MS,
+    );
+    const parts = collected.flatMap(({ member, response }) =>
+      response?.type === 'function-stats' ? { ...inRange(range, response), node: member.name } : [],
+    );
+    const intervals = parts.flatMap((part) => part.intervals);
+    const key = keyOfFunction(task);
+    const sums = Map.groupBy(
+      parts.flatMap(({ versions = [] }) => versions),
+      ({ taskId }) => taskId,
+    );
+    return {
+      total: summarize(intervals),
+      versions: stateStore
+        .versionsOf(task.name, tenantOf(task))
+        .filter(({ id }) => sums.has(id) || only?.includes(id))
+        .map(({ id, version }) => ({
+          version,
+          taskId: id,
+          ...summarize(sums.get(id)?.map(({ sum }) => sum) ?? []),
+        }))
+        .reverse(),
+      intervals: [...Map.groupBy(intervals, ({ atMs }) => atMs)]
+        .sort(([a], [b]) => a - b)
+        .map(([atMs, same]) => ({ atMs, ...summarize(same) })),
+      intervalSeconds: (range?.stepMs ?? INTERVAL_MS) / 1000,
+      gaps: parts.flatMap(({ node, gaps = [] }) => sumGaps(node, gaps)),
+      cache: sumCaches(parts.flatMap(({ cache = [] }) => cache)),
+      maxSlowdown: (task.selection?.versions[0] ?? task).settings?.maxSlowdown ?? null,
+      ...summarizeTimings(sumTimings(parts.map(({ timings }) => timings))),
+      guarantee: sumGuarantees(parts.flatMap(({ guarantee }) => guarantee ?? [])),
+      refusals: sumRefusals(parts.flatMap(({ refusals = [] }) => refusals)),
+      instances: this.#instancesOf(collected).flatMap(
+        ({ tenant, functionName: name, taskId, version, ...rest }) =>
+          version !== null && (only?.includes(taskId) ?? true) && keyOfFunction({ tenant, name }) === key
+            ? { ...rest, version }
+            : [],
+      ),
+      unreachable: unreachable(collected),
+    };
+  }
+
+  async overview(within: string | null): Promise<CallOverview> {
+    const collected = await this.#collect(() => ({ type: 'call-overview', within }));
+    const parts = collected.flatMap(({ member, response }) =>
+      response?.type === 'call-overview' ? { ...response, node: member.name } : [],
+    );
+    return { ...combineOverviews(parts, this.#deps.stateStore), unreachable: unreachable(collected) };
+  }
+
+  async instances(within: string | null): Promise<InstanceList> {
+    const collected = await this.#collect(() => ({ type: 'process-list', within }));
+    return { instances: this.#instancesOf(collected, within), unreachable: unreachable(collected) };
+  }
+
+  /** Stops a process. The cluster state does not record which node has the process, so every member is asked. */
+  async stopInstance(id: string, within: string | null): Promise<Answer<ListedInstance>> {
+    const collected = await this.#collect(() => ({ type: 'process-stop', id, within }));
+    const found = this.#instancesOf(collected, within).find((each) => each.id === id);
+    if (found?.cache === null)
+      return fail({
+        code: 'CONFLICT',
+        message: `node ${found.node} did not respond, or runs an older version that cannot stop instances; upgrade or restart it`,
+      });
+    if (found !== undefined) return succeed(found);
+    const silent = unreachable(collected);
+    if (silent.length > 0)
+      return fail({
+        code: 'UNAVAILABLE',
+        message: `no node that responded has instance ${id}, and ${silent.join(', ')} did not respond; try again`,
+      });
+    return fail({ code: 'NOT_FOUND', message: `there is no instance ${id}; "fsched instances" lists them` });
+  }
+
+  async logs(task: ResolvedTask, { cursor = '', requestId, ...query }: LogQuery): Promise<FunctionLog> {
+    const positions = parseCursor(cursor);
+    const versions = task.selection?.versions.flatMap(({ version }) => version ?? []);
+    // A search by request id ignores the version, because the alias may have moved since the call.
+    const filter = { ...query, ...(requestId === undefined ? versions && { versions } : { requestId }) };
+    const collected = await this.#collect((member) => ({
+      type: 'function-logs',
+      taskId: task.id,
+      after: positions.get(cursorKey(member)) ?? 0,
+      ...filter,
+    }));
+    const parts = collected.flatMap(({ member, response }) =>
+      response?.type === 'function-logs' ? { member, log: response } : [],
+    );
+    return { ...combineLogs(parts, filter, positions), unreachable: unreachable(collected) };
+  }
+
+  #instancesOf(collected: readonly Collected[], within: string | null = null): ListedInstance[] {
+    const { stateStore } = this.#deps;
+    // Cache the version numbers, because computing a version number scans all tasks.
+    const versions = new Map<string, number | null>();
+    const versionOf = ({ taskId, functionName, tenant }: Unnumbered): number | null => {
+      if (!versions.has(taskId))
+        versions.set(
+          taskId,
+          stateStore.versionsOf(functionName, tenant).find(({ id }) => id === taskId)?.version ?? null,
+        );
+      return versions.get(taskId) ?? null;
+    };
+    return collected
+      .flatMap(({ member, response }) =>
+        response !== null && 'processes' in response && response.processes !== undefined
+          ? response.processes.map((each) => fromReport(each, member))
+          : fromRecords(member, stateStore),
+      )
+      .filter(({ tenant }) => within === null || isWithin(tenant, within))
+      .map((each) => ({ ...each, version: versionOf(each) }));
+  }
+
+  #collect(request: (member: Member) => ControlRequest, timeoutMs = TIMEOUT_MS): Promise<Collected[]> {
+    const { stateStore, mesh } = this.#deps;
+    return pMap(
+      stateStore.members(),
+      async (member) => {
+        const answer = await mesh.call(member.id, request(member), { timeoutMs });
+        return { member, response: answer.ok && answer.value.type !== 'refused' ? answer.value : null };
+      },
+      { concurrency: PARALLEL_REQUESTS },
+    );
+  }
+}

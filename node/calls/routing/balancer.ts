@@ -1,0 +1,214 @@
+/** Chooses the node for the next call of one function version: the one with the least expected delay. Pure. */
+import type { NodeId } from '../../../protocols/schema/fields.ts';
+import { type Instance, isGuarantee, processesOf } from '../../../protocols/schema/instance.ts';
+import type { CallResult, ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
+import { takesCalls } from '../host/budget.ts';
+import { cpuMsOf, delayMs } from './call-delay.ts';
+import { workOf } from './hosted-work.ts';
+import type { NodeLoads } from './node-loads.ts';
+import type { Policy } from './policy.ts';
+import type { RecentCalls } from './recent-calls.ts';
+
+/**
+ * Each call slot is sent enough calls in advance to keep the handler busy for this long. A fast handler therefore does
+ * not idle during a network round trip.
+ */
+const PIPELINE_MS = 1;
+const MAX_PIPELINE = 8;
+const RETRY: BackOffRange = { firstMs: 1, longestMs: 250 };
+/** After this many refusals in a row (about 130 ms), a node's call slots no longer count as capacity. */
+const UNUSABLE_AFTER = 7;
+/** A gateway gives up its processes only if another node saves more than the relay through the daemon costs. */
+const RELAY_MS = 2;
+
+export interface Target {
+  readonly node: NodeId;
+  /** The number of simultaneous calls that the node's process budget for the function allows. */
+  slots: number;
+  /**
+   * The number of simultaneous calls that the node last reported it can usefully take. This is a preference and not a
+   * limit: a handler may start to wait for nested calls without a new report, and those calls must still reach the
+   * node.
+   */
+  capacity: number;
+  /**
+   * Whether the node has a process without a CPU reservation. Such a process serves calls only while no node has call
+   * slots.
+   */
+  hasUnreserved: boolean;
+  /**
+   * The number of cache ways that are charged to the tenant for each call on the node. It is 0 if the ways are charged
+   * through an instance record instead.
+   */
+  chargedWays: number;
+  /** The number of call slots that are taken to be warm while no recent result tells. */
+  assumedWarm: number;
+  calls: number;
+  /** The work of `calls`, as last added to the node's load. */
+  work: number;
+  refusals: number;
+  retryAtMs: number;
+}
+
+export interface BalancerDependencies {
+  readonly self: NodeId;
+  readonly nodeLoads: NodeLoads;
+  readonly recent: RecentCalls;
+}
+
+export class Balancer {
+  readonly #self: NodeId;
+  readonly #loads: NodeLoads;
+  readonly #recent: RecentCalls;
+  /** The nodes that can take calls. The one with the oldest block is first and wins ties, which keeps calls together. */
+  #targets: Target[] = [];
+  #concurrency = 1;
+  #idleTimeoutMs = 0;
+  #meanDurationMs = PIPELINE_MS;
+
+  constructor({ self, nodeLoads, recent }: BalancerDependencies) {
+    this.#self = self;
+    this.#loads = nodeLoads;
+    this.#recent = recent;
+  }
+
+  /** @param localWarm the number of call slots in this node's loaded processes */
+  update(records: readonly Instance[], policy: Policy, localWarm: number): void {
+    const known = new Map(this.#targets.map((target) => [target.node, target]));
+    const byNode = Map.groupBy(records, ({ assignment }) => assignment.node);
+    this.#concurrency = policy.concurrency;
+    this.#idleTimeoutMs = policy.idleTimeoutMs;
+    this.#targets = [...new Set([...byNode.keys(), ...known.keys()])]
+      .map((node, index) => {
+        const own = byNode.get(node) ?? [];
+        const blocks = own.filter((each) => !isGuarantee(each) && each.state !== 'draining');
+        const processes = blocks.reduce(
+          (sum, each) => sum + (takesCalls(each, policy) ? processesOf(each) : 0),
+          0,
+        );
+        const ways = own.some(({ isAllocated }) => isAllocated) ? 0 : (own.at(-1)?.assignment.ways ?? 0);
+        const preloaded = blocks.filter((each) => each.processes === undefined).length;
+        // A function without a recent call through this node is most likely warm where it started.
+        const loaded = Math.max(preloaded, Number(index === 0)) * policy.concurrency;
+        const fresh = {
+          node,
+          capacity: Number.POSITIVE_INFINITY,
+          calls: 0,
+          work: 0,
+          refusals: 0,
+          retryAtMs: 0,
+        };
+        return Object.assign(known.get(node) ?? fresh, {
+          slots: processes * policy.concurrency,
+          hasUnreserved: !policy.isLimited && blocks.length > 0,
+          chargedWays: ways / policy.concurrency,
+          assumedWarm: node === this.#self ? Math.max(localWarm, preloaded * policy.concurrency) : loaded,
+        });
+      })
+      .filter(({ slots, hasUnreserved, calls }) => slots > 0 || hasUnreserved || calls > 0);
+  }
+
+  /** The number of call slots on all nodes. */
+  get slots(): number {
+    return this.#targets.reduce((sum, { slots }) => sum + slots, 0);
+  }
+
+  /** The number of call slots that the master counts as capacity, but that this router cannot use. */
+  get unusableSlots(): number {
+    return this.#targets.reduce(
+      (sum, { slots, refusals }) => sum + (refusals >= UNUSABLE_AFTER ? slots : 0),
+      0,
+    );
+  }
+
+  /** The number of cache ways that are charged to the tenant for each call on this node. */
+  get localChargedWays(): number {
+    return this.#targets.find(({ node }) => node === this.#self)?.chargedWays ?? 0;
+  }
+
+  /** Reserves a call slot on the node with the least expected delay. Returns null if the call has to wait. */
+  acquire(nowMs: number): Target | null {
+    const depth = Math.max(1, Math.min(MAX_PIPELINE, Math.floor(PIPELINE_MS / this.#meanDurationMs)));
+    let best: Target | null = null;
+    let bestMs = Number.POSITIVE_INFINITY;
+    let fallback: Target | null = null;
+    let hasSlots = false;
+    for (const target of this.#targets) {
+      if (target.retryAtMs > nowMs) continue;
+      if (target.hasUnreserved && (fallback === null || target.node === this.#self)) fallback = target;
+      hasSlots ||= target.slots > 0;
+      if (target.calls >= target.slots * depth) continue;
+      const expectedMs = this.#delayMs(target, depth, nowMs);
+      if (expectedMs >= bestMs) continue;
+      best = target;
+      bestMs = expectedMs;
+    }
+    if (!hasSlots && fallback !== null && fallback.calls < this.#concurrency * depth) best = fallback;
+    if (best !== null) this.#count(best, 1);
+    return best;
+  }
+
+  /** Whether this node is saturated, and the function's calls would gain from a relay to another of its nodes. */
+  isBetterElsewhere(nowMs: number): boolean {
+    const { localMean } = this.#loads;
+    return (
+      localMean > 1 &&
+      this.#targets.some(({ node, slots, calls, retryAtMs }) => {
+        if (node === this.#self || calls >= slots || retryAtMs > nowMs) return false;
+        const load = this.#loads.of(node, nowMs);
+        return load < localMean / 2 && (localMean - load) * cpuMsOf(this.#recent) > RELAY_MS;
+      })
+    );
+  }
+
+  /** Frees the slot. After a refusal, the target is skipped until its `retryAtMs`. */
+  release(target: Target, result: CallResult, nowMs: number): void {
+    this.#count(target, -1);
+    target.capacity = result.capacity ?? target.capacity;
+    if (result.type !== 'not-started') {
+      target.refusals = 0;
+      this.#meanDurationMs += (result.durationMs - this.#meanDurationMs) / 16;
+      this.#learn(target, result, nowMs);
+    } else if (target.retryAtMs <= nowMs) {
+      // After a refusal, even a healthy node is skipped for a moment, so that the call tries another node.
+      target.retryAtMs = nowMs + backOff(RETRY, target.refusals);
+      if (result.waitedFor === undefined) target.refusals += 1;
+    }
+  }
+
+  #delayMs(target: Target, depth: number, nowMs: number): number {
+    const { node, calls, assumedWarm } = target;
+    const useful = usefulSlots(target);
+    const isWarm = calls < (this.#recent.warmSlots(node, nowMs) ?? assumedWarm) * depth;
+    return delayMs(this.#recent, {
+      load: this.#loads.of(node, nowMs),
+      isLocal: node === this.#self,
+      isWarm,
+      backlog: isWarm ? 0 : Math.max(0, calls + 1 - useful * depth) / useful,
+    });
+  }
+
+  #count(target: Target, change: 1 | -1): void {
+    target.calls += change;
+    const work = workOf(target.calls, this.#recent.cpuShare, this.#concurrency);
+    this.#loads.addSent(target.node, work - target.work);
+    target.work = work;
+  }
+
+  #learn({ node, calls, capacity }: Target, { type, load, durationMs }: ExecutedCall, nowMs: number): void {
+    if (load !== undefined) {
+      this.#loads.observe(node, load, nowMs);
+      this.#recent.cpuShare = load.cpuShare;
+    }
+    // A call that never reached a handler, or whose node was lost, says nothing about the next call.
+    if (type !== 'value' && durationMs === 0) return;
+    this.#recent.addDuration(durationMs);
+    // An older release does not report its idle slots, so its whole capacity counts as warm.
+    const slots = load === undefined ? capacity : Math.max(1, calls + load.idleSlots);
+    this.#recent.setWarm(node, slots, nowMs + this.#idleTimeoutMs);
+  }
+}
+
+/** The number of calls that the node can work on at once. */
+export const usefulSlots = ({ slots, capacity }: Target): number => Math.max(1, Math.min(slots, capacity));

@@ -1,0 +1,196 @@
+/**
+ * Counts and latencies of the calls that this node received from clients. The statistics are stored in intervals that
+ * can be summed across nodes. Pure.
+ */
+import { LRUCache } from 'lru-cache';
+import type { NodeOverview } from '../../../protocols/schema/call-overview.ts';
+import type { TimingSums } from '../../../protocols/schema/call-timing.ts';
+import {
+  type CallInterval,
+  type CallSummary,
+  type FunctionStats,
+  INTERVAL_MS,
+  KEPT_INTERVALS,
+  LATENCY_BUCKETS,
+  MAX_LISTED_VERSIONS,
+} from '../../../protocols/schema/function-activity.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { type FunctionKey, keyOfFunction } from '../../cluster/state/task-versions.ts';
+import { sumByInterval, sumCaches, sumCounts, sumGuarantees } from './call-counts.ts';
+import {
+  addInterval,
+  countCall,
+  emptyInterval,
+  type Interval,
+  latencyOf,
+  mergeIntervals,
+} from './call-interval.ts';
+import { sumTimings } from './latency-split.ts';
+import type { FinishedCall } from './types.ts';
+
+/** The maximum number of functions whose recent statistics a node keeps in memory. */
+const MAX_FUNCTIONS = 256;
+
+/** The call rate is computed over the current interval and this many earlier intervals. */
+const RATE_INTERVALS = 5;
+
+interface History {
+  readonly tenant: string;
+  readonly name: string;
+  /** Intervals by task id. */
+  readonly versions: Map<string, Interval[]>;
+  lastRejectedAtMs: number | null;
+}
+
+/** Returns the intervals that are still retained. If `only` is given, only those task ids are included. */
+const retained = (
+  versions: History['versions'] | undefined,
+  nowMs: number,
+  only?: readonly string[],
+): readonly Interval[] =>
+  (only ?? [...(versions?.keys() ?? [])])
+    .flatMap((taskId) => versions?.get(taskId) ?? [])
+    .filter(({ atMs }) => atMs > nowMs - KEPT_INTERVALS * INTERVAL_MS);
+
+export class CallStats {
+  readonly #functions = new LRUCache<FunctionKey, History>({ max: MAX_FUNCTIONS });
+
+  record(call: FinishedCall, nowMs: number): void {
+    const history = this.#historyOf(call.task);
+    countCall(intervalAt(intervalsOf(history, call.task.id, nowMs), nowMs - (nowMs % INTERVAL_MS)), call);
+    if (!call.answer.ok) history.lastRejectedAtMs = nowMs;
+  }
+
+  /** Adds calls from before a restart, oldest first. */
+  restore(owner: Pick<Task, 'name' | 'tenant'>, taskId: string, saved: Interval): void {
+    const history = this.#historyOf(owner);
+    addInterval(intervalAt(intervalsOf(history, taskId, saved.atMs), saved.atMs), saved);
+    if (saved.rejected > 0) history.lastRejectedAtMs = saved.atMs;
+  }
+
+  read(key: FunctionKey, nowMs: number, only?: readonly string[]): readonly CallInterval[] {
+    const intervals = retained(this.#functions.peek(key)?.versions, nowMs, only);
+    return [...Map.groupBy(intervals, ({ atMs }) => atMs).values()]
+      .map(mergeIntervals)
+      .sort((a, b) => a.atMs - b.atMs)
+      .slice(-KEPT_INTERVALS);
+  }
+
+  /** Returns each version's totals over its intervals. */
+  byVersion(
+    key: FunctionKey,
+    nowMs: number,
+    only?: readonly string[],
+  ): { taskId: string; sum: CallInterval }[] {
+    const versions = this.#functions.peek(key)?.versions;
+    return (only ?? [...(versions?.keys() ?? [])])
+      .flatMap((taskId) => {
+        const intervals = retained(versions, nowMs, [taskId]);
+        return intervals.length === 0 ? [] : { taskId, sum: mergeIntervals(intervals) };
+      })
+      .sort((a, b) => a.sum.atMs - b.sum.atMs)
+      .slice(-MAX_LISTED_VERSIONS);
+  }
+
+  /** Returns the cache statistics of a function, summed over the intervals that the `read` callback returns. */
+  cacheOf(
+    key: FunctionKey,
+    nowMs: number,
+    only?: readonly string[],
+  ): Pick<FunctionStats, 'cache' | 'guarantee'> {
+    const intervals = retained(this.#functions.peek(key)?.versions, nowMs, only);
+    return {
+      cache: sumCaches(intervals.flatMap(({ cache }) => cache.list())),
+      guarantee: sumGuarantees(intervals.map(({ guarantee }) => guarantee)),
+    };
+  }
+
+  timingsOf(key: FunctionKey, nowMs: number, only?: readonly string[]): TimingSums {
+    return sumTimings(
+      retained(this.#functions.peek(key)?.versions, nowMs, only).map(({ timings }) => timings),
+    );
+  }
+
+  /**
+   * Returns this node's part of the call overview.
+   * @param within the tenant whose functions are included, together with its sub-tenants; null for all tenants
+   */
+  overview(within: string | null, nowMs: number): Pick<NodeOverview, 'intervals' | 'functions'> {
+    const spanMs = RATE_INTERVALS * INTERVAL_MS + (nowMs % INTERVAL_MS);
+    const visible = [...this.#functions.values()]
+      .filter(({ tenant }) => within === null || isWithin(tenant, within))
+      .map(({ versions, ...history }) => ({ ...history, intervals: retained(versions, nowMs) }))
+      .filter(({ intervals }) => intervals.length > 0);
+    return {
+      // If the wall clock has stepped back, there can be more than KEPT_INTERVALS intervals.
+      intervals: sumByInterval(visible.flatMap(({ intervals }) => intervals)).slice(-KEPT_INTERVALS),
+      functions: visible.map(({ intervals, lastRejectedAtMs, ...named }) => {
+        const counts = sumCounts(intervals);
+        const recent = sumCounts(intervals.filter(({ atMs }) => atMs >= nowMs - spanMs));
+        return {
+          ...named,
+          ...counts,
+          callsPerSecond: (1000 * recent.calls) / spanMs,
+          lastRejectedAtMs: counts.rejected > 0 ? lastRejectedAtMs : null,
+          guarantee: sumGuarantees(intervals.map(({ guarantee }) => guarantee)),
+        };
+      }),
+    };
+  }
+
+  forget(key: FunctionKey): void {
+    this.#functions.delete(key);
+  }
+
+  #historyOf(task: Pick<Task, 'name' | 'tenant'>): History {
+    const key = keyOfFunction(task);
+    let history = this.#functions.get(key);
+    if (history === undefined) {
+      history = { tenant: tenantOf(task), name: task.name, versions: new Map(), lastRejectedAtMs: null };
+      this.#functions.set(key, history);
+    }
+    return history;
+  }
+}
+
+/** Returns the intervals of a version. Adding a new version drops the versions that have no recent calls. */
+function intervalsOf({ versions }: History, taskId: string, nowMs: number): Interval[] {
+  const known = versions.get(taskId);
+  if (known !== undefined) return known;
+  for (const id of versions.keys()) if (retained(versions, nowMs, [id]).length === 0) versions.delete(id);
+  const intervals: Interval[] = [];
+  versions.set(taskId, intervals);
+  return intervals;
+}
+
+/** Returns the interval that starts at `atMs`. A new interval is appended unless the last one starts at that time. */
+function intervalAt(intervals: Interval[], atMs: number): Interval {
+  const last = intervals.at(-1);
+  if (last?.atMs === atMs) return last;
+  const counts = emptyInterval(atMs);
+  if (intervals.push(counts) > KEPT_INTERVALS) intervals.shift();
+  return counts;
+}
+
+export function summarize(intervals: readonly CallInterval[]): CallSummary {
+  const counts = sumCounts(intervals);
+  const histogram = new Array<number>(LATENCY_BUCKETS).fill(0);
+  for (const { latency } of intervals)
+    for (const { bucket, count } of latency) histogram[bucket] = (histogram[bucket] ?? 0) + count;
+  const percentile = (share: number): number | null => {
+    let seen = 0;
+    for (const [bucket, count] of histogram.entries()) {
+      seen += count;
+      if (count > 0 && seen >= share * counts.calls) return latencyOf(bucket);
+    }
+    return null;
+  };
+  return {
+    ...counts,
+    coldStarts: intervals.reduce((sum, { coldStarts }) => sum + coldStarts, 0),
+    p50Ms: percentile(0.5),
+    p95Ms: percentile(0.95),
+    p99Ms: percentile(0.99),
+  };
+}

@@ -1,0 +1,406 @@
+/**
+ * Everything that one node does for direct invocations: it routes calls, hosts instances and records their activity.
+ */
+
+import { supports } from '../../../protocols/schema/features.ts';
+import type { Instance } from '../../../protocols/schema/instance.ts';
+import type { Call, CallResult, ExecutedCall, HostLoad } from '../../../protocols/schema/invocation.ts';
+import type { ControlResponse } from '../../../protocols/schema/messages.ts';
+import { type Answer, type ApiFailure, fail } from '../../../protocols/schema/outcome.ts';
+import type { PreloadRequest } from '../../../protocols/schema/preload.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { MAX_QUEUED_CALLS } from '../../base/lib/call-queue.ts';
+import { pause } from '../../base/lib/pause.ts';
+import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
+import { type Tracing, tracedCall } from '../../base/tracing/tracing.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import type { Mesh } from '../../cluster/mesh/types.ts';
+import { changesFunctions } from '../../cluster/state/references.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { FunctionHost } from '../host/host.ts';
+import type { CallMaster } from '../host/placed-site.ts';
+import type { Borrower, HostedProcesses, Loan, Sites } from '../host/types.ts';
+import { ClusterActivity } from './activity.ts';
+import { CallStats } from './call-stats.ts';
+import { HostedWork } from './hosted-work.ts';
+import { type ActivityRequest, answerWithHistory, type LogRequest } from './node-activity.ts';
+import { callFor, type Policy, policyOf, TICK_MS } from './policy.ts';
+import { RefusalLog } from './refusal-log.ts';
+import { Resolver } from './resolver.ts';
+import { Router, type RouterDependencies } from './router.ts';
+import type {
+  CallHistory,
+  DirectInvocations,
+  DroppedLogs,
+  FinishedCall,
+  Refusal,
+  ResolvedTask,
+} from './types.ts';
+
+/**
+ * A node serves calls for this long after its copy of the cluster state was last known to be current. A token
+ * revocation therefore takes effect within this time.
+ */
+export const LEASE_MS = 30_000;
+/** How long a node that has just started or is stopping waits for a state update from the master. */
+const NEWS_WAIT_MS = 2_000;
+const POLL_MS = 20;
+/** Each node to which a gateway sends calls needs a link, and a gateway of its own. */
+const MAX_LINKED_NODES = 16;
+const PRELOAD = { waitMs: 1_000, pollMs: 5 };
+
+const CUT_OFF: ApiFailure = {
+  code: 'UNAVAILABLE',
+  message: `this node has had no contact with a master in the last ${LEASE_MS / 1000} s and serves no calls; use another node or restore the quorum`,
+};
+
+export interface InvocationsDependencies extends Pick<RouterDependencies, 'sizeOf'> {
+  readonly stateStore: StateStore;
+  readonly mesh: Pick<Mesh, 'id' | 'call' | 'invoke'>;
+  readonly leader: () => NodeId | null;
+  /** Returns how long ago this node's state was last known to be current, or null if it has never been current. */
+  readonly staleMs: () => number | null;
+  readonly sites: Sites;
+  /** The number of CPUs on which this node runs handlers. */
+  readonly cpus: number;
+  /** The stored logs and statistics of calls. Absent in simulations, which keep no logs. */
+  readonly history?: CallHistory;
+  readonly tracing?: Tracing | undefined;
+  readonly clock: Clock;
+  readonly random: Pick<Random, 'next'>;
+  readonly logger: Logger;
+}
+
+interface Changes {
+  /** The function versions whose routes are affected, or undefined for all. */
+  taskIds: Set<string> | undefined;
+  isLocal: boolean;
+}
+
+export class Invocations implements DirectInvocations {
+  readonly activity: ClusterActivity;
+  readonly #deps: InvocationsDependencies;
+  readonly #host: FunctionHost;
+  readonly #work: HostedWork;
+  readonly #router: Router;
+  readonly #stats: CallStats;
+  readonly #refusals = new RefusalLog();
+  readonly #listeners = new Set<(call: FinishedCall) => void>();
+  readonly #resolver: Resolver;
+  #stops: Cancel[] = [];
+  #leaseEndsAtMs = Number.NEGATIVE_INFINITY;
+  /** What the log entries since the last update have changed. Null if no update is due. */
+  #changed: Changes | null = null;
+  #isDraining = false;
+  /** The number of open `beginSending` calls. */
+  #senders = 0;
+
+  constructor(dependencies: InvocationsDependencies) {
+    const { stateStore, mesh, leader } = dependencies;
+    this.#deps = dependencies;
+    const callMaster: CallMaster = async (request) => {
+      const master = leader();
+      const answer = master === null ? null : await mesh.call(master, request);
+      return answer?.ok ? answer.value : null;
+    };
+    const common = { ...dependencies, self: mesh.id, callMaster };
+    this.activity = new ClusterActivity(dependencies);
+    this.#resolver = new Resolver(dependencies);
+    this.#stats = dependencies.history?.recent ?? new CallStats();
+    this.#host = new FunctionHost({
+      ...common,
+      records: () => (this.#hasLease() ? stateStore.instances.onNode(mesh.id) : []),
+      describe: (taskId) => {
+        const task = stateStore.task(taskId);
+        const measured = stateStore.profiles(taskId).map(({ measuredAtMs }) => measuredAtMs);
+        if (task === undefined) return undefined;
+        const weights = lineageOf(tenantOf(task)).map((name) => stateStore.tenants.get(name)?.weight);
+        return { task, rules: policyOf(stateStore, task), revision: [task, measured.join(), weights.join()] };
+      },
+      logWriterFor: (task) => dependencies.history?.writerFor(task) ?? (() => {}),
+    });
+    this.#work = new HostedWork({
+      ...common,
+      concurrencyOf: (taskId) => {
+        const task = stateStore.task(taskId);
+        return task === undefined ? 1 : policyOf(stateStore, task).concurrency;
+      },
+    });
+    this.#router = new Router({
+      ...common,
+      hostedWork: this.#work,
+      hasMaster: () => leader() !== null,
+      send: (node, taskId, call) =>
+        node === mesh.id ? this.serve(taskId, call) : mesh.invoke(node, taskId, call),
+    });
+  }
+
+  get hosted(): HostedProcesses {
+    return this.#host;
+  }
+
+  get droppedLogs(): DroppedLogs | undefined {
+    return this.#deps.history?.dropped;
+  }
+
+  get isSupported(): boolean {
+    return supports(this.#deps.stateStore.featureLevel, 'instances');
+  }
+
+  start(): void {
+    const { stateStore, sites, clock } = this.#deps;
+    this.#stops = [
+      stateStore.onApplied((command) => {
+        if (changesFunctions(command.type)) this.#resolver.clear();
+        if (command.type === 'instance-put') this.#followSoon(command.instance);
+        else if (/^(instance|task|tenant|profile|feature)-/.test(command.type)) this.#followSoon();
+      }),
+      stateStore.onReplaced(() => {
+        this.#resolver.clear();
+        this.#followSoon();
+      }),
+      clock.every(TICK_MS, () => {
+        this.#renewLease();
+        if (!this.#hasLease()) this.#router.refuseQueued(CUT_OFF);
+        this.#host.follow();
+        const uses = sites.takeUses();
+        this.#work.tick(uses, this.#host.processes());
+        this.#router.tick(uses);
+      }),
+    ];
+  }
+
+  /** Resolves when the calls in progress have finished, and routers no longer send calls to this node. */
+  async drain(signal: AbortSignal): Promise<void> {
+    const { stateStore, mesh, clock, leader } = this.#deps;
+    this.#isDraining = true;
+    this.#host.leave();
+    const untilMs = clock.monotonicMs() + NEWS_WAIT_MS;
+    const isListed = (): boolean =>
+      leader() !== null && clock.monotonicMs() < untilMs && stateStore.instances.onNode(mesh.id).length > 0;
+    while (!signal.aborted && (this.#host.isBusy || isListed())) await pause(clock, POLL_MS, signal);
+    // Clients may keep this node busy forever, so wait only for the calls that are already in progress.
+    const earlier = this.#router.inProgress();
+    while (!signal.aborted && (earlier() || this.#senders > 0)) await pause(clock, POLL_MS, signal);
+  }
+
+  async stop(): Promise<void> {
+    for (const stop of this.#stops.splice(0)) stop();
+    this.#router.refuseQueued({ code: 'UNAVAILABLE', message: 'this node is stopping; use another node' });
+    await this.#host.stop();
+  }
+
+  async resolve(reference: string, tenant: string): Promise<Answer<ResolvedTask>> {
+    const { clock } = this.#deps;
+    for (let waitedMs = 0; !this.#hasLease(); waitedMs += POLL_MS) {
+      if (Number.isFinite(this.#leaseEndsAtMs) || waitedMs >= NEWS_WAIT_MS) return fail(CUT_OFF);
+      await pause(clock, POLL_MS);
+    }
+    return this.#resolver.resolve(reference, tenant);
+  }
+
+  /** Finds the version that a gateway has drawn. */
+  resolveId(taskId: string, tenant: string): Answer<ResolvedTask> {
+    return this.#hasLease() ? this.#resolver.resolveId(taskId, tenant) : fail(CUT_OFF);
+  }
+
+  /** For how long this node may still serve calls if it hears from no master. */
+  get leaseMs(): number {
+    return this.#hasLease() ? this.#leaseEndsAtMs - this.#deps.clock.monotonicMs() : 0;
+  }
+
+  /**
+   * Lends one of this node's processes to a gateway. Resolves with null if no process is available. A gateway cannot
+   * reach other nodes, so a loan is refused while the calls are better served there.
+   */
+  async lend(
+    taskId: string,
+    borrower: Borrower,
+  ): Promise<{ readonly task: Task; readonly loan: Loan } | null> {
+    const { stateStore } = this.#deps;
+    const task = stateStore.task(taskId);
+    // Do not lend if the tenant has a quota of queued calls, because calls queued in a gateway would evade the quota.
+    if (task === undefined || policyOf(stateStore, task).maxQueued < MAX_QUEUED_CALLS) return null;
+    if (this.#router.isBetterElsewhere(task)) return null;
+    const loan = await this.#host.lend(taskId, borrower);
+    return loan && { task, loan };
+  }
+
+  /**
+   * Records the calls that a gateway executed on a lent process, and recalls the function's loans if another node
+   * would serve better.
+   * @param callMs the time that finished and unfinished calls have spent in the process since the last report
+   */
+  recordLent(task: Task, calls: readonly FinishedCall[], callMs: number): void {
+    let [count, latencySumMs] = [0, 0];
+    for (const finished of calls) {
+      count += finished.count ?? 1;
+      latencySumMs += (finished.count ?? 1) * finished.latencyMs;
+      this.#record(finished);
+    }
+    this.#work.addLent(task.id, callMs);
+    this.#router.countLent(task, { calls: count, callMs, demandMs: Math.max(callMs, latencySumMs) });
+    if (this.#router.isBetterElsewhere(task)) this.#host.recallLoans(task.id);
+  }
+
+  /**
+   * Returns a function's instance records if a gateway may send its calls to their nodes. That is so while this node
+   * has none, since only this node's router can weigh them against its own, and until this node drains.
+   */
+  remotePlacement(task: Task): { readonly records: readonly Instance[]; readonly policy: Policy } | null {
+    if (this.#isDraining) return null;
+    const { stateStore, mesh } = this.#deps;
+    const [records, policy] = [stateStore.instances.ofTask(task.id), policyOf(stateStore, task)];
+    const nodes = new Set(records.map(({ assignment }) => assignment.node));
+    const isAllowed = supports(stateStore.featureLevel, 'callLinks') && policy.maxQueued >= MAX_QUEUED_CALLS;
+    return isAllowed && nodes.size > 0 && nodes.size <= MAX_LINKED_NODES && !nodes.has(mesh.id)
+      ? { records, policy }
+      : null;
+  }
+
+  /** Makes `drain` wait until the returned function is called, because a gateway may have calls on other nodes. */
+  beginSending(): Cancel {
+    this.#senders += 1;
+    return () => void this.#senders--;
+  }
+
+  /** Records the calls that a gateway sent to other nodes. */
+  recordSent(
+    task: Task,
+    calls: readonly FinishedCall[],
+    use: { readonly wayMs: number; readonly demandMs: number },
+  ): void {
+    let [count, callMs] = [0, 0];
+    for (const finished of calls) {
+      count += finished.count ?? 1;
+      callMs += (finished.count ?? 1) * (finished.answer.ok ? finished.answer.value.durationMs : 0);
+      this.#record(finished);
+    }
+    this.#router.countLent(task, { ...use, calls: count, callMs });
+  }
+
+  /** The loans for calls that gateways of other nodes have sent. Their entry nodes keep the statistics. */
+  readonly forPeers: Pick<Invocations, 'lend' | 'recordLent'> = {
+    lend: async (taskId, borrower) => {
+      const task = this.#deps.stateStore.task(taskId);
+      const loan = task ? await this.#host.lend(taskId, borrower) : null;
+      return task && loan ? { task, loan } : null;
+    },
+    recordLent: (task, _calls, callMs) => this.#work.addLent(task.id, callMs),
+  };
+
+  /** Returns what `serve` adds to a call's span and result, or null if this node may not serve the version. */
+  describeHosted(taskId: string): { readonly name: string; readonly load: HostLoad } | null {
+    const task = this.#hasLease() ? this.#deps.stateStore.task(taskId) : undefined;
+    return task ? { name: task.name, load: this.#work.loadFor(taskId) } : null;
+  }
+
+  async invoke(task: ResolvedTask, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
+    const { stateStore, clock } = this.#deps;
+    const startedMs = clock.monotonicMs();
+    const answer = await this.#router.invoke(task, callFor(task, call, stateStore), isAbandoned);
+    if (!answer.ok && answer.error.code === 'NOT_FOUND') return answer;
+    this.#record({ task, answer, latencyMs: (call.stream?.beganAtMs ?? clock.monotonicMs()) - startedMs });
+    return answer;
+  }
+
+  recordRejection(task: Task, failure: ApiFailure): void {
+    this.#record({ task, answer: fail(failure), latencyMs: 0 });
+  }
+
+  recordRefusal({ reference, tenant, cause }: Refusal, status: number, count: number): void {
+    const task = this.#resolver.resolve(reference, tenant);
+    if (task.ok)
+      this.#refusals.record(task.value.id, { status, cause, count, lastAtMs: this.#deps.clock.nowMs() });
+  }
+
+  onCall(listener: (call: FinishedCall) => void): Cancel {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** Executes a call from any router on an instance of this node. The result carries this node's load. */
+  async serve(taskId: string, call: Call): Promise<CallResult> {
+    this.#work.begin(taskId);
+    const result = await this.#execute(taskId, call);
+    const load = this.#work.end(taskId);
+    return result.type === 'not-started' ? result : { ...result, load };
+  }
+
+  #execute(taskId: string, call: Call): Promise<CallResult> {
+    if (call.traceparent === undefined) return this.#host.call(taskId, call);
+    const name = this.#deps.stateStore.task(taskId)?.name ?? taskId;
+    return tracedCall(this.#deps, name, call, (child) => this.#host.call(taskId, child));
+  }
+
+  /** Loads a version that the cluster state assigns to this node or is about to assign. */
+  async preload(request: PreloadRequest): Promise<ControlResponse> {
+    const { clock } = this.#deps;
+    const askedAtMs = clock.monotonicMs();
+    for (;;) {
+      const status = this.#host.preload(request, askedAtMs - request.elapsedMs);
+      if (
+        status.state === 'loaded' ||
+        status.state === 'failed' ||
+        clock.monotonicMs() - askedAtMs >= PRELOAD.waitMs
+      )
+        return { type: 'version-load', ...status };
+      await pause(clock, PRELOAD.pollMs);
+    }
+  }
+
+  /** Answers a request for this node's logs, statistics or processes. `activity` combines the answers of all nodes. */
+  async report(request: ActivityRequest | LogRequest): Promise<ControlResponse> {
+    const { stateStore, clock } = this.#deps;
+    const answer = await answerWithHistory(request, {
+      ...this.#deps,
+      stats: this.#stats,
+      hosted: this.hosted,
+    });
+    if (request.type !== 'function-stats' || answer.type !== 'function-stats') return answer;
+    const task = stateStore.task(request.taskId);
+    const all = task ? stateStore.versionsOf(task.name, tenantOf(task)).map(({ id }) => id) : [];
+    return { ...answer, refusals: this.#refusals.read(request.only ?? all, clock.nowMs(), request.range) };
+  }
+
+  #record(finished: FinishedCall): void {
+    const nowMs = this.#deps.clock.nowMs();
+    // Record the call in the history before updating the statistics. The history may find that the statistics under
+    // this function name belong to a deleted function.
+    this.#deps.history?.record(finished, nowMs);
+    // A call that outlives its version must not count for a later function or tenant with the same name.
+    if (this.#deps.stateStore.task(finished.task.id) !== undefined) this.#stats.record(finished, nowMs);
+    for (const listener of this.#listeners) listener(finished);
+  }
+
+  #hasLease(): boolean {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (nowMs >= this.#leaseEndsAtMs) this.#renewLease();
+    return nowMs < this.#leaseEndsAtMs;
+  }
+
+  #renewLease(): void {
+    const staleMs = this.#deps.staleMs() ?? Number.POSITIVE_INFINITY;
+    this.#leaseEndsAtMs = Math.max(this.#leaseEndsAtMs, this.#deps.clock.monotonicMs() - staleMs + LEASE_MS);
+  }
+
+  /**
+   * Schedules an update from the cluster state, so that one update covers a whole batch of log entries.
+   * @param instance the only record that has changed; by default, anything may have
+   */
+  #followSoon(instance?: Instance): void {
+    if (this.#changed === null) {
+      const changed: Changes = { taskIds: new Set(), isLocal: false };
+      this.#changed = changed;
+      queueMicrotask(() => {
+        this.#changed = null;
+        if (changed.isLocal) this.#host.follow(changed.taskIds);
+        this.#router.follow(changed.taskIds);
+      });
+    }
+    if (instance === undefined) this.#changed.taskIds = undefined;
+    else this.#changed.taskIds?.add(instance.spec.taskId);
+    this.#changed.isLocal ||= instance === undefined || instance.assignment.node === this.#deps.mesh.id;
+  }
+}

@@ -1,0 +1,57 @@
+/**
+ * The scaling and queueing rules of a function. The master and each node derive these rules from their own copy of the
+ * cluster state. Pure.
+ */
+import { supports } from '../../../protocols/schema/features.ts';
+import { DEFAULT_SCALING, type Scaling } from '../../../protocols/schema/function.ts';
+import type { Call } from '../../../protocols/schema/invocation.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { MAX_QUEUED_CALLS } from '../../base/lib/call-queue.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { keyOfFunction } from '../../cluster/state/task-versions.ts';
+import type { BudgetRules } from '../host/budget.ts';
+import type { ResolvedTask } from './types.ts';
+
+/** The period of load reports and of retries. */
+export const TICK_MS = 500;
+
+export interface Policy extends Scaling, BudgetRules {
+  readonly maxQueued: number;
+}
+
+export function policyOf(
+  stateStore: Pick<StateStore, 'tenants' | 'maxRunning' | 'featureLevel'>,
+  task: Task,
+): Policy {
+  const scaling = task.settings?.scaling ?? DEFAULT_SCALING;
+  const hasOwnLimit = stateStore.maxRunning(keyOfFunction(task)) !== null;
+  const quotas = lineageOf(tenantOf(task)).flatMap((name) => stateStore.tenants.get(name)?.limits ?? []);
+  const isLimited =
+    hasOwnLimit || quotas.some((quota) => (quota.runs ?? quota.ways ?? quota.waySecondsPerDay) !== null);
+  return {
+    ...scaling,
+    minInstances: Math.min(scaling.minInstances, ...quotas.flatMap(({ runs }) => runs ?? [])),
+    // A function's own concurrency limit may protect a resource such as a database. The limit must therefore bound
+    // calls as well as processes, so each process takes one call at a time.
+    concurrency: hasOwnLimit ? 1 : scaling.concurrency,
+    isLimited,
+    hasWayLimit: quotas.some(({ ways }) => ways !== null),
+    // During an upgrade a master of an older release may take over, and that master counts only reserved instances
+    // against a limit.
+    isReserved:
+      task.needs?.cpus !== undefined || (isLimited && !supports(stateStore.featureLevel, 'budgets')),
+    // Allow at least one queued call, because a call waits in the queue during a cold start.
+    maxQueued: Math.max(1, Math.min(MAX_QUEUED_CALLS, ...quotas.flatMap(({ queued }) => queued ?? []))),
+  };
+}
+
+/** Whether a call may stream its response. Older nodes do not support streaming, and neither do Python handlers. */
+export const mayStream = (stateStore: Pick<StateStore, 'featureLevel'>, { deployment }: Task): boolean =>
+  supports(stateStore.featureLevel, 'streaming') && deployment?.handler?.runtime !== 'python';
+
+/** Returns the call as the version's process gets it: with the qualifier that the caller named, and a usable stream. */
+export function callFor(task: ResolvedTask, call: Call, cluster: Pick<StateStore, 'featureLevel'>): Call {
+  const qualified = task.selection ? { ...call, qualifier: task.selection.qualifier } : call;
+  return call.stream && !mayStream(cluster, task) ? { ...qualified, stream: undefined } : qualified;
+}

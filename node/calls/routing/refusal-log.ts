@@ -1,0 +1,54 @@
+/** Recent requests to URLs and routes that this node did not admit, by function version and cause. Pure. */
+import { LRUCache } from 'lru-cache';
+import {
+  INTERVAL_MS,
+  KEPT_INTERVALS,
+  MAX_CAUSE_LENGTH,
+  MAX_REFUSAL_CAUSES,
+  type RefusalCount,
+} from '../../../protocols/schema/function-activity.ts';
+import { printable } from '../../../protocols/schema/text.ts';
+import type { TimeRange } from './types.ts';
+
+const MAX_VERSIONS = 256;
+
+export class RefusalLog {
+  /** By task id and then by cause, one count for each interval. Strangers can vary some causes, so they are limited. */
+  readonly #versions = new LRUCache<string, LRUCache<string, RefusalCount[]>>({ max: MAX_VERSIONS });
+
+  record(taskId: string, refusal: RefusalCount): void {
+    const cause = printable(refusal.cause).slice(0, MAX_CAUSE_LENGTH).toWellFormed();
+    const causes = this.#versions.get(taskId) ?? new LRUCache({ max: MAX_REFUSAL_CAUSES });
+    const key = keyOf({ ...refusal, cause });
+    const counts = causes.get(key) ?? [];
+    const last = counts.at(-1);
+    const earlier = last && intervalOf(last) === intervalOf(refusal) ? counts.pop() : undefined;
+    const count = refusal.count + (earlier?.count ?? 0);
+    if (counts.push({ ...refusal, cause, count }) > KEPT_INTERVALS) counts.shift();
+    this.#versions.set(taskId, causes.set(key, counts));
+  }
+
+  read(taskIds: readonly string[], nowMs: number, range: TimeRange = {}): readonly RefusalCount[] {
+    const sinceMs = Math.max(range.sinceMs ?? 0, nowMs - KEPT_INTERVALS * INTERVAL_MS);
+    const { untilMs = Number.POSITIVE_INFINITY } = range;
+    const counts = taskIds.flatMap((id) => [...(this.#versions.peek(id)?.values() ?? [])].flat());
+    return sumRefusals(counts.filter(({ lastAtMs }) => lastAtMs >= sinceMs && lastAtMs < untilMs));
+  }
+}
+
+const keyOf = ({ status, cause }: RefusalCount): string => `${status} ${cause}`;
+const intervalOf = ({ lastAtMs }: RefusalCount): number => Math.floor(lastAtMs / INTERVAL_MS);
+
+/** Sums the counts of each cause, and returns the most frequent causes first. */
+export const sumRefusals = (counts: readonly RefusalCount[]): readonly RefusalCount[] =>
+  [...Map.groupBy(counts, keyOf).values()]
+    .map((same) =>
+      same.reduce((sum, { status, cause, count, lastAtMs }) => ({
+        status,
+        cause,
+        count: sum.count + count,
+        lastAtMs: Math.max(sum.lastAtMs, lastAtMs),
+      })),
+    )
+    .sort((a, b) => b.count - a.count)
+    .slice(0, MAX_REFUSAL_CAUSES);

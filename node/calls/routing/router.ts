@@ -1,0 +1,142 @@
+/**
+ * Routes the calls that clients send to this node, and reports the load of those calls and this node's resource
+ * measurements to the master. The router never commits to the Raft log.
+ */
+import { LRUCache } from 'lru-cache';
+import {
+  type CallUsage,
+  type FunctionUse,
+  type LoadReport,
+  MAX_REPORTED,
+} from '../../../protocols/schema/instance.ts';
+import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import type { Answer, ApiFailure } from '../../../protocols/schema/outcome.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import type { CallMaster } from '../host/placed-site.ts';
+import type { HostedWork } from './hosted-work.ts';
+import { NodeLoads } from './node-loads.ts';
+import { RecentCalls } from './recent-calls.ts';
+import { type LentWork, Route, type RouteDependencies } from './route.ts';
+import { UsageBatch } from './usage-batch.ts';
+
+export interface RouterDependencies
+  extends Omit<RouteDependencies, 'onRise' | 'onUsage' | 'nodeLoads' | 'recent'> {
+  readonly hostedWork: Pick<HostedWork, 'warmSlots' | 'current' | 'mean' | 'cpus'>;
+  readonly callMaster: CallMaster;
+  readonly hasMaster: () => boolean;
+}
+
+export class Router {
+  readonly #deps: RouterDependencies;
+  readonly #routes = new Map<string, Route>();
+  readonly #recent = new LRUCache<string, RecentCalls>({
+    max: MAX_REPORTED,
+    memoMethod: () => new RecentCalls(),
+  });
+  readonly #nodeLoads: NodeLoads;
+  readonly #usage = new UsageBatch();
+  /** This node's measurements at the last tick. Null once they have been reported. */
+  #measured: Pick<LoadReport, 'uses' | 'work'> | null = null;
+  #epoch = { calls: 0 };
+  #report: 'none' | 'running' | 'again' = 'none';
+
+  constructor(dependencies: RouterDependencies) {
+    this.#deps = dependencies;
+    this.#nodeLoads = new NodeLoads(dependencies.self, dependencies.hostedWork);
+  }
+
+  /** Returns a function that tells whether any of the calls now in progress is still unfinished. */
+  inProgress(): () => boolean {
+    const earlier = this.#epoch;
+    this.#epoch = { calls: 0 };
+    return () => earlier.calls > 0;
+  }
+
+  async invoke(task: Task, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
+    const route = this.#routeOf(task);
+    const epoch = this.#epoch;
+    epoch.calls += 1;
+    const answer = await route.invoke(call, isAbandoned);
+    epoch.calls -= 1;
+    return answer;
+  }
+
+  countLent(task: Task, work: LentWork): void {
+    this.#routeOf(task).countLent(work);
+  }
+
+  /** Whether gateways should leave the function's calls to this router, which would send them to another node. */
+  isBetterElsewhere(task: Task): boolean {
+    return this.#routeOf(task).isBetterElsewhere;
+  }
+
+  /** Updates the routes of these function versions from the cluster state, or by default all routes. */
+  follow(taskIds: Iterable<string> = this.#routes.keys()): void {
+    for (const taskId of taskIds) this.#routes.get(taskId)?.follow();
+  }
+
+  /** @param uses the functions' resource use on this node since the previous tick */
+  tick(uses: readonly FunctionUse[]): void {
+    const isQuiet = this.#routes.size === 0 && this.#usage.isEmpty;
+    for (const [taskId, route] of this.#routes) {
+      route.tick();
+      if (route.load.concurrency === 0) this.#routes.delete(taskId);
+    }
+    const work = this.#deps.hostedWork.mean;
+    this.#measured = { uses, work };
+    if (!isQuiet || uses.length > 0 || work > 0) void this.#reportLoad();
+  }
+
+  refuseQueued(failure: ApiFailure): void {
+    for (const route of this.#routes.values()) route.refuse(failure);
+  }
+
+  #routeOf(task: Task): Route {
+    let route = this.#routes.get(task.id);
+    if (route === undefined) {
+      route = new Route(task, {
+        ...this.#deps,
+        nodeLoads: this.#nodeLoads,
+        recent: this.#recent.memo(task.id),
+        onRise: () => void this.#reportLoad(),
+        onUsage: (usage) => this.#usage.add(usage),
+      });
+      this.#routes.set(task.id, route);
+    }
+    return route;
+  }
+
+  /** Reports the load to the master. At most one report is in flight at a time. */
+  async #reportLoad(): Promise<void> {
+    if (!this.#deps.hasMaster()) return;
+    if (this.#report !== 'none') {
+      this.#report = 'again';
+      return;
+    }
+    this.#report = 'running';
+    const loads = this.#routes
+      .values()
+      .take(MAX_REPORTED)
+      .map(({ load }) => load)
+      .toArray();
+    const usage: readonly CallUsage[] = this.#usage.take();
+    const measured = this.#measured;
+    this.#measured = null;
+    const response = await this.#deps.callMaster({
+      type: 'instance-load',
+      loads,
+      usage,
+      ...measured,
+    });
+    // Resend the usage totals only after a `not-master` response. If no response came, the master may already have
+    // counted the usage.
+    if (response?.type === 'not-master') for (const each of usage) this.#usage.add(each);
+    const shortages = new Map(
+      response?.type === 'instance-load' ? response.shortages.map((each) => [each.taskId, each]) : [],
+    );
+    for (const [taskId, route] of this.#routes) route.explain(shortages.get(taskId));
+    const isOutdated = this.#report !== 'running';
+    this.#report = 'none';
+    if (isOutdated) void this.#reportLoad();
+  }
+}

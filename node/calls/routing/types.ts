@@ -1,0 +1,136 @@
+/** The interfaces for invoking functions directly, and for querying their logs and statistics. */
+import type { CallOverview, InstanceList, ListedInstance } from '../../../protocols/schema/call-overview.ts';
+import type {
+  FunctionLog,
+  FunctionStats,
+  LogEntry,
+  LogSelection,
+  NodeLog,
+  NodeStats,
+  StatsRange,
+} from '../../../protocols/schema/function-activity.ts';
+import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import type { Answer, ApiFailure } from '../../../protocols/schema/outcome.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
+import type { CallStats } from './call-stats.ts';
+
+/** The versions that NAME@VERSION or NAME@ALIAS resolves to. */
+export interface Selection {
+  readonly qualifier: string;
+  /** The main version, then the canary. */
+  readonly versions: readonly Task[];
+  /** The share of the calls that go to the second version. */
+  readonly canary?: { readonly weight: number };
+  /** Who may use the alias's function URL, regardless of the version picked. Absent if the alias has no URL. */
+  readonly url?: 'token' | 'public';
+}
+
+/** A version of a function. `selection` is absent if the version was found by NAME alone or by task id. */
+export type ResolvedTask = Task & { readonly selection?: Selection };
+
+export interface Invoker {
+  /**
+   * Finds a deployed handler by `NAME`, `NAME@VERSION`, `NAME@ALIAS` or task id in one tenant. An alias gives its main
+   * version; `drawVersion` picks the one for a call. Fails with NOT_FOUND if nothing matches, with CONFLICT if the task
+   * has no handler, and with UNAVAILABLE once this node has been cut off from the cluster for too long.
+   */
+  resolve(reference: string, tenant: string): Promise<Answer<ResolvedTask>>;
+  /**
+   * Executes the call at most once. A call that fails with QUEUE_FULL or UNAVAILABLE has not started. If the executing
+   * node is lost, the result is an error with the failure `crash`.
+   * @param isAbandoned whether the client has disconnected; checked before a queued call is sent
+   */
+  invoke(task: ResolvedTask, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>>;
+}
+
+export interface FinishedCall {
+  readonly task: Task;
+  readonly answer: Answer<Pick<ExecutedCall, 'type' | 'durationMs' | 'coldStartMs' | 'cache' | 'timing'>>;
+  /**
+   * The call's latency, including queueing, the network hop to another node and a cold start. For a streamed response,
+   * the latency is measured until the headers arrive.
+   */
+  readonly latencyMs: number;
+  /**
+   * The number of calls that this record represents. If there are several calls, the times are averages.
+   * @default 1
+   */
+  readonly count?: number;
+}
+
+export type { HostedProcess, HostedProcesses } from '../host/types.ts';
+
+export type LogWriter = (chunk: Pick<LogEntry, 'requestId' | 'stream' | 'text'>) => void;
+
+/** The number of log records that this node has dropped since startup, by cause. */
+export type DroppedLogs = Readonly<Record<'overload' | 'disk' | 'export', number>>;
+
+/** This node's stored logs and statistics. Recording never blocks. Queries for an unknown task return no data. */
+export interface CallHistory {
+  /**
+   * The statistics of the last 15 minutes, including calls before a restart. The caller adds new calls to these
+   * statistics.
+   */
+  readonly recent: CallStats;
+  readonly dropped: DroppedLogs;
+  writerFor(task: Task): LogWriter;
+  record(call: FinishedCall, nowMs: number): void;
+  /** Brings `recent` up to date with the functions that still exist after a restart or a snapshot. */
+  confirm(): void;
+  logs(task: Task | undefined, selection: LogSelection): Promise<NodeLog>;
+  stats(task: Task | undefined, range: StatsRange, only?: readonly string[]): Promise<NodeStats>;
+}
+
+export interface TimeRange {
+  readonly sinceMs?: number;
+  /** The end of the time range, exclusive. */
+  readonly untilMs?: number;
+}
+
+export interface LogQuery extends TimeRange {
+  /** Selects entries that contain this text, ignoring case. */
+  readonly search?: string;
+  /** Whether to return the oldest matching entries instead of the newest. */
+  readonly isForward?: boolean;
+  readonly cursor?: string | undefined;
+  /** A request id, or a prefix of the id. */
+  readonly requestId?: string | undefined;
+}
+
+/**
+ * Queries the activity of functions across the cluster. A `task` argument covers the versions in its `selection`, or
+ * all versions of its function if it has no selection. `within` is a tenant with its sub-tenants, or null for all
+ * tenants.
+ */
+export interface FunctionActivity {
+  stats(task: ResolvedTask, range?: TimeRange): Promise<FunctionStats>;
+  logs(task: ResolvedTask, query: LogQuery): Promise<FunctionLog>;
+  overview(within: string | null): Promise<CallOverview>;
+  instances(within: string | null): Promise<InstanceList>;
+  /**
+   * Stops an instance. Works only on the master. Fails with NOT_FOUND, with UNAVAILABLE, or with CONFLICT if the
+   * instance's node runs too old a release.
+   */
+  stopInstance(id: string, within: string | null): Promise<Answer<ListedInstance>>;
+}
+
+export interface DirectInvocations extends Invoker {
+  /** Whether function instances can be used. False until all members of the cluster support instances. */
+  readonly isSupported: boolean;
+  readonly activity: FunctionActivity;
+  readonly droppedLogs?: DroppedLogs | undefined;
+  /** Counts a call that a front end refused before `invoke`. */
+  recordRejection(task: Task, failure: ApiFailure): void;
+  recordRefusal(refusal: Refusal, status: number, count: number): void;
+  onCall(listener: (call: FinishedCall) => void): Cancel;
+}
+
+/** A request to a function's URL or route that was not admitted. */
+export interface Refusal {
+  readonly tenant: string;
+  /** The function, in any form that `Invoker.resolve` takes. */
+  readonly reference: string;
+  /** For the function's owner. It can say more than the response did. */
+  readonly cause: string;
+}

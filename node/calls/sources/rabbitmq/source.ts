@@ -1,0 +1,126 @@
+/** A RabbitMQ queue. The prefetch limit bounds what the node holds, and a failed message returns to the queue. */
+import type { Message as AmqpMessage } from 'amqplib';
+import type { Backlog, RabbitQueue } from '../../../../protocols/schema/event-source.ts';
+import { type BackOffRange, backOff } from '../../../base/lib/back-off.ts';
+import { pause } from '../../../base/lib/pause.ts';
+import { Signal } from '../../../base/lib/signal.ts';
+import { type Link, openLink } from '../../../base/net/amqp-link.ts';
+import { checkQueue } from '../../../base/net/amqp-queue-check.ts';
+import {
+  type Batch,
+  type Failure,
+  jsonList,
+  type Message,
+  type Source,
+  type SourceContext,
+} from '../types.ts';
+import { untilRaised } from '../until-raised.ts';
+import { toMessage } from './records.ts';
+
+/** The broker delivers a requeued message again at once, so the consumer waits before it requeues one. */
+const RETRY: BackOffRange = { firstMs: 250, longestMs: 10_000 };
+const MAX_PREFETCH = 10_000;
+const IDLE_MS = 20_000;
+
+export async function connectRabbit(queue: RabbitQueue, context: SourceContext): Promise<Source> {
+  const { AMQP_USERNAME: username = 'guest', AMQP_PASSWORD: password = 'guest' } = context.credentials;
+  // This thread applies the dial rules to every socket.
+  const endpoint = {
+    url: queue.url,
+    rules: { permitsOutside: () => true },
+    signal: new AbortController().signal,
+  };
+  const link = await openLink({ ...endpoint, credentials: () => ({ username, password }) }, async () => {});
+  return new RabbitSource(queue, context, link);
+}
+
+export class RabbitSource implements Source {
+  readonly #queue: RabbitQueue;
+  readonly #context: SourceContext;
+  readonly #link: Link;
+  readonly #changed = new Signal();
+  readonly #waiting: { readonly message: AmqpMessage; readonly atMs: number }[] = [];
+  #consuming: Promise<void> | undefined;
+  #failures = 0;
+
+  constructor(queue: RabbitQueue, context: SourceContext, link: Link) {
+    this.#queue = queue;
+    this.#context = context;
+    this.#link = link;
+    link.closed.addEventListener('abort', () => this.#changed.raise());
+  }
+
+  check(): Promise<void> {
+    return checkQueue(this.#link, this.#queue.queue);
+  }
+
+  async backlog(): Promise<Backlog> {
+    this.#link.closed.throwIfAborted();
+    const { messageCount } = await this.#link.channel.checkQueue(this.#queue.queue);
+    return { messages: messageCount + this.#waiting.length, partitions: null };
+  }
+
+  async next(signal: AbortSignal): Promise<Batch | null> {
+    const { clock, settings } = this.#context;
+    this.#consuming ??= this.#consume();
+    await this.#consuming;
+    for (const untilMs = clock.monotonicMs() + IDLE_MS; !signal.aborted; ) {
+      this.#link.closed.throwIfAborted();
+      const [nowMs, isFull] = [clock.monotonicMs(), this.#waiting.length >= settings.batchSize];
+      const dueAtMs = (this.#waiting[0]?.atMs ?? Number.POSITIVE_INFINITY) + settings.batchWindowMs;
+      if (isFull || dueAtMs <= nowMs) {
+        const taken = this.#waiting.splice(0, settings.batchSize).map(({ message }) => message);
+        return {
+          messages: taken.map(toMessage),
+          isFull,
+          settle: (failure) => this.#settle(taken, failure, signal),
+        };
+      }
+      if (nowMs >= untilMs) break;
+      await untilRaised(this.#changed, clock, Math.min(dueAtMs, untilMs) - nowMs, signal);
+    }
+    return null;
+  }
+
+  eventOf(messages: readonly Message[]): string {
+    const { url, queue } = this.#queue;
+    const key = JSON.stringify(`${queue}::${decodeURIComponent(new URL(url).pathname.slice(1)) || '/'}`);
+    return `{"eventSource":"aws:rmq","eventSourceArn":${JSON.stringify(url)},"rmqMessagesByQueue":{${key}:${jsonList(messages)}}}`;
+  }
+
+  async close(): Promise<void> {
+    this.#link.close();
+  }
+
+  /** With one call at a time, nothing is fetched beyond its batch, so a requeued message keeps its place. */
+  async #consume(): Promise<void> {
+    const [{ channel, close }, { queue }, { clock, settings }] = [this.#link, this.#queue, this.#context];
+    const { batchSize, maxConcurrency } = settings;
+    await channel.prefetch(Math.min(MAX_PREFETCH, batchSize * (maxConcurrency ?? 1)));
+    await channel.consume(queue, (message) => {
+      if (message === null) return close(new Error(`queue ${queue} was deleted or became unavailable`));
+      const count = this.#waiting.push({ message, atMs: clock.monotonicMs() });
+      if (count === 1 || count >= batchSize) this.#changed.raise();
+    });
+  }
+
+  async #settle(
+    taken: readonly AmqpMessage[],
+    failure: Failure | null,
+    signal: AbortSignal,
+  ): Promise<number> {
+    const { channel, closed } = this.#link;
+    const failed = taken.filter(({ fields }) => failure?.ids.has(String(fields.deliveryTag)));
+    if (failure !== null) await pause(this.#context.clock, backOff(RETRY, this.#failures++), signal);
+    else this.#failures = 0;
+    closed.throwIfAborted();
+    // Requeue first: an acknowledgement makes room for later messages, which would overtake the failed ones.
+    const last = failed.at(-1);
+    const isAlone = this.#context.settings.maxConcurrency === 1;
+    if (last !== undefined && isAlone && failed.length === taken.length) channel.nack(last, true, true);
+    else for (const message of failed) channel.nack(message, false, true);
+    for (const message of taken)
+      if (!failure?.ids.has(String(message.fields.deliveryTag))) channel.ack(message);
+    return 0;
+  }
+}

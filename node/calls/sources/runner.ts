@@ -1,0 +1,201 @@
+/**
+ * Runs the consumers that the master assigns to this node, and makes their calls. The node reports to the master and
+ * gets its orders in the reply. Without a reply it keeps its orders, so an election does not stop the consumers. Two
+ * consumers of one source are always safe, because the broker divides the messages between them.
+ */
+import type {
+  BrokerCredentials,
+  ConsumerOrder,
+  ConsumerReport,
+} from '../../../protocols/schema/event-source.ts';
+import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
+import { pause } from '../../base/lib/pause.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import { reasonOf } from '../../base/net/broker.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { type CallDependencies, callWithBatch } from './batch-call.ts';
+import type { Assignment, FromHost, SourceAccess, ToHost } from './host.ts';
+import type { CallOutcome } from './types.ts';
+
+export const SYNC_MS = 1000;
+export const CHECK_MS = 20_000;
+/** The thread ends after this long without consumers. */
+export const IDLE_MS = 60_000;
+/** After a crash, the next thread starts this much later. */
+export const RESTART_MS = 5000;
+const DRAIN_POLL_MS = 50;
+
+export interface HostThread {
+  send(message: ToHost): void;
+  end(): Promise<void>;
+}
+export type SpawnHost = (
+  onMessage: (message: FromHost) => void,
+  onEnd: (cause: string) => void,
+) => HostThread;
+
+export interface RunnerDependencies extends CallDependencies {
+  readonly stateStore: Pick<StateStore, 'eventSources' | 'onApplied'>;
+  /** Resolves with null if there is no master, or no reply. */
+  readonly callMaster: (request: ControlRequest) => Promise<ControlResponse | null>;
+  readonly spawn: SpawnHost;
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, 'error'>;
+}
+
+export class SourceRunner {
+  readonly #deps: RunnerDependencies;
+  readonly #checks = new Map<number, (error: string | null) => void>();
+  #orders: readonly ConsumerOrder[] = [];
+  /** What each consumer was last given. A stopping consumer still makes calls. */
+  readonly #assigned = new Map<string, SourceAccess>();
+  #reports: readonly ConsumerReport[] = [];
+  #thread: HostThread | null = null;
+  #usedAtMs = 0;
+  #restartAtMs = 0;
+  #requests = 0;
+  #isSyncing = false;
+  #isDraining = false;
+  #stops: readonly Cancel[] = [];
+
+  constructor(dependencies: RunnerDependencies) {
+    this.#deps = dependencies;
+  }
+
+  start(): void {
+    const { clock, stateStore } = this.#deps;
+    this.#stops = [
+      clock.every(SYNC_MS, () => void this.#sync()),
+      stateStore.onApplied(({ type }) => {
+        if (/^(event-source|project)-|^task-delete$/.test(type)) clock.soon(() => void this.#sync());
+      }),
+    ];
+  }
+
+  /** Resolves when the batches in progress are settled, so that no other node repeats them. */
+  async drain(signal: AbortSignal): Promise<void> {
+    this.#isDraining = true;
+    while (!signal.aborted && this.#thread !== null && this.#assigned.size > 0) {
+      await this.#assign();
+      await pause(this.#deps.clock, DRAIN_POLL_MS, signal);
+    }
+    void this.#sync();
+  }
+
+  async stop(): Promise<void> {
+    this.#isDraining = true;
+    for (const stop of this.#stops) stop();
+    await this.#endThread();
+  }
+
+  /** Connects to a broker. Resolves with the reason why it cannot be used, or with null. */
+  readonly check = (access: SourceAccess): Promise<string | null> => {
+    const { promise, resolve } = Promise.withResolvers<string | null>();
+    const request = ++this.#requests;
+    const cancel = this.#deps.clock.after(CHECK_MS, () => resolve(`no response within ${CHECK_MS / 1000} s`));
+    this.#checks.set(request, resolve);
+    this.#use().send({ type: 'check', request, access });
+    return promise.finally(() => {
+      cancel();
+      this.#checks.delete(request);
+    });
+  };
+
+  async #sync(): Promise<void> {
+    const { stateStore, callMaster } = this.#deps;
+    await this.#assign();
+    if (this.#isSyncing || (stateStore.eventSources.isEmpty && this.#reports.length === 0)) return;
+    this.#isSyncing = true;
+    const reply = await callMaster({
+      type: 'source-sync',
+      reports: this.#reports,
+      isLeaving: this.#isDraining,
+    });
+    this.#isSyncing = false;
+    if (reply?.type !== 'source-sync') return;
+    const isNew = reply.orders.some(({ id }) => !this.#assigned.has(id));
+    this.#orders = reply.orders;
+    if (isNew) await this.#assign();
+  }
+
+  async #assign(): Promise<void> {
+    const { clock } = this.#deps;
+    const assignments = (await Promise.all(this.#orders.map((order) => this.#assignmentOf(order)))).flat();
+    const wanted = this.#isDraining ? [] : assignments;
+    if (wanted.length === 0 && this.#assigned.size === 0) {
+      this.#reports = [];
+      if (clock.monotonicMs() - this.#usedAtMs >= IDLE_MS) await this.#endThread();
+    } else if (clock.monotonicMs() >= this.#restartAtMs) {
+      for (const { id, access } of wanted) this.#assigned.set(id, access);
+      this.#use().send({ type: 'assign', assignments: wanted });
+    }
+  }
+
+  /** A node learns of a pause or a removal from the log, even if the master does not reply. */
+  async #assignmentOf({ id, revision, concurrency, credentials }: ConsumerOrder): Promise<Assignment[]> {
+    const { stateStore, invoker } = this.#deps;
+    const source = stateStore.eventSources.get(id);
+    if (source === undefined || source.paused || source.revision !== revision) return [];
+    const { settings, createdAtMs } = source;
+    const known = credentials === null ? this.#assigned.get(id)?.credentials : textsOf(credentials);
+    if (known === undefined) return [];
+    const found = await invoker.resolve(settings.functionName, settings.tenant);
+    const obstacle = found.ok ? null : reasonOf(found.error.message);
+    return [{ id, concurrency, obstacle, access: { settings, createdAtMs, credentials: known } }];
+  }
+
+  #use(): HostThread {
+    const { spawn, clock, logger } = this.#deps;
+    this.#usedAtMs = clock.monotonicMs();
+    if (this.#thread !== null) return this.#thread;
+    const thread: HostThread = spawn(
+      (message) => void this.#receive(message, thread),
+      (cause) => {
+        if (this.#thread !== thread) return;
+        logger.error({ cause }, 'the event source thread failed, and is restarted');
+        const error = `the consumer crashed, and is restarted: ${cause}`;
+        this.#reports = this.#reports.map((report) => ({
+          ...report,
+          state: 'disconnected',
+          error,
+          inProgress: 0,
+        }));
+        for (const resolve of this.#checks.values()) resolve(error);
+        this.#thread = null;
+        this.#restartAtMs = clock.monotonicMs() + RESTART_MS;
+      },
+    );
+    this.#thread = thread;
+    return thread;
+  }
+
+  async #endThread(): Promise<void> {
+    const thread = this.#thread;
+    this.#thread = null;
+    await thread?.end();
+  }
+
+  async #receive(message: FromHost, thread: HostThread): Promise<void> {
+    if (message.type === 'checked') this.#checks.get(message.request)?.(message.error);
+    else if (message.type === 'call')
+      thread.send({ type: 'result', request: message.request, outcome: await this.#call(message) });
+    else {
+      this.#reports = message.reports;
+      for (const id of this.#assigned.keys())
+        if (!message.reports.some((report) => report.id === id)) this.#assigned.delete(id);
+    }
+  }
+
+  async #call({ id, event }: Extract<FromHost, { type: 'call' }>): Promise<CallOutcome> {
+    const settings = this.#assigned.get(id)?.settings;
+    if (settings === undefined) return { type: 'not-started', message: 'the consumer is not assigned' };
+    const outcome = await callWithBatch(settings, event, this.#deps).catch(
+      (error: unknown): CallOutcome => ({ type: 'error', message: reasonOf(error) }),
+    );
+    // A view would be cloned with the whole buffer behind it.
+    return outcome.type === 'value' ? { ...outcome, value: new Uint8Array(outcome.value) } : outcome;
+  }
+}
+
+const textsOf = (secrets: NonNullable<ConsumerOrder['credentials']>): BrokerCredentials =>
+  Object.fromEntries(secrets.map(({ name, value }) => [name, Buffer.from(value).toString()]));

@@ -1,0 +1,23 @@
+/** The entry point of the event source thread. Brokers' clients decompress and parse here, away from Raft. */
+import { parentPort, workerData } from 'node:worker_threads';
+import { DialRules } from '../../base/net/dial-rules.ts';
+import { systemClock as clock, systemRandom as random } from '../../base/os/adapters.ts';
+import { guardSockets } from './dial-guard.ts';
+import { SourceHost, type ToHost } from './host.ts';
+import type { Source, SourceContext } from './types.ts';
+
+async function connect(context: SourceContext): Promise<Source> {
+  const { sqs, kafka, rabbitmq } = context.settings;
+  if (sqs) return (await import('./sqs/source.ts')).connectSqs(sqs, context);
+  if (kafka) return new (await import('./kafka/source.ts')).KafkaSource(kafka, context);
+  if (rabbitmq) return (await import('./rabbitmq/source.ts')).connectRabbit(rabbitmq, context);
+  throw new Error('this node does not know the broker; upgrade it');
+}
+
+guardSockets(new DialRules({ listen: [], allowed: workerData }));
+const host = new SourceHost({
+  ...{ connect, clock, random },
+  send: (message) =>
+    parentPort?.postMessage(message, message.type === 'call' ? [message.event.buffer as ArrayBuffer] : []),
+});
+parentPort?.on('message', (message: ToHost) => host.receive(message));

@@ -1,0 +1,238 @@
+/** An SQS queue. Messages stay invisible while this node has them, and a failed one returns after its timeout. */
+import {
+  type BatchResultErrorEntry,
+  ChangeMessageVisibilityBatchCommand,
+  DeleteMessageBatchCommand,
+  GetQueueAttributesCommand,
+  ReceiveMessageCommand,
+  SQSClient,
+  type Message as SqsMessage,
+} from '@aws-sdk/client-sqs';
+import pMap from 'p-map';
+import type { Backlog, SqsQueue } from '../../../../protocols/schema/event-source.ts';
+import { arnOfQueue, SQS_BATCH } from '../../../../protocols/schema/event-source-fields.ts';
+import { MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
+import { pause } from '../../../base/lib/pause.ts';
+import type { Cancel } from '../../../base/lib/ports.ts';
+import { reasonOf } from '../../../base/net/broker.ts';
+import {
+  type Batch,
+  type Failure,
+  jsonList,
+  type Message,
+  type Source,
+  type SourceContext,
+} from '../types.ts';
+import { toMessage } from './records.ts';
+
+const LONG_POLL_SECONDS = 20;
+/** A shorter visibility timeout could end between two extensions. */
+export const MIN_VISIBILITY_SECONDS = 3;
+/** A long poll may end early without a message. */
+const EMPTY_PAUSE_MS = 50;
+const REQUESTS_PER_BATCH = 4;
+
+export type Client = Pick<SQSClient, 'send' | 'destroy'>;
+
+export function connectSqs(queue: SqsQueue, context: SourceContext): Source {
+  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = context.credentials;
+  if (!accessKeyId || !secretAccessKey)
+    throw new Error('neither the trigger nor its function has AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY');
+  const { AWS_SESSION_TOKEN: sessionToken } = context.credentials;
+  const agent = { maxSockets: Number.POSITIVE_INFINITY };
+  const client = new SQSClient({
+    region: queue.region,
+    endpoint: new URL(queue.queueUrl).origin,
+    credentials: { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) },
+    requestHandler: {
+      ...{ connectionTimeout: 5000, socketTimeout: 1000 * (LONG_POLL_SECONDS + 10) },
+      ...{ httpAgent: agent, httpsAgent: agent },
+    },
+  });
+  return new SqsSource(queue, context, client);
+}
+
+export class SqsSource implements Source {
+  readonly maxPerCall: number;
+  readonly #queue: SqsQueue;
+  readonly #context: SourceContext;
+  readonly #client: Client;
+  #arn: string;
+  #visibilitySeconds = MIN_VISIBILITY_SECONDS;
+
+  constructor(queue: SqsQueue, context: SourceContext, client: Client) {
+    this.#queue = queue;
+    this.#context = context;
+    this.#client = client;
+    this.#arn = arnOfQueue(queue);
+    this.maxPerCall = queue.unwrap === null ? Number.POSITIVE_INFINITY : 1;
+  }
+
+  /** A request with an invalid receipt handle shows whether its action is permitted. */
+  async check(): Promise<void> {
+    await this.backlog();
+    const invalid = [{ ReceiptHandle: 'fsched-permission-check' }];
+    for (const request of [() => this.#delete(invalid), () => this.#hide(invalid, 0)])
+      await request().catch((error: Error) => {
+        if (statusOf(error.cause) === 403) throw error;
+      });
+  }
+
+  async backlog(): Promise<Backlog> {
+    const command = new GetQueueAttributesCommand({
+      QueueUrl: this.#queue.queueUrl,
+      AttributeNames: ['All'],
+    });
+    const { Attributes: all = {} } = await explained('GetQueueAttributes', this.#client.send(command));
+    this.#arn = all.QueueArn ?? this.#arn;
+    this.#visibilitySeconds = Math.max(MIN_VISIBILITY_SECONDS, Number(all.VisibilityTimeout) || 0);
+    return { messages: Number(all.ApproximateNumberOfMessages) || 0, partitions: null };
+  }
+
+  async next(signal: AbortSignal): Promise<Batch | null> {
+    const { clock, settings } = this.#context;
+    const seconds = this.#visibilitySeconds;
+    const first = await this.#receive(settings.batchSize, LONG_POLL_SECONDS, seconds, signal);
+    if (first.length === 0) return null;
+    // A standard queue can deliver a message twice, and only its latest receipt handle is sure to work.
+    const held = new Map(first.map((message) => [message.MessageId, message]));
+    const stopExtending = this.#keepHidden(held, seconds);
+    const untilMs = clock.monotonicMs() + settings.batchWindowMs;
+    let bytes = bytesOf(first);
+    while (held.size < settings.batchSize && bytes < MAX_EVENT_BYTES && !signal.aborted) {
+      const leftMs = untilMs - clock.monotonicMs();
+      if (leftMs <= 0) break;
+      const waitSeconds = Math.min(LONG_POLL_SECONDS, Math.floor(leftMs / 1000));
+      // The next fetch reports a lasting error. The messages in hand are delivered first.
+      const more = await this.#receive(settings.batchSize - held.size, waitSeconds, seconds, signal).catch(
+        () => null,
+      );
+      if (more === null) break;
+      if (more.length === 0) await pause(clock, waitSeconds === 0 ? leftMs : EMPTY_PAUSE_MS, signal);
+      for (const message of more) held.set(message.MessageId, message);
+      bytes += bytesOf(more);
+    }
+    const received = [...held.values()];
+    return {
+      messages: received.map((message) => toMessage(message, this.#queue, this.#arn)),
+      isFull: received.length >= Math.min(SQS_BATCH, settings.batchSize),
+      settle: (failure) => this.#settle(received, failure).finally(stopExtending),
+    };
+  }
+
+  eventOf(messages: readonly Message[]): string {
+    return this.#queue.unwrap === null ? `{"Records":${jsonList(messages)}}` : (messages[0]?.json ?? '');
+  }
+
+  async close(): Promise<void> {
+    this.#client.destroy();
+  }
+
+  async #receive(
+    most: number,
+    waitSeconds: number,
+    hideSeconds: number,
+    signal: AbortSignal,
+  ): Promise<SqsMessage[]> {
+    const command = new ReceiveMessageCommand({
+      QueueUrl: this.#queue.queueUrl,
+      MaxNumberOfMessages: Math.min(SQS_BATCH, most),
+      WaitTimeSeconds: waitSeconds,
+      VisibilityTimeout: hideSeconds,
+      MessageSystemAttributeNames: ['All'],
+      MessageAttributeNames: ['All'],
+    });
+    try {
+      return (
+        (await explained('ReceiveMessage', this.#client.send(command, { abortSignal: signal }))).Messages ??
+        []
+      );
+    } catch (error) {
+      if (signal.aborted) return [];
+      throw error;
+    }
+  }
+
+  #keepHidden(held: ReadonlyMap<unknown, SqsMessage>, seconds: number): Cancel {
+    const { clock, onProblem } = this.#context;
+    let isHeld = true;
+    const cancel = clock.every((1000 * seconds) / 3, () => {
+      this.#hide([...held.values()], seconds).catch((error: unknown) => {
+        if (isHeld) onProblem(`messages in progress may be delivered again: ${reasonOf(error)}`);
+      });
+    });
+    return () => {
+      isHeld = false;
+      cancel();
+    };
+  }
+
+  async #settle(received: readonly SqsMessage[], failure: Failure | null): Promise<number> {
+    const hasFailed = ({ MessageId = '' }: SqsMessage): boolean => failure?.ids.has(MessageId) === true;
+    await this.#delete(received.filter((message) => !hasFailed(message))).catch((error: Error) => {
+      // The connection works, but a receipt handle has expired.
+      if (error.cause !== undefined) throw error;
+      this.#context.onProblem(`messages that succeeded will be delivered again: ${error.message}`);
+    });
+    if (failure?.blame === 'nobody') await this.#hide(received.filter(hasFailed), 0);
+    return 0;
+  }
+
+  #delete(messages: readonly SqsMessage[]): Promise<void> {
+    return inBatches('DeleteMessage', messages, (Entries) =>
+      this.#client.send(new DeleteMessageBatchCommand({ QueueUrl: this.#queue.queueUrl, Entries })),
+    );
+  }
+
+  #hide(messages: readonly SqsMessage[], VisibilityTimeout: number): Promise<void> {
+    return inBatches('ChangeMessageVisibility', messages, (entries) => {
+      const Entries = entries.map((entry) => ({ ...entry, VisibilityTimeout }));
+      return this.#client.send(
+        new ChangeMessageVisibilityBatchCommand({ QueueUrl: this.#queue.queueUrl, Entries }),
+      );
+    });
+  }
+}
+
+const bytesOf = (messages: readonly SqsMessage[]): number =>
+  messages.reduce((sum, { Body = '' }) => sum + Body.length, 0);
+
+type Entries = { readonly Id: string; readonly ReceiptHandle: string | undefined }[];
+
+/** Rejects with an error that has no cause if only some entries were refused. */
+async function inBatches(
+  action: string,
+  messages: readonly SqsMessage[],
+  send: (entries: Entries) => Promise<{ readonly Failed?: BatchResultErrorEntry[] | undefined }>,
+): Promise<void> {
+  const entries = messages.map(({ ReceiptHandle }, index) => ({ Id: String(index), ReceiptHandle }));
+  const batches = Map.groupBy(entries, (_, index) => Math.floor(index / SQS_BATCH)).values();
+  const replies = await pMap(batches, (batch) => explained(action, send(batch)), {
+    concurrency: REQUESTS_PER_BATCH,
+  });
+  const [refusal] = replies.flatMap(({ Failed = [] }) => Failed);
+  if (refusal !== undefined) throw new Error(`sqs:${action} failed with ${refusal.Code}`);
+}
+
+const CAUSES: readonly (readonly [name: RegExp, cause: string])[] = [
+  [/QueueDoesNotExist|NonExistentQueue/, 'the queue does not exist; check its URL and region'],
+  [/Signature|InvalidClientTokenId|UnrecognizedClient|InvalidSecurity/, 'the AWS credentials are wrong'],
+  [/ExpiredToken/, 'the AWS session token has expired; give new credentials'],
+  [/AccessDenied/, 'the credentials lack this permission'],
+];
+
+function causeOf(error: Error): string {
+  const [, known] = CAUSES.find(([name]) => name.test(error.name)) ?? [];
+  if (known !== undefined) return `${known} (${error.name})`;
+  // Proxies and imitations of SQS send errors that are not JSON.
+  const status = error instanceof SyntaxError ? statusOf(error) : undefined;
+  if (status === 403) return 'the credentials are wrong, or lack this permission (HTTP 403)';
+  return status === undefined ? reasonOf(error) : `HTTP ${status}, with a body that is not from SQS`;
+}
+
+const statusOf = (error: unknown): number | undefined => Object(error).$metadata?.httpStatusCode;
+
+const explained = <T>(action: string, request: Promise<T>): Promise<T> =>
+  request.catch((cause: Error) =>
+    Promise.reject(new Error(`sqs:${action} failed: ${causeOf(cause)}`, { cause })),
+  );

@@ -1,0 +1,87 @@
+/** What a broker's adapter provides. The broker keeps every message until its batch has been settled. */
+import type {
+  Backlog,
+  BlockedPartition,
+  BrokerCredentials,
+  SourceSettings,
+} from '../../../protocols/schema/event-source.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+
+export interface Message {
+  /** The identifier in `batchItemFailures`. */
+  readonly id: string;
+  /** Messages with the same key must succeed in order. Null if the message has no order. */
+  readonly orderKey: string | null;
+  /** The message's part of an event, as JSON. Null if there is nothing to deliver. */
+  readonly json: string | null;
+  /** Why the message cannot be delivered. It then counts as failed. */
+  readonly problem?: string;
+  /** The record as a filter sees it, or null if filters do not apply to its content. */
+  fields(): object | null;
+}
+
+export interface Failure {
+  /** Includes every message that follows a failed one with the same order key. */
+  readonly ids: ReadonlySet<string>;
+  readonly cause: string;
+  /**
+   * Who is to blame for the first failed message: itself, its call of several messages, or nobody, because the
+   * consumer stopped before the call.
+   */
+  readonly blame: 'message' | 'call' | 'nobody';
+}
+
+export interface Batch {
+  readonly messages: readonly Message[];
+  /** Whether more messages are probably waiting. */
+  readonly isFull: boolean;
+  /** Deletes or commits all but the failed messages. Resolves with the number that went to a dead-letter topic. */
+  settle(failure: Failure | null): Promise<number>;
+}
+
+/** One connection to a broker. After any method has rejected, it is closed and replaced. */
+export interface Source {
+  /** The most messages in one call, if that is fewer than a batch has. */
+  readonly maxPerCall?: number;
+  readonly blocked?: readonly BlockedPartition[];
+  /** Rejects if the queue or topic cannot be used. Takes no message. */
+  check(): Promise<void>;
+  backlog(): Promise<Backlog>;
+  /**
+   * Waits for a batch. Resolves with null after some seconds without one, or when `signal` aborts. Calls may overlap.
+   * The adapter fetches only a bounded amount ahead of these calls.
+   */
+  next(signal: AbortSignal): Promise<Batch | null>;
+  /** Returns the event for some messages' `json`. */
+  eventOf(messages: readonly Message[]): string;
+  /** Never rejects. */
+  close(): Promise<void>;
+}
+
+export interface SourceContext {
+  readonly settings: SourceSettings;
+  readonly credentials: BrokerCredentials;
+  readonly createdAtMs: number;
+  /** Reports a problem that does not end the connection. */
+  readonly onProblem: (message: string) => void;
+  readonly clock: Clock;
+}
+
+export type CallOutcome =
+  | { readonly type: 'value'; readonly value: Uint8Array; readonly isDelayed: boolean }
+  | { readonly type: 'error'; readonly message: string }
+  /** The handler has certainly not seen the event. */
+  | { readonly type: 'not-started'; readonly message: string };
+
+/** Parses a message's content for filters. Anything but a JSON object is a plain string. */
+export function contentOf(text: string): unknown {
+  if (!/^\s*\{/.test(text)) return text;
+  try {
+    return JSON.parse(text);
+  } catch {
+    return text;
+  }
+}
+
+export const jsonList = (messages: readonly Message[]): string =>
+  `[${messages.map(({ json }) => json).join()}]`;

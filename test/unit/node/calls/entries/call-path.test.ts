@@ -1,0 +1,296 @@
+/** The steps that all direct calls share, and the entry for `POST /functions/NAME/invoke`, without a listener. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { apiEntry } from '../../../../../node/calls/entries/api-entries.ts';
+import { cacheHeader } from '../../../../../node/calls/entries/cache-header.ts';
+import type { Served } from '../../../../../node/calls/entries/control.ts';
+import { INVOKE_ROUTE, needsRun, type Query } from '../../../../../node/calls/entries/invoke/entry.ts';
+import { watchCredentials } from '../../../../../node/calls/entries/revocation.ts';
+import { type OpenEntry, serve } from '../../../../../node/calls/entries/serve.ts';
+import { checkEncoding, checkJsonType, parseJsonBody } from '../../../../../node/calls/http/json-body.ts';
+import { OpenResponses, RECHECK_MS } from '../../../../../node/calls/http/open-responses.ts';
+import { restDefaults } from '../../../../../node/calls/http/options.ts';
+import {
+  anonymousCounter,
+  callerCounter,
+  RateLimits,
+  rateLimited,
+} from '../../../../../node/calls/http/rate-limits.ts';
+import type { Header } from '../../../../../protocols/schema/call-stream.ts';
+import type { Call } from '../../../../../protocols/schema/invocation.ts';
+import { MAX_EVENT_BYTES } from '../../../../../protocols/schema/invocation.ts';
+import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+
+const TASK = handlerTask('f');
+const CALLER = { who: 'ann', tokenId: 't', tenant: null, scope: 'submit' };
+const CLIENT = { address: '192.0.2.1', member: null };
+const VALUE = { type: 'value', value: Buffer.from('7'), durationMs: 1.5 };
+const TRACE = `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`;
+
+interface Request {
+  readonly name?: string;
+  readonly query?: Query;
+  readonly headers?: object;
+  readonly body?: string | Buffer;
+  readonly result?: object;
+  readonly entry?: OpenEntry;
+}
+
+async function call({ name = 'f', query = {}, headers = {}, body = '1', result = VALUE, entry }: Request) {
+  const clock = new FakeClock();
+  const seen = {
+    calls: [] as Call[],
+    counted: [] as string[],
+    served: [] as Served[],
+    errors: 0,
+    watched: 0,
+  };
+  const response = { status: null as number | null, headers: {} as Record<string, string>, body: '' };
+  const exchange = {
+    client: CLIENT,
+    head: { method: 'POST', headers: { authorization: 'Bearer t', 'content-length': '1', ...headers } },
+    get status() {
+      return response.status;
+    },
+    readBody: async () => Buffer.from(body),
+    send: (status: number, pairs: Header[], bytes: Buffer) =>
+      Object.assign(response, { status, headers: Object.fromEntries(pairs), body: String(bytes) }),
+  };
+  const control = {
+    ...{
+      clock,
+      options: restDefaults,
+      hold() {},
+      responses: {
+        watch() {
+          seen.watched++;
+          return () => seen.watched--;
+        },
+      },
+      random: { id: () => 'r' },
+      logger: { error: () => seen.errors++ },
+    },
+    authenticator: { bearer: async () => succeed(CALLER), vouchFor: async () => null },
+    lookUp: async (_: string, wanted: string) =>
+      wanted === 'f' ? succeed(TASK) : fail({ code: 'NOT_FOUND', message: '' }),
+    count: ({ key }: { key: string }) => seen.counted.push(key),
+    observe: (_: unknown, served: Served) => seen.served.push(served),
+    async invoke(_task: unknown, made: Call) {
+      seen.calls.push(made);
+      clock.advance(250);
+      return succeed(result);
+    },
+  };
+  const open = entry ?? apiEntry(INVOKE_ROUTE, name, query, {}) ?? assert.fail();
+  await serve(open, exchange as never, control as never);
+  return { ...seen, ...response };
+}
+
+test('a call needs a durable run only if it asks for something that a direct call lacks', () => {
+  for (const [headers, query, expected] of [
+    [{}, {}, false],
+    [{ prefer: 'return=minimal' }, { durable: 'false' }, false],
+    [{ prefer: 'respond-async' }, {}, true],
+    [{ 'idempotency-key': 'k' }, {}, true],
+    [{}, { durable: 'true' }, true],
+    [{}, { max_slowdown: '1' }, true],
+    [{}, { time_limit_seconds: '1' }, true],
+  ] as const) {
+    assert.equal(needsRun(headers, query), expected, JSON.stringify([headers, query]));
+    assert.equal(apiEntry(INVOKE_ROUTE, 'f', query, headers) === null, expected);
+  }
+});
+
+test('a response names its request, version and times, and the call is counted and observed once', async () => {
+  const plain = await call({});
+  assert.deepEqual([plain.status, plain.body, plain.counted], [200, '7', ['calls t']]);
+  assert.deepEqual(plain.headers, {
+    ...{
+      'fsched-request-id': 'r',
+      'fsched-version': String(TASK.version ?? 1),
+      'server-timing': 'handler;dur=1.500',
+    },
+    ...{ 'content-type': 'application/json; charset=utf-8', 'content-length': '1' },
+  });
+  assert.deepEqual(plain.calls, [
+    { requestId: 'r', event: Buffer.from('1'), wantsLogTail: false, stream: undefined },
+  ]);
+  assert.deepEqual(plain.served, [
+    { route: INVOKE_ROUTE, status: 200, seconds: 0.25, traceparent: null, refusal: undefined },
+  ]);
+  const result = { ...VALUE, coldStartMs: 20, logTail: Buffer.from('log') };
+  assert.partialDeepStrictEqual(
+    await call({ result, query: { logs: 'true' }, headers: { traceparent: TRACE } }),
+    {
+      headers: { 'server-timing': 'handler;dur=1.500, cold-start;dur=20.0', 'fsched-log-tail': btoa('log') },
+      calls: [{ wantsLogTail: true, traceparent: TRACE }],
+      served: [{ traceparent: TRACE }],
+    },
+  );
+  assert.equal((await call({ query: { logs: 'false' } })).calls[0]?.wantsLogTail, false);
+});
+
+test("a function's failure is a 422 with its exception", async () => {
+  const error = { type: 'ValueError', message: 'no', stack: '' };
+  const { status, body } = await call({
+    result: { type: 'error', failure: 'exception', error, durationMs: 1 },
+  });
+  assert.deepEqual(
+    [status, JSON.parse(body)],
+    [
+      422,
+      {
+        code: 'UNPROCESSABLE',
+        message: 'ValueError: no',
+        request_id: 'r',
+        failure: 'exception',
+        exception: error,
+      },
+    ],
+  );
+});
+
+test('an event is passed on unchanged or in UTF-8, and an invalid request calls nothing', async () => {
+  const utf16 = (text: string) => Buffer.from(`\ufeff${text}`, 'utf16le');
+  for (const [body, event] of [
+    ['[ 1.0 ]', '[ 1.0 ]'],
+    [' ', '{}'],
+    [utf16('"é"'), '"é"'],
+  ] as const)
+    assert.equal(String((await call({ body })).calls[0]?.event), event);
+  for (const [request, expected] of [
+    [{ headers: { authorization: undefined, host: '127.0.0.1' } }, 401],
+    [{ headers: { 'content-type': 'text/plain' } }, 415],
+    [{ headers: { 'content-encoding': 'gzip' } }, 415],
+    [{ body: '{' }, 400],
+    [{ body: utf16(`"${'€'.repeat(MAX_EVENT_BYTES / 3 + 1)}"`) }, 413],
+    [{ query: { log: 'true' } }, 400],
+    [{ name: 'f'.repeat(1000) }, 400],
+    [{ name: 'other' }, 404],
+  ] as const) {
+    const { status, calls, errors } = await call(request);
+    assert.deepEqual([status, calls, errors], [expected, [], 0], Object.keys(request).join());
+  }
+});
+
+test('a stranger is counted once, a bug is logged and refused, and a call without a response is a 499', async () => {
+  const refused: string[] = [];
+  const entryOf =
+    (methods: object): OpenEntry =>
+    () => ({
+      ...{ route: '/', authenticate: async () => null, select: async () => TASK, respond() {} },
+      prepare: () => ({ event: Buffer.from('1'), stream: {} as never }),
+      refuse: ({ code }) => refused.push(code),
+      ...methods,
+    });
+  const authenticate = async (count: () => Promise<void>) => {
+    await count();
+    assert.fail();
+  };
+  const failed = await call({ entry: entryOf({ authenticate }) });
+  assert.deepEqual(
+    [failed.counted, failed.errors, refused.splice(0)],
+    [['address 192.0.2.1'], 1, ['INTERNAL']],
+  );
+  const open = await call({ entry: entryOf({}) });
+  assert.deepEqual(
+    [open.counted, open.served[0]?.status, open.calls[0]?.wantsLogTail],
+    [['calls from 192.0.2.1'], 499, false],
+  );
+  const watched = await call({ entry: entryOf({ authenticate: async () => CALLER }) });
+  assert.deepEqual([watched.calls.length, watched.watched, refused], [1, 0, []]);
+  await call({ entry: entryOf({ authenticate: async () => ({ ...CALLER, scope: 'read' }) }) });
+  assert.deepEqual(refused, ['FORBIDDEN']);
+});
+
+test('a stream is aborted if its token is gone or its node is cut off, but not before it begins', async () => {
+  const signature =
+    'AWS4-HMAC-SHA256 Credential=KEY/20260101/r/lambda/aws4_request, SignedHeaders=host, Signature=';
+  for (const [authorization, status, found, expected] of [
+    ['Bearer valid', 200, succeed(TASK), ''],
+    [signature + '0'.repeat(64), 200, succeed(TASK), ''],
+    ['Bearer valid', 200, fail({ code: 'NOT_FOUND' }), ''],
+    ['Bearer valid', 200, fail({ code: 'UNAVAILABLE' }), 'abort'],
+    ['Bearer revoked', 200, succeed(TASK), 'abort'],
+    ['Bearer revoked', null, succeed(TASK), ''],
+    ['Bearer valid', 200, null, 'logged'],
+  ] as const) {
+    const [clock, events] = [new FakeClock(), [] as string[]];
+    const accepts = (wanted: string) => async (given: string) => ({ ok: given === wanted });
+    const responses = new OpenResponses({ clock, logger: { error: () => events.push('logged') } });
+    responses.start();
+    watchCredentials(
+      { head: { headers: { authorization } }, status, abort: () => events.push('abort') } as never,
+      TASK,
+      {
+        responses,
+        lookUp: async () => found,
+        authenticator: { bearer: accepts('valid'), accessKey: accepts('KEY') },
+      } as never,
+    );
+    clock.advance(RECHECK_MS);
+    await settled();
+    assert.equal(events.join(), expected, authorization);
+  }
+});
+
+test('the cache header has a mask and sharers only if the call had them', () => {
+  const headerOf = (cache?: object) => cacheHeader({ cache } as never)['fsched-cache'];
+  const cache = { class: 'shared', ways: 4, enforcement: 'shared' };
+  assert.deepEqual(
+    [headerOf(), headerOf({ ...cache, mask: null }), headerOf({ ...cache, mask: 240, sharers: 2 })],
+    [
+      undefined,
+      'class=shared, ways=4, enforcement=shared',
+      'class=shared, ways=4, mask="f0", enforcement=shared, sharers=2',
+    ],
+  );
+});
+
+test('a body is refused for its encoding only if it exists, and the parser does not quote it', () => {
+  checkJsonType({ 'content-type': 'application/x-www-form-urlencoded' });
+  checkEncoding({ headers: { 'content-encoding': 'gzip' } });
+  checkEncoding({ headers: { 'content-encoding': 'Identity', 'content-length': '1' } });
+  const headers = { 'content-encoding': 'x'.repeat(200), 'content-length': '1' };
+  assert.throws(() => checkEncoding({ headers }), /: x{100};/);
+  assert.throws(() => parseJsonBody(Buffer.from('[secret')), {
+    message: /^the body is not valid JSON(?!.*(secret|null))/,
+  });
+  assert.throws(() => parseJsonBody(Buffer.from("{'a': 1}")), /not valid JSON: ./);
+});
+
+test('a window grants a hundredth of its limit at a time, and starts anew after five seconds', () => {
+  const clock = new FakeClock();
+  const options = { rateLimit: 25 as number | null };
+  const rates = new RateLimits(options, { clock });
+  const reserve = (wanted: number) => rates.reserve({ key: 'a', factor: 2 }, wanted);
+  assert.deepEqual([reserve(2), reserve(9).count], [{ count: 2, leftMs: 5000, max: 250 }, 3]);
+  clock.advance(4999);
+  for (let used = 5; used < 248; used += 3) reserve(3);
+  assert.deepEqual([reserve(3).count, reserve(3)], [2, { count: 0, leftMs: 1, max: 250 }]);
+  options.rateLimit = 1;
+  assert.equal(reserve(3).count, 0);
+  clock.advance(1);
+  assert.deepEqual(reserve(3), { count: 1, leftMs: 5000, max: 10 });
+  const errors = [0, 1001].map((leftMs) => rateLimited({ max: 1, leftMs }));
+  assert.deepEqual(
+    errors.map(({ headers }) => headers['retry-after']),
+    ['1', '2'],
+  );
+  assert.match(errors[0]?.message ?? '', / in 5 s/);
+});
+
+test("a member's requests count against the member, and a token's calls apart from its other requests", () => {
+  const member = { ...CLIENT, member: 'm' } as never;
+  const counters = (['call', 'other'] as const).map((kind) =>
+    callerCounter(CLIENT as never, CALLER as never, kind),
+  );
+  assert.deepEqual(counters, [
+    { key: 'calls t', factor: 100 },
+    { key: 'token t', factor: 1 },
+  ]);
+  assert.deepEqual(callerCounter(member, CALLER as never, 'call'), anonymousCounter(member));
+  assert.equal(callerCounter(CLIENT as never, { ...CALLER, tokenId: null } as never, 'call'), null);
+});

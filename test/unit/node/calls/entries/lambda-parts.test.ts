@@ -1,0 +1,160 @@
+/** The parts of Invoke that need no server: parameters, results, bodies and collected streams. */
+import assert from 'node:assert/strict';
+import { EventEmitter } from 'node:events';
+import { test } from 'node:test';
+import { parseInvoke } from '../../../../../node/calls/entries/lambda/invoke-request.ts';
+import { presentResult } from '../../../../../node/calls/entries/lambda/invoke-result.ts';
+import { CollectedStream, EventStream } from '../../../../../node/calls/entries/lambda/response-streams.ts';
+import { RetryGuard } from '../../../../../node/calls/entries/lambda/retry-guard.ts';
+import { NodeExchange } from '../../../../../node/calls/entries/node-exchange.ts';
+import { RawBodies } from '../../../../../node/calls/http/lambda/raw-body.ts';
+import { MAX_VALUE_BYTES } from '../../../../../protocols/schema/function.ts';
+import { LOG_TAIL_BYTES } from '../../../../../protocols/schema/invocation.ts';
+
+const MIB = 1024 ** 2;
+const RETURNED = { type: 'value', value: Buffer.from('1'), durationMs: 1.5 } as const;
+const FACTS = { requestId: 'r', version: '2', wantsLogTail: false };
+
+test('Invoke takes the version or alias from the function name or the query, and refuses unsupported parameters', () => {
+  const parse = (name: string, qualifier?: string, headers = {}, body = '') =>
+    parseInvoke(name, qualifier, headers, Buffer.from(body));
+  const event = Buffer.from('{}');
+  assert.deepEqual(parse('f'), { reference: 'f', type: 'RequestResponse', wantsLogTail: false, event });
+  const headers = {
+    'x-amz-invocation-type': 'Event',
+    'x-amz-log-type': 'Tail',
+    'x-amz-client-context': 'e30=',
+  };
+  assert.partialDeepStrictEqual(parse('f', '', headers), { type: 'Event', wantsLogTail: true });
+  assert.deepEqual(
+    [parse('f:1'), parse('f', '2'), parse('f:3', '3'), parse('f:$LATEST')].map(({ reference }) => reference),
+    ['f@1', 'f@2', 'f@3', 'f'],
+  );
+  for (const refused of [
+    () => parse('f:1', '2'),
+    () => parse('a:b:c'),
+    () => parse('f', '', { 'x-amz-invocation-type': 'Later' }),
+    () => parse('f', '', { 'x-amz-client-context': 'e30=' }),
+    () => parse('f', '', {}, '{'),
+  ])
+    assert.throws(refused, { code: 'BAD_REQUEST' });
+});
+
+test("a failed call returns Lambda's error type, and a log tail in Lambda's format that splits no character", () => {
+  const error = { type: 'KeyError', message: 'm', stack: 'a\n\nb\n' };
+  for (const [failure, errorType] of [
+    ['timeout', 'Sandbox.Timedout'],
+    ['limit', 'KeyError'],
+  ] as const) {
+    const { headers, payload } = presentResult({ type: 'error', failure, error, durationMs: 1 }, FACTS);
+    const body = { errorMessage: 'm', errorType, requestId: 'r', stackTrace: ['a', 'b'] };
+    assert.deepEqual([JSON.parse(String(payload)), headers['x-amz-log-result']], [body, undefined]);
+  }
+  const tailOf = (output: string, more = {}) => {
+    const call = { ...RETURNED, logTail: Buffer.from(output), ...more };
+    const { headers } = presentResult(call, { ...FACTS, wantsLogTail: true });
+    return Buffer.from(headers['x-amz-log-result'] ?? '', 'base64');
+  };
+  const report =
+    'START RequestId: r Version: 2\nhi\nEND RequestId: r\nREPORT RequestId: r\tDuration: 1.50 ms\t';
+  assert.equal(String(tailOf('hi')), `${report}\n`);
+  assert.equal(String(tailOf('hi\n', { coldStartMs: 7 })), `${report}Init Duration: 7.00 ms\t\n`);
+  const tails = ['', 'x'].map((last) => tailOf('é'.repeat(LOG_TAIL_BYTES) + last));
+  assert.deepEqual(tails.map(({ length }) => LOG_TAIL_BYTES - length).sort(), [0, 1]);
+  assert.ok(tails.every((tail) => String(tail).startsWith('é')));
+});
+
+test('request bodies have a size limit and count against a memory budget until the response ends', async () => {
+  const bodies = new RawBodies();
+  const limit = { maxBytes: 4 * MIB, tooLarge: () => ({ code: 'TOO_LARGE' }) as never };
+  const start = (headers = {}, destroyed = false) => {
+    const request = Object.assign(new EventEmitter(), { headers });
+    const response = Object.assign(new EventEmitter(), { destroyed });
+    const reply = { raw: Object.assign(response, { req: request }) } as never;
+    const outcome = bodies.read(reply, limit).then(
+      ({ length }) => length,
+      ({ code }) => code,
+    );
+    return { request, response, outcome };
+  };
+  const chunk = Buffer.alloc(4 * MIB + 1);
+  const send = (bytes: number) => {
+    const { request, response, outcome } = start({ 'content-length': String(Math.min(bytes, 4 * MIB)) });
+    request.emit('data', chunk.subarray(0, bytes));
+    request.emit('end');
+    assert.equal(request.listenerCount('end'), 0);
+    response.emit('close');
+    return outcome;
+  };
+  assert.deepEqual([await send(4 * MIB), await send(4 * MIB + 1)], [4 * MIB, 'TOO_LARGE']);
+  assert.equal(await start({ 'content-length': String(4 * MIB + 1) }).outcome, 'TOO_LARGE');
+  assert.equal(await start({}, true).outcome, 'BAD_REQUEST');
+  const unfinished = Array.from({ length: 64 }, () => start());
+  for (const { request } of unfinished) request.emit('data', chunk.subarray(1));
+  assert.deepEqual([await send(65_536), await send(65_537)], [65_536, 'QUEUE_FULL']);
+  unfinished[0]?.response.emit('close');
+  assert.deepEqual([await unfinished[0]?.outcome, await send(4 * MIB)], ['BAD_REQUEST', 4 * MIB]);
+});
+
+test('when Invoke buffers a streamed response, it cancels the handler once, at the first byte over the size limit', () => {
+  const stream = new CollectedStream();
+  let cancels = 0;
+  stream.attach({ onCancel: () => void cancels++, onDrain: () => undefined } as never);
+  assert.equal(stream.write(Buffer.alloc(MAX_VALUE_BYTES)), true);
+  stream.end();
+  assert.deepEqual([stream.resultOf(RETURNED).type, cancels], ['value', 0]);
+  assert.deepEqual([stream.write(Buffer.of(1)), stream.write(Buffer.of(1)), cancels], [true, true, 1]);
+  assert.partialDeepStrictEqual(stream.resultOf(RETURNED), {
+    error: { type: 'Function.ResponseSizeTooLarge' },
+  });
+});
+
+test('InvokeWithResponseStream notifies the handler when the client can take more data or has disconnected', () => {
+  for (const [destroyed, expected] of [
+    [false, ['drain', 'cancel']],
+    [true, ['cancel', 'drain']],
+  ] as const) {
+    const raw = Object.assign(new EventEmitter(), { destroyed });
+    const seen: string[] = [];
+    const producer = { onDrain: () => seen.push('drain'), onCancel: () => seen.push('cancel') };
+    new EventStream(new NodeExchange(raw as never, {} as never, {} as never), {} as never).attach(
+      producer as never,
+    );
+    for (const event of ['drain', 'close']) raw.emit(event);
+    assert.deepEqual(seen, expected);
+  }
+});
+
+const waiter = { tenant: 'default', subject: 'function f', address: '' };
+const RESPONSE = { headers: {}, payload: Buffer.from('1') };
+
+test('an SDK retry does not repeat a finished call, even if the first client had disconnected', async () => {
+  const guard = new RetryGuard({ take: () => () => {} });
+  for (const type of ['abandoned', 'delivered'] as const) {
+    assert.equal(await guard.claim({ key: type, waiter }), null);
+    guard.settle(type, { type, response: RESPONSE });
+    await assert.rejects(guard.claim({ key: type, waiter }), { code: 'CONFLICT' });
+  }
+});
+
+test('of the retries that wait for a call that never starts, one starts it and the other gets its response', async () => {
+  let held = 0;
+  const guard = new RetryGuard({ take: () => (++held > 0 ? () => void held-- : null) });
+  const claim = () => guard.claim({ key: 'k', waiter });
+  await claim();
+  const [second, third] = [claim(), claim()];
+  assert.equal(held, 2);
+  await assert.rejects(guard.claim({ key: 'k', waiter: null }), { code: 'CONFLICT' });
+  guard.settle('k', { type: 'not-started' });
+  assert.equal(await second, null);
+  guard.settle('k', { type: 'abandoned', response: RESPONSE });
+  assert.deepEqual([await third, held], [RESPONSE, 0]);
+});
+
+test('a retry is refused if the response of the call that it waited for is lost', async () => {
+  const guard = new RetryGuard({ take: () => () => {} });
+  await guard.claim({ key: 'k', waiter });
+  const retry = guard.claim({ key: 'k', waiter });
+  guard.settle('k', { type: 'abandoned', response: null });
+  await assert.rejects(retry, { code: 'CONFLICT' });
+});

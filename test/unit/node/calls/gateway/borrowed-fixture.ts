@@ -1,0 +1,57 @@
+/** A borrowed process with fake pipes. */
+import assert from 'node:assert/strict';
+import { BorrowedProcess } from '../../../../../node/calls/gateway/loans/borrowed-process.ts';
+import type { ToLender } from '../../../../../node/calls/gateway/loans/messages.ts';
+import { CallSampler } from '../../../../../node/calls/host/sampling/call-sampler.ts';
+import type { ProcessEnd } from '../../../../../node/worker/exec/executor.ts';
+import type { ProcessListener } from '../../../../../node/worker/handlers/process-port.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
+
+export const cache = { class: 'shared', ways: 16, mask: null, enforcement: 'unenforced' } as const;
+export const EXITED = { exitStatus: 3, signal: null, outOfMemoryAtBytes: null, overDisk: null } as ProcessEnd;
+export const RECALL = { type: 'recalled', loan: 7 } as const;
+export const callOf = (requestId: string) => ({ requestId, event: Buffer.from('1') });
+
+export function borrow({ clock = new FakeClock(), slots = 1, onChange = () => {} } = {}) {
+  const notices: ToLender[] = [];
+  const pipes = {
+    listener: null as ProcessListener | null,
+    sent: [] as string[],
+    unread: 0,
+    backlog: 0,
+    isFull: false,
+  };
+  const process = BorrowedProcess.open(
+    7,
+    { pipes: [], slots, timeLimitMs: 1000, cache },
+    {
+      ...{ clock, onChange, onReturned() {}, unsentBatches: () => pipes.backlog },
+      send: (notice) => notices.push(notice),
+      sampler: new CallSampler(clock),
+      ports: {
+        ...{ openServer: () => assert.fail(), sample: () => null },
+        openPipes(_references, listener) {
+          pipes.listener = listener;
+          const send = (frame: Buffer) => void pipes.sent.push(frame.toString().split(' ')[0] ?? '');
+          return {
+            send,
+            drainOutput() {},
+            flush() {},
+            detach() {},
+            hasUnwritten: () => pipes.isFull,
+            close: () => pipes.unread,
+          };
+        },
+      },
+    },
+  ) as BorrowedProcess;
+  const write = (text: string) => pipes.listener?.onResponse(Buffer.from(text));
+  const reports = () => notices.flatMap((notice) => (notice.type === 'report' ? notice.report : []));
+  return {
+    ...{ clock, process, pipes, notices, write, reports },
+    call: (id: string) => process.execute(callOf(id), clock.monotonicMs()),
+    respond: (id: string) => write(`${id} value 1\n2`),
+    returned: () => notices.flatMap((notice) => (notice.type === 'returned' ? notice.state : [])),
+    logs: () => reports().flatMap(({ use }) => use.logs.map(({ requestId, stream }) => [requestId, stream])),
+  };
+}

@@ -1,0 +1,184 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { MAX_LOG_CHARS, REPORT_MS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
+import { HANDOVER_MS } from '../../../../../node/calls/gateway/loans/borrowed-process.ts';
+import { orderPipes } from '../../../../../node/calls/gateway/loans/ordered-pipes.ts';
+import type { ProcessListener } from '../../../../../node/worker/handlers/process-port.ts';
+import { settled } from '../../../../support/fake-clock.ts';
+import { borrow, cache, EXITED, RECALL } from './borrowed-fixture.ts';
+
+test('a gateway reports calls, their times and their logs, and returns an unused process to the daemon', async () => {
+  const { clock, call, respond, pipes, reports, logs, returned } = borrow();
+  for (const id of ['a', 'b']) {
+    const result = call(id);
+    clock.advance(4);
+    pipes.listener?.onOutput('stdout', Buffer.from('line'));
+    respond(id);
+    assert.deepEqual(await result, { type: 'value', value: Buffer.from('2'), durationMs: 4, cache });
+  }
+  pipes.listener?.onOutput('stderr', Buffer.from('later'));
+  clock.advance(2 * REPORT_MS);
+  const [{ groups, use } = assert.fail()] = reports();
+  assert.deepEqual(groups, [{ isError: false, cache, count: 2, latencyMs: 4, durationMs: 4 }]);
+  assert.deepEqual([use.calls, use.busyMs, use.callMs], [2, 8, 8]);
+  assert.deepEqual(logs(), [
+    ['a', 'stdout'],
+    ['b', 'stdout'],
+    [null, 'stderr'],
+  ]);
+  assert.deepEqual(returned(), ['usable']);
+});
+
+test("a gateway ends a line and resets its limit before a process's only call, and keeps other lines whole", () => {
+  const { clock, call, pipes, reports } = borrow({ slots: 3 });
+  const print = (text: string) => pipes.listener?.onOutput('stdout', Buffer.from(text));
+  print(`${'\n'.repeat(256 * 1024 - 4)}idle`);
+  void call('a');
+  print('own\n');
+  void call('b');
+  print('one ');
+  void call('c');
+  print('line\n');
+  clock.advance(REPORT_MS);
+  const texts = reports().flatMap(({ use }) =>
+    use.logs.map(({ requestId, text }) => `${requestId}: ${text}`),
+  );
+  assert.deepEqual(texts.slice(1), ['null: idle', 'a: own\n', 'null: one line\n']);
+});
+
+test('a borrowed process that the daemon recalls finishes its current call and takes no new call', async () => {
+  const { process, call, respond, returned } = borrow({ slots: 2 });
+  const result = call('a');
+  process.receive(RECALL);
+  await settled();
+  assert.deepEqual([process.freeSlots > 0, returned()], [false, []]);
+  respond('a');
+  assert.equal((await result)?.type, 'value');
+  assert.deepEqual(returned(), ['usable']);
+});
+
+test('a gateway hands pipes over only between frames, and with all its calls written', () => {
+  const { clock, process, pipes, call, write, notices } = borrow({ slots: 2 });
+  const isHandedOver = () => {
+    clock.advance(HANDOVER_MS);
+    return notices.some(({ type }) => type === 'handover');
+  };
+  void call('a');
+  process.receive(RECALL);
+  write('a stdout 2\nx');
+  assert.equal(isHandedOver(), false);
+  write('y');
+  pipes.isFull = true;
+  assert.equal(isHandedOver(), false);
+  pipes.isFull = false;
+  assert.equal(isHandedOver(), true);
+});
+
+test('a call that exceeds its time limit fails, is logged, and makes the process unusable', async () => {
+  const { clock, call, logs, returned } = borrow();
+  const pending = call('a');
+  clock.advance(1000);
+  const result = await pending;
+  assert.equal(result?.type === 'error' && result.failure, 'timeout');
+  assert.deepEqual([logs(), returned()], [[['a', 'error']], ['unusable']]);
+});
+
+test('the time limit of a call excludes the pauses that the daemon reports', async () => {
+  const { clock, process, call } = borrow();
+  const pending = call('a');
+  process.receive({ type: 'paused', loan: 7, isPaused: true });
+  clock.advance(300);
+  process.receive({ type: 'paused', loan: 7, isPaused: false });
+  clock.advance(2000);
+  assert.equal((await pending)?.durationMs, 1300);
+});
+
+test('when a borrowed process ends, calls that it has read fail, and unread calls may be forwarded', async () => {
+  const { process, pipes, call, returned } = borrow({ slots: 2 });
+  const results = Promise.all([call('a'), call('b')]);
+  pipes.unread = 1;
+  process.receive({ type: 'ended', loan: 7, end: { fault: null, end: EXITED } });
+  const [read, unread] = await results;
+  assert.deepEqual(
+    [read?.type === 'error' && read.failure, unread, returned()],
+    ['crash', null, ['unusable']],
+  );
+});
+
+test("a gateway reports a handler's protocol error to the daemon, which kills the handler process", async () => {
+  const { process, call, write, notices } = borrow();
+  const pending = call('a');
+  write('garbage\n');
+  const [notice] = notices;
+  assert.ok(notice?.type === 'fault');
+  process.receive({ type: 'ended', loan: 7, end: { fault: notice.fault, end: EXITED } });
+  const result = await pending;
+  assert.equal(result?.type === 'error' && result.failure, 'protocol');
+});
+
+test('a borrowed process that has sent only part of a frame is not used again', async () => {
+  const { process, write, returned } = borrow();
+  write('- std');
+  process.receive(RECALL);
+  await settled();
+  assert.deepEqual(returned(), ['unusable']);
+});
+
+test('a gateway returns a borrowed process if it logs too much or the daemon stops reading reports', async () => {
+  const chatty = borrow();
+  for (let chars = 0; chars <= MAX_LOG_CHARS; chars += 200_000) {
+    const result = chatty.call(`c${chars}`);
+    chatty.pipes.listener?.onOutput('stdout', Buffer.alloc(200_000, 'x'));
+    chatty.respond(`c${chars}`);
+    await result;
+  }
+  assert.deepEqual(chatty.returned(), ['usable']);
+  const unread = borrow();
+  void unread.call('a');
+  unread.pipes.backlog = 100;
+  unread.clock.advance(REPORT_MS);
+  assert.equal(unread.process.slots, 0);
+});
+
+test("a gateway delays a response until the handler's log output is read or its pipes close", () => {
+  const [events, turns]: [string[], (() => void)[]] = [[], []];
+  const turn = () => turns.splice(0).map((task) => task());
+  let own: ProcessListener | undefined;
+  const open = (listener: ProcessListener) => {
+    own = listener;
+    return {
+      send() {},
+      drainOutput() {},
+      drainThrottledOutput() {},
+      detach() {},
+      hasUnwritten: () => false,
+      close: () => 0,
+    };
+  };
+  const record = {
+    onResponse: (bytes: Buffer) => events.push(`${bytes}`),
+    onOutput: () => events.push('log'),
+  };
+  const pipes = orderPipes(open, record, { soon: (task) => turns.push(task) });
+  const shared = Buffer.from('one');
+  own?.onResponse(shared);
+  shared.write('two');
+  turn();
+  own?.onOutput('stdout', shared);
+  own?.onResponse(shared);
+  turn();
+  assert.deepEqual(events, ['log', 'one']);
+  pipes.close();
+  assert.deepEqual(events, ['log', 'one', 'two']);
+});
+
+test('a recalled process with one slot is not handed over during its call', () => {
+  const { clock, process, call, notices } = borrow();
+  void call('a');
+  process.receive(RECALL);
+  clock.advance(HANDOVER_MS);
+  assert.deepEqual(
+    notices.filter(({ type }) => type !== 'report'),
+    [],
+  );
+});

@@ -1,0 +1,152 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { AnswerCache, MAX_AGE_MS } from '../../../../../node/calls/gateway/child/answer-cache.ts';
+import { RateCredits } from '../../../../../node/calls/gateway/child/rate-credits.ts';
+import { RequestTally } from '../../../../../node/calls/gateway/child/request-tally.ts';
+import { RateLimits } from '../../../../../node/calls/http/rate-limits.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
+
+/** Creates `count` gateways that share one real rate limit of `5 * factor` requests per window. */
+function gateways(count: number, factor = 100) {
+  const clock = new FakeClock();
+  const rates = new RateLimits({ rateLimit: 1 }, { clock });
+  const asked: number[] = [];
+  const all = Array.from(
+    { length: count },
+    () =>
+      new RateCredits({
+        clock,
+        reserve: async (counter, wanted) => rates.reserve(counter, asked[asked.push(wanted) - 1] ?? 0),
+      }),
+  );
+  const admit = async (index = 0, key = 'a') => {
+    try {
+      await all[index]?.count({ key, factor });
+      return 'admitted';
+    } catch (error) {
+      return (error as { headers: Record<string, string> }).headers['retry-after'];
+    }
+  };
+  return { clock, asked, admit };
+}
+
+test('several gateways together admit exactly the rate limit in each window, with few daemon queries', async () => {
+  const { clock, asked, admit } = gateways(4);
+  for (let window = 0; window < 2; window++) {
+    const outcomes = await Promise.all(Array.from({ length: 800 }, (_, index) => admit(index % 4)));
+    assert.equal(outcomes.filter((each) => each === 'admitted').length, 500);
+    clock.advance(5000);
+  }
+  assert.ok(asked.length < 250, `${asked.length} queries`);
+});
+
+test('a gateway refuses a caller over its limit by itself until the window ends, but not other callers', async () => {
+  const { clock, asked, admit } = gateways(1);
+  while ((await admit()) === 'admitted');
+  const queries = asked.length;
+  clock.advance(2000);
+  assert.deepEqual([await admit(), asked.length, await admit(0, 'b')], ['3', queries, 'admitted']);
+  clock.advance(3000);
+  assert.equal(await admit(), 'admitted');
+});
+
+test('blocks of credits double while they are used up, and shrink to what a window has used', async () => {
+  const { clock, asked, admit } = gateways(1, 100_000);
+  for (let call = 0; call < 16 + 32 + 40; call++) await admit();
+  clock.advance(5000);
+  await admit();
+  assert.deepEqual(asked, [16, 32, 64, 40]);
+});
+
+async function cache(leaseMs = 1000) {
+  const clock = new FakeClock();
+  const daemon = { value: 1, questions: 0 };
+  const answers = new AnswerCache({ clock, askLease: async () => ({ validMs: leaseMs, featureLevel: 4 }) });
+  await answers.renew();
+  const ask = async () => {
+    daemon.questions += 1;
+    return daemon.value;
+  };
+  const get = (validMs = Number.POSITIVE_INFINITY, key = 'k') => answers.get(key, ask, () => validMs);
+  return { clock, daemon, answers, get };
+}
+
+test('a gateway asks each question once, and again after an invalidation, even if a reply was in flight', async () => {
+  const { daemon, answers, get } = await cache();
+  assert.deepEqual([await Promise.all([get(), get()]), await get(), daemon.questions], [[1, 1], 1, 1]);
+  daemon.value = 2;
+  assert.equal(await get(1000, 'other'), 2);
+  answers.invalidate();
+  const inFlight = get();
+  daemon.value = 3;
+  answers.invalidate();
+  assert.deepEqual([await inFlight, await get()], [2, 3]);
+});
+
+test('a gateway uses its cached answers only while it has a lease', async () => {
+  const { clock, daemon, answers, get } = await cache();
+  await get();
+  daemon.value = 2;
+  clock.advance(999);
+  assert.deepEqual([await get(), answers.featureLevel], [1, 4]);
+  clock.advance(1);
+  assert.deepEqual([await get(), answers.featureLevel], [2, null]);
+  await answers.renew();
+  assert.equal(await get(), 1);
+});
+
+test('an answer expires with its own lifetime or the longest age, and refusals and failures are not cached', async () => {
+  for (const [validMs, keptMs] of [
+    [300, 300],
+    [Number.POSITIVE_INFINITY, MAX_AGE_MS],
+  ] as const) {
+    const { clock, daemon, get } = await cache(2 * MAX_AGE_MS);
+    await get(validMs);
+    daemon.value = 2;
+    clock.advance(keptMs - 1);
+    assert.equal(await get(), 1);
+    clock.advance(1);
+    assert.equal(await get(), 2);
+  }
+  const { daemon, answers, get } = await cache();
+  await assert.rejects(
+    answers.get(
+      'k',
+      () => Promise.reject(new Error('failed')),
+      () => 1000,
+    ),
+  );
+  await get(0);
+  await get(0);
+  assert.equal(daemon.questions, 2);
+});
+
+test('a gateway reports each request once, grouped by its labels and duration', () => {
+  const tally = new RequestTally();
+  const served = { route: '/r', status: 200, seconds: 1, traceparent: null };
+  for (const change of [{}, { seconds: 1.03125 }, { seconds: 2 }, { status: 500 }, { route: '/s' }])
+    tally.add('GET', { ...served, ...change });
+  tally.add('PUT', served);
+  const groups = tally.take();
+  assert.deepEqual(groups[0], { method: 'GET', route: '/r', status: 200, seconds: 1.015625, count: 2 });
+  assert.deepEqual([groups.length, tally.take()], [5, []]);
+});
+
+test("a gateway reports each tenant's refusals separately", () => {
+  const tally = new RequestTally();
+  for (const tenant of 'aba')
+    tally.add('GET', {
+      route: '/r',
+      status: 401,
+      seconds: 1,
+      traceparent: null,
+      refusal: { tenant, reference: 'f', cause: 'c' },
+    });
+  assert.deepEqual(
+    tally.take().map(({ refusal, count }) => [refusal?.tenant, count]),
+    [
+      ['a', 2],
+      ['b', 1],
+    ],
+  );
+});

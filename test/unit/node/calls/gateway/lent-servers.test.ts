@@ -1,0 +1,125 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { REPORT_MS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
+import { DEMAND_PERIODS } from '../../../../../node/calls/gateway/loans/borrowed-server.ts';
+import { EXIT_WAIT_MS } from '../../../../../node/calls/host/server-call.ts';
+import { HEADINGS, LATE_OUTPUT_MS } from '../../../../../node/calls/host/server-log.ts';
+import { settled } from '../../../../support/fake-clock.ts';
+import { lendingSite, TIME_LIMIT_MS, until } from '../../../../support/lending-site.ts';
+
+test("gateways and the daemon share a server's slots, and never exceed its concurrency", async () => {
+  using rig = await lendingSite();
+  const [first, second] = [rig.gateway(), rig.gateway()];
+  const calls = [first.call('a'), first.call('b'), second.call('c'), rig.call('d')];
+  await rig.arrived(3);
+  assert.deepEqual([first.lender.count, second.lender.count, rig.shares.taken], [2, 1, 3]);
+  const surplus = second.call('e');
+  await rig.clock.pass(REPORT_MS);
+  assert.deepEqual([surplus.outcome, rig.requests.length, rig.resident.isLent], ['forward', 4, false]);
+  for (const { response } of rig.requests) response.end('hello');
+  await until(() => calls.every(({ outcome }) => outcome === 'value'));
+  assert.deepEqual(new Set(calls.map(({ stream }) => stream.body)), new Set(['hello']));
+  await rig.clock.pass(1200);
+  assert.deepEqual([rig.site.calls, rig.shares.taken, rig.recorded.length > 0], [0, 0, true]);
+  assert.deepEqual([rig.resident.state, rig.cache.spans], ['frozen', 0]);
+});
+
+test('a long request in a gateway keeps only its own slot, and keeps the server thawed', async () => {
+  using rig = await lendingSite();
+  const { call, lender } = rig.gateway();
+  const calls = ['a', 'b', 'c'].map((id) => call(id));
+  await rig.arrived(2);
+  for (const { response } of rig.requests.slice(0, 2)) response.end();
+  await until(() => calls.filter(({ outcome }) => outcome === 'value').length === 2);
+  await rig.clock.pass(REPORT_MS);
+  assert.equal(lender.count, 3);
+  await rig.clock.pass(DEMAND_PERIODS * REPORT_MS);
+  assert.equal(lender.count, 1);
+  await rig.clock.pass(1200);
+  assert.deepEqual([lender.count, rig.resident.state], [1, 'running']);
+});
+
+test('a queued call gets a free slot from a gateway at once, and a used slot when its request ends', async () => {
+  using rig = await lendingSite({ concurrency: 2 });
+  const { call } = rig.gateway();
+  const [long, short] = [call('a', { target: '/long' }), call('b')];
+  await rig.arrived(1);
+  const responseTo = (url: string) => rig.requests.find(({ request }) => request.url === url)?.response;
+  responseTo('/')?.end();
+  await until(() => short.outcome === 'value');
+  rig.call('c');
+  await rig.arrived(2);
+  rig.call('d');
+  await rig.clock.pass(100);
+  assert.equal(rig.requests.length, 3);
+  responseTo('/long')?.end();
+  await rig.arrived(3);
+  assert.equal(long.outcome, 'value');
+});
+
+test("a retired server is stopped only after a gateway's request has ended", async () => {
+  using rig = await lendingSite();
+  const call = rig.gateway().call('a');
+  const { response } = await rig.arrived(0);
+  rig.site.setBudget({ processes: 0, busy: 0, loaded: 0, concurrency: 4, mostWays: 0 });
+  await rig.clock.pass(100);
+  assert.equal(rig.resident.state, 'running');
+  response.end();
+  await until(() => rig.resident.state === 'ended');
+  assert.equal(call.outcome, 'value');
+});
+
+test('a server is replaced if a request in a gateway times out, or if the gateway dies', async () => {
+  for (const cause of ['timeout', 'death']) {
+    using rig = await lendingSite();
+    const { call, lender } = rig.gateway();
+    call('a');
+    await rig.arrived(0);
+    if (cause === 'death') lender.close();
+    else rig.clock.advance(TIME_LIMIT_MS);
+    await settled();
+    assert.deepEqual([rig.resident.state, rig.site.calls, rig.shares.taken], ['ended', 0, 0], cause);
+  }
+});
+
+test("a gateway reports a server's exit, and takes no body that a stop has cut short for complete", async () => {
+  for (const [fate, outcome] of [
+    ['lives', 'value'],
+    ['stopped', 'Sandbox.Stopped'],
+    ['exits', 'Runtime.ExitError'],
+  ]) {
+    using rig = await lendingSite();
+    const call = rig.gateway().call('a');
+    const { socket } = (await rig.arrived(0)).request;
+    // A graceful stop takes time, so only the daemon knows of it.
+    Object.assign(rig.resident, { terminate: () => true });
+    if (fate === 'stopped') rig.site.stopProcess(rig.site.processes()[0]?.id ?? '');
+    if (fate === 'exits') rig.resident.exit();
+    socket.end('HTTP/1.0 200 OK\r\n\r\npart');
+    await until(() => socket.closed && call.stream.body === 'part');
+    await settled();
+    if (fate === 'stopped') rig.resident.exit();
+    await rig.clock.pass(EXIT_WAIT_MS + 20);
+    assert.deepEqual([call.outcome, call.stream.isEnded], [outcome, fate === 'lives']);
+  }
+});
+
+test("a 500 through a gateway is linked to the server's output, and its latency ends with its head", async () => {
+  using rig = await lendingSite();
+  const call = rig.gateway().call('a');
+  const { response } = await rig.arrived(0);
+  rig.print('before\n');
+  rig.clock.advance(7);
+  response.writeHead(500).write('x');
+  await until(() => call.stream.head);
+  rig.clock.advance(20);
+  response.end();
+  await until(() => call.outcome === 'Server.Status500');
+  rig.print('after\n');
+  await rig.clock.pass(REPORT_MS + LATE_OUTPUT_MS);
+  assert.ok(rig.logOf('a').endsWith(`${HEADINGS.shared}before\nafter\n`), rig.logOf('a'));
+  assert.deepEqual(
+    rig.recorded.map(({ latencyMs }) => latencyMs),
+    [7],
+  );
+});

@@ -1,0 +1,206 @@
+/**
+ * A cluster of real routers, hosts, process pools, autoscaler and scheduler, with one shared state and a fake clock. A
+ * call's event is the duration of the call in ms. A function whose name starts with "compute" uses a CPU throughout
+ * the call, and one that starts with "mixed" for a quarter of it. Any other function only waits.
+ */
+
+import { pause } from '../../../../../node/base/lib/pause.ts';
+import { SiteSet } from '../../../../../node/calls/host/site-set.ts';
+import { Invocations } from '../../../../../node/calls/routing/invocations.ts';
+import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
+import { UnenforcedPartitions } from '../../../../../node/llc/partitions/unenforced.ts';
+import { InstanceService } from '../../../../../node/master/instances/instance-service.ts';
+import { CoRunnerTracker } from '../../../../../node/worker/co-runners.ts';
+import { type Executor, notStarted } from '../../../../../node/worker/exec/executor.ts';
+import { ProcessPool } from '../../../../../node/worker/handlers/process-pool.ts';
+import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
+import { processesOf } from '../../../../../protocols/schema/instance.ts';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import type { Task } from '../../../../../protocols/schema/task.ts';
+import { lineageOf, NO_LIMITS, tenantOf } from '../../../../../protocols/schema/tenant.ts';
+import { dispatchOf } from '../../../../support/builders/entities.ts';
+import { FakeResident } from '../../../../support/fake-resident.ts';
+import { invokeByName } from '../../../../support/invoke-by-name.ts';
+import { silentLogger as logger } from '../../../../support/silent-logger.ts';
+import { NODE_A, NODE_B, notice, setUp } from '../../../master/runs/scheduling-fixture.ts';
+import { FakeExecutor } from '../../../worker/fakes.ts';
+import { spec } from '../../cluster/state/fixtures.ts';
+
+export const MIB = 1024 ** 2;
+
+export function cluster(
+  tasks: Task[],
+  { cpus = 2, domains = 1, ids = [NODE_A, NODE_B], level = SUPPORTED_LEVEL } = {},
+) {
+  const notices = ids.map((id) => ({ ...notice(id, 16, cpus), platforms: { python: 'p' } }));
+  const world = setUp({ queueLimit: 1000, nodes: notices });
+  const { stateStore, apply, clock, scheduler, statusCache } = world;
+  apply({ type: 'feature-level', level, members: ids });
+  const tenant = (name: string, limits = {}, weight = 1) =>
+    apply({
+      type: 'tenant-put',
+      tenant: { name, weight, limits: { ...NO_LIMITS, ...limits }, createdAtMs: 1 },
+    });
+  for (const name of tasks.flatMap((task) => (task.tenant ? lineageOf(task.tenant) : []))) tenant(name);
+  for (const task of tasks) apply({ type: 'task-create', task });
+  /** Nodes whose heartbeats no longer reach the master. */
+  const silent = new Set<string>();
+  clock.every(1000, () => {
+    for (const each of notices)
+      if (!silent.has(each.node)) statusCache.receive({ ...each, sequence: clock.monotonicMs() });
+  });
+  const state = { hasMaster: true, commits: 0, running: 0, peak: 0, started: 0, ids: 0 };
+  const machine = { fetchMs: 0, loadMs: 20, memoryBytes: 64 * 1024 * MIB, processBytes: 10 * MIB };
+  /** `broken` nodes cannot start a process. On `crashing` nodes a process exits during its call. */
+  const faults = new Map<string, 'broken' | 'crashing'>();
+  /** By function, the code that a call runs before it starts to wait or compute. */
+  const bodies = new Map<string, (event: number) => Promise<unknown>>();
+  const launched: { node: string; taskId: string; process: FakeResident }[] = [];
+  const alive = (node?: string) =>
+    launched.filter((each) => each.process.state !== 'ended' && each.node === (node ?? each.node)).length;
+  const random = { next: () => 0, id: () => `i${++state.ids}` };
+  const master = new InstanceService({
+    ...{ stateStore, clock, logger, random, statusCache, scheduler, demands: scheduler.demands },
+    propose: async (command) => {
+      await pause(clock, 2);
+      if (command.type !== 'call-usage') state.commits += 1;
+      return succeed(apply(command));
+    },
+    domains: () => scheduler.domains(),
+    planner: { guaranteedWays: (_task, _call, { ways }) => ways },
+    onUses: () => undefined,
+    specOf: ({ id, needs, ...task }, inputSize) =>
+      spec('typical', {
+        taskId: id,
+        tenant: tenantOf(task),
+        ways: 2,
+        inputSize: inputSize ?? 0,
+        ...(needs && { needs }),
+      }),
+    awaitsBuild: () => null,
+    dispatcher: {
+      buildDispatch: ({ id, taskId, needs }) => {
+        const scaling = stateStore.task(taskId)?.settings?.scaling;
+        const limit = needs?.cpus !== undefined && { cpuLimit: needs.cpus };
+        return succeed(
+          dispatchOf({
+            runId: id,
+            taskId,
+            domain: 0,
+            timeLimitMs: 600_000,
+            ...(scaling && { scaling }),
+            ...limit,
+          }),
+        );
+      },
+    },
+    term: () => 1,
+  });
+  master.start();
+
+  const launchOn =
+    (node: string): NonNullable<Executor['launchResident']> =>
+    async (order, listener, kill) => {
+      if (faults.get(node) === 'broken') return notStarted('no interpreter');
+      if (machine.fetchMs > 0) await pause(clock, machine.fetchMs);
+      const process = new FakeResident(order, listener, kill);
+      launched.push({ node, taskId: order.taskId, process });
+      const cpu = { totalMs: machine.loadMs, sinceMs: null as number | null };
+      const share = order.taskId.startsWith('compute') ? 1 : order.taskId.startsWith('mixed') ? 0.25 : 0;
+      const cpuMs = () => cpu.totalMs + share * (clock.monotonicMs() - (cpu.sinceMs ?? clock.monotonicMs()));
+      process.memoryBytes = () => machine.processBytes;
+      process.sample = () => ({
+        cpuMs: cpuMs(),
+        queuedMs: 0,
+        memoryBytes: machine.processBytes,
+        isRunnable: false,
+      });
+      process.onCall = async (id, event) => {
+        state.started += 1;
+        if (faults.get(node) === 'crashing') return process.exit();
+        state.peak = Math.max(state.peak, ++state.running);
+        await bodies.get(order.taskId)?.(Number(event));
+        cpu.sinceMs = clock.monotonicMs();
+        await pause(clock, Number(event));
+        Object.assign(cpu, { totalMs: cpuMs(), sinceMs: null });
+        state.running -= 1;
+        process.write(id, 'value', '1');
+      };
+      clock.after(machine.loadMs, () => process.write('-', 'ready'));
+      return succeed(process);
+    };
+
+  // The master knows only the first domain of each node.
+  const topology = {
+    domains: Array.from({ length: domains }, (_, id) => ({
+      id,
+      cpus: Array.from({ length: cpus }, (_, at) => id * cpus + at),
+      ways: 16,
+      wayBytes: 1,
+    })),
+  };
+  const nodes: Invocations[] = ids.map((id) => {
+    const executor = Object.assign(new FakeExecutor(), {
+      launchResident: launchOn(id),
+      readMemory: () => ({
+        totalBytes: machine.memoryBytes,
+        availableBytes: machine.memoryBytes - alive(id) * machine.processBytes,
+      }),
+    });
+    const sites = new SiteSet({
+      ...{ topology, clock, coRunners: new CoRunnerTracker(clock) },
+      pool: new ProcessPool({ executor, clock, random }),
+      partitions: new UnenforcedPartitions({ reason: 'test' }, { topology }),
+    });
+    sites.start();
+    const call: Mesh['call'] = async (_to, request) =>
+      succeed(await master.handle(id, request as Parameters<typeof master.handle>[1]));
+    return new Invocations({
+      ...{ stateStore, clock, random, logger, sites, cpus },
+      mesh: { id, call, invoke: (to, ...rest) => (nodes[ids.indexOf(to)] as Invocations).serve(...rest) },
+      leader: () => (state.hasMaster ? NODE_A : null),
+      staleMs: () => (state.hasMaster ? 0 : null),
+      sizeOf: (_task, event) => Number(event),
+    });
+  });
+  for (const node of nodes) node.start();
+
+  /** Makes a call, and resolves with `value`, `error`, or the error code if the call is refused. */
+  const call = async (task: Task, ms = 10, via = 0, isAbandoned = () => false) => {
+    const name = { name: task.name, tenant: tenantOf(task) };
+    const answer = await invokeByName(
+      nodes[via] as Invocations,
+      name,
+      { requestId: random.id(), event: Buffer.from(String(ms)) },
+      random,
+      isAbandoned,
+    );
+    return answer.ok ? answer.value.result.type : answer.error.code;
+  };
+  /** Makes simultaneous calls, and returns their distinct outcomes. */
+  const burst = async (task: Task, calls: number, ms: number) => [
+    ...new Set(await Promise.all(Array.from({ length: calls }, () => call(task, ms)))),
+  ];
+  /** Starts clients that call continuously for the rest of the test. Returns the growing list of outcomes. */
+  const load = (task: Task, clients: number, ms = 100, entries = ids.length) => {
+    const outcomes: string[] = [];
+    const client = async (via: number) => {
+      do outcomes.push(await call(task, ms, via));
+      while (outcomes.at(-1) === 'value');
+    };
+    for (let each = 0; each < clients; each++) void client(each % entries);
+    return outcomes;
+  };
+  const pass = async (ms: number) => {
+    await new Promise(setImmediate);
+    await clock.pass(ms);
+  };
+  const within = async <T>(ms: number, work: Promise<T>) =>
+    Promise.race([work, await pass(ms).then(() => 'pending' as const)]);
+  const states = () => stateStore.instances.all().map((each) => each.state);
+  const budget = () => stateStore.instances.all().reduce((sum, each) => sum + processesOf(each), 0);
+  return {
+    ...{ ...world, state, machine, faults, bodies, silent, master, nodes, launched },
+    ...{ alive, call, burst, load, pass, within, tenant, states, budget },
+  };
+}

@@ -1,0 +1,69 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { withUsage } from '../../../../../node/calls/routing/instance-usage.ts';
+import { answerWithHistory } from '../../../../../node/calls/routing/node-activity.ts';
+import type { ProcessReport } from '../../../../../protocols/schema/function-activity.ts';
+
+const reports = (count: number) =>
+  Array.from({ length: count }, (_, id) => ({ id: `${id}` }) as ProcessReport);
+
+test('only the listed processes are read, and one that is not running has no usage', async () => {
+  const processes = [
+    { id: '0', sample: () => ({ cpuMs: 1234.4, memoryBytes: 7 }) },
+    { id: '1', sample: () => null },
+    { id: 'unlisted', sample: () => assert.fail() },
+  ];
+  assert.deepEqual(await withUsage(reports(3), processes, { nowMs: () => 0 }), [
+    { id: '0', cpuSeconds: 1.234, memoryBytes: 7 },
+    { id: '1' },
+    { id: '2' },
+  ]);
+});
+
+test('reading many processes yields to the event loop, and stops in time', async () => {
+  let nowMs = 0;
+  function sample() {
+    nowMs += 100;
+    return { cpuMs: 0, memoryBytes: 1 };
+  }
+  const listed = reports(20);
+  const reading = withUsage(
+    listed,
+    listed.map(({ id }) => ({ id, sample })),
+    { nowMs: () => nowMs },
+  );
+  assert.equal(nowMs, 400);
+  assert.deepEqual(
+    (await reading).map(({ id, memoryBytes }) => [id, memoryBytes]),
+    listed.map(({ id }, index) => [id, index < 6 ? 1 : undefined]),
+  );
+});
+
+test("a node lists a tenant's processes oldest first, and a function's with its statistics, each with its usage", async () => {
+  const process = (memoryBytes: number, tenant: string, name: string) => ({
+    ...{ id: `${memoryBytes}`, createdAtMs: -memoryBytes, task: { tenant, name } },
+    sample: () => ({ cpuMs: 0, memoryBytes }),
+  });
+  const node = {
+    stateStore: {
+      tenants: new Map(),
+      task: (id: string) => (id === 'f' ? { tenant: 'a', name: 'f' } : undefined),
+    },
+    stats: { read: () => [], byVersion: () => [], timingsOf() {}, cacheOf: () => ({}) },
+    hosted: { processes: () => [process(1, 'a', 'f'), process(2, 'b', 'f'), process(3, 'a.x', 'g')] },
+    history: { confirm: () => {}, stats: async () => ({ intervals: [] }) },
+    clock: { nowMs: () => 0 },
+  };
+  for (const [request, expected] of [
+    [{ type: 'process-list', within: 'a' }, [3, 1]],
+    [{ type: 'function-stats', taskId: 'f' }, [1]],
+    [{ type: 'function-stats', taskId: 'f', range: {} }, [1]],
+    [{ type: 'function-stats', taskId: 'deleted' }, []],
+  ]) {
+    const answer = await answerWithHistory(request as never, node as never);
+    assert.deepEqual(
+      'processes' in answer && answer.processes?.map(({ memoryBytes }) => memoryBytes),
+      expected,
+    );
+  }
+});

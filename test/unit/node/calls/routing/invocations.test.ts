@@ -1,0 +1,263 @@
+/**
+ * Tests how long a node serves calls without contact with the master (its lease), its call statistics, and how the
+ * node drains and stops.
+ */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Invocations, LEASE_MS } from '../../../../../node/calls/routing/invocations.ts';
+import type { FinishedCall } from '../../../../../node/calls/routing/types.ts';
+import type { Call } from '../../../../../protocols/schema/invocation.ts';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+import { silentLogger as logger } from '../../../../support/silent-logger.ts';
+import { NODE_A } from '../../../master/runs/scheduling-fixture.ts';
+import { assignment, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+import { cluster } from './fixture.ts';
+
+const f = handlerTask('f', { maxInstances: 1 });
+const CALL = { requestId: 'r', event: Buffer.from('10') };
+
+/** Creates a node without instances. Its calls go to another node, which takes 30 ms per call. */
+function entryNode(staleMs: number | null = 0) {
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'feature-level', level: 4, members: [] });
+  apply({ type: 'task-create', task: f });
+  const clock = new FakeClock();
+  const world = { staleMs, sent: [] as Call[], stored: [] as FinishedCall[] };
+  const invoke = async (_node: string, _taskId: string, call: Call) => {
+    world.sent.push(call);
+    clock.advance(30);
+    return { type: 'value', value: call.event, durationMs: 1 };
+  };
+  const node = new Invocations({
+    ...{ stateStore, clock, logger, leader: () => null, staleMs: () => world.staleMs, sizeOf: () => null },
+    ...{ mesh: { id: 'entry', invoke }, cpus: 1, sites: { takeUses: () => [] }, random: { next: () => 0 } },
+    history: { record: (call: FinishedCall) => world.stored.push(call) },
+  } as never);
+  node.start();
+  const place = (taskId = 'f') => {
+    const instance = {
+      spec: spec(taskId, { taskId }),
+      assignment: assignment(),
+      generation: 1,
+      isAllocated: false,
+    };
+    apply({ type: 'instance-put', instance: { ...instance, state: 'active' }, atMs: 1 });
+  };
+  const resolve = async (name = 'f') => {
+    const answer = await node.resolve(name, 'default');
+    return answer.ok ? answer.value.id : answer.error.code;
+  };
+  return { node, stateStore, apply, clock, world, place, resolve };
+}
+
+test('a node serves calls only while its state is recent, and waits two seconds for its first update', async () => {
+  for (const [staleMs, expected] of [
+    [LEASE_MS - 100, 'f'],
+    [null, 'UNAVAILABLE'],
+  ] as const) {
+    const { clock, world, resolve } = entryNode(null);
+    const resolved = resolve();
+    await clock.pass(1990);
+    assert.equal(await Promise.race([resolved, settled()]), undefined);
+    world.staleMs = staleMs;
+    await clock.pass(10);
+    assert.equal(await Promise.race([resolved, settled()]), expected);
+  }
+  const { clock, world, resolve, node } = entryNode(LEASE_MS - 100);
+  assert.equal(await resolve(), 'f');
+  const queued = node.invoke(f, CALL);
+  world.staleMs = null;
+  clock.advance(99);
+  assert.equal(await resolve(), 'f');
+  clock.advance(1);
+  assert.equal(await resolve(), 'UNAVAILABLE');
+  clock.advance(400);
+  assert.partialDeepStrictEqual(await Promise.race([queued, settled()]), { error: { code: 'UNAVAILABLE' } });
+});
+
+test('name resolution follows deployments and snapshots, and rejects programs and staged versions', async () => {
+  const { apply, resolve, stateStore } = entryNode();
+  const snapshot = [...stateStore.snapshot()];
+  assert.equal(await resolve(), 'f');
+  apply({ type: 'task-create', task: { ...f, id: 'f2' } });
+  apply({ type: 'task-create', task: { ...f, id: 'f3', staged: true } });
+  assert.deepEqual(
+    [await resolve(), await resolve('f3'), await resolve(TASK.name)],
+    ['f2', 'NOT_FOUND', 'CONFLICT'],
+  );
+  const restoration = stateStore.restore(99);
+  for (const chunk of snapshot) restoration.take(chunk);
+  restoration.finish();
+  assert.equal(await resolve(), 'f');
+});
+
+test('every call and rejection is recorded with its latency, except a call whose version was deleted', async () => {
+  const { node, place, apply, world, clock } = entryNode();
+  const heard: FinishedCall[] = [];
+  const stopHearing = node.onCall((call) => heard.push(call));
+  const js = {
+    ...f,
+    id: 'js',
+    deployment: { ...f.deployment, handler: { runtime: 'node', file: 'a.js', name: 'h' } },
+  } as typeof f;
+  apply({ type: 'task-create', task: js });
+  const first = node.invoke(
+    { ...f, selection: { qualifier: 'live', versions: [f] } },
+    { ...CALL, stream: {} as never },
+  );
+  for (const taskId of ['f', 'js']) place(taskId);
+  await first;
+  const stream = { beganAtMs: clock.monotonicMs() + 5 } as never;
+  await node.invoke(js, { ...CALL, stream });
+  assert.deepEqual(world.sent, [
+    { ...CALL, qualifier: 'live', stream: undefined },
+    { ...CALL, stream },
+  ]);
+  void node.invoke({ ...f, id: 'deleted' }, CALL);
+  apply({ type: 'task-delete', taskId: 'js', atMs: 1, keepsVersions: true });
+  await settled();
+  stopHearing();
+  node.recordRejection(f, { code: 'QUEUE_FULL', message: '' });
+  assert.deepEqual([heard.length, world.stored.map(({ latencyMs }) => latencyMs)], [2, [30, 5, 0]]);
+});
+
+test('a stopped node refuses its queued calls and leaves no timer', async () => {
+  const { node, clock, world } = entryNode();
+  const queued = node.invoke(f, CALL);
+  await node.stop();
+  assert.partialDeepStrictEqual(await queued, { error: { code: 'UNAVAILABLE' } });
+  assert.deepEqual([clock.pending(), world.stored.length], [[], 1]);
+});
+
+test('a draining node waits for its calls, and up to two seconds for the master to move its instances', async () => {
+  for (const [via, drained, callMs, hasMaster, waitMs] of [
+    [0, 0, 0, true, 2000],
+    [0, 0, 0, false, 0],
+    [1, 1, 0, true, 0],
+    [1, 0, 3000, true, 3000],
+    [1, 1, 1000, true, 1000],
+  ] as const) {
+    const { call, within, nodes, state, master, stateStore } = cluster([f]);
+    await within(100, call(f));
+    assert.equal(stateStore.instances.all()[0]?.assignment.node, NODE_A);
+    const running = call(f, callMs, via);
+    await within(5, running);
+    master.stop();
+    master.handle = async () => ({ type: 'ok' });
+    state.hasMaster = hasMaster;
+    const node = nodes[drained] ?? assert.fail();
+    const draining = node.drain(new AbortController().signal);
+    if (waitMs > 0) assert.equal(await within(waitMs - 50, draining), 'pending');
+    assert.deepEqual([await within(100, draining), await running], [undefined, 'value']);
+  }
+});
+
+test('a draining node lets its gateways send no more calls to other nodes, and waits for those in progress', async () => {
+  const { call, within, nodes } = cluster([f]);
+  await within(100, call(f));
+  const entry = nodes[1] ?? assert.fail();
+  assert.notEqual(entry.remotePlacement(f), null);
+  const endSending = entry.beginSending();
+  const draining = entry.drain(new AbortController().signal);
+  assert.deepEqual([entry.remotePlacement(f), await within(100, draining)], [null, 'pending']);
+  endSending();
+  assert.equal(await within(100, draining), undefined);
+});
+
+test('gateways send calls only to a function that runs elsewhere, and whose tenant has no queue quota', async () => {
+  const { call, within, nodes, tenant, stateStore } = cluster([f]);
+  const [host = assert.fail(), entry = assert.fail()] = nodes;
+  assert.equal(entry.remotePlacement(f), null);
+  await within(100, call(f));
+  assert.deepEqual(
+    [host.remotePlacement(f), entry.remotePlacement(f)?.records],
+    [null, stateStore.instances.all()],
+  );
+  tenant('default', { queued: 4 });
+  assert.equal(entry.remotePlacement(f), null);
+});
+
+test('gateways send no calls to other nodes while a member lacks call links', async () => {
+  const { call, within, nodes } = cluster([f], { level: 4 });
+  assert.equal(await within(100, call(f)), 'value');
+  assert.equal(nodes[1]?.remotePlacement(f), null);
+});
+
+test('calls between gateways are counted and charged by their entry node, and not by their host', async () => {
+  const { call, within, nodes, pass, stateStore } = cluster([f]);
+  const [host = assert.fail(), entry = assert.fail()] = nodes;
+  await within(100, call(f));
+  const counted: [string, number | undefined][] = [];
+  host.onCall(({ count }) => void counted.push(['host', count]));
+  entry.onCall(({ count }) => void counted.push(['entry', count]));
+  const calls = [
+    { task: f, answer: succeed({ type: 'value', durationMs: 2 } as const), latencyMs: 3, count: 50 },
+  ];
+  host.forPeers.recordLent(f, calls, 100);
+  entry.recordSent(f, calls, { wayMs: 200, demandMs: 150 });
+  await pass(6000);
+  assert.deepEqual([counted, stateStore.tenants.account('default')?.calls], [[['entry', 50]], 51]);
+});
+
+test('a node describes a version to its gateways only while it may serve that version', () => {
+  const { node, clock, world } = entryNode(LEASE_MS - 100);
+  assert.deepEqual([node.describeHosted('f')?.name, node.describeHosted('unknown')], ['f', null]);
+  world.staleMs = null;
+  clock.advance(100);
+  assert.equal(node.describeHosted('f'), null);
+});
+
+test('a node reports the calls that it received, and ends its processes when it stops', async () => {
+  const { call, within, nodes, alive } = cluster([f], { ids: [NODE_A] });
+  const node = nodes[0] ?? assert.fail();
+  await within(100, call(f));
+  const traceparent = `00-${'1'.repeat(32)}-${'2'.repeat(16)}-01`;
+  assert.partialDeepStrictEqual(await within(100, node.serve('f', { ...CALL, traceparent })), {
+    type: 'value',
+  });
+  assert.partialDeepStrictEqual(await node.report({ type: 'function-stats', taskId: 'f' }), {
+    intervals: [{ calls: 1 }],
+  });
+  await within(100, node.stop());
+  assert.equal(alive(), 0);
+});
+
+test('a gateway may use a resolved name only as long as the node may serve calls without a master', () => {
+  const { node, clock, world } = entryNode(LEASE_MS - 100);
+  assert.partialDeepStrictEqual(
+    [node.resolveId('f', 'default'), node.leaseMs],
+    [{ value: { id: 'f' } }, 100],
+  );
+  assert.partialDeepStrictEqual(node.resolveId('f', 'red'), { error: { code: 'NOT_FOUND' } });
+  world.staleMs = null;
+  clock.advance(100);
+  assert.partialDeepStrictEqual(
+    [node.resolveId('f', 'default'), node.leaseMs],
+    [{ error: { code: 'UNAVAILABLE' } }, 0],
+  );
+});
+
+test("a gateway's calls count in the statistics, the usage and the load of its node", async () => {
+  const { nodes, pass, stateStore, master } = cluster([f], { ids: [NODE_A] });
+  const node = nodes[0] ?? assert.fail();
+  const loads: number[] = [];
+  const answer = master.handle.bind(master);
+  master.handle = (from, request) => {
+    if (request.type === 'instance-load') loads.push(...request.loads.map(({ concurrency }) => concurrency));
+    return answer(from, request);
+  };
+  const call = {
+    task: f,
+    answer: { ok: true, value: { type: 'value', durationMs: 1 } },
+    latencyMs: 400,
+  } as const;
+  node.recordLent(f, [call, { ...call, count: 4 }], 7);
+  await pass(5100);
+  assert.partialDeepStrictEqual(await node.report({ type: 'function-stats', taskId: 'f' }), {
+    intervals: [{ calls: 5 }],
+  });
+  assert.partialDeepStrictEqual(stateStore.tenants.account('default'), { calls: 5, callMs: 7 });
+  assert.deepEqual(loads, [4]);
+});

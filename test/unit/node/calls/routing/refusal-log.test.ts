@@ -1,0 +1,31 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { RefusalLog } from '../../../../../node/calls/routing/refusal-log.ts';
+
+const refusal = (cause: string, count: number, lastAtMs: number) => ({ status: 401, cause, count, lastAtMs });
+
+test('refusals are summed by cause over the wanted versions and times, for 15 minutes', () => {
+  const log = new RefusalLog();
+  log.record('v1', refusal('expired', 1, 0));
+  log.record('v1', refusal('expired', 2, 5));
+  log.record('v1', refusal('expired', 4, 60_000));
+  log.record('v2', refusal('expired', 8, 10));
+  log.record('v2', refusal('missing', 16, 20));
+  assert.deepEqual(log.read(['v1', 'v2', 'v3'], 60_000), [
+    refusal('missing', 16, 20),
+    refusal('expired', 15, 60_000),
+  ]);
+  assert.deepEqual(log.read(['v1'], 60_000, { untilMs: 60_000 }), [refusal('expired', 3, 5)]);
+  assert.deepEqual(log.read(['v1'], 60_000, { sinceMs: 60_000 }), [refusal('expired', 4, 60_000)]);
+  assert.deepEqual(log.read(['v1', 'v2'], 930_000), [refusal('expired', 4, 60_000)]);
+});
+
+test('the number and length of causes are limited, but not their counts', () => {
+  const log = new RefusalLog();
+  for (let index = 0; index < 200; index++) {
+    log.record(`v${index % 2}`, refusal(`rare ${index}`, 1, index));
+    log.record('v0', refusal('x'.repeat(1000), 1, index));
+  }
+  const all = log.read(['v0', 'v1'], 200);
+  assert.deepEqual([all.length, all[0]], [16, refusal('x'.repeat(512), 200, 199)]);
+});

@@ -1,0 +1,119 @@
+/** When the runner talks to the master and to its thread. The test plays both. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { FromHost, ToHost } from '../../../../../node/calls/sources/host.ts';
+import { IDLE_MS, SourceRunner, SYNC_MS } from '../../../../../node/calls/sources/runner.ts';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+import { aReport, aSource } from './fixtures.ts';
+
+const ACCESS = { ...aSource(), credentials: {} };
+
+function setUp() {
+  const [clock, log] = [new FakeClock(), [] as string[]];
+  const replies: ((reply: object) => void)[] = [];
+  const world = {
+    ...{ source: aSource() as object | undefined, isEmpty: false, last: null as ToHost | null },
+    ...{ apply: (_: object) => {}, tell: (_: FromHost) => {}, crash: (_: string) => {} },
+    get: () => world.source,
+  };
+  const onApplied = (apply: (command: object) => void) => {
+    world.apply = apply;
+    return () => {};
+  };
+  const runner = new SourceRunner({
+    ...{ clock, random: { id: () => 'r', next: () => 0 }, logger: { error: () => log.push('error') } },
+    stateStore: { eventSources: world, onApplied } as never,
+    invoker: { resolve: async () => succeed({} as never), invoke: () => Promise.reject(new Error('bug')) },
+    callMaster(request) {
+      assert.ok(request.type === 'source-sync');
+      log.push(`${request.isLeaving ? 'leave' : 'sync'} ${request.reports.length}`);
+      return new Promise((resolve) => replies.push(resolve as never));
+    },
+    spawn(tell, crash) {
+      Object.assign(world, { tell, crash });
+      const send = (message: ToHost) => {
+        world.last = message;
+        log.push(message.type === 'assign' ? `assign ${message.assignments.length}` : message.type);
+      };
+      return { send, end: async () => void log.push('end') };
+    },
+  });
+  runner.start();
+  /** Returns what has happened since the last call. */
+  const after = async (_action: unknown) => {
+    await clock.block(0);
+    await settled();
+    return log.splice(0).join();
+  };
+  const reply = (ids = ['jobs'], credentials: [] | null = []) =>
+    replies.shift()?.({ type: 'source-sync', orders: ids.map((id) => ({ id, revision: 1, credentials })) });
+  return { runner, clock, world, log, after, reply, tick: () => after(clock.advance(SYNC_MS)) };
+}
+
+/** A runner whose thread has reported one consumer. */
+async function consuming() {
+  const rig = setUp();
+  assert.deepEqual([await rig.tick(), await rig.after(rig.reply())], ['sync 0', 'assign 1']);
+  rig.world.tell({ type: 'reports', reports: [aReport()] });
+  return rig;
+}
+
+test('a node asks the master at once after a change to sources, once at a time, and never without sources', async () => {
+  const { world, after, reply, tick } = setUp();
+  assert.equal(await after(world.apply({ type: 'run-create' })), '');
+  assert.deepEqual([await after(world.apply({ type: 'project-put' })), await tick()], ['sync 0', '']);
+  assert.equal(await after(reply(['jobs'], null)), '', 'no consumer starts without its credentials');
+  world.isEmpty = true;
+  assert.equal(await tick(), '');
+});
+
+test('only a new order is passed on at once, and a removed source is reported until its consumer ends', async () => {
+  const { world, after, reply, tick, clock } = await consuming();
+  assert.deepEqual([await tick(), await after(reply())], ['assign 1,sync 1', '']);
+  assert.deepEqual([await tick(), await after(reply(['jobs', 'more']))], ['assign 1,sync 1', 'assign 2']);
+  Object.assign(world, { source: undefined, isEmpty: true });
+  assert.deepEqual([await tick(), await after(reply([]))], ['assign 0,sync 1', '']);
+  world.tell({ type: 'reports', reports: [] });
+  assert.deepEqual(
+    [await after(clock.advance(IDLE_MS - SYNC_MS)), await tick(), await tick()],
+    ['', 'end', ''],
+  );
+});
+
+test('a drain ends when it is aborted or the thread crashes, and then tells the master', async () => {
+  for (const expected of ['drained,assign 0,leave 1', 'error,drained,leave 1']) {
+    const { runner, world, log, after, clock } = await consuming();
+    const waiting = new AbortController();
+    assert.equal(await after(runner.drain(waiting.signal).then(() => log.push('drained'))), 'assign 0');
+    if (expected.startsWith('error')) world.crash('bug');
+    else waiting.abort();
+    assert.equal(await after(clock.advance(50)), expected);
+  }
+});
+
+test("a stopped runner has no timer, starts nothing for a late reply, and ignores its thread's exit", async () => {
+  const { runner, world, after, reply, tick, clock } = setUp();
+  await tick();
+  const checked = runner.check(ACCESS);
+  world.tell({ type: 'checked', request: 1, error: null });
+  assert.deepEqual([await checked, await after(runner.stop())], [null, 'check,end']);
+  assert.deepEqual([await after(reply()), await after(world.crash('exit')), clock.pending()], ['', '', []]);
+});
+
+test('a check fails with the crash of its thread', async () => {
+  const { runner, world, log, after } = setUp();
+  void runner.check(ACCESS).then((error) => log.push(`${error}`));
+  assert.match(await after(world.crash('out of memory')), /crashed.*out of memory$/);
+});
+
+test('a call of an unknown consumer does not start, and one that throws is an error', async () => {
+  const { world, after } = await consuming();
+  for (const [id, outcome] of [
+    ['other', { type: 'not-started', message: 'the consumer is not assigned' }],
+    ['jobs', { type: 'error', message: 'bug' }],
+  ] as const) {
+    await after(world.tell({ type: 'call', request: 7, id, event: new Uint8Array() }));
+    assert.deepEqual(world.last, { type: 'result', request: 7, outcome });
+  }
+});

@@ -1,0 +1,186 @@
+/** The runner with a real host in the same thread, and a fake broker, function and master. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { callWithBatch, TOLERATED_WAIT_MS } from '../../../../../node/calls/sources/batch-call.ts';
+import { SourceHost } from '../../../../../node/calls/sources/host.ts';
+import {
+  CHECK_MS,
+  IDLE_MS,
+  RESTART_MS,
+  SourceRunner,
+  SYNC_MS,
+} from '../../../../../node/calls/sources/runner.ts';
+import type { Source, SourceContext } from '../../../../../node/calls/sources/types.ts';
+import type { ConsumerReport } from '../../../../../protocols/schema/event-source.ts';
+import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+import { aMessage, aSource, settingsOf } from './fixtures.ts';
+
+const random = { id: () => 'id', next: () => 0 };
+const VALUE = { type: 'value', value: Buffer.from('null'), durationMs: 0 } as const;
+
+async function start() {
+  const clock = new FakeClock();
+  const world = {
+    ...{
+      source: aSource(),
+      revision: 1,
+      password: 'one' as string | null,
+      hasMaster: true,
+      hasFunction: true,
+    },
+    ...{ log: [] as string[], reports: [] as readonly ConsumerReport[], crash: (_: string) => {} },
+  };
+  const calls: (() => void)[] = [];
+  const connect = async ({ credentials: { AMQP_PASSWORD: password } }: SourceContext): Promise<Source> => ({
+    check: () =>
+      password === 'silent'
+        ? new Promise(() => {})
+        : password
+          ? Promise.resolve(void world.log.push(`open ${password}`))
+          : Promise.reject(new Error('refused')),
+    backlog: async () => ({ messages: 1, partitions: null }),
+    next: async () => ({
+      messages: [aMessage('m')],
+      isFull: true,
+      settle: async () => 0 * world.log.push('settled'),
+    }),
+    eventOf: () => '{}',
+    close: async () => void world.log.push('closed'),
+  });
+  const runner = new SourceRunner({
+    ...{ clock, random, logger: { error() {} } },
+    stateStore: { eventSources: { get: () => world.source }, onApplied: () => () => {} } as never,
+    invoker: {
+      resolve: async () =>
+        world.hasFunction ? succeed({} as never) : fail({ code: 'NOT_FOUND', message: 'gone' }),
+      invoke: () => new Promise((resolve) => calls.push(() => resolve(succeed(VALUE)))),
+    },
+    async callMaster(request) {
+      const { password, revision, hasMaster } = world;
+      world.reports = 'reports' in request ? request.reports : [];
+      const credentials =
+        password === null ? null : [{ name: 'AMQP_PASSWORD', value: Buffer.from(password) }];
+      return hasMaster
+        ? { type: 'source-sync', orders: [{ id: 'jobs', revision, concurrency: 1, credentials }] }
+        : null;
+    },
+    spawn(send, onEnd) {
+      const host = new SourceHost({
+        connect,
+        send: (message) => queueMicrotask(() => send(message)),
+        clock,
+        random,
+      });
+      world.crash = onEnd;
+      world.log.push('spawned');
+      return { send: (message) => host.receive(message), end: async () => void world.log.push('ended') };
+    },
+  });
+  runner.start();
+  /** Lets some seconds pass, finishes the call in progress if asked, and returns what has happened. */
+  const pass = async (seconds: number, finishes = false) => {
+    for (let second = 0; second < seconds; second++) {
+      await clock.pass(SYNC_MS);
+      if (finishes && second === 1) calls.shift()?.();
+      await settled();
+    }
+    return world.log.splice(0).join();
+  };
+  assert.equal(await pass(1), 'spawned,open one');
+  return { clock, world, runner, calls, pass };
+}
+
+test('a consumer goes on without a master or its key, and follows a pause in the log by itself', async () => {
+  const { world, pass, calls } = await start();
+  world.password = null;
+  assert.equal(await pass(3, true), 'settled');
+  world.hasMaster = false;
+  assert.deepEqual([await pass(3, true), calls.length], ['settled', 1]);
+  world.source = aSource({ paused: true });
+  assert.deepEqual([await pass(4, true), calls.length], ['settled,closed', 0]);
+  assert.equal(await pass(IDLE_MS / 1000), 'ended');
+});
+
+test('new credentials replace the consumer after its call, and old ones never meet new settings', async () => {
+  const { world, pass } = await start();
+  world.password = 'two';
+  assert.equal(await pass(5, true), 'settled,closed,open two');
+  world.source = aSource({ revision: 2 });
+  assert.equal(await pass(5, true), 'settled,closed');
+  world.revision = 2;
+  assert.equal(await pass(1), 'open two');
+  world.hasFunction = false;
+  await pass(3, true);
+  assert.partialDeepStrictEqual(world.reports, [{ state: 'stalled', error: 'gone', inProgress: 0 }]);
+});
+
+test('a drain waits for the batch in progress, and a crashed thread is reported and replaced', async () => {
+  const { world, pass, runner, clock } = await start();
+  world.crash('out of memory');
+  assert.deepEqual([await pass(RESTART_MS / 1000 - 1), world.reports[0]?.state], ['', 'disconnected']);
+  assert.equal(await pass(1), 'spawned,open one');
+  const fresh = await start();
+  void fresh.runner.drain(new AbortController().signal).then(() => fresh.world.log.push('drained'));
+  assert.equal(await fresh.pass(6, true), 'settled,closed,drained');
+  const checks = [{ AMQP_PASSWORD: 'a' }, {}, { AMQP_PASSWORD: 'silent' }].map((credentials) =>
+    runner.check({ ...aSource(), credentials }),
+  );
+  await settled();
+  await clock.pass(CHECK_MS);
+  assert.deepEqual(await Promise.all(checks), [null, 'refused', 'no response within 20 s']);
+  assert.equal(await pass(0), 'open a,closed,closed');
+});
+
+test('only a call that reached the handler counts against its messages, and a long wait is a delay', async () => {
+  const outcomeOf = async (answer: object, elapsedMs = 0) => {
+    const clock = new FakeClock();
+    const invoke = async () => {
+      clock.advance(elapsedMs);
+      return answer as never;
+    };
+    const outcome = await callWithBatch(settingsOf(), Buffer.from('{}'), {
+      clock,
+      random,
+      invoker: { resolve: async () => succeed({} as never), invoke },
+    });
+    return outcome.type === 'value' ? outcome.isDelayed : outcome.type;
+  };
+  const failed = (failure: string) => succeed({ type: 'error', failure, error: { type: 'E', message: 'm' } });
+  assert.deepEqual(
+    await Promise.all(
+      [fail({ message: 'full' }), failed('init'), failed('timeout')].map((each) => outcomeOf(each)),
+    ),
+    ['not-started', 'not-started', 'error'],
+  );
+  const slow = succeed({ ...VALUE, durationMs: 500, coldStartMs: 1000 });
+  const waits = [
+    [succeed(VALUE), TOLERATED_WAIT_MS],
+    [succeed(VALUE), TOLERATED_WAIT_MS + 1],
+    [slow, 2000],
+    [slow, 2001],
+  ] as const;
+  assert.deepEqual(await Promise.all(waits.map(([answer, ms]) => outcomeOf(answer, ms))), [
+    false,
+    true,
+    false,
+    true,
+  ]);
+});
+
+test("a handler's error becomes one line, which keeps the end of a long traceback", async () => {
+  for (const [lines, expected] of [
+    [1, /^request r1 failed: BatchError: all failed File "x" ValueError: the cause$/],
+    [100, /^request r1 failed: BatchError: all failed File .{1,150} … .{1,250} ValueError: the cause$/],
+  ] as const) {
+    const message = `all failed\n\n${'  File "x"\n'.repeat(lines)}ValueError: the cause\n`;
+    const outcome = await callWithBatch(settingsOf(), new Uint8Array(), {
+      ...{ clock: new FakeClock(), random: { id: () => 'r1', next: () => 0 } },
+      invoker: {
+        resolve: async () => succeed({}),
+        invoke: async () => succeed({ type: 'error', error: { type: 'BatchError', message } }),
+      } as never,
+    });
+    assert.match(Object(outcome).message, expected);
+  }
+});
