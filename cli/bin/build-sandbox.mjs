@@ -8,7 +8,7 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { build } from 'esbuild';
-import { CROSS_COMPILERS, compileProgram } from '../../node/launcher/compile.ts';
+import { CROSS_COMPILERS, compileProgram } from '../../node/worker/launcher/compile.ts';
 
 const root = join(import.meta.dirname, '../..');
 

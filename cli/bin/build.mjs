@@ -21,7 +21,7 @@ import { basename, delimiter, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { VERSION } from '../../node/base/lib/version.ts';
-import { CROSS_COMPILERS, compileLauncher, HEADERS, SOURCES } from '../../node/launcher/compile.ts';
+import { CROSS_COMPILERS, compileLauncher, HEADERS, SOURCES } from '../../node/worker/launcher/compile.ts';
 import { linkOnePass } from '../../predictor/onepass/tool.ts';
 import { manualPages } from '../manual.ts';
 import { makeProgram } from '../program.ts';
@@ -153,7 +153,7 @@ const client = await buildClient(join(root, 'client'), join(dist, 'client'));
 
 // The native launcher is compiled for each architecture that has a compiler here. Its sources are shipped for all
 // other architectures.
-const launcher = join(root, 'node/launcher');
+const launcher = join(root, 'node/worker/launcher');
 const sources = [...SOURCES, ...HEADERS].map((name) => ({
   path: join(dist, 'launcher', name),
   contents: readFileSync(join(launcher, name)),

@@ -8,12 +8,12 @@ import { orNull } from '../base/lib/or-null.ts';
 import type { Clock, Logger } from '../base/lib/ports.ts';
 import { formatUidRange } from '../base/os/uid-range.ts';
 import type { NodeConfig } from '../config/config.ts';
-import type { LauncherClient } from '../launcher/launcher-client.ts';
 import { resolveProgram } from '../worker/command.ts';
 import { openIsolation, UNFILTERED } from '../worker/isolation/open-isolation.ts';
 import { chooseRunAs, resolveIdentity, warningOf } from '../worker/isolation/run-user.ts';
 import { IsolationError, type IsolationOptions, UNLIMITED } from '../worker/isolation/types.ts';
 import { explainUserNamespaces } from '../worker/isolation/user-namespaces.ts';
+import type { LauncherClient } from '../worker/launcher/launcher-client.ts';
 import { type Finding, finding, succeeds } from './finding.ts';
 
 /** A logger that discards everything, because the doctor reports problems as findings. */

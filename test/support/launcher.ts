@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { openLauncher } from '../../node/launcher/open-launcher.ts';
+import { openLauncher } from '../../node/worker/launcher/open-launcher.ts';
 import { silentLogger } from './silent-logger.ts';
 
 const { TEST_LAUNCHER: command } = process.env;

@@ -32,7 +32,7 @@ import type {
 import type { CallTiming } from '../../protocols/schema/call-timing.ts';
 import type { Call, FinishedCache } from '../../protocols/schema/invocation.ts';
 import { succeed } from '../../protocols/schema/outcome.ts';
-import { FakeExecutor } from '../unit/worker/fakes.ts';
+import { FakeExecutor } from '../unit/node/worker/fakes.ts';
 import { dispatchOf } from './builders/entities.ts';
 import { handlerTask } from './builders/handler-task.ts';
 import { FakeClock, settled } from './fake-clock.ts';

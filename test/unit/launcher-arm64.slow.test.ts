@@ -8,5 +8,5 @@ const LAUNCHER = join(import.meta.dirname, '../../dist/launcher-arm64');
 const skip = whyNotEmulated(LAUNCHER, 'install gcc-aarch64-linux-gnu');
 if (skip === false) {
   process.env.TEST_LAUNCHER = `${EMULATOR} '${LAUNCHER}'`;
-  await import('./launcher/launcher-client.test.ts');
+  await import('./node/worker/launcher/launcher-client.test.ts');
 } else test('the launcher for arm64', { skip }, () => undefined);

@@ -12,7 +12,7 @@ const isRoot = process.geteuid?.() === 0;
 const [setpriv = '', ...args] = UNDER;
 if (isRoot && spawnSync(setpriv, [...args, 'true']).status === 0) {
   process.env.TEST_LAUNCHER = `${UNDER.join(' ')} "$native"`;
-  await import('./isolation/view.slow.test.ts');
+  await import('./node/worker/isolation/view.slow.test.ts');
 } else {
   const skip = 'needs root, whose launcher has a mount template, and setpriv (util-linux) to prevent that';
   test('the launcher builds sandboxes without a mount template', { skip }, () => undefined);

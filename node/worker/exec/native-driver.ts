@@ -1,11 +1,11 @@
-/** The driver that starts, watches and kills programs through the native launcher (`node/launcher/`). */
+/** The driver that starts, watches and kills programs through the native launcher (`node/worker/launcher/`). */
 import { constants } from 'node:os';
 import { basename } from 'node:path';
 import { getSystemErrorMessage } from 'node:util';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { isOnNoExecMount } from '../../base/os/no-exec.ts';
-import type { ProgramExit, StartFailure } from '../../launcher/frames.ts';
-import type { LauncherClient, NativeProgram } from '../../launcher/launcher-client.ts';
+import type { ProgramExit, StartFailure } from '../launcher/frames.ts';
+import type { LauncherClient, NativeProgram } from '../launcher/launcher-client.ts';
 import { countsFileOf } from '../workspace/work-directory.ts';
 import type { Driver, ProcessSpec } from './driver.ts';
 import {

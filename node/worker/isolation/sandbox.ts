@@ -15,7 +15,7 @@ import { delimiter, dirname, isAbsolute, join, relative, resolve } from 'node:pa
 import { LRUCache } from 'lru-cache';
 import { orNull } from '../../base/lib/or-null.ts';
 import { installationOf, isInside, isSystemPath, type PrivatePaths } from '../../base/os/installation.ts';
-import type { View } from '../../launcher/frames.ts';
+import type { View } from '../launcher/frames.ts';
 import { SHOWN_SECRETS, showImage } from './image-view.ts';
 import { hideLayers, showFiles } from './layer-view.ts';
 import type { OptMount } from './opt-view.ts';

@@ -1,7 +1,7 @@
 /** Types for isolating a program from the machine, the daemon and other programs. */
 
 import type { UidRange } from '../../base/os/uid-range.ts';
-import type { DirectoryEntry } from '../../launcher/frames.ts';
+import type { DirectoryEntry } from '../launcher/frames.ts';
 import type { OptMount } from './opt-view.ts';
 
 /** A user of this machine. The numeric ids are authoritative, because programs differ in how they resolve names. */

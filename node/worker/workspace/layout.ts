@@ -8,9 +8,9 @@
  *     passwd, group    /etc/passwd and /etc/group in a sandbox
  */
 import { basename, join } from 'node:path';
-import type { DirectoryEntry } from '../../launcher/frames.ts';
 import { type LaunchSpec, usesBundle } from '../exec/executor.ts';
 import { accountsFor } from '../isolation/accounts.ts';
+import type { DirectoryEntry } from '../launcher/frames.ts';
 import { makeDirectory, makeFile } from './directories.ts';
 import { isLayered } from './layers.ts';
 import { type Plan, PREPARED, type RunContext, type StepFactory, type WorkspaceServices } from './step.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { FunctionUser } from '../../support/function-user.ts';
-import { NO_SANDBOX } from '../../unit/isolation/machine.ts';
+import { NO_SANDBOX } from '../../unit/node/worker/isolation/machine.ts';
 
 const TEMPLATE = `Globals: {Function: {Layers: [!Ref First, !Ref Second]}}
 Resources:

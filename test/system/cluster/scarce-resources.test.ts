@@ -9,7 +9,7 @@ import { type DaemonProcess, RUN_AS, TestCluster } from '../../support/daemon-pr
 import { eventually } from '../../support/eventually.ts';
 import { NO_SMALL_DISK, SmallDisk } from '../../support/small-disk.ts';
 import { TenantCaller } from '../../support/tenant-caller.ts';
-import { NEEDS_ROOT, rangeOf } from '../../unit/isolation/machine.ts';
+import { NEEDS_ROOT, rangeOf } from '../../unit/node/worker/isolation/machine.ts';
 
 const MIB = 1024 ** 2;
 const OWN_USERS = { skip: NEEDS_ROOT || (RUN_AS.length > 0 && 'programs run as root here') };

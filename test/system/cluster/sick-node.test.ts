@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import type { Worker } from '../../../client/index.ts';
 import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
-import { HAS_NAMESPACES, NEEDS_ROOT } from '../../unit/isolation/machine.ts';
+import { HAS_NAMESPACES, NEEDS_ROOT } from '../../unit/node/worker/isolation/machine.ts';
 
 /** Waits until both nodes have reported their capacity. The master cannot place runs on a node before that. */
 const untilBothReport = (cluster: TestCluster) =>

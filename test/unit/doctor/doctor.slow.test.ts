@@ -9,9 +9,9 @@ import { isNoExec } from '../../../node/base/os/no-exec.ts';
 import { openLevelLogStore } from '../../../node/cluster/store/level-log-store.ts';
 import { defaultsOf, type NodeConfig, readHost } from '../../../node/config/config.ts';
 import { examine } from '../../../node/doctor/doctor.ts';
-import type { openLauncher } from '../../../node/launcher/open-launcher.ts';
+import type { openLauncher } from '../../../node/worker/launcher/open-launcher.ts';
 import { fail } from '../../../protocols/schema/outcome.ts';
-import { OWN_USER } from '../isolation/machine.ts';
+import { OWN_USER } from '../node/worker/isolation/machine.ts';
 
 /** Simulates a machine without a launcher. */
 const NONE: typeof openLauncher = async () => fail('there is no C compiler');

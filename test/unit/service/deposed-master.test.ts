@@ -16,7 +16,7 @@ import { emptySecretService } from '../../support/empty-secret-service.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
 import { silentLogger } from '../../support/silent-logger.ts';
 import { assignment, spec, stateWithTask } from '../node/cluster/state/fixtures.ts';
-import { WorkerBench } from '../worker/worker-bench.ts';
+import { WorkerBench } from '../node/worker/worker-bench.ts';
 
 const [WORKER, OLD, NEW] = ['worker', 'old', 'new'].map(peerId) as [string, string, string];
 

@@ -4,8 +4,8 @@ import { setPriority } from 'node:os';
 import { orNull } from '../../../base/lib/or-null.ts';
 import { actAs, type Ids } from '../../../base/os/act-as.ts';
 import { readSmallFile } from '../../../base/os/procfs.ts';
-import type { ThreadAttributes } from '../../../launcher/frames.ts';
-import type { LauncherClient } from '../../../launcher/launcher-client.ts';
+import type { ThreadAttributes } from '../../launcher/frames.ts';
+import type { LauncherClient } from '../../launcher/launcher-client.ts';
 import type { Thread } from './process-tree.ts';
 import type { KernelPriority } from './types.ts';
 

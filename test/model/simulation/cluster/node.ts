@@ -27,7 +27,7 @@ import { noticeOf } from '../../../support/builders/entities.ts';
 import { CurveFitHost } from '../../../support/curve-fit-host.ts';
 import { type MemoryDisk, MemoryLogStore } from '../../../support/memory-log-store.ts';
 import { NO_IMAGES } from '../../../support/no-images.ts';
-import { FakeExecutor } from '../../../unit/worker/fakes.ts';
+import { FakeExecutor } from '../../../unit/node/worker/fakes.ts';
 import type { Prng } from '../prng.ts';
 import { SimulatedHandlers } from './instances.ts';
 import type { Listener, Network } from './network.ts';

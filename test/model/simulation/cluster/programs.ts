@@ -1,7 +1,7 @@
 /** Simulated programs that take a random time and print their run and attempt. */
 import type { Executor, LaunchedProcess } from '../../../../node/worker/exec/executor.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
-import { FakeProgram } from '../../../unit/worker/fakes.ts';
+import { FakeProgram } from '../../../unit/node/worker/fakes.ts';
 import type { Prng } from '../prng.ts';
 import type { NodeClock } from './node-clock.ts';
 

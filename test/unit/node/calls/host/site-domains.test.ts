@@ -11,8 +11,8 @@ import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
-import { FakeExecutor } from '../../../worker/fakes.ts';
 import { Rig } from '../../llc/partitions-rig.ts';
+import { FakeExecutor } from '../../worker/fakes.ts';
 
 const DOMAINS = [0, 1, 2, 3].map((id) => ({ id, cpus: [2 * id, 2 * id + 1], ways: 12, wayBytes: 1024 ** 2 }));
 

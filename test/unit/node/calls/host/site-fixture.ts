@@ -12,7 +12,7 @@ import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
-import { FakeExecutor } from '../../../worker/fakes.ts';
+import { FakeExecutor } from '../../worker/fakes.ts';
 
 export const ORDER = dispatchOf({ domain: 0, timeLimitMs: 600_000 });
 export const BUDGET = { processes: 2, busy: 2, loaded: 2, concurrency: 1, mostWays: 9 };

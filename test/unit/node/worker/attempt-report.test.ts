@@ -1,0 +1,51 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type AttemptContext, attemptReport } from '../../../../node/worker/attempt-report.ts';
+import type { ProcessEnd } from '../../../../node/worker/exec/executor.ts';
+import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
+import { dispatchOf } from '../../../support/builders/entities.ts';
+
+const output = (text: string, truncated = false) => ({ bytes: Buffer.from(text), truncated });
+const KILLED = { exitStatus: 137, signal: 'SIGKILL', killed: true };
+
+function errorOf(
+  ended: Partial<ProcessEnd>,
+  dispatch: Partial<Dispatch> = {},
+  cause: AttemptContext['cause'] = null,
+) {
+  const isolation = { user: 'u', limits: 'none', sandbox: 'none', network: false, pinned: false } as const;
+  const launched = { pid: 1, cpus: [], preparedAtMs: 0, startedAtMs: 0, isolation };
+  const end = {
+    ...{
+      exitStatus: 3,
+      signal: null,
+      executionTimeNs: 1,
+      usage: null,
+      stdout: output(''),
+      stderr: output(''),
+    },
+    ...{ killed: false, outOfMemoryAtBytes: null, overDisk: null, isGone: true, ...ended },
+  };
+  const context: AttemptContext = {
+    ...{ standing: { enforcement: 'unenforced', reason: null }, bandwidthPercent: null, usualWays: null },
+    ...{ neighbours: 0, cause, cacheUse: null, atMs: 0, llc: { ways: 1, wayBytes: 1, cpuModel: 'c' } },
+  };
+  return attemptReport(dispatchOf(dispatch), { launched, end }, context).error ?? '';
+}
+
+test('a failure refers to standard error only if the program wrote to it', () => {
+  for (const end of [{}, { exitStatus: 127 }, { exitStatus: 139, signal: 'SIGSEGV' }]) {
+    assert.match(errorOf({ ...end, stdout: output('a') }), /wrote nothing/);
+    for (const stderr of [output('a'), output('', true)])
+      assert.match(errorOf({ ...end, stderr }), /see its standard error/);
+  }
+});
+
+test('a limit is reported with the remedy for that kind of run', () => {
+  const command = { argv: ['sleep', '9'] };
+  const outOfMemory = { ...KILLED, outOfMemoryAtBytes: 2 ** 20 };
+  assert.match(errorOf(KILLED, {}, 'timed_out'), /smaller input/);
+  assert.match(errorOf(KILLED, command, 'timed_out'), /60 s; raise --time-limit/);
+  assert.match(errorOf(outOfMemory), /smaller input, or raise --memory-limit/);
+  assert.match(errorOf(outOfMemory, { ...command, memoryBytes: 2 ** 20 }), /; raise --memory /);
+});

@@ -1,0 +1,32 @@
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { test } from 'node:test';
+import { readProcFile } from '../../../../node/base/os/procfs.ts';
+import { Freezer } from '../../../../node/worker/exec/resident/freezer.ts';
+import { readCpuUsage } from '../../../../node/worker/exec/resident/usage.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { FakeClock, settled } from '../../../support/fake-clock.ts';
+
+test('a stopped process is rarely searched for children, but is caught at the next check once it runs', async (t) => {
+  const child = spawn('sh', ['-c', 'echo; read line; while :; do :; done']);
+  t.after(() => child.kill('SIGKILL'));
+  await once(child.stdout, 'data');
+  const pid = child.pid ?? assert.fail();
+  const isIn = (state: string) => () => readProcFile(`/proc/${pid}/stat`).includes(`) ${state} `);
+  await eventually('the shell to wait', isIn('S'));
+  const [clock, seen] = [new FakeClock(), { walks: 0, escapes: 0 }];
+  const members = async (): Promise<number[]> => (++seen.walks > 0 ? [pid] : []);
+  const freezer = new Freezer({ clock, members, setFrozen: () => false, onEscape: () => seen.escapes++ });
+  freezer.freeze();
+  await eventually('the shell to stop', isIn('T'));
+  seen.walks = 0;
+  await clock.pass(100_000);
+  assert.deepEqual([freezer.isIdle, seen], [true, { walks: 1, escapes: 0 }]);
+  child.stdin.write('\n');
+  child.kill('SIGCONT');
+  await eventually('the shell to compute', () => (readCpuUsage(pid)?.userNs ?? 0) > 200e6);
+  clock.advance(16_000);
+  await settled();
+  assert.equal(seen.escapes, 1);
+});

@@ -1,0 +1,36 @@
+/** The isolation features of this machine. Each skip condition is false, or the reason to skip. */
+import { spawnSync } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { userInfo } from 'node:os';
+import { orNull } from '../../../../../node/base/lib/or-null.ts';
+import type { UidRange } from '../../../../../node/base/os/uid-range.ts';
+import { LAUNCHER_PATH } from '../../../../support/launcher.ts';
+
+const isRoot = process.geteuid?.() === 0;
+
+export const NEEDS_ROOT = isRoot ? false : 'only root can run programs as another user';
+
+/** The user who runs the tests. In a container it may be a uid without a name. */
+export const OWN_USER = orNull(() => userInfo().username) ?? String(process.geteuid?.());
+
+/** Whether the user who runs the tests can create mount namespaces. */
+export const HAS_NAMESPACES =
+  spawnSync('unshare', [...(isRoot ? ['--mount', '--pid', '--fork'] : ['--user', '--mount']), 'true'])
+    .status === 0;
+
+export const NO_SANDBOX = sandboxFault();
+
+function sandboxFault(): string | false {
+  // The launcher builds the sandbox itself if namespaces are allowed.
+  if (LAUNCHER_PATH !== null && HAS_NAMESPACES) return false;
+  const args = ['--unshare-pid', '--unshare-net', ...(isRoot ? [] : ['--unshare-user'])];
+  const tried = spawnSync('bwrap', [...args, '--ro-bind', '/', '/', '--', '/bin/true'], { encoding: 'utf8' });
+  if (tried.error !== undefined) return 'bubblewrap is not installed';
+  return tried.status === 0 ? false : `bubblewrap does not work here: ${tried.stderr.trim()}`;
+}
+
+/** Returns a random range of uids, so that tests do not collide. */
+export function rangeOf(count: number): UidRange {
+  const first = 1_900_000_000 + randomInt(50_000_000);
+  return { first, last: first + count - 1 };
+}

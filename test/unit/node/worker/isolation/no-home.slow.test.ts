@@ -1,0 +1,23 @@
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+import { NEEDS_ROOT } from './machine.ts';
+
+test('a user id without an account or HOME gets a sandbox and a configuration', {
+  skip: NEEDS_ROOT,
+}, async () => {
+  const source = `
+    import { readHost } from '../../../../../node/config/config.ts';
+    import { Sandbox } from '../../../../../node/worker/isolation/sandbox.ts';
+    process.setuid(1_987_654);
+    new Sandbox({ program: null, filter: null, searchPath: '/usr/bin', hidden: [], root: '/tmp' });
+    console.log(readHost().homeDirectory);`;
+  const options = { cwd: import.meta.dirname, env: {} };
+  const { stdout } = await promisify(execFile)(
+    process.execPath,
+    ['--input-type=module', '-e', source],
+    options,
+  );
+  assert.equal(stdout, '/\n');
+});

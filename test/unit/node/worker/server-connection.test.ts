@@ -1,0 +1,235 @@
+/** One connection to a web server, on a socket in memory, and the pool of such connections. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { mkdtempDisposableSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createServer, type OnReadOpts, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Duplex, PassThrough } from 'node:stream';
+import { test } from 'node:test';
+import { HttpConnection } from '../../../../node/worker/exec/resident/server-connection.ts';
+import { dial, IDLE_MS, PooledServerPort } from '../../../../node/worker/exec/resident/server-port.ts';
+import type { RequestHead } from '../../../../protocols/schema/call-stream.ts';
+import { FakeClock, settled } from '../../../support/fake-clock.ts';
+
+const GET: RequestHead = { method: 'GET', target: '/', headers: [], input: 'none' };
+const OK = 'HTTP/1.1 200 OK\r\n';
+const EMPTY = `${OK}Content-Length: 0\r\n\r\n`;
+
+function open(head: Partial<RequestHead> = {}, traceparent?: string) {
+  const [packets, events]: [string[], string[]] = [[], []];
+  const server = { isReading: true, resume() {} };
+  const socket = new Duplex({
+    highWaterMark: 100,
+    read() {},
+    writev(chunks, done) {
+      packets.push(chunks.map(({ chunk }) => chunk).join(''));
+      if (server.isReading) done();
+      else server.resume = done;
+    },
+  }).resume();
+  let onread = {} as OnReadOpts;
+  const connection = new HttpConnection(
+    (given) => {
+      onread = given;
+      return socket as Socket;
+    },
+    () => events.push('idle'),
+  );
+  const send = () =>
+    connection.send({ ...GET, ...head }, traceparent, {
+      onHead: ({ status, headers }) => events.push([status, ...headers.map(([name]) => name)].join(' ')),
+      onData: (chunk) => events.push(String(chunk)),
+      onEnd: (isByClose) => events.push(isByClose ? 'closed' : 'end'),
+      onError: (cause) => events.push(cause),
+    });
+  send();
+  const receive = (text: string) => {
+    const buffer = onread.buffer as Buffer;
+    assert.ok(onread.callback(buffer.write(text), buffer));
+  };
+  return { connection, socket, server, packets, events, send, receive };
+}
+
+test("a request has this connection's own framing, and the call's trace context in place of the client's", async () => {
+  const keptAlive = 'Connection: keep-alive';
+  const traced = [
+    ['TraceParent', 'old'],
+    ['A', '1'],
+  ] as const;
+  for (const [head, traceparent, lines] of [
+    [{ headers: traced }, undefined, ['TraceParent: old', 'A: 1', keptAlive]],
+    [{ headers: traced }, 'new', ['traceparent: new', 'A: 1', keptAlive]],
+    [{ method: 'POST' }, undefined, ['Content-Length: 0', keptAlive]],
+    [{ method: 'POST', headers: [['content-length', '0']] }, undefined, ['content-length: 0', keptAlive]],
+    [{ method: 'POST', input: 'body' }, undefined, ['Transfer-Encoding: chunked', keptAlive]],
+    [{ input: 'websocket' }, undefined, ['Connection: Upgrade', 'Upgrade: websocket']],
+  ] as const) {
+    const { packets } = open(head, traceparent);
+    assert.equal(packets.length, 'input' in head && head.input === 'body' ? 0 : 1);
+    await settled();
+    assert.deepEqual(packets.join().split('\r\n').slice(1), [...lines, '', '']);
+  }
+  assert.throws(() => open({ method: 'GET /' }), /invalid/);
+});
+
+test('an upload is sent in chunks, waits for a slow server, and is let go with its connection', async () => {
+  const { connection, socket, server, packets, events, receive } = open({ input: 'body' });
+  const input = new PassThrough().pause();
+  connection.pipe(input);
+  await settled();
+  input.emit('data', Buffer.alloc(0));
+  input.write('a');
+  assert.deepEqual([packets.splice(1), input.isPaused()], [['1\r\na\r\n'], false]);
+  server.isReading = false;
+  input.end('x'.repeat(200));
+  assert.deepEqual([input.isPaused(), connection.isRequestSent], [true, false]);
+  server.isReading = true;
+  server.resume();
+  await settled();
+  assert.deepEqual([input.isPaused(), packets.at(-1), connection.isRequestSent], [false, '0\r\n\r\n', true]);
+  receive(EMPTY);
+  connection.pause();
+  connection.release();
+  const listeners = socket.listenerCount('drain') + input.listenerCount('data');
+  assert.deepEqual([events.at(-1), listeners, socket.isPaused()], ['idle', 0, false]);
+});
+
+test('a broken upload, and the end of a WebSocket, close the direction to the server', async () => {
+  const [upload, webSocket] = [open({ input: 'body' }), open({ input: 'websocket' })];
+  const [body, frames] = [new PassThrough(), new PassThrough()];
+  upload.connection.pipe(body);
+  upload.connection.breakOffRequest();
+  webSocket.receive('HTTP/1.1 101 Go\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n');
+  webSocket.receive('frame');
+  webSocket.connection.pipe(frames.end('a'));
+  await settled();
+  assert.deepEqual(
+    [body.isPaused(), upload.socket.writableEnded, webSocket.socket.writableEnded],
+    [true, true, true],
+  );
+  webSocket.socket.push(null);
+  await settled();
+  assert.deepEqual(
+    [webSocket.packets.at(-1), webSocket.events.slice(0, 3)],
+    ['a', ['101', 'frame', 'closed']],
+  );
+});
+
+test('a connection is reused only after a whole exchange that allows it', async () => {
+  for (const [response, isReused] of [
+    [EMPTY, true],
+    ['HTTP/1.1 204 None\r\nContent-Length: 3\r\n\r\n', true],
+    [`${OK}Connection: close\r\nContent-Length: 0\r\n\r\n`, false],
+    [`${OK}Content-Length: 1\r\n\r\n`, false],
+  ] as const) {
+    const { connection, socket, events, receive } = open();
+    assert.equal(connection.isReused, false);
+    receive(response);
+    connection.release();
+    const before = events.length;
+    assert.deepEqual([connection.isReused, socket.destroyed], [isReused, !isReused], response);
+    receive('unasked');
+    await settled();
+    assert.deepEqual([connection.isOpen, events.length], [false, before]);
+  }
+  const unread = open();
+  unread.server.isReading = false;
+  unread.send();
+  unread.receive(EMPTY);
+  unread.connection.release();
+  assert.equal(unread.socket.destroyed, true);
+});
+
+test('each way in which a response fails is reported once, with its cause', async () => {
+  for (const [end, expected] of [
+    ['HTTP/1.1 099 Low\r\n\r\n', /^it sent (the status 99|invalid HTTP.*)$/],
+    ['HTTP/1.1 101 Go\r\n\r\n', /^it sent the status 101$/],
+    [`${OK}Transfer-Encoding: gzip, chunked\r\n\r\n`, /^it sent a transfer coding[^|]*$/],
+    ['SSH-2.0\r\n', /^it sent invalid HTTP: Expected HTTP\/[^|]*$/],
+    [`${EMPTY}${OK}Content-Length: 1\r\n\r\nb`, /^200 content-length\|end\|it sent data without a request$/],
+    [(socket: Duplex) => socket.push(null), /^it closed the connection$/],
+    [(socket: Duplex) => socket.destroy(new Error('reset')), /^reset$/],
+    [(socket: Duplex) => socket.destroy(), /^the connection was closed$/],
+  ] as const) {
+    const { socket, events, receive } = open();
+    if (typeof end === 'string') receive(end);
+    else end(socket);
+    await settled();
+    assert.match(events.join('|'), expected);
+    assert.ok(socket.destroyed);
+  }
+});
+
+test('trailers, and the headers that any Connection header names, are not passed on', () => {
+  const { events, send, receive } = open();
+  const many = Array.from({ length: 40 }, () => 'h: 1\r\n').join('');
+  receive(`${OK}Transfer-Encoding: chunked\r\n\r\n0\r\nTrailing: 1\r\n\r\n`);
+  send();
+  receive(`${OK}${many}Connection: h\r\nCONNECTION: b\r\nB: 1\r\nSet-Cookie: c\r\nC: 1\r\n\r\n`);
+  assert.deepEqual(events, ['200', 'end', '200 set-cookie c']);
+});
+
+async function listen() {
+  const directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-port-'));
+  const address = { path: join(directory.path, 's'), uid: process.getuid?.() ?? 0 };
+  const server = createServer((socket) => socket.on('data', () => socket.write(EMPTY)).on('error', () => {}));
+  await once(server.listen(address.path), 'listening');
+  return {
+    address,
+    [Symbol.dispose]() {
+      server.close();
+      directory.remove();
+    },
+  };
+}
+
+test("a server's socket is refused if it is a link, a file, or another user's", async () => {
+  using server = await listen();
+  const { path, uid } = server.address;
+  symlinkSync(path, `${path}-link`);
+  writeFileSync(`${path}-file`, '');
+  for (const address of [
+    { path: `${path}-link`, uid },
+    { path: `${path}-file`, uid },
+    { path, uid: uid + 1 },
+  ])
+    await assert.rejects(once(dial(address), 'connect'), /replaced/);
+});
+
+test('idle connections close in the order of their last use, and the warmest is taken first', async () => {
+  using server = await listen();
+  const clock = new FakeClock();
+  const port = new PooledServerPort(server.address, clock);
+  const connections = Array.from({ length: 5 }, () => port.take());
+  const openOnes = () => connections.map((each) => Number((each as HttpConnection).isOpen)).join('');
+  try {
+    for (const connection of connections) {
+      await new Promise((onEnd, onError) =>
+        connection.send(GET, undefined, { onHead() {}, onData() {}, onEnd, onError }),
+      );
+      connection.release();
+      clock.advance(100);
+    }
+    port.keepIdle(4);
+    assert.deepEqual([openOnes(), clock.pending().length], ['01111', 1]);
+    clock.advance(IDLE_MS - 401);
+    assert.equal(openOnes(), '01111');
+    clock.advance(1);
+    assert.equal(openOnes(), '00111');
+    (connections[4] as HttpConnection).destroy();
+    assert.equal(port.take(), connections[3]);
+    port.keepIdle(0);
+    assert.deepEqual([openOnes(), clock.pending()], ['00010', []]);
+  } finally {
+    for (const connection of connections) (connection as HttpConnection).destroy();
+  }
+});
+
+test('an upload writes nothing more to a socket that has been ended', async (t) => {
+  const { connection, socket } = open({ input: 'body' });
+  const write = t.mock.method(socket.end(), 'write');
+  connection.pipe(new PassThrough().end('late'));
+  await settled();
+  assert.deepEqual([write.mock.callCount(), connection.isRequestSent], [0, true]);
+});

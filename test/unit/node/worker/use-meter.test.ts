@@ -1,0 +1,196 @@
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { test } from 'node:test';
+import { LoopDelay } from '../../../../node/base/os/loop-delay.ts';
+import { readNodeMemory } from '../../../../node/base/os/node-memory.ts';
+import { sampleTree } from '../../../../node/worker/exec/resident/sample.ts';
+import { EVICTED, INSTANCE_STOPPED } from '../../../../node/worker/handlers/faults.ts';
+import { LOADING, type ProcessEvent, transition } from '../../../../node/worker/handlers/process-state.ts';
+import { type Metered, UseMeter } from '../../../../node/worker/handlers/use-meter.ts';
+
+const MIB = 1024 ** 2;
+
+function metered(loopDelayMs = 0) {
+  const meter = new UseMeter(() => loopDelayMs);
+  const sample = { cpuMs: 40, queuedMs: 10, memoryBytes: MIB, isRunnable: false };
+  const activity = { busyMs: 0, callMs: 0, calls: 0 };
+  const priority = { pausedMs: 0 };
+  const process = {
+    ...{ launchedAtMs: 0, owner: {}, resident: { priority, sample: () => ({ ...sample }) } },
+    get activity() {
+      return { ...activity };
+    },
+  } as Metered;
+  meter.add(process, 100);
+  const work = (busyMs: number, calls: number, cpuMs: number, queuedMs = 0, isRead = true) => {
+    Object.assign(activity, {
+      busyMs: activity.busyMs + busyMs,
+      callMs: activity.callMs + busyMs,
+      calls: activity.calls + calls,
+    });
+    Object.assign(sample, { cpuMs: sample.cpuMs + cpuMs, queuedMs: sample.queuedMs + queuedMs });
+    if (isRead) meter.sample();
+    return meter.estimate.cpuShare;
+  };
+  return { meter, sample, priority, work };
+}
+
+test('the usage meter counts a pause as a wait for a CPU', () => {
+  const { priority, work } = metered();
+  priority.pausedMs = 900;
+  assert.equal(work(1000, 1, 100), 1);
+});
+
+test('the usage meter does not count run queue time as waiting, or load time as call time', () => {
+  const { meter, work } = metered();
+  assert.equal(work(1000, 1, 100, 400), 0.5);
+  assert.deepEqual(meter.estimate, {
+    cpuShare: 0.5,
+    callMs: 1000,
+    startMs: 100,
+    startShare: 0.5,
+    memoryBytes: MIB,
+  });
+  assert.deepEqual([meter.takeCpuMs(), meter.takeCpuMs()], [100, null]);
+});
+
+test('the uncontended CPU share is the same however long calls wait for a CPU', () => {
+  const shareOf = (cpuMs: number, queuedMs: number, sleptMs: number) => {
+    const { meter, work } = metered();
+    work(cpuMs + queuedMs + sleptMs, 10, cpuMs, queuedMs);
+    return meter.uncontended.cpuShare;
+  };
+  assert.deepEqual([shareOf(200, 0, 600), shareOf(200, 3000, 600)], [0.25, 0.25]);
+  assert.deepEqual([shareOf(200, 3000, 10), shareOf(5, 0, 5)], [1, null]);
+});
+
+test('a function that hardly computes is read for every eighth report, and one that computes for each', () => {
+  const reportsUntilRead = (cpuMs: number): number => {
+    const { meter, sample, work } = metered();
+    work(400, 1, cpuMs);
+    sample.memoryBytes = 2 * MIB;
+    let reports = 0;
+    for (; meter.estimate.memoryBytes === MIB; reports++) {
+      work(400, 1, cpuMs, 0, false);
+      assert.equal(Math.round(meter.takeCpuMs() ?? 0), reports === 0 ? 2 * cpuMs : cpuMs);
+    }
+    return reports;
+  };
+  assert.deepEqual([reportsUntilRead(1), reportsUntilRead(100)], [8, 1]);
+});
+
+test('a very short handler counts as CPU-bound, and a very short measurement gives no estimate', () => {
+  assert.deepEqual([metered().work(1000, 2000, 100), metered().work(20, 0, 0)], [1, null]);
+});
+
+test("the usage meter does not count the daemon's event loop delay as the handler's waiting time", () => {
+  assert.deepEqual([metered(10).work(1000, 50, 10), metered(1).work(1000, 50, 10)], [1, 0.01]);
+  assert.equal(metered(10).work(1000, 1, 10), 0.01);
+});
+
+test("many processes may be started at once for durable runs only if the handler's calls take long", () => {
+  const runsOnTwoCpus = (callMs: number, concurrency = 1): number => {
+    const { meter, work } = metered();
+    work(1000, 1000 / callMs, 1);
+    return Math.round(2 / meter.minRunCpus(2, concurrency));
+  };
+  assert.deepEqual(
+    [runsOnTwoCpus(5), runsOnTwoCpus(5, 10), runsOnTwoCpus(100), runsOnTwoCpus(1000)],
+    [3, 30, 21, 201],
+  );
+});
+
+test('the event loop delay weights stalls by their length, decays over time, and is measured only on demand', () => {
+  const timers: (() => void)[] = [];
+  let nowMs = 0;
+  const delay = new LoopDelay({
+    monotonicMs: () => nowMs,
+    after: (_, task) => {
+      timers.push(task);
+      return () => undefined;
+    },
+  });
+  const fire = (afterMs: number): void => {
+    nowMs += afterMs;
+    timers.pop()?.();
+  };
+  assert.equal(delay.readMs(), 0);
+  fire(21);
+  assert.equal(delay.readMs(), 0);
+  nowMs += 221;
+  const duringStall = delay.readMs();
+  assert.ok(duringStall > 80 && duringStall < 100, `${duringStall}`);
+  for (let probe = 0; probe < 300 && delay.readMs() >= 0; probe++) fire(20);
+  assert.ok(delay.readMs() < 1);
+  for (let probe = 0; probe < 60; probe++) fire(20);
+  assert.equal(timers.length, 0);
+});
+
+test('time that a process spends waiting for its first CPU slice is not counted as waiting for I/O', () => {
+  const { sample, work } = metered();
+  sample.isRunnable = true;
+  assert.deepEqual([work(100, 0, 0), work(100, 0, 20, 180)], [null, 1]);
+});
+
+test('the usage estimate adapts when a function changes its behaviour', () => {
+  const { work } = metered();
+  for (let round = 0; round < 100; round++) work(1000, 10, 1000);
+  for (let round = 0; round < 5; round++) work(1000, 1, 0);
+  assert.ok(Number(work(1000, 1, 0)) < 0.1);
+});
+
+test('a usage sample covers the children of a process, and is null once the process has ended', async () => {
+  const code =
+    'import sys, time\nx = b"x" * 50_000_000\nwhile time.process_time() < 0.1: pass\nprint(flush=True)\nsys.stdin.read()';
+  using child = spawn('sh', ['-c', 'python3 -c "$0"; exit', code], { stdio: ['pipe', 'pipe', 'inherit'] });
+  await once(child.stdout, 'data');
+  const { cpuMs = 0, memoryBytes = 0 } = sampleTree(child.pid ?? 0) ?? {};
+  assert.ok(cpuMs >= 90 && memoryBytes > 50e6, `${cpuMs} ms, ${memoryBytes} bytes`);
+  child.stdin.end();
+  await once(child, 'exit');
+  assert.equal(sampleTree(child.pid ?? 0), null);
+});
+
+test("the limit of a parent cgroup bounds the node's memory, and the cgroup's page cache counts as available", () => {
+  for (const [membership, mount, limit, usage, prefix] of [
+    ['0::/service/daemon', '', 'memory.max', 'memory.current', ''],
+    ['4:memory:/service/daemon\n0::/', 'memory', 'memory.limit_in_bytes', 'memory.usage_in_bytes', 'total_'],
+  ] as const) {
+    using directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-memory-'));
+    for (const [name, text] of Object.entries({
+      cgroup: membership,
+      [`${mount}/service/daemon/${limit}`]: 'max',
+      [`${mount}/service/${limit}`]: 100 * MIB,
+      [`${mount}/service/${usage}`]: 90 * MIB,
+      [`${mount}/service/memory.stat`]: `${prefix}inactive_file ${20 * MIB}\n${prefix}active_file ${5 * MIB}`,
+    })) {
+      mkdirSync(dirname(join(directory.path, name)), { recursive: true });
+      writeFileSync(join(directory.path, name), `${text}\n`);
+    }
+    const memory = readNodeMemory(join(directory.path, 'cgroup'), directory.path);
+    assert.deepEqual(memory, { totalBytes: 100 * MIB, availableBytes: 35 * MIB });
+  }
+});
+
+test('a process never returns to an earlier phase, and keeps the first reason for which it was killed', () => {
+  const events: ProcessEvent[] = [
+    { type: 'retire' },
+    { type: 'ready', startupMs: 5 },
+    { type: 'kill', fault: EVICTED },
+    { type: 'kill', fault: INSTANCE_STOPPED },
+    { type: 'retire' },
+    { type: 'end', end: null, launchFailure: null },
+    { type: 'kill', fault: null },
+  ];
+  let state = LOADING;
+  const phases = events.map((event) => {
+    state = transition(state, event);
+    return state.phase;
+  });
+  assert.deepEqual(phases, ['retired', 'retired', 'killed', 'killed', 'killed', 'ended', 'ended']);
+  assert.ok(state.fault === EVICTED && state.startupMs === 5);
+});

@@ -1,0 +1,128 @@
+/** Tests the warm pool's size, expiry and eviction, with fake processes. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { LaunchSpec } from '../../../../node/worker/exec/executor.ts';
+import type { NativeProcess } from '../../../../node/worker/exec/native-driver.ts';
+import { WarmPool, type WarmPoolOptions } from '../../../../node/worker/warm/warm-pool.ts';
+import { dispatchOf } from '../../../support/builders/entities.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { silentLogger } from '../../../support/silent-logger.ts';
+
+const settled = () => new Promise<void>((resolve) => setImmediate(resolve));
+const orderOf = (taskId: string, changes: Partial<LaunchSpec> = {}): LaunchSpec => ({
+  ...dispatchOf({ taskId, warm: 2 }),
+  user: null as unknown as LaunchSpec['user'],
+  filePath: '/shelf/file',
+  cpus: [0],
+  outputLimitBytes: 100,
+  ...changes,
+});
+
+function setUp(options: WarmPoolOptions = {}) {
+  const clock = new FakeClock();
+  /** The live processes, by pid. */
+  const living = new Map<number, { readonly taskId: string; readonly requests: string[] }>();
+  const world = { canWarm: true, started: 0 };
+  const pool = new WarmPool(options, {
+    start: async ({ taskId }, end) => {
+      world.started += 1;
+      const pid = world.started;
+      const requests: string[] = [];
+      const ended = Promise.withResolvers<unknown>();
+      living.set(pid, { taskId, requests });
+      end.addEventListener('abort', () => {
+        living.delete(pid);
+        ended.resolve(null);
+      });
+      const program = {
+        warmed: Promise.resolve(world.canWarm),
+        resume: (text: string) => requests.push(text),
+      };
+      return { pid, program, ended: ended.promise } as unknown as NativeProcess;
+    },
+    variablesOf: ({ runId }) => ({ RUN: runId }),
+    readMemoryBytes: () => 10,
+    clock,
+    logger: silentLogger,
+  });
+  const tasks = () => [...living.values()].map(({ taskId }) => taskId);
+  const refill = async (order: LaunchSpec) => {
+    pool.refill(order);
+    await settled();
+  };
+  return { pool, clock, living, world, tasks, refill };
+}
+
+test("a run gets a pre-warmed process of its task, which receives the run's request", async () => {
+  const { pool, living, refill, tasks } = setUp();
+  const kill = new AbortController();
+  const order = orderOf('a', { runId: 'r7', inputSize: 5 });
+  assert.equal(await pool.launch(order, kill.signal), null);
+  await refill(order);
+  assert.deepEqual(tasks(), ['a', 'a']);
+  assert.equal(await pool.launch(orderOf('b'), kill.signal), null);
+  assert.equal(await pool.launch({ ...order, cpus: [1] }, kill.signal), null, 'pinned elsewhere');
+  const launched = await pool.launch(order, kill.signal);
+  assert.ok(launched?.ok && launched.value.isWarm);
+  const request = { environment: { RUN: 'r7' }, arguments: ['5'] };
+  assert.deepEqual(living.get(launched.value.pid)?.requests, [JSON.stringify(request)]);
+  kill.abort();
+  assert.deepEqual(tasks(), ['a'], 'killing the run kills its process');
+  await pool.stop();
+  assert.deepEqual(tasks(), []);
+});
+
+test('a pre-warmed process that cannot enter its cache partition is killed, and the launch fails', async () => {
+  const { pool, refill, living } = setUp();
+  await refill(orderOf('a', { warm: 1 }));
+  const enter = async () => {
+    throw new Error('no way');
+  };
+  const launched = await pool.launch(orderOf('a', { enter }), new AbortController().signal);
+  assert.match(launched?.ok === false ? launched.error.message : '', /no way/);
+  assert.equal(living.size, 0);
+});
+
+test("idle pre-warmed processes expire, and the least recently used are evicted at the pool's limits", async () => {
+  const { clock, tasks, refill } = setUp({ processes: 3, memoryBytes: 1000, idleMs: 60_000 });
+  await refill(orderOf('a'));
+  clock.advance(1);
+  await refill(orderOf('b'));
+  assert.deepEqual(tasks(), ['a', 'b', 'b']);
+  await refill(orderOf('a'));
+  assert.deepEqual(tasks(), ['a', 'b', 'b'], 'an evicted task is not refilled at once');
+  clock.advance(59_999);
+  await refill(orderOf('b'));
+  clock.advance(10_000);
+  assert.deepEqual(tasks(), ['b', 'b']);
+  clock.advance(60_000);
+  assert.deepEqual(tasks(), []);
+  assert.deepEqual(clock.pending(), [], 'an empty pool has no timer');
+  const small = setUp({ memoryBytes: 19 });
+  await small.refill(orderOf('a'));
+  assert.deepEqual(small.tasks(), ['a']);
+});
+
+test('the processes of a deleted task are stopped, including one that is still warming up', async () => {
+  const { pool, clock, tasks, refill } = setUp();
+  await refill(orderOf('a', { warm: 1 }));
+  await refill(orderOf('b', { warm: 1 }));
+  pool.forget('a');
+  assert.deepEqual(tasks(), ['b']);
+  pool.refill(orderOf('c', { warm: 1 }));
+  pool.forget('c');
+  await settled();
+  clock.advance(10_000);
+  assert.deepEqual(tasks(), ['b']);
+});
+
+test('a failed warm-up is not retried until a cooldown has passed', async () => {
+  const { clock, world, refill, tasks } = setUp();
+  world.canWarm = false;
+  for (let run = 0; run < 5; run++) await refill(orderOf('a', { warm: 1 }));
+  assert.deepEqual([world.started, tasks()], [1, []]);
+  world.canWarm = true;
+  clock.advance(60_000);
+  await refill(orderOf('a', { warm: 1 }));
+  assert.deepEqual(tasks(), ['a']);
+});
