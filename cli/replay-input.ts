@@ -1,10 +1,10 @@
-/** Converts REST responses to the input of `node/scheduler/replay.ts`. */
+/** Converts REST responses to the input of `node/master/scheduler/replay.ts`. */
 
 import type { Run, Worker } from '../client/index.ts';
 import { createRun } from '../node/cluster/state/run-lifecycle.ts';
 import { keyOfFunction } from '../node/cluster/state/task-versions.ts';
-import type { DomainOffer } from '../node/scheduler/capacity/offers.ts';
-import type { PastRun, ReplayDependencies } from '../node/scheduler/replay.ts';
+import type { DomainOffer } from '../node/master/scheduler/capacity/offers.ts';
+import type { PastRun, ReplayDependencies } from '../node/master/scheduler/replay.ts';
 import type { ApiClient } from './api-client.ts';
 import { firstTasks } from './lookup.ts';
 

@@ -1,8 +1,8 @@
 /** Replays a cluster's past runs through the scheduler with different machines or a different policy. */
 import { type Command, Option } from 'commander';
 import type { Worker } from '../../client/index.ts';
-import type { DomainOffer } from '../../node/scheduler/capacity/offers.ts';
-import { POLICIES, type Policy, type Replay, replay } from '../../node/scheduler/replay.ts';
+import type { DomainOffer } from '../../node/master/scheduler/capacity/offers.ts';
+import { POLICIES, type Policy, type Replay, replay } from '../../node/master/scheduler/replay.ts';
 import { MAX_WAYS } from '../../protocols/schema/fields.ts';
 import { MAX_KEPT_RUNS } from '../../protocols/schema/run.ts';
 import { mean } from '../../protocols/schema/statistics.ts';

@@ -1,7 +1,7 @@
 /** Reports why a run has its number of cache ways. Pure. */
 import type { Run, RunChoice } from '../../protocols/schema/run.ts';
 import { plural } from '../base/lib/format.ts';
-import { isBestEffort } from '../scheduler/demand.ts';
+import { isBestEffort } from '../master/scheduler/demand.ts';
 
 /**
  * Returns the number of cache ways that was chosen for the cache on which the run was placed, with the predicted

@@ -292,7 +292,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
   },
   runs: {
-    sources: ['node/scheduler/queue/{awaited-ways,tenant-queue}.ts', 'node/llc/allocation/yielding.ts'],
+    sources: [
+      'node/master/scheduler/queue/{awaited-ways,tenant-queue}.ts',
+      'node/llc/allocation/yielding.ts',
+    ],
     tests: [
       'scheduler/{run-queue,tenant-queue,awaited-ways}',
       'master/runs/{demands,scheduling-queue}',

@@ -1,8 +1,8 @@
 /** Wires the master's services for deployed functions. */
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
-import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
 import { ProjectService, type ProjectServiceDependencies } from '../projects/project-service.ts';
 import type { DeployedProject, ProjectRequest } from '../projects/types.ts';
+import type { DomainOffer } from '../scheduler/capacity/offers.ts';
 import { BuildService, type BuildServiceDependencies, type BuildServiceOptions } from './build-service.ts';
 import { CommandService, type CommandServiceDependencies } from './command-service.ts';
 import { DeployJobs } from './deploy-jobs.ts';

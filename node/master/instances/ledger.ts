@@ -7,10 +7,10 @@ import { fenceOf, type Instance, isGuarantee, processesOf } from '../../../proto
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { policyOf } from '../../calls/routing/policy.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { type DomainOffer, keyOf } from '../../scheduler/capacity/offers.ts';
-import { Tally } from '../../scheduler/capacity/tally.ts';
 import type { Propose } from '../propose.ts';
 import type { Demands } from '../runs/demands.ts';
+import { type DomainOffer, keyOf } from '../scheduler/capacity/offers.ts';
+import { Tally } from '../scheduler/capacity/tally.ts';
 
 export interface LedgerDependencies {
   readonly stateStore: StateStore;

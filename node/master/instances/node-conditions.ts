@@ -1,7 +1,7 @@
 /** Which nodes with instances are unresponsive or leaving, as of the last review. Pure. */
 import type { Instance } from '../../../protocols/schema/instance.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
-import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
+import type { DomainOffer } from '../scheduler/capacity/offers.ts';
 import type { Situation } from './scale-down.ts';
 
 /** Idle instances are not limited by capacity, so this bound guards against a mistyped minimum number of instances. */

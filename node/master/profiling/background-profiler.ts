@@ -7,7 +7,7 @@
 import { LRUCache } from 'lru-cache';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Cancel, Logger, Random } from '../../base/lib/ports.ts';
-import { type DomainOffer, fitsNow } from '../../scheduler/capacity/offers.ts';
+import { type DomainOffer, fitsNow } from '../scheduler/capacity/offers.ts';
 import {
   BenchmarkService,
   type BenchmarkServiceDependencies,

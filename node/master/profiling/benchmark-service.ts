@@ -22,15 +22,15 @@ import type { NodeStatusCache } from '../../cluster/membership/node-status-cache
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { LlcGeometry } from '../../llc/geometry.ts';
 import { measuredGeometry, TRAITS } from '../../llc/profiler-traits.ts';
-import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
-import { canRun } from '../../scheduler/filters/platform.ts';
-import { programOf } from '../../scheduler/filters/runtime.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { halveRequest, type SizedBenchmark, sizeBenchmark } from '../functions/benchmark-sizes.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { BenchmarkRequest } from '../requests.ts';
 import { logTail } from '../runs/run-log-tail.ts';
 import { findVisibleTask, type RunService, unknownTask } from '../runs/run-service.ts';
+import type { DomainOffer } from '../scheduler/capacity/offers.ts';
+import { canRun } from '../scheduler/filters/platform.ts';
+import { programOf } from '../scheduler/filters/runtime.ts';
 import { describeCensus, describeColdCalls, keepMeasured } from './profile-notes.ts';
 import {
   chooseHardwareProfiler,

@@ -5,8 +5,8 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import { PROFILERS, type ProfilerName, type Task } from '../../../protocols/schema/task.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { TRAITS } from '../../llc/profiler-traits.ts';
-import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
 import { splitCommand } from '../../worker/command.ts';
+import type { DomainOffer } from '../scheduler/capacity/offers.ts';
 
 export interface ProfilerChoice {
   readonly profiler: ProfilerName;

@@ -2,7 +2,7 @@
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { reservedCpus } from '../../cluster/state/cpus.ts';
-import type { Demand } from '../../scheduler/demand.ts';
+import type { Demand } from '../scheduler/demand.ts';
 
 /**
  * Divides a handler's CPUs among the runs that share its process. A run with less than one CPU then goes to the shared

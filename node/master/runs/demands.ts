@@ -8,15 +8,15 @@ import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { Placement } from '../../cluster/state/allocated-ways.ts';
-import type { DomainOffer } from '../../scheduler/capacity/offers.ts';
-import type { PendingPlacements } from '../../scheduler/capacity/pending-placements.ts';
-import type { Demand } from '../../scheduler/demand.ts';
-import { AwaitedWays, type AwaitedWaysDependencies } from '../../scheduler/queue/awaited-ways.ts';
-import type { ConcurrencyLimits } from '../../scheduler/queue/concurrency-limits.ts';
-import type { FairShare } from '../../scheduler/queue/fair-share.ts';
-import type { RunQueue } from '../../scheduler/queue/run-queue.ts';
-import type { Scheduler } from '../../scheduler/scheduler.ts';
-import type { Reserved } from '../../scheduler/types.ts';
+import type { DomainOffer } from '../scheduler/capacity/offers.ts';
+import type { PendingPlacements } from '../scheduler/capacity/pending-placements.ts';
+import type { Demand } from '../scheduler/demand.ts';
+import { AwaitedWays, type AwaitedWaysDependencies } from '../scheduler/queue/awaited-ways.ts';
+import type { ConcurrencyLimits } from '../scheduler/queue/concurrency-limits.ts';
+import type { FairShare } from '../scheduler/queue/fair-share.ts';
+import type { RunQueue } from '../scheduler/queue/run-queue.ts';
+import type { Scheduler } from '../scheduler/scheduler.ts';
+import type { Reserved } from '../scheduler/types.ts';
 
 export interface DemandsDependencies extends AwaitedWaysDependencies {
   readonly scheduler: Scheduler;

@@ -21,13 +21,13 @@ import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { minimumWays } from '../../scheduler/capacity/offers.ts';
-import { isBestEffort, isGuaranteedRun } from '../../scheduler/demand.ts';
-import { neededBandwidth } from '../../scheduler/scores/bandwidth.ts';
 import { openLogin } from '../access/registry-login-service.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import { dispatchFields } from '../functions/function-call.ts';
 import type { Propose } from '../propose.ts';
+import { minimumWays } from '../scheduler/capacity/offers.ts';
+import { isBestEffort, isGuaranteedRun } from '../scheduler/demand.ts';
+import { neededBandwidth } from '../scheduler/scores/bandwidth.ts';
 import type { CallCurve } from '../sizing/call-curve.ts';
 
 /** A worker may have to fetch the task's file before it responds. */

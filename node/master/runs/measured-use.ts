@@ -11,9 +11,9 @@ import type { NodeId } from '../../cluster/consensus/types.ts';
 import { type Allocated, NOTHING_ALLOCATED, type Placement } from '../../cluster/state/allocated-ways.ts';
 import { reservedCpus, roundCpus } from '../../cluster/state/cpus.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { keyOf } from '../../scheduler/capacity/offers.ts';
-import { type Demand, isBestEffort, type MeasuredNeed } from '../../scheduler/demand.ts';
-import type { Measurements } from '../../scheduler/types.ts';
+import { keyOf } from '../scheduler/capacity/offers.ts';
+import { type Demand, isBestEffort, type MeasuredNeed } from '../scheduler/demand.ts';
+import type { Measurements } from '../scheduler/types.ts';
 import { usesResidentProcess } from './cpu-share.ts';
 
 /**

@@ -13,13 +13,13 @@ import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { Placement } from '../../cluster/state/allocated-ways.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { minimumWays } from '../../scheduler/capacity/offers.ts';
-import { Tally } from '../../scheduler/capacity/tally.ts';
-import { type Demand, demandOf, isBestEffort } from '../../scheduler/demand.ts';
-import type { Queue } from '../../scheduler/plan.ts';
-import type { Scheduler } from '../../scheduler/scheduler.ts';
-import { constraintKey } from '../../scheduler/stack.ts';
-import type { Measurements, Reserved } from '../../scheduler/types.ts';
+import { minimumWays } from '../scheduler/capacity/offers.ts';
+import { Tally } from '../scheduler/capacity/tally.ts';
+import { type Demand, demandOf, isBestEffort } from '../scheduler/demand.ts';
+import type { Queue } from '../scheduler/plan.ts';
+import type { Scheduler } from '../scheduler/scheduler.ts';
+import { constraintKey } from '../scheduler/stack.ts';
+import type { Measurements, Reserved } from '../scheduler/types.ts';
 import type { Demands } from './demands.ts';
 
 /**

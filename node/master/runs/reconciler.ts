@@ -11,7 +11,7 @@ import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { culpritOf, startedShortlyBefore } from '../../scheduler/filters/poison-runs.ts';
+import { culpritOf, startedShortlyBefore } from '../scheduler/filters/poison-runs.ts';
 import type { Dispatcher } from './dispatcher.ts';
 
 const PERIOD_MS = 1_000;

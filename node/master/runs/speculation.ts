@@ -8,8 +8,8 @@ import { isPlaced, isTerminal, type Run } from '../../../protocols/schema/run.ts
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
 import { createRun } from '../../cluster/state/run-lifecycle.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { MUCH_LONGER, usualSeconds } from '../../scheduler/scores/expected-duration.ts';
 import type { SecretService } from '../access/secret-service.ts';
+import { MUCH_LONGER, usualSeconds } from '../scheduler/scores/expected-duration.ts';
 import type { SchedulingLoop } from './scheduling-loop.ts';
 
 const PERIOD_MS = 1_000;

@@ -5,7 +5,7 @@ import { gainsFromCache } from '../../../predictor/sensitivity.ts';
 import type { CacheGeometry, Prediction } from '../../../predictor/types.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Profile } from '../../../protocols/schema/task.ts';
-import { neededBandwidth } from '../../scheduler/scores/bandwidth.ts';
+import { neededBandwidth } from '../scheduler/scores/bandwidth.ts';
 
 /** A prediction, and the share of its time that the function waits for memory with the whole cache. */
 export interface Expected {

@@ -25,11 +25,11 @@ import { type TtlCache, ttlCache } from '../../base/lib/ttl-cache.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { MIN_GAIN } from '../../llc/allocation/spare.ts';
-import { ClusterCapacity } from '../../scheduler/capacity/cluster-capacity.ts';
-import { geometryKey, geometryOf } from '../../scheduler/capacity/offers.ts';
-import { neededBandwidth } from '../../scheduler/scores/bandwidth.ts';
 import { predictedSize, profilesFor } from '../functions/input-size.ts';
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
+import { ClusterCapacity } from '../scheduler/capacity/cluster-capacity.ts';
+import { geometryKey, geometryOf } from '../scheduler/capacity/offers.ts';
+import { neededBandwidth } from '../scheduler/scores/bandwidth.ts';
 import { type CallCurve, callCurveOf, countedWaiting, type Expected, neededWays } from './call-curve.ts';
 
 export interface WayRequest {

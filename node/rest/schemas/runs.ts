@@ -4,7 +4,7 @@ import Type, { type Static } from 'typebox';
 import { FunctionName, nullable, RunId, TaskId } from '../../../protocols/schema/fields.ts';
 import { type Measurement, RUN_STATES, RunSpec, RunState } from '../../../protocols/schema/run.ts';
 import { TenantName, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { isBestEffort } from '../../scheduler/demand.ts';
+import { isBestEffort } from '../../master/scheduler/demand.ts';
 import type { RunPage } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { reportedChoice } from '../why-ways.ts';

@@ -9,11 +9,11 @@ import { decodeCommand, encodeCommand } from '../../../node/cluster/state/comman
 import { createRun } from '../../../node/cluster/state/run-lifecycle.ts';
 import { StateStore } from '../../../node/cluster/state/state-store.ts';
 import type { ApplyResult } from '../../../node/cluster/state/types.ts';
-import { Offers } from '../../../node/scheduler/capacity/offer-index.ts';
-import { type DomainOffer, offersOf } from '../../../node/scheduler/capacity/offers.ts';
-import { PendingPlacements } from '../../../node/scheduler/capacity/pending-placements.ts';
-import type { Step } from '../../../node/scheduler/plan.ts';
-import { Scheduler } from '../../../node/scheduler/scheduler.ts';
+import { Offers } from '../../../node/master/scheduler/capacity/offer-index.ts';
+import { type DomainOffer, offersOf } from '../../../node/master/scheduler/capacity/offers.ts';
+import { PendingPlacements } from '../../../node/master/scheduler/capacity/pending-placements.ts';
+import type { Step } from '../../../node/master/scheduler/plan.ts';
+import { Scheduler } from '../../../node/master/scheduler/scheduler.ts';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { type Assignment, isPlaced, type Run, type RunSpec } from '../../../protocols/schema/run.ts';

@@ -14,7 +14,7 @@ import { Dispatcher } from '../../../../node/master/runs/dispatcher.ts';
 import { Reconciler } from '../../../../node/master/runs/reconciler.ts';
 import { ReportHandler } from '../../../../node/master/runs/report-handler.ts';
 import { SchedulingLoop } from '../../../../node/master/runs/scheduling-loop.ts';
-import { ClusterCapacity } from '../../../../node/scheduler/capacity/cluster-capacity.ts';
+import { ClusterCapacity } from '../../../../node/master/scheduler/capacity/cluster-capacity.ts';
 import { Gossiper } from '../../../../node/service/status/gossiper.ts';
 import { chooseWays, DEFAULT_MAX_SLOWDOWN, generosity } from '../../../../predictor/choose-ways.ts';
 import { gainsFromCache } from '../../../../predictor/sensitivity.ts';

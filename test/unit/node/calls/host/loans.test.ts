@@ -4,7 +4,7 @@ import { CEILING_MS, LOAN_WAIT_MS } from '../../../../../node/calls/host/site-lo
 import type { LoanEnd } from '../../../../../node/calls/host/types.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
-import { NODE_A, NODE_B } from '../../../master/runs/scheduling-fixture.ts';
+import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
 import { cluster } from '../routing/fixture.ts';
 
 const BORROWER = { kind: 'pipes', onPause: () => {}, onCache() {}, onUse() {}, onEnd() {} } as const;

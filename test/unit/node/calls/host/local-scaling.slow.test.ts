@@ -4,7 +4,7 @@ import { processesToStart, type Situation } from '../../../../../node/calls/host
 import { QUEUE_TIMEOUT_MS } from '../../../../../node/calls/routing/route.ts';
 
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
-import { NODE_A, NODE_B } from '../../../master/runs/scheduling-fixture.ts';
+import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
 import { cluster, MIB } from '../routing/fixture.ts';
 
 const ONE_NODE = { ids: [NODE_A] };

@@ -22,8 +22,8 @@ import { dispatchOf } from '../../../../support/builders/entities.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
 import { invokeByName } from '../../../../support/invoke-by-name.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
-import { NODE_A, NODE_B, notice, setUp } from '../../../master/runs/scheduling-fixture.ts';
 import { spec } from '../../cluster/state/fixtures.ts';
+import { NODE_A, NODE_B, notice, setUp } from '../../master/runs/scheduling-fixture.ts';
 import { FakeExecutor } from '../../worker/fakes.ts';
 
 export const MIB = 1024 ** 2;

@@ -11,8 +11,8 @@ import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
-import { NODE_A } from '../../../master/runs/scheduling-fixture.ts';
 import { assignment, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+import { NODE_A } from '../../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';
 
 const f = handlerTask('f', { maxInstances: 1 });

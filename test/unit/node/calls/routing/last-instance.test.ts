@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../../../../../protocols/schema/function.ts';
 import { toSettings } from '../../../../../protocols/schema/function-config.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
-import { NODE_A } from '../../../master/runs/scheduling-fixture.ts';
+import { NODE_A } from '../../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';
 
 test('the last instance of a current version stays, without commits, unless the idle timeout is set', async () => {

@@ -8,7 +8,7 @@ import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { PreloadRequest } from '../../../../../protocols/schema/preload.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
-import { NODE_A, NODE_B } from '../../../master/runs/scheduling-fixture.ts';
+import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';
 
 function setUp(live: Task) {

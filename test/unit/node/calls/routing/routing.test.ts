@@ -11,7 +11,7 @@ import { NODE_LOST } from '../../../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
-import { NODE_A, NODE_B } from '../../../master/runs/scheduling-fixture.ts';
+import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';
 
 const f = handlerTask('f', { maxInstances: 1 });

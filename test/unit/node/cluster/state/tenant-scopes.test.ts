@@ -12,7 +12,7 @@ import { MAX_PROJECTS_PER_TENANT } from '../../../../../protocols/schema/project
 import { MAX_ROUTE_SETS_PER_TENANT } from '../../../../../protocols/schema/route-set.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { aliasOf, scheduleOf, webhookOf } from '../../../../support/builders/entities.ts';
-import { SETTINGS } from '../../../master/triggers/queue-fixture.ts';
+import { SETTINGS } from '../../master/triggers/queue-fixture.ts';
 import { assignment, finish, spec, stateWithTask, TASK } from './fixtures.ts';
 
 /** The tenants red, red.web and blue each have a function `sort`, whose id is the tenant's name. */

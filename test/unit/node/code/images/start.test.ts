@@ -8,7 +8,7 @@ import {
   searchPathOf,
   variablesOfImage,
 } from '../../../../../node/code/images/start.ts';
-import { canRun } from '../../../../../node/scheduler/filters/platform.ts';
+import { canRun } from '../../../../../node/master/scheduler/filters/platform.ts';
 import type { FunctionConfig } from '../../../../../protocols/schema/function-config.ts';
 import type { ImageVariant } from '../../../../../protocols/schema/oci-image.ts';
 

@@ -1,0 +1,115 @@
+/** The plugin interfaces, after kube-scheduler's Filter, Score and Reserve, and what plugins may read. */
+import type { CacheBehaviour } from '../../../predictor/sharing/sharing-cost.ts';
+import type { CacheGeometry } from '../../../predictor/types.ts';
+import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
+import type { Profile } from '../../../protocols/schema/task.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import type { Placement } from '../../cluster/state/allocated-ways.ts';
+import type { Offers } from './capacity/offer-index.ts';
+import type { DomainOffer } from './capacity/offers.ts';
+import type { ResourceReservations } from './capacity/resources.ts';
+import type { Demand, MeasuredNeed } from './demand.ts';
+import type { PoisonRunDetector } from './filters/poison-runs.ts';
+import type { NodeHealth } from './node-health.ts';
+
+/** The resource use of handlers, as measured by nodes. */
+export interface Measurements {
+  /** Returns the demand's measured need, or null if the demand reserves what its spec implies. */
+  needOf(demand: Demand): MeasuredNeed | null;
+  /** Returns the number and total memory of a node's runs that reserve only their measured CPU and memory use. */
+  heldOn(node: NodeId): { readonly runs: number; readonly memoryBytes: number };
+  readonly hasCallLoad: boolean;
+  /** The CPUs that direct calls used recently. */
+  callCpus(domain: Pick<Placement, 'node' | 'domain'>): number;
+}
+
+/**
+ * What plugins may read about the cluster. A replay or a simulation omits the optional members that it cannot supply.
+ */
+export interface ClusterView {
+  readonly offers: () => Offers;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  /** The latest status that a node gossiped. */
+  readonly node?: (id: NodeId) => Partial<CapacityNotice> | undefined;
+  readonly nameOf?: (id: NodeId) => string;
+  readonly profiles?: (taskId: string) => readonly Profile[];
+  /** The predicted slowdown curve of a demand on a cache; null if there is no prediction. */
+  readonly expected?: (demand: Demand, cache: CacheGeometry) => CacheBehaviour | null;
+  /** The limit on cache ways of a demand's tenant, and how much of it is unused; null if the tenant has no limit. */
+  readonly tenantWays?: (demand: Demand) => { readonly limit: number; readonly free: number } | null;
+  /** How many more dispatches a node may be sent before it acknowledges earlier ones. */
+  readonly credit?: (id: NodeId) => number;
+  readonly measurements?: Measurements;
+  readonly health?: Pick<NodeHealth, 'platforms' | 'runtimes' | 'slow' | 'contention'>;
+  readonly poison?: Pick<PoisonRunDetector, 'excludedNodes'>;
+}
+
+export interface PluginContext extends ClusterView {
+  readonly resources: ResourceReservations;
+}
+
+export type Accepts = (domain: DomainOffer) => boolean;
+/** A score's cost for placing the demand on a domain. Lower is better, and 0 is ideal. */
+export type Cost = (domain: DomainOffer) => number;
+/** The domains that are being emptied for starving (long-waiting) demands, by `reservationKey`. */
+export type Reserved = ReadonlySet<string>;
+
+export interface Reserver {
+  /** Records a demand's placement, replacing any earlier reservation with the same id. */
+  reserve(demand: Demand, placement: Placement): void;
+  /** Removes a reservation. An unknown id is ignored. */
+  unreserve(id: string): void;
+}
+
+export interface PluginInstance<Test> {
+  /**
+   * Returns the plugin's test or cost function for one placement decision. Returns null if the plugin treats all
+   * domains alike for this demand.
+   */
+  readonly prepare: (demand: Demand, kept: Reserved) => Test | null;
+  readonly reserver?: Reserver;
+}
+
+interface Plugin<Test> {
+  /** The reason code for a node that this plugin ruled out. It is stored in the log, so never change it. */
+  readonly code: string;
+  /** The reason as text, which follows a list of node names such as "node-a, node-b". */
+  readonly text: string | ((demand: Demand) => string);
+  /** Creates the plugin's instance. Returns null if the context lacks data that the plugin needs. */
+  readonly create: (context: PluginContext) => PluginInstance<Test> | null;
+}
+
+export interface Filter extends Plugin<Accepts> {
+  /**
+   * - `static`: waiting will not help.
+   * - `soft`: like `static`, but ignored if no domain would be left.
+   * - `capacity`: passes once other work has finished.
+   * - `ways`: the capacity that the offer index checks itself, and that overcommit may exceed.
+   * - `gate`: the domain is closed to new work for the moment.
+   */
+  readonly kind: 'static' | 'soft' | 'capacity' | 'ways' | 'gate';
+  /**
+   * Returns the parts of a demand that the filter reads, apart from its ways, as a JSON value. Returns null or
+   * undefined for an unconstrained demand. When a demand fits nowhere, the queue skips other demands with equal keys.
+   * A soft filter without a key disables that skipping.
+   */
+  readonly key?: (demand: Demand) => unknown;
+  /**
+   * Marks a filter that applies to only a few demands, which only `prepare` can identify. The queue therefore treats
+   * this filter's key like a soft filter's key.
+   */
+  readonly isSelective?: true;
+  /**
+   * Text added to a waiting demand's explanation if this filter rejects the domain where the demand would fit soonest.
+   */
+  readonly waitText?: string;
+}
+
+export interface Score extends Plugin<Cost> {
+  /**
+   * - `exact`: has few distinct costs, so the index is searched again until no domain is better.
+   * - `sampled`: depends on load, and is compared on a few of the emptiest domains. These follow all exact scores.
+   */
+  readonly kind: 'exact' | 'sampled';
+}

@@ -1,0 +1,76 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { TenantService } from '../../../../../node/master/access/tenant-service.ts';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
+import { memberOf, peerId } from '../../../../support/builders/entities.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
+import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+
+const NODE = peerId('n');
+
+function setUp() {
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'member-put', member: memberOf(NODE) });
+  const service = new TenantService({
+    statusCache: { get: () => undefined },
+    stateStore,
+    scheduler: { usageOf: () => ({ running: 1, ways: 2, queued: 3, wayMsToday: 4 }) },
+    propose: async (command) => succeed(apply(command)),
+    clock: new FakeClock(),
+  });
+  return { stateStore, apply, service };
+}
+const SETTINGS = { weight: 2, limits: NO_LIMITS };
+
+test('tenants are listed with their usage, including the implicit default tenant', async () => {
+  const { service, apply } = setUp();
+  assert.ok((await service.put('acme', SETTINGS)).ok);
+  assert.ok((await service.put('acme.web', SETTINGS)).ok);
+  apply({ type: 'task-create', task: { ...TASK, id: 't', tenant: 'acme.web', size: 70 } });
+  assert.deepEqual(
+    service.list().map(({ tenant, storedBytes, queued }) => [tenant.name, storedBytes, queued]),
+    [
+      ['default', TASK.size, 3],
+      ['acme', 70, 3],
+      ['acme.web', 70, 3],
+    ],
+  );
+});
+
+test('a sub-tenant needs an existing parent', async () => {
+  const orphan = await setUp().service.put('acme.web', SETTINGS);
+  assert.ok(!orphan.ok && orphan.error.code === 'CONFLICT');
+  assert.match(orphan.error.message, /\bacme .*acme\.web/);
+});
+
+test("an update keeps a tenant's creation time, and a tenant in use cannot be deleted", async () => {
+  const { service, stateStore, apply } = setUp();
+  await service.put('acme', SETTINGS);
+  const made = stateStore.tenants.get('acme')?.createdAtMs;
+  await service.put('acme', { ...SETTINGS, weight: 9 });
+  assert.deepEqual(
+    [stateStore.tenants.get('acme')?.createdAtMs, stateStore.tenants.get('acme')?.weight],
+    [made, 9],
+  );
+  apply({ type: 'task-create', task: { ...TASK, id: 't', tenant: 'acme' } });
+  const refused = await service.delete('acme');
+  assert.ok(!refused.ok && refused.error.code === 'CONFLICT');
+  apply({ type: 'task-delete', taskId: 't' });
+  assert.ok((await service.delete('acme')).ok);
+  const unknown = await service.delete('acme');
+  assert.ok(!unknown.ok && unknown.error.code === 'NOT_FOUND');
+});
+
+test('the default tenant has usage without being configured, and its total includes uncharged use', () => {
+  const { service, apply } = setUp();
+  apply({ type: 'feature-level', level: 4, members: [NODE] });
+  const used = (wayMs: number, atMs: number) =>
+    apply({ type: 'call-usage', usage: [{ tenant: 'default', calls: 2, callMs: 5, wayMs }], atMs });
+  used(100, new FakeClock().nowMs() - 86_400_000);
+  used(3, new FakeClock().nowMs());
+  assert.deepEqual(
+    service.list().map(({ calls, callMs, wayMs, wayMsToday }) => [calls, callMs, wayMs, wayMsToday]),
+    [[4, 10, 104, 4]],
+  );
+});

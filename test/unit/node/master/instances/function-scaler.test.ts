@@ -1,0 +1,52 @@
+/** When the master may forget a function, and how often it predicts for one. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { FunctionScaler } from '../../../../../node/master/instances/function-scaler.ts';
+import { NodeConditions } from '../../../../../node/master/instances/node-conditions.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { masterRig } from './master-rig.ts';
+
+/** A scaler of its own for a function that has a block if it was called. */
+async function setUp(wasCalled: boolean, changes = {}) {
+  const task = handlerTask('f');
+  const { stateStore, clock, report, world } = masterRig([task]);
+  await report({ f: Number(wasCalled) });
+  const nodes = new NodeConditions();
+  nodes.update(world.offers as never, stateStore.instances.all(), 0);
+  const seen = { concurrency: 0, predictions: 0 };
+  const scaler = new FunctionScaler({ ...task, ...changes }, {
+    ...{ stateStore, clock, nodes, ledger: stateStore.instances, domains: () => world.offers },
+    ...{ loads: { of: () => seen }, specOf: () => ({ mode: 'INOP', ways: ++seen.predictions }) },
+  } as never);
+  return { scaler, seen, clock, review: () => scaler.review({ forCpu: false, forLimit: false }) };
+}
+
+test('a function is reviewed only while it has calls, blocks, a hold or an unfit node, or is staged', async () => {
+  const { scaler, seen, clock, review } = await setUp(false);
+  assert.equal(review(), false);
+  {
+    using _ = scaler.hold();
+    assert.equal(review(), true);
+  }
+  assert.equal(review(), false);
+  scaler.leave('a', 'broken');
+  assert.equal(review(), true);
+  clock.advance(5000);
+  assert.equal(review(), false);
+  seen.concurrency = 1;
+  assert.equal(review(), true);
+  for (const other of [await setUp(true), await setUp(false, { staged: true })])
+    assert.equal(other.review(), true);
+});
+
+test("a review predicts nothing for an unmeasured function, and an idle one's prediction lasts 2 s", async () => {
+  const { scaler, seen, clock, review } = await setUp(true);
+  review();
+  assert.equal(seen.predictions, 0);
+  const predictionAfter = (ms: number) => {
+    clock.advance(ms);
+    review();
+    return scaler.budget.typicalCall().ways;
+  };
+  assert.deepEqual([0, 1999, 1].map(predictionAfter), [1, 1, 2]);
+});

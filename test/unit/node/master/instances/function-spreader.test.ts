@@ -1,0 +1,83 @@
+/** One function's decisions to spread from the busy node `a` to the idle node `b`, with a fake budget. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { FunctionSpreader, MOVE_MS } from '../../../../../node/master/instances/function-spreader.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
+import { silentLogger as logger } from '../../../../support/silent-logger.ts';
+
+const at = (node: string, load: number) => ({ node, cpus: 1, load, sustainedLoad: load, standingLoad: 0 });
+
+/** @param nodes the node of each block. A block has three processes. */
+function setUp(nodes: string, processes: number, room = 99) {
+  const blocks = [...nodes].map((node, id) => ({ id, assignment: { node }, processes: 3 }));
+  const [need, changes, clock] = [{ processes, room, maximum: 99 }, [] as string[], new FakeClock()];
+  const budget = {
+    ...{ task: {}, policy: { concurrency: 1 }, need: () => need, activeBlocks: () => blocks },
+    places: () => [{ ...at('b', 0), held: 3 * nodes.replaceAll('a', '').length, useful: 9 }],
+    blockOn: () => ({}),
+  };
+  const ledger = {
+    ofTask: () => [],
+    create: (block: { processes: number }) => changes.push(`add ${block.processes}`),
+    update: ({ id }: { id: number }) => changes.push(`drain ${id}`),
+  };
+  const cluster = { stateStore: { featureLevel: 4 }, nodes: { cpusByNode: new Map() } };
+  const loads = { on: (node: string) => at(node, 1) };
+  const spreader = new FunctionSpreader(
+    budget as never,
+    { ...cluster, loads, ledger, clock, logger } as never,
+  );
+  return { spreader, budget, blocks, need, changes, clock, relieve: () => spreader.relieve(at('a', 6), 6) };
+}
+
+test('a function gets budget on a calmer node until that covers its calls, or else moves its newest block', () => {
+  for (const [nodes, processes, room, expected] of [
+    ['a', 2, 99, [3, 'add 4']],
+    ['ab', 3, 99, [undefined]],
+    ['ab', 4, 99, [3, 'add 5']],
+    ['ab', 8, 99, [3, 'add 6']],
+    ['abbb', 20, 99, [undefined]],
+    ['aaa', 9, 0, [2, 'drain 2']],
+    ['a', 3, 0, [undefined]],
+  ] as const) {
+    const { relieve, changes } = setUp(nodes, processes, room);
+    assert.deepEqual([relieve()?.work, ...changes], expected, `${nodes} ${processes}`);
+  }
+});
+
+test('the destination of a move gets the freed budget once, and only for a while', () => {
+  for (const [afterMs, expected] of [
+    [MOVE_MS - 1, ['add 2', 'add 1']],
+    [MOVE_MS, []],
+  ] as const) {
+    const { spreader, relieve, need, changes, clock } = setUp('aaa', 9, 0);
+    relieve();
+    assert.equal(spreader.completeMove(), false, 'the drained block still counts');
+    clock.advance(afterMs);
+    need.room = 2;
+    const moves = [1, 2, 3].filter(() => spreader.completeMove());
+    assert.deepEqual([changes.slice(1), moves.length], [expected, expected.length]);
+  }
+});
+
+test('an extra node keeps only the blocks that the calls need, and is forgotten with its last block', () => {
+  const { spreader, relieve, need, blocks } = setUp('abb', 0);
+  const usedBy = (processes: number) => {
+    need.processes = processes;
+    return spreader.used().length;
+  };
+  assert.deepEqual([relieve(), usedBy(2)], [null, 0]);
+  assert.deepEqual([relieve(), ...[0, 2, 3].map(usedBy)], [null, 0, 1, 2]);
+  const extra = blocks.splice(1);
+  assert.equal(usedBy(3), 0);
+  blocks.push(...extra);
+  assert.equal(usedBy(3), 0);
+});
+
+test('a move adds no block if its destination has left', () => {
+  const { spreader, relieve, budget, need, changes } = setUp('aaa', 9, 0);
+  relieve();
+  need.room = 3;
+  budget.places = () => [];
+  assert.deepEqual([spreader.completeMove(), changes], [false, ['drain 2']]);
+});

@@ -1,0 +1,187 @@
+/**
+ * The master's instance service with a real state store. The test acts as the nodes, and `world` controls a fake
+ * scheduler.
+ */
+import {
+  InstanceService,
+  type InstanceServiceDependencies,
+} from '../../../../../node/master/instances/instance-service.ts';
+import type { Demands } from '../../../../../node/master/runs/demands.ts';
+import type { Command } from '../../../../../protocols/schema/command.ts';
+import { fenceOf, type Instance, type LoadReport } from '../../../../../protocols/schema/instance.ts';
+import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import type { RunSpec } from '../../../../../protocols/schema/run.ts';
+import type { Task } from '../../../../../protocols/schema/task.ts';
+import { NO_LIMITS, tenantOf } from '../../../../../protocols/schema/tenant.ts';
+import { profileOf } from '../../../../support/builders/entities.ts';
+import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+import { silentLogger as logger } from '../../../../support/silent-logger.ts';
+import { spec, stateWithTask } from '../../cluster/state/fixtures.ts';
+
+export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } = {}) {
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'feature-level', level, members: [] });
+  for (const task of tasks) apply({ type: 'task-create', task });
+  const clock = new FakeClock();
+  const world = {
+    offers: nodes.map((node) => ({ node, domain: 0, cpus: 2, freeCpus: 2, ways: 16, takesRuns: true })),
+    /** How many more CPU reservations the fake scheduler accepts. */
+    free: 99,
+    /** The scheduling order. It is negative if functions come before the queued runs. */
+    order: -1,
+    ...{
+      hasQueuedRuns: false,
+      blocksRuns: false,
+      sharesLimit: false,
+      isOverQuota: false,
+      isOverLimit: false,
+    },
+    ...{ limit: null as string | null, build: null as string | null, orderFault: null as string | null },
+    prediction: { mode: 'INOP', ways: 2 } as Partial<RunSpec>,
+    /** The cache ways that a process needs for a slowdown limit, and the tenant's limit on ways. */
+    ...{ neededWays: 4 as number | null, wayLimit: null as number | null },
+    /** The cache ways that each block's processes count as, by instance id. */
+    counted: new Map<string, number>(),
+    /** The resources that the scheduler has been told to hold, by instance id. */
+    held: new Map<string, string>(),
+    /** A log of all other calls to the scheduler. */
+    events: [] as string[],
+    /** What every node has gossiped. */
+    status: undefined as object | undefined,
+    commits: [] as Command[],
+    beforeRuns: () => {},
+  };
+  const demands = {
+    get hasQueuedRuns() {
+      return world.hasQueuedRuns;
+    },
+    beforeRuns: (claim: () => void) => {
+      world.beforeRuns = claim;
+      return () => {};
+    },
+    placeRuns: () => {
+      world.beforeRuns();
+      world.events.push(`runs after ${world.held.size}`);
+    },
+    arrive: (tenant: string) => world.events.push(`arrive ${tenant}`),
+    charged: ({ id }: RunSpec) => world.events.push(`charged ${id}`),
+    compare: (one: string, other: string) => one.localeCompare(other),
+    compareWithQueue: () => world.order,
+    isOverQuota: () => world.isOverQuota,
+    isOverLimit: () => world.isOverLimit,
+    limitReached: () => world.limit,
+    blocksRuns: () => world.blocksRuns,
+    sharesReachedLimit: () => world.sharesLimit,
+    whyNot: () => 'no room',
+    suitable: (_spec: RunSpec, domains: unknown) => domains,
+    place({ pinnedTo }: { pinnedTo: object | null }) {
+      if (world.free === 0) return null;
+      world.free -= 1;
+      return { node: 'a', domain: 0, ways: 2, ...pinnedTo };
+    },
+    reserve: ({ id }: RunSpec, _where: unknown, state: string) => world.held.set(id, state),
+    reserveProcesses({ id }: RunSpec, _where: unknown, processes: number, waysEach: number) {
+      world.held.set(id, 'processes');
+      world.counted.set(id, processes * waysEach);
+    },
+    unreserve: (id: string) => world.held.delete(id) && world.counted.delete(id),
+    wayRoom: () =>
+      world.wayLimit && {
+        limit: world.wayLimit,
+        free: world.counted.values().reduce((free, ways) => free - ways, world.wayLimit),
+      },
+  } satisfies Partial<Record<keyof Demands, unknown>>;
+  let ids = 0;
+  const create = () =>
+    new InstanceService({
+      ...{ stateStore, clock, logger, demands, term: () => 1, random: { id: () => `i${++ids}` } },
+      ...{ domains: () => world.offers, awaitsBuild: () => world.build },
+      planner: { guaranteedWays: () => world.neededWays },
+      statusCache: { get: () => world.status },
+      async propose(command: Command) {
+        await Promise.resolve();
+        world.commits.push(command);
+        return succeed(apply(command));
+      },
+      specOf: (task: Task, inputSize: number | null) =>
+        spec('typical', {
+          taskId: task.id,
+          tenant: tenantOf(task),
+          inputSize: inputSize ?? 0,
+          ...world.prediction,
+        }),
+      onUses: (from: string) => world.events.push(`uses of ${from}`),
+      dispatcher: {
+        buildDispatch: (wanted: RunSpec) =>
+          world.orderFault === null ? succeed(wanted) : fail({ code: 'NO_KEY', message: world.orderFault }),
+      } satisfies Record<keyof InstanceServiceDependencies['dispatcher'], unknown>,
+    } satisfies Partial<Record<keyof InstanceServiceDependencies, unknown>> as never);
+  let master = create();
+  master.start();
+  let loads: LoadReport['loads'] = [];
+  const send = (more: Partial<LoadReport> = {}) =>
+    master.handle('a', { type: 'instance-load', loads, usage: [], ...more });
+  const record = (id: string) => stateStore.instances.get(id) as Instance;
+  return {
+    ...{ stateStore, apply, clock, world, record, master: () => master },
+    /**
+     * Makes node `a` report these concurrent calls per task, now and periodically. Returns the capacity shortages that
+     * the master reports in response.
+     */
+    async report(
+      calls: Record<string, number>,
+      more: Partial<LoadReport> = {},
+      inputSize: number | null = null,
+    ) {
+      loads = Object.entries(calls).map(([taskId, concurrency]) => ({ taskId, concurrency, inputSize }));
+      const answer = await send(more);
+      await settled();
+      return answer.type === 'instance-load'
+        ? answer.shortages.map(({ kind, reason }) => `${kind}: ${reason}`)
+        : [answer.type];
+    },
+    async pass(ms: number) {
+      for (let left = ms; left > 0; left -= 250) {
+        clock.advance(Math.min(250, left));
+        await settled();
+        await send();
+        await settled();
+      }
+    },
+    /** Sends the master a message from the instance's node. Returns the type of the response. */
+    async tell(type: 'instance-released' | 'instance-unfit', id: string) {
+      const answer = await master.handle(record(id).assignment.node, {
+        type,
+        ...fenceOf(record(id)),
+        reason: 'broken',
+      } as never);
+      await settled();
+      return answer.type;
+    },
+    /**
+     * Lists each block (a budget of processes on one node) as task, node, state and size. The size `pre` means a
+     * preloaded process, and `cpu` means a CPU reservation.
+     */
+    blocks: () =>
+      stateStore.instances
+        .all()
+        .map(({ spec, assignment, state, processes, isAllocated }) =>
+          [spec.taskId, assignment.node, state, isAllocated ? 'cpu' : (processes ?? 'pre')].join(' '),
+        ),
+    /** Stores a benchmark of the function, and sets the prediction that follows from it. */
+    benchmark(taskId: string, ways: number) {
+      apply({ type: 'profile-put', profile: profileOf({ taskId }) });
+      world.prediction = { mode: 'BENCHMARKED', ways };
+    },
+    quota: (name: string, runs: number | null) =>
+      apply({
+        type: 'tenant-put',
+        tenant: { name, weight: 1, limits: { ...NO_LIMITS, runs }, createdAtMs: 1 },
+      }),
+    elect() {
+      master.stop();
+      master = create();
+      master.start();
+    },
+  };
+}

@@ -1,0 +1,143 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { classOf } from '../../../../../node/llc/classes/plan.ts';
+import { Dispatcher } from '../../../../../node/master/runs/dispatcher.ts';
+import { WayPlanner } from '../../../../../node/master/sizing/way-planner.ts';
+import { CurveFitPredictor } from '../../../../../predictor/research/eval/baselines/curve-fit.ts';
+import { type MeasuredCurve, NOTHING_KNOWN, type Prediction } from '../../../../../predictor/types.ts';
+import type { RunSpec } from '../../../../../protocols/schema/run.ts';
+import type { Profile } from '../../../../../protocols/schema/task.ts';
+import { profileOf } from '../../../../support/builders/entities.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { trialsOf } from '../../../../support/builders/interference.ts';
+import { emptySecretService } from '../../../../support/empty-secret-service.ts';
+import { silentLogger as logger } from '../../../../support/silent-logger.ts';
+import { assignment, spec } from '../../cluster/state/fixtures.ts';
+import { NODE_A, setUp } from '../runs/scheduling-fixture.ts';
+
+/** Returns the first curve exactly as it was measured. */
+class MeasuredPredictor extends CurveFitPredictor {
+  override predict([curve]: readonly MeasuredCurve[]): Prediction {
+    if (curve === undefined) return NOTHING_KNOWN;
+    return {
+      ...NOTHING_KNOWN,
+      mode: 'BENCHMARKED',
+      slowdown: curve.points.flatMap(({ seconds }) => seconds),
+    };
+  }
+}
+
+/**
+ * A block of processes that was placed before any benchmark. `curve` returns two values from the block's dispatch: the
+ * wanted cache ways, and the slowdown with one way.
+ */
+function blockWith(changes: Partial<RunSpec>) {
+  const { stateStore, apply, statusCache, clock, scheduler } = setUp();
+  const planner = new WayPlanner({
+    self: NODE_A,
+    stateStore,
+    scheduler,
+    clock,
+    logger,
+    predictor: new MeasuredPredictor(),
+  });
+  const dispatcher = new Dispatcher({
+    ...{ stateStore, statusCache, clock, logger, secretService: emptySecretService, term: () => 1 },
+    ...{
+      propose: () => assert.fail(),
+      call: () => assert.fail(),
+      slowdowns: () => null,
+      memoryStallShare: () => 0,
+    },
+    interference: (...run) => planner.interference(...run),
+    callCurve: (...block) => planner.callCurve(...block),
+  });
+  apply({ type: 'task-create', task: handlerTask('f') });
+  const block = {
+    spec: spec('block', { taskId: 'f', command: 'python3', inputSize: 1, ...changes }),
+    assignment: assignment({ node: NODE_A }),
+  };
+  apply({
+    type: 'instance-put',
+    instance: { ...block, generation: 1, state: 'active', isAllocated: false },
+    atMs: 1,
+  });
+  const benchmark = (profile: Partial<Profile> = {}) => {
+    const points = Array.from({ length: 16 }, (_, at) => ({ ways: at + 1, seconds: [at < 4 ? 2 : 1] }));
+    apply({ type: 'profile-put', profile: profileOf({ taskId: 'f', points, ...profile }) });
+  };
+  const curve = () => {
+    const order = dispatcher.buildDispatch(block.spec, block.assignment);
+    assert.ok(order.ok);
+    return [order.value.yields?.wanted, order.value.slowdowns?.[0]];
+  };
+  const need = (maxSlowdown?: number, reservedWays = 0) => {
+    const task = { ...handlerTask('f'), settings: maxSlowdown === undefined ? {} : { maxSlowdown } };
+    return planner.guaranteedWays(task, block.spec, { ways: 16, wayBytes: 1024, reservedWays });
+  };
+  const interference = (run: Partial<RunSpec> = {}) => {
+    const order = dispatcher.buildDispatch({ ...block.spec, ...run }, block.assignment);
+    assert.ok(order.ok);
+    return [order.value.sensitivity, order.value.pressure];
+  };
+  const cacheClass = () => {
+    const known = planner.callCurve(block.spec, { ways: 16, wayBytes: 1024 });
+    return classOf(known && { slowdowns: known.slowdowns, ...known.yields });
+  };
+  return { benchmark, curve, need, interference, cacheClass };
+}
+const NONE = [undefined, undefined];
+
+test("an instance's dispatch carries the cache curve of a later benchmark, even with a fractional CPU", () => {
+  for (const changes of [{ yields: true }, { needs: { cpus: 0.1 }, sensitive: false, ways: 1 }] as const) {
+    const { benchmark, curve } = blockWith(changes);
+    assert.deepEqual(curve(), NONE);
+    benchmark();
+    assert.deepEqual(curve(), [5, 2]);
+  }
+});
+
+test('an instance without an input size gets a cache curve only from a benchmark that had no input size', () => {
+  const { benchmark, curve } = blockWith({ inputSize: 0, sizeGuess: { field: null } });
+  benchmark();
+  assert.deepEqual(curve(), NONE);
+  benchmark({ inputSize: 0, unsized: true });
+  assert.deepEqual(curve(), [5, 2]);
+});
+
+test('a slowdown limit needs all ways without a curve, fewer with one, and none if no partition meets it', () => {
+  for (const changes of [{}, { inputSize: 0, sizeGuess: { field: null } }]) {
+    const { benchmark, need } = blockWith(changes);
+    assert.deepEqual([need(), need(1.05)], [null, 16]);
+    benchmark();
+    assert.deepEqual([need(), need(1.05), need(2)], [null, 5, 1]);
+    const points = Array.from({ length: 16 }, (_, at) => ({ ways: at + 1, seconds: [1.1 ** (15 - at)] }));
+    benchmark({ points, measuredAtMs: 99 });
+    assert.deepEqual([need(1.05), need(1.05, 2)], [16, null]);
+  }
+});
+
+test('instances and runs get the sensitivity and pressure of the latest benchmark, but commands do not', () => {
+  const { benchmark, interference } = blockWith({});
+  assert.deepEqual(interference(), [undefined, undefined]);
+  benchmark({ profiler: 'wallclock', interference: trialsOf([1.2, 1.3, 1.4], [0.4, 0.5, 0.6]) });
+  for (const run of [{}, { id: 'run' }, { sizeGuess: { field: null } }])
+    assert.deepEqual(interference(run), [1.3, 0.5]);
+  assert.deepEqual(interference({ id: 'run', purpose: 'exec' }), [undefined, undefined]);
+});
+
+test('a flat curve from resctrl gives the streaming class if its counted traffic is heavy', () => {
+  for (const [bandwidthBytesPerSecond, expected] of [
+    [4e9, 'streaming'],
+    [5e6, 'shared'],
+  ] as const) {
+    const { benchmark, cacheClass } = blockWith({});
+    const points = Array.from({ length: 14 }, (_, at) => ({
+      ways: at + 1,
+      seconds: [1],
+      bandwidthBytesPerSecond,
+    }));
+    benchmark({ points, wayBytes: 1024 });
+    assert.equal(cacheClass(), expected);
+  }
+});

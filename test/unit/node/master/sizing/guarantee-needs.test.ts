@@ -1,0 +1,36 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { missingForGuarantee } from '../../../../../node/master/sizing/guarantee-needs.ts';
+import { BUSY, trialsOf } from '../../../../support/builders/interference.ts';
+
+const TASK = { name: 'f', settings: { maxSlowdown: 1.05 } };
+const READY = {
+  profiles: [{ profiler: 'cachegrind' }],
+  nodes: [{ enforcement: 'enforced' }],
+  neededWays: 4,
+  wayLimit: 4,
+} as const;
+
+test('a deployment with a slowdown limit warns of each thing that is missing for it', () => {
+  assert.deepEqual(missingForGuarantee({ name: 'f' }, { ...READY, profiles: [], nodes: [] }), []);
+  assert.deepEqual(missingForGuarantee(TASK, READY), []);
+  assert.deepEqual(missingForGuarantee(TASK, { ...READY, neededWays: undefined }), []);
+  for (const [facts, cause] of [
+    [{ profiles: [{ profiler: 'wallclock' }] }, /fsched benchmark f/],
+    [{ nodes: [{ enforcement: 'emulated' }] }, /resctrl/],
+    [{ neededWays: null }, /1\.05 cannot be met/],
+    [{ neededWays: 5 }, /needs 5 .* may have 4/],
+  ] as const) {
+    const warnings = missingForGuarantee(TASK, { ...READY, ...facts });
+    assert.equal(warnings.length, 1);
+    assert.match(warnings[0] ?? '', cause);
+  }
+});
+
+test('without partitions, a slowdown limit needs only a known sensitivity', () => {
+  const facts = { ...READY, nodes: [{ enforcement: 'unenforced' }], neededWays: null } as const;
+  const timed = (interference: typeof BUSY) =>
+    missingForGuarantee(TASK, { ...facts, profiles: [{ profiler: 'wallclock', interference }] });
+  assert.deepEqual([missingForGuarantee(TASK, facts), timed(trialsOf([1, 1, 1]))], [[], []]);
+  assert.match(timed(BUSY).join(), /CPU priority.*fsched benchmark f/);
+});

@@ -1,0 +1,95 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { keyIdOf, open, seal } from '../../../../../node/base/secrets/sealing.ts';
+import type { Propose } from '../../../../../node/master/propose.ts';
+import type { WebhookRequest } from '../../../../../node/master/requests.ts';
+import { viewWebhooks, WebhookService } from '../../../../../node/master/triggers/webhook-service.ts';
+import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
+import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+
+const KEY = new Uint8Array(32);
+const SECRET = Uint8Array.from(Buffer.from('0123456789abcdef01234567'));
+
+function setUp(proposals: Awaited<ReturnType<Propose>>[] = []) {
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'cluster-key-put', id: keyIdOf(KEY), removals: 0 });
+  let ids = 0;
+  const service = new WebhookService({
+    stateStore,
+    clock: new FakeClock(),
+    random: { next: () => 0, id: () => `w${++ids}` },
+    webhookSender: { lastErrorOf: () => null },
+    secretService: {
+      seal: async (owner, secrets) => succeed(secrets.map((secret) => seal(KEY, owner, secret))),
+    },
+    statusCache: { get: () => undefined },
+    propose: async (command) => proposals.shift() ?? succeed(apply(command)),
+  });
+  const create = (changes: Partial<WebhookRequest> = {}) =>
+    service.create(
+      { name: 'ci', url: 'https://x.y', functionName: null, secret: SECRET, ...changes },
+      'root',
+    );
+  return { stateStore, apply, service, create };
+}
+const codeOf = (answer: Answer<unknown>) => (answer.ok ? null : answer.error.code);
+
+test("a webhook's secret is stored sealed, and opens only for that webhook", async () => {
+  const { create, stateStore } = setUp();
+  assert.equal(codeOf(await create()), null);
+  const [state] = stateStore.webhooks.all();
+  const [sealed] = state?.webhook.secrets ?? [];
+  assert.ok(sealed && !JSON.stringify(state).includes(Buffer.from(SECRET).toString('base64')));
+  assert.deepEqual(open(KEY, 'webhook w1', sealed)?.value, SECRET);
+  assert.equal(open(KEY, 'webhook w2', sealed), null);
+});
+
+test('creating a webhook fails for an unknown function, a duplicate name, or at the webhook limit', async () => {
+  const { create, service, apply } = setUp();
+  apply({ type: 'feature-level', level: 2, members: [] });
+  assert.equal(codeOf(await create({ functionName: 'none' })), 'NOT_FOUND');
+  assert.equal(codeOf(await create({ functionName: TASK.name })), null);
+  assert.equal(codeOf(await create()), 'CONFLICT', 'the name is taken');
+  assert.equal(codeOf(await service.delete({ tenant: 'default', name: 'none' })), 'NOT_FOUND');
+  assert.equal(codeOf(await service.delete({ tenant: 'default', name: 'ci' })), null);
+  for (let made = 0; made < 100; made++) assert.equal(codeOf(await create({ name: `n${made}` })), null);
+  assert.equal(codeOf(await create()), 'CONFLICT', 'there are too many');
+});
+
+test('only cluster-wide webhooks can be created below the tenantNames feature level', async () => {
+  const { create, apply, stateStore } = setUp();
+  const scoped = [
+    { name: 'a', tenant: 'default' },
+    { name: 'b', functionName: TASK.name },
+  ];
+  for (const request of scoped) assert.match(JSON.stringify(await create(request)), /CONFLICT.*level 2\b/);
+  await create();
+  apply({ type: 'feature-level', level: 2, members: [] });
+  for (const request of scoped) await create(request);
+  assert.deepEqual(
+    stateStore.webhooks.all().map(({ webhook }) => webhook.tenant),
+    [undefined, 'default', 'default'],
+  );
+});
+
+test('creating a webhook needs an existing tenant, an unversioned function name and a successful commit', async () => {
+  const proposals: Parameters<typeof setUp>[0] = [];
+  const { create, apply, service, stateStore } = setUp(proposals);
+  apply({ type: 'feature-level', level: 2, members: [] });
+  assert.equal(codeOf(await create({ tenant: 'none' })), 'NOT_FOUND');
+  assert.equal(codeOf(await create({ functionName: `${TASK.name}@1` })), 'BAD_REQUEST');
+  proposals.push(
+    fail({ code: 'NOT_LEADER', leader: null }),
+    succeed({ ok: false, code: 'STALE' }),
+    succeed({ ok: false, code: 'EXISTS' }),
+  );
+  for (const code of ['NO_MASTER', 'UNAVAILABLE', 'CONFLICT', null])
+    assert.equal(codeOf(await create()), code);
+  proposals.push(fail({ code: 'NOT_LEADER', leader: null }));
+  assert.equal(codeOf(await service.delete({ tenant: 'default', name: 'ci' })), 'NO_MASTER');
+  assert.deepEqual(
+    [null, { lastErrorOf: String }].map((sender) => viewWebhooks(stateStore, sender)[0]?.trouble),
+    [null, 'w4'],
+  );
+});
