@@ -1,8 +1,8 @@
 /** Follows the cluster's events from one node. After a disconnection it resumes by event id, so none are lost. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Event, Paths } from '../client/index.ts';
+import { NoEventsError, readEventPieces } from '../node/api/ui/shared/sse-reader.ts';
 import { backOff } from '../node/base/lib/back-off.ts';
-import { NoEventsError, readEventPieces } from '../node/ui/shared/sse-reader.ts';
 import type { ApiClient } from './api-client.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { note } from './output.ts';

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { FunctionLog } from '../client/index.ts';
-import { describeGap } from '../node/ui/shared/gap-text.ts';
+import { describeGap } from '../node/api/ui/shared/gap-text.ts';
 import { printableJson, printableLines } from '../protocols/schema/text.ts';
 import type { ApiClient } from './api-client.ts';
 import { note } from './output.ts';

@@ -1,7 +1,7 @@
 /** Formats the model, its versions and explanations for the terminal. */
 
 import type { Explanation, Model } from '../client/index.ts';
-import { describeMode } from '../node/ui/shared/mode-text.ts';
+import { describeMode } from '../node/api/ui/shared/mode-text.ts';
 import { formatAge, formatBytes, formatSeconds, plural } from './format.ts';
 import { drawExplanation } from './plot.ts';
 import { type Column, formatPairs, formatTable, type Pair } from './table.ts';

@@ -1,7 +1,7 @@
 /** Draws the phases of a run on a timeline. */
 
 import type { RunDetail } from '../client/index.ts';
-import { type Phase, phasesOf } from '../node/ui/shared/run-phases.ts';
+import { type Phase, phasesOf } from '../node/api/ui/shared/run-phases.ts';
 import { formatSeconds } from './format.ts';
 import { formatTable } from './table.ts';
 

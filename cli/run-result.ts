@@ -1,7 +1,7 @@
 /** Prints the result of a finished run, for the commands that wait for one. */
 
 import type { Result } from '../client/index.ts';
-import { describeMode } from '../node/ui/shared/mode-text.ts';
+import { describeMode } from '../node/api/ui/shared/mode-text.ts';
 import { EXIT, type ExitCode } from './exit-codes.ts';
 import { formatBytes, formatSeconds, plural } from './format.ts';
 import { note, noteLines, passOn } from './output.ts';

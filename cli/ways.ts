@@ -1,6 +1,6 @@
 /** Draws last-level caches with one cell per way, the highest first as in the kernel's `bit_usage`. */
 import type { Domain, Worker } from '../client/index.ts';
-import { hasWay, wayOwners } from '../node/ui/shared/way-owners.ts';
+import { hasWay, wayOwners } from '../node/api/ui/shared/way-owners.ts';
 import type { Hold } from '../protocols/schema/capacity.ts';
 import { printable } from '../protocols/schema/text.ts';
 import { displayWidth } from './display-width.ts';

@@ -1,4 +1,4 @@
-/** Bundles the dashboard (`node/ui/`) for browsers: one page, and assets with content hashes in their names. */
+/** Bundles the dashboard (`node/api/ui/`) for browsers: one page, and assets with content hashes in their names. */
 import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { build } from 'esbuild';

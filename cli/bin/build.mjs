@@ -148,7 +148,7 @@ const day = new Date(
 const manual = manualPages(await makeProgram({}), { version: VERSION, date: day.toISOString().slice(0, 10) });
 const pages = [...manual].map(([name, contents]) => ({ path: join(dist, 'man', name), contents }));
 
-const ui = await buildUi(join(root, 'node/ui'), join(dist, 'ui'));
+const ui = await buildUi(join(root, 'node/api/ui'), join(dist, 'ui'));
 const client = await buildClient(join(root, 'client'), join(dist, 'client'));
 
 // The native launcher is compiled for each architecture that has a compiler here. Its sources are shipped for all

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import type { Alias, AliasRequest } from '../../client/index.ts';
-import { describeSplit } from '../../node/ui/shared/alias-text.ts';
+import { describeSplit } from '../../node/api/ui/shared/alias-text.ts';
 import { type AliasPath, parseCanary, parseReference, parseTarget } from '../alias-arguments.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { CustomDomain, DomainGrant } from '../../client/index.ts';
-import { DOMAIN_STATUS } from '../../node/ui/shared/domain-text.ts';
+import { DOMAIN_STATUS } from '../../node/api/ui/shared/domain-text.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { show } from '../output.ts';
 import { type Column, formatTable, wrap } from '../table.ts';

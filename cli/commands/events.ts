@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { Event } from '../../client/index.ts';
-import { MEMBER_WORDS } from '../../node/ui/shared/event-text.ts';
+import { MEMBER_WORDS } from '../../node/api/ui/shared/event-text.ts';
 import { printableJson } from '../../protocols/schema/text.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
 import { followEvents } from '../event-stream.ts';

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { RunDetail } from '../../client/index.ts';
-import { OutputReader } from '../../node/rest/output-frames.ts';
+import { OutputReader } from '../../node/api/rest/output-frames.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, durationSeconds, makeClient, repeatable, withApiOptions } from '../api-command.ts';
 import { EXIT, messageOf } from '../exit-codes.ts';

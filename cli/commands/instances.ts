@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { FunctionStats, InstanceList } from '../../client/index.ts';
-import { formatMask } from '../../node/ui/shared/call-text.ts';
+import { formatMask } from '../../node/api/ui/shared/call-text.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
 import { formatAge, formatBytes, formatSeconds, plural } from '../format.ts';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { Command } from 'commander';
 import type { Paths } from '../../client/index.ts';
-import { FRAMES_TYPE, OutputReader } from '../../node/rest/output-frames.ts';
+import { FRAMES_TYPE, OutputReader } from '../../node/api/rest/output-frames.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
 import { printAttemptOutput } from '../attempts.ts';

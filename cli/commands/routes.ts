@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import type { RouteSet, RouteSetRequest } from '../../client/index.ts';
-import { describeAccess, describeAuthorizer } from '../../node/ui/shared/routes.ts';
+import { describeAccess, describeAuthorizer } from '../../node/api/ui/shared/routes.ts';
 import { readJson } from '../../protocols/input/text.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import type { Result, Run, RunDetail } from '../../client/index.ts';
-import { describeMode } from '../../node/ui/shared/mode-text.ts';
-import { timesOf } from '../../node/ui/shared/run-times.ts';
-import { describeSlowdownEstimate } from '../../node/ui/shared/slowdown-text.ts';
-import { describeRace } from '../../node/ui/shared/speculation-text.ts';
+import { describeMode } from '../../node/api/ui/shared/mode-text.ts';
+import { timesOf } from '../../node/api/ui/shared/run-times.ts';
+import { describeSlowdownEstimate } from '../../node/api/ui/shared/slowdown-text.ts';
+import { describeRace } from '../../node/api/ui/shared/speculation-text.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions, withStaleOption } from '../api-command.ts';
 import { describeAttempts } from '../attempts.ts';
 import { describeNeeds } from '../describe-needs.ts';

@@ -1,11 +1,11 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { toJson } from '../../node/api/rest/json.ts';
 import { VERSION } from '../../node/base/lib/version.ts';
 import { systemClock } from '../../node/base/os/adapters.ts';
 import { searchPathOf } from '../../node/base/os/search-path.ts';
 import type { Environment } from '../../node/config/config.ts';
 import { parseGeometry } from '../../node/llc/geometry.ts';
-import { toJson } from '../../node/rest/json.ts';
 import type { TestbedOptions } from '../../node/selftest/testbed.ts';
 import { type CacheReport, SelftestError } from '../../node/selftest/types.ts';
 import { CliError, EXIT } from '../exit-codes.ts';

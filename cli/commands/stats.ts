@@ -1,15 +1,15 @@
 import type { Command } from 'commander';
 import type { Alias, FunctionStats } from '../../client/index.ts';
-import { aliasesOfVersion, describeErrors } from '../../node/ui/shared/alias-text.ts';
-import { describeCache, describeGuarantee, PRIORITY_NOTE } from '../../node/ui/shared/call-text.ts';
-import { describeGap } from '../../node/ui/shared/gap-text.ts';
+import { aliasesOfVersion, describeErrors } from '../../node/api/ui/shared/alias-text.ts';
+import { describeCache, describeGuarantee, PRIORITY_NOTE } from '../../node/api/ui/shared/call-text.ts';
+import { describeGap } from '../../node/api/ui/shared/gap-text.ts';
 import {
   describeSamples,
   describeTarget,
   formatShare,
   phaseRows,
   TARGET_METHOD,
-} from '../../node/ui/shared/latency-text.ts';
+} from '../../node/api/ui/shared/latency-text.ts';
 import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatSeconds, plural } from '../format.ts';

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { Cluster, HealthAnswer } from '../../client/index.ts';
-import { cpuUsage } from '../../node/ui/shared/cpu-usage.ts';
+import { cpuUsage } from '../../node/api/ui/shared/cpu-usage.ts';
 import { BASE_LEVEL } from '../../protocols/schema/features.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import type { Trigger, TriggerRequest } from '../../client/index.ts';
-import { type TriggerRow, triggerRows } from '../../node/ui/shared/trigger-rows.ts';
+import { type TriggerRow, triggerRows } from '../../node/api/ui/shared/trigger-rows.ts';
 import type { SourceFields } from '../../protocols/schema/event-source-fields.ts';
 import { DEFAULT_PREFETCH } from '../../protocols/schema/trigger.ts';
 import { ifFound } from '../api-client.ts';

@@ -6,7 +6,7 @@ import {
   type FunctionCalls,
   formatMask,
   formatRate,
-} from '../../node/ui/shared/call-text.ts';
+} from '../../node/api/ui/shared/call-text.ts';
 import { DEFAULT_TENANT } from '../../protocols/schema/tenant.ts';
 import { printable } from '../../protocols/schema/text.ts';
 import { plural } from '../format.ts';

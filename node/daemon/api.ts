@@ -1,14 +1,14 @@
 /** Builds authentication, the REST server and the backend behind it. */
 
+import { LocalCallers, trustedUsers } from '../api/rest/local-callers.ts';
+import { createRestServer } from '../api/rest/server.ts';
+import { createBackend } from '../api/service/backend.ts';
+import { invite } from '../api/service/invitation.ts';
+import { TokenAuthenticator } from '../api/service/token-auth.ts';
 import { VERSION } from '../base/lib/version.ts';
 import type { GatewayPool } from '../calls/gateway/gateway-pool.ts';
 import type { TlsFiles } from '../calls/http/tls.ts';
 import type { NodeConfig } from '../config/config.ts';
-import { LocalCallers, trustedUsers } from '../rest/local-callers.ts';
-import { createRestServer } from '../rest/server.ts';
-import { createBackend } from '../service/backend.ts';
-import { invite } from '../service/invitation.ts';
-import { TokenAuthenticator } from '../service/token-auth.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
 import { gatewayFactory } from './gateways.ts';

@@ -1,15 +1,15 @@
 /** Builds the master role, which is active only while this node leads. */
 import { joinKey, tokenId } from '../../protocols/proof/token-keys.ts';
 import type { Output, Run } from '../../protocols/schema/run.ts';
+import { presentEvent } from '../api/rest/schemas/webhooks.ts';
+import { MasterLifecycle } from '../api/service/master-lifecycle.ts';
+import { readOutput } from '../api/service/run-output.ts';
+import { EventLoopMonitor } from '../api/service/status/event-loop-monitor.ts';
 import type { ConnectBroker } from '../base/net/broker.ts';
 import { DialRules } from '../base/net/dial-rules.ts';
 import { postBy } from '../base/net/http-client.ts';
 import { watchLag } from '../base/os/adapters.ts';
 import { Master, type MasterDependencies } from '../master/master.ts';
-import { presentEvent } from '../rest/schemas/webhooks.ts';
-import { MasterLifecycle } from '../service/master-lifecycle.ts';
-import { readOutput } from '../service/run-output.ts';
-import { EventLoopMonitor } from '../service/status/event-loop-monitor.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { StorageParts } from './storage.ts';

@@ -1,13 +1,13 @@
 /** Builds the services that other members use (status gossip, RPCs and blob pushes), and connects them to the mesh. */
 
+import { Gossiper } from '../api/service/status/gossiper.ts';
+import { NodeStatusReporter } from '../api/service/status/node-status.ts';
 import { VERSION } from '../base/lib/version.ts';
 import { isCritical } from '../base/os/disk-reserve.ts';
 import { readMachine } from '../base/os/machine.ts';
 import { loadIdentity } from '../cluster/membership/cluster-identity.ts';
 import { resultBlobs } from '../cluster/state/blobs.ts';
 import { PushIntake } from '../cluster/store/blobs/push-intake.ts';
-import { Gossiper } from '../service/status/gossiper.ts';
-import { NodeStatusReporter } from '../service/status/node-status.ts';
 import type { ApiParts } from './api.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';

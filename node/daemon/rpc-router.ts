@@ -4,6 +4,8 @@ import type { AttemptReport, Fence, StartedNotice } from '../../protocols/schema
 import type { LinkKind, LinkPass } from '../../protocols/schema/call-link.ts';
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
 import type { Outcome } from '../../protocols/schema/outcome.ts';
+import { awaitApplied } from '../api/service/propagation.ts';
+import type { KeySync } from '../api/service/sync/key-sync.ts';
 import { pause } from '../base/lib/pause.ts';
 import type { Clock } from '../base/lib/ports.ts';
 import type { Invocations } from '../calls/routing/invocations.ts';
@@ -13,8 +15,6 @@ import type { Consensus, NodeId } from '../cluster/consensus/types.ts';
 import type { Mesh } from '../cluster/mesh/types.ts';
 import type { ApplyResult } from '../cluster/state/types.ts';
 import type { Master } from '../master/master.ts';
-import { awaitApplied } from '../service/propagation.ts';
-import type { KeySync } from '../service/sync/key-sync.ts';
 import type { DispatchRefusal } from '../worker/attempt.ts';
 import type { Delivery } from '../worker/outbox.ts';
 import type { Worker } from '../worker/worker.ts';

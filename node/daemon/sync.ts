@@ -3,9 +3,9 @@
 import { NeuralModel } from '../../predictor/model/neural-model.ts';
 import { MAX_WEIGHTS_BYTES } from '../../predictor/model/weights-file.ts';
 import { MAX_OUTPUT_BYTES } from '../../protocols/schema/fields.ts';
+import { KeySync } from '../api/service/sync/key-sync.ts';
+import { ModelSync } from '../api/service/sync/model-sync.ts';
 import { RunHistory } from '../cluster/store/history/run-history.ts';
-import { KeySync } from '../service/sync/key-sync.ts';
-import { ModelSync } from '../service/sync/model-sync.ts';
 import { openBlobs } from './blobs.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';

@@ -1,6 +1,6 @@
 /** The parts of the daemon's OpenAPI document that the site uses. */
 import type { Parameter, Schema } from '../../test/support/openapi-types.ts';
-import { startRest } from '../../test/unit/rest/harness.ts';
+import { startRest } from '../../test/unit/node/api/rest/harness.ts';
 
 export type { Parameter, Schema };
 

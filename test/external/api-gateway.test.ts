@@ -15,9 +15,9 @@ import type { Invoker } from '../../node/calls/routing/types.ts';
 import { succeed } from '../../protocols/schema/outcome.ts';
 import { aRoute, aRouteSet } from '../support/builders/routes.ts';
 import { requestUrl } from '../support/lambda/url-request.ts';
-import { FakeBackend } from '../unit/rest/fake-backend.ts';
-import { aTask } from '../unit/rest/fixtures.ts';
-import { startRest } from '../unit/rest/harness.ts';
+import { FakeBackend } from '../unit/node/api/rest/fake-backend.ts';
+import { aTask } from '../unit/node/api/rest/fixtures.ts';
+import { startRest } from '../unit/node/api/rest/harness.ts';
 
 const PYPI = [
   'aws-lambda-powertools==3.42.1',

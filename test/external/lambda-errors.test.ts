@@ -27,7 +27,7 @@ const IMPOSSIBLE = [
   /^CreateFunction 404 ResourceNotFound$/,
   // A missing function is an invalid parameter of a new mapping, and has an empty list of mappings.
   /^(Create|List)EventSourceMappings? 404 /,
-  // These need a mapping, and so a broker. test/unit/rest/lambda-mappings.slow.test.ts has them.
+  // These need a mapping, and so a broker. test/unit/node/api/rest/lambda-mappings.slow.test.ts has them.
   /^(Create|Update)EventSourceMapping 409 /,
   // A mapping has no transitional state that could delay its deletion.
   /^DeleteEventSourceMapping 409 /,

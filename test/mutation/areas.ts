@@ -34,7 +34,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   calls: {
     sources: [
       'node/calls/entries/{*,invoke/*,urls/*}.ts',
-      'node/rest/{request-target,control/*}.ts',
+      'node/api/rest/{request-target,control/*}.ts',
       'node/calls/http/{exchange,json-body,rate-limits}.ts',
     ],
     tests: [
@@ -55,7 +55,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/calls/host/sampling/*.ts',
       'node/calls/routing/latency-split.ts',
-      'node/ui/shared/latency-text.ts',
+      'node/api/ui/shared/latency-text.ts',
     ],
     tests: ['activity/{sampling,latency-split}', 'gateway/lent-timing'],
   },
@@ -88,12 +88,12 @@ export const AREAS: Readonly<Record<string, Area>> = {
   requests: {
     sources: [
       'node/calls/http/{request-trace,unknown-keys}.ts',
-      'node/rest/{key-hooks,tolerant-routes,body-limits}.ts',
+      'node/api/rest/{key-hooks,tolerant-routes,body-limits}.ts',
     ],
     tests: ['rest/{unknown-keys,submit,body-limits,upload}', 'tracing/request-trace'],
   },
   listeners: {
-    sources: ['node/rest/{certificate,http-servers}.ts'],
+    sources: ['node/api/rest/{certificate,http-servers}.ts'],
     tests: ['rest/{certificate,http-servers,connections,tls}'],
   },
   proxies: {
@@ -104,7 +104,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/cluster/state/{,apply/}domains.ts',
       'node/master/functions/{domain-*,url-alias}.ts',
-      'node/rest/routes/{domains,tls-check}.ts',
+      'node/api/rest/routes/{domains,tls-check}.ts',
       'node/calls/entries/urls/cookies.ts',
       'protocols/schema/domain.ts',
     ],
@@ -148,8 +148,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
   commands: {
     sources: [
       'cli/{commands/{domains,exec},deploy/command-output,triggers/source-{flags,view}}.ts',
-      'node/rest/{source-metrics,routes/{event-sources,exec,failed-deploys},schemas/event-sources}.ts',
-      'node/ui/shared/{routes,trigger-rows}.ts',
+      'node/api/rest/{source-metrics,routes/{event-sources,exec,failed-deploys},schemas/event-sources}.ts',
+      'node/api/ui/shared/{routes,trigger-rows}.ts',
     ],
     tests: ['commands/*', 'rest/{event-sources,exec,tenant-routes}', 'ui/routes'],
   },
@@ -226,7 +226,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       sources: [
         'node/master/access/*.ts',
         'node/cluster/state/**/*.ts',
-        'node/service/{cluster-view,events/event-log}.ts',
+        'node/api/service/{cluster-view,events/event-log}.ts',
       ],
       mentioning: /tenant/i,
     },
@@ -335,7 +335,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: ['bench/neighbours'],
   },
   dashboard: {
-    sources: ['node/ui/{plain-text,function-status,cpu-rates}.ts', 'node/master/functions/failed-deploys.ts'],
+    sources: [
+      'node/api/ui/{plain-text,function-status,cpu-rates}.ts',
+      'node/master/functions/failed-deploys.ts',
+    ],
     tests: ['ui/{plain-text,function-status,cpu-rates}', 'master/functions/failed-deploys'],
   },
   stages: {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readBackup } from '../../node/cluster/recovery/backup-file.ts';
 import type { StateStore } from '../../node/cluster/state/state-store.ts';
-import { SCOPE_OF } from '../unit/rest/routes.ts';
+import { SCOPE_OF } from '../unit/node/api/rest/routes.ts';
 import type { DaemonProcess } from './daemon-process.ts';
 import { eventually } from './eventually.ts';
 import { FunctionUser } from './function-user.ts';

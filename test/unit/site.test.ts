@@ -9,7 +9,7 @@ import { deadLinks } from '../../site/dead-links.ts';
 import { anchorOf, relink } from '../../site/links.ts';
 import { readOpenApi } from '../../site/rest/document.ts';
 import { restPages } from '../../site/rest/pages.ts';
-import { SCOPE_OF } from './rest/routes.ts';
+import { SCOPE_OF } from './node/api/rest/routes.ts';
 
 /**
  * Rewrites links for a fake repository with two documents and a picture. The repository's other files have no page.

@@ -1,7 +1,7 @@
 /** Formats a plan for `--dry-run`. The values of secret variables are never shown. */
 
 import type { ProjectRequest } from '../../../client/index.ts';
-import { describeAccess, describeAuthorizer } from '../../../node/ui/shared/routes.ts';
+import { describeAccess, describeAuthorizer } from '../../../node/api/ui/shared/routes.ts';
 import { toAuthorizerFields } from '../../../protocols/schema/authorizer.ts';
 import { toCorsFields } from '../../../protocols/schema/cors.ts';
 import { describeBroker } from '../../../protocols/schema/event-source-fields.ts';

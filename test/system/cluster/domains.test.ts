@@ -1,4 +1,4 @@
-/** Custom domains, from the command line to a handler. test/unit/rest/domains.slow.test.ts has the details. */
+/** Custom domains, from the command line to a handler. test/unit/node/api/rest/domains.slow.test.ts has the details. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';

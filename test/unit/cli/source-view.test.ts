@@ -4,11 +4,11 @@ import { test } from 'node:test';
 import { Registry } from 'prom-client';
 import { describeSource } from '../../../cli/triggers/source-view.ts';
 import type { EventSource, Trigger } from '../../../client/index.ts';
+import { presentSource } from '../../../node/api/rest/schemas/event-sources.ts';
+import { sourceMetrics } from '../../../node/api/rest/source-metrics.ts';
+import { triggerRows } from '../../../node/api/ui/shared/trigger-rows.ts';
 import type { SourceView } from '../../../node/master/sources/service.ts';
 import type { SourceStatus } from '../../../node/master/sources/status.ts';
-import { presentSource } from '../../../node/rest/schemas/event-sources.ts';
-import { sourceMetrics } from '../../../node/rest/source-metrics.ts';
-import { triggerRows } from '../../../node/ui/shared/trigger-rows.ts';
 import { aSource, KAFKA, SQS, settingsOf } from '../node/calls/sources/fixtures.ts';
 
 const status: SourceStatus = {

@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { type OpenApiDocument, typesOf } from '../../support/openapi-types.ts';
-import { startRest } from '../rest/harness.ts';
+import { startRest } from '../node/api/rest/harness.ts';
 
 const FILE = join(import.meta.dirname, '../../../client/api.ts');
 

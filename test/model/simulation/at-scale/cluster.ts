@@ -6,6 +6,8 @@
  * The rest is simplified. Commands commit immediately, the network models only unreachable nodes, spare ways are not
  * allocated, and all curves are known without a model.
  */
+
+import { Gossiper } from '../../../../node/api/service/status/gossiper.ts';
 import { emptyStatus } from '../../../../node/cluster/consensus/status-view.ts';
 import { NodeStatusCache } from '../../../../node/cluster/membership/node-status-cache.ts';
 import type { Mesh } from '../../../../node/cluster/mesh/types.ts';
@@ -15,7 +17,6 @@ import { Reconciler } from '../../../../node/master/runs/reconciler.ts';
 import { ReportHandler } from '../../../../node/master/runs/report-handler.ts';
 import { SchedulingLoop } from '../../../../node/master/runs/scheduling-loop.ts';
 import { ClusterCapacity } from '../../../../node/master/scheduler/capacity/cluster-capacity.ts';
-import { Gossiper } from '../../../../node/service/status/gossiper.ts';
 import { chooseWays, DEFAULT_MAX_SLOWDOWN, generosity } from '../../../../predictor/choose-ways.ts';
 import { gainsFromCache } from '../../../../predictor/sensitivity.ts';
 import type { AttemptReport, Dispatch } from '../../../../protocols/schema/attempt.ts';

@@ -3,6 +3,8 @@
  * `node/daemon/daemon.ts`. The clock, disk, network and programs are simulated.
  */
 
+import { MasterLifecycle } from '../../../../node/api/service/master-lifecycle.ts';
+import { RunWatch } from '../../../../node/api/service/run-watch.ts';
 import type { Logger, Random } from '../../../../node/base/lib/ports.ts';
 import { KeyRing } from '../../../../node/base/secrets/key-ring.ts';
 import { SiteSet } from '../../../../node/calls/host/site-set.ts';
@@ -16,8 +18,6 @@ import { deliverReport, deliverStarted, fetchChunk, RpcRouter } from '../../../.
 import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced.ts';
 import type { Topology } from '../../../../node/llc/types.ts';
 import { Master, type MasterOptions } from '../../../../node/master/master.ts';
-import { MasterLifecycle } from '../../../../node/service/master-lifecycle.ts';
-import { RunWatch } from '../../../../node/service/run-watch.ts';
 import { Worker } from '../../../../node/worker/worker.ts';
 import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseCanary, parseReference, parseTarget } from '../../../../cli/alias-arguments.ts';
 import { EXIT } from '../../../../cli/exit-codes.ts';
-import { aliasesOfVersion } from '../../../../node/ui/shared/alias-text.ts';
+import { aliasesOfVersion } from '../../../../node/api/ui/shared/alias-text.ts';
 
 test('alias arguments are parsed exactly, and ambiguous arguments are usage errors', () => {
   assert.deepEqual(parseReference('a@b@Live_2'), { name: 'a@b', alias: 'Live_2' });

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import type { Command } from 'commander';
 import displayWidth from 'string-width';
 import { makeProgram } from '../../../../cli/program.ts';
-import { describeMode } from '../../../../node/ui/shared/mode-text.ts';
+import { describeMode } from '../../../../node/api/ui/shared/mode-text.ts';
 
 const SNAPSHOT = join(import.meta.dirname, 'help.txt');
 

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
+import { EventLog } from '../../../../node/api/service/events/event-log.ts';
 import { systemRandom } from '../../../../node/base/os/adapters.ts';
 import { decodeRows } from '../../../../node/cluster/state/snapshot.ts';
 import { TenantService } from '../../../../node/master/access/tenant-service.ts';
 import { FileService } from '../../../../node/master/files/file-service.ts';
 import { DeployJobs } from '../../../../node/master/functions/deploy-jobs.ts';
 import { TaskService } from '../../../../node/master/functions/task-service.ts';
-import { EventLog } from '../../../../node/service/events/event-log.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../../protocols/schema/tenant.ts';

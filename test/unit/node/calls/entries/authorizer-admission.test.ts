@@ -12,7 +12,7 @@ import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { newestFeatureOf } from '../../../../../protocols/schema/route-set.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
-import { aTask } from '../../../rest/fixtures.ts';
+import { aTask } from '../../api/rest/fixtures.ts';
 
 const CHECK: Authorizer = {
   ...{ name: 'a', type: 'request', functionName: 'check', simpleResponses: true, ttlSeconds: 60 },

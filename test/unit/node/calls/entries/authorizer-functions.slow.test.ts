@@ -10,9 +10,9 @@ import { type Answer, fail, succeed } from '../../../../../protocols/schema/outc
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { requestUrl } from '../../../../support/lambda/url-request.ts';
-import { FakeBackend } from '../../../rest/fake-backend.ts';
-import { aTask } from '../../../rest/fixtures.ts';
-import { startRest } from '../../../rest/harness.ts';
+import { FakeBackend } from '../../api/rest/fake-backend.ts';
+import { aTask } from '../../api/rest/fixtures.ts';
+import { startRest } from '../../api/rest/harness.ts';
 
 const API = 'arn:aws:execute-api:local:000000000000:shop';
 const TOKEN = `fsa_${'1'.repeat(64)}`;

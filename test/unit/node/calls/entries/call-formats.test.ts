@@ -1,6 +1,8 @@
 /** The corners of the mapping between HTTP messages and the payload formats. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { resolveAliasHost } from '../../../../../node/api/rest/control/alias-url.ts';
+import { configuredHost } from '../../../../../node/api/rest/control/configured-url.ts';
 import { withCors } from '../../../../../node/calls/entries/urls/cors.ts';
 import { destinationOf } from '../../../../../node/calls/entries/urls/destination.ts';
 import { eventOf } from '../../../../../node/calls/entries/urls/event.ts';
@@ -11,8 +13,6 @@ import {
   frame,
   permittedHeaders,
 } from '../../../../../node/calls/entries/urls/response.ts';
-import { resolveAliasHost } from '../../../../../node/rest/control/alias-url.ts';
-import { configuredHost } from '../../../../../node/rest/control/configured-url.ts';
 import type { Cors } from '../../../../../protocols/schema/cors.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aliasOf } from '../../../../support/builders/entities.ts';

@@ -7,7 +7,7 @@ import { fail } from '../../../../../protocols/schema/outcome.ts';
 import { aliasOf } from '../../../../support/builders/entities.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { requestUrl } from '../../../../support/lambda/url-request.ts';
-import { startDomains } from '../../../rest/domain-harness.ts';
+import { startDomains } from '../../api/rest/domain-harness.ts';
 
 async function start(options: Partial<RestOptions> = {}) {
   const rest = await startDomains(5, options);

@@ -14,9 +14,9 @@ import {
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { requestUrl } from '../../../../support/lambda/url-request.ts';
-import { FakeBackend } from '../../../rest/fake-backend.ts';
-import { aTask } from '../../../rest/fixtures.ts';
-import { startRest } from '../../../rest/harness.ts';
+import { FakeBackend } from '../../api/rest/fake-backend.ts';
+import { aTask } from '../../api/rest/fixtures.ts';
+import { startRest } from '../../api/rest/harness.ts';
 
 const V1 = { payload: '1.0' } as const;
 const PAGE = 'https://app.example.com';

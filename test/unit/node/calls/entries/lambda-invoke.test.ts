@@ -7,9 +7,9 @@ import { EventStreamCodec } from '@smithy/core/event-streams';
 import { MAX_PARAMETERS_BYTES } from '../../../../../protocols/schema/fields.ts';
 import { NODE_LOST } from '../../../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
-import { aRun, aTask } from '../../../rest/fixtures.ts';
-import { other } from '../../../rest/harness.ts';
-import { outcomeOf, SIGNER, sign, startLambda } from '../../../rest/lambda-client.ts';
+import { aRun, aTask } from '../../api/rest/fixtures.ts';
+import { other } from '../../api/rest/harness.ts';
+import { outcomeOf, SIGNER, sign, startLambda } from '../../api/rest/lambda-client.ts';
 
 const invokePath = (name = 'f') => `/2015-03-31/functions/${encodeURIComponent(name)}/invocations`;
 const INVOKE = invokePath();

@@ -14,8 +14,8 @@ import { TimerScope } from '../../../../../node/cluster/mesh/timer-scope.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
-import { FakeBackend } from '../../../rest/fake-backend.ts';
-import { startRest, until } from '../../../rest/harness.ts';
+import { FakeBackend } from '../../api/rest/fake-backend.ts';
+import { startRest, until } from '../../api/rest/harness.ts';
 
 const HANDLER = { runtime: 'node', file: 'app.js', name: 'handler' } as const;
 const SERVER = { runtime: 'http', command: 'serve' } as const;

@@ -27,7 +27,7 @@ import {
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
-import { until } from '../../../rest/harness.ts';
+import { until } from '../../api/rest/harness.ts';
 import { assignment } from '../../cluster/state/fixtures.ts';
 
 const TASK = handlerTask('f');

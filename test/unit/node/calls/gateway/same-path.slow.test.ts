@@ -9,7 +9,7 @@ import type { Invoker } from '../../../../../node/calls/routing/types.ts';
 import type { CallStream, Header } from '../../../../../protocols/schema/call-stream.ts';
 import { STREAMED_VALUE } from '../../../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
-import { sendRaw, until } from '../../../rest/harness.ts';
+import { sendRaw, until } from '../../api/rest/harness.ts';
 import { startNode } from './fixture.ts';
 
 const returns = (value: Uint8Array) => succeed({ type: 'value', value, durationMs: 1 } as const);

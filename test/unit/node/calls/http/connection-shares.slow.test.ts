@@ -4,8 +4,8 @@ import type { Cancel } from '../../../../../node/base/lib/ports.ts';
 import { ConnectionShares } from '../../../../../node/calls/http/connection-shares.ts';
 import { restDefaults } from '../../../../../node/calls/http/options.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
-import { FakeBackend } from '../../../rest/fake-backend.ts';
-import { other, startRest, until } from '../../../rest/harness.ts';
+import { FakeBackend } from '../../api/rest/fake-backend.ts';
+import { other, startRest, until } from '../../api/rest/harness.ts';
 
 /** Takes connections until one is refused. */
 function fill(shares: ConnectionShares, tenant: string, subject: string, address = ''): Cancel[] {

@@ -9,8 +9,8 @@ import { connect as connectByTls } from 'node:tls';
 import { Connections } from '../../../../../node/calls/http/connections.ts';
 import { Authority, noCertificates } from '../../../../support/certificates.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
-import { FakeBackend } from '../../../rest/fake-backend.ts';
-import { nobodyTrusted, sendRaw, startRest, until } from '../../../rest/harness.ts';
+import { FakeBackend } from '../../api/rest/fake-backend.ts';
+import { nobodyTrusted, sendRaw, startRest, until } from '../../api/rest/harness.ts';
 
 /** A fake socket with only what the connection limiter uses. */
 class Arrival extends EventEmitter {

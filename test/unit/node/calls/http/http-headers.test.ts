@@ -4,7 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import { type Duplex, duplexPair } from 'node:stream';
 import { test } from 'node:test';
 import { endToEndHeaders, loggable } from '../../../../../node/calls/http/http-headers.ts';
-import { startRest, until } from '../../../rest/harness.ts';
+import { startRest, until } from '../../api/rest/harness.ts';
 
 test('anything that looks like a token is redacted from logged URLs', () => {
   for (const [url, shown] of [

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { fail } from '../../../../../protocols/schema/outcome.ts';
-import { FakeBackend } from '../../../rest/fake-backend.ts';
-import { nobodyTrusted, other, type Reply, type Rest, startRest } from '../../../rest/harness.ts';
+import { FakeBackend } from '../../api/rest/fake-backend.ts';
+import { nobodyTrusted, other, type Reply, type Rest, startRest } from '../../api/rest/harness.ts';
 
 /** This allows five requests per five-second window, which a test easily exceeds. */
 const FEW = { rateLimit: 1 };

@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { clientAddress } from '../../../../../node/calls/http/trusted-proxies.ts';
 import { entryAtLevel } from '../../../../../node/cluster/state/audit-trail.ts';
-import { FakeBackend } from '../../../rest/fake-backend.ts';
-import { other, type Rest, startRest, until } from '../../../rest/harness.ts';
+import { FakeBackend } from '../../api/rest/fake-backend.ts';
+import { other, type Rest, startRest, until } from '../../api/rest/harness.ts';
 
 const RANGES = ['10.0.0.0/24', '2001:db8:1::/48', '192.0.2.9'];
 const BEHIND_PROXY = { trustedProxies: ['127.0.0.1'] };

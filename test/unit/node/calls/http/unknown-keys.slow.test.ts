@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fastify } from 'fastify';
-import { addKeyHooks } from '../../../../../node/rest/key-hooks.ts';
-import { toleranceOf } from '../../../../../node/rest/tolerant-routes.ts';
-import { other, type Reply, startRest } from '../../../rest/harness.ts';
-import { FUNCTIONS, startManaged } from '../../../rest/lambda-master.ts';
+import { addKeyHooks } from '../../../../../node/api/rest/key-hooks.ts';
+import { toleranceOf } from '../../../../../node/api/rest/tolerant-routes.ts';
+import { other, type Reply, startRest } from '../../api/rest/harness.ts';
+import { FUNCTIONS, startManaged } from '../../api/rest/lambda-master.ts';
 
 const WARNING = 'ignored unknown key "typo" in the query';
 const warningOf = ({ headers }: Reply) => headers['fsched-warning'];

@@ -3,12 +3,12 @@ import { appendFile, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promi
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { InvocationMetrics } from '../../../../../node/api/rest/invocation-metrics.ts';
 import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { FunctionHistory } from '../../../../../node/calls/logs/history.ts';
 import { statsRangeOf } from '../../../../../node/calls/routing/call-interval.ts';
 import { summarize } from '../../../../../node/calls/routing/call-stats.ts';
 import { keyOfFunction } from '../../../../../node/cluster/state/task-versions.ts';
-import { InvocationMetrics } from '../../../../../node/rest/invocation-metrics.ts';
 import { type LogSelection, MAX_LOG_TEXT } from '../../../../../protocols/schema/function-activity.ts';
 import { NODE_LOST } from '../../../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';

@@ -1,18 +1,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { describeGuarantee, lacksWays } from '../../../../../node/api/ui/shared/call-text.ts';
+import {
+  describeSamples,
+  describeTarget,
+  formatShare,
+  phaseRows,
+} from '../../../../../node/api/ui/shared/latency-text.ts';
 import {
   addTiming,
   NO_TIMINGS,
   summarizeTimings,
   sumTimings,
 } from '../../../../../node/calls/routing/latency-split.ts';
-import { describeGuarantee, lacksWays } from '../../../../../node/ui/shared/call-text.ts';
-import {
-  describeSamples,
-  describeTarget,
-  formatShare,
-  phaseRows,
-} from '../../../../../node/ui/shared/latency-text.ts';
 import { type CallTiming, VERDICTS } from '../../../../../protocols/schema/call-timing.ts';
 
 const TIMING = {

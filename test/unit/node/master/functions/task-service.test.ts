@@ -15,7 +15,7 @@ import type { Secret } from '../../../../../protocols/schema/secret.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { storedZip } from '../../../../support/builders/archives.ts';
 import { memberOf, peerId } from '../../../../support/builders/entities.ts';
-import { aProfile } from '../../../rest/fixtures.ts';
+import { aProfile } from '../../api/rest/fixtures.ts';
 import { stateWithTask } from '../../cluster/state/fixtures.ts';
 
 const NODE = peerId('node-a');

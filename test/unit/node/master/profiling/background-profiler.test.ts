@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { RunWatch } from '../../../../../node/api/service/run-watch.ts';
 import { NodeStatusCache } from '../../../../../node/cluster/membership/node-status-cache.ts';
 import { BackgroundProfiler } from '../../../../../node/master/profiling/background-profiler.ts';
 import { nextToProfile } from '../../../../../node/master/profiling/profiling-plan.ts';
 import { offersOf } from '../../../../../node/master/scheduler/capacity/offers.ts';
-import { RunWatch } from '../../../../../node/service/run-watch.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Run, RunResult, RunSpec } from '../../../../../protocols/schema/run.ts';
 import type { Profile } from '../../../../../protocols/schema/task.ts';

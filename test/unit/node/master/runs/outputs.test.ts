@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { readOutput } from '../../../../../node/api/service/run-output.ts';
 import { storeOutput } from '../../../../../node/master/runs/outputs.ts';
-import { readOutput } from '../../../../../node/service/run-output.ts';
 
 test('inline program output is stored byte for byte', async () => {
   const none = () => assert.fail('it is small enough for the record');

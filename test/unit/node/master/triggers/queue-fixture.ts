@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
+import { RunWatch } from '../../../../../node/api/service/run-watch.ts';
 import type { Credentials, Delivery, Message } from '../../../../../node/base/net/broker.ts';
 import type { Propose } from '../../../../../node/master/propose.ts';
 import { TriggerService } from '../../../../../node/master/triggers/queue/service.ts';
-import { RunWatch } from '../../../../../node/service/run-watch.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../../../protocols/schema/secret.ts';
 import type { TriggerSettings } from '../../../../../protocols/schema/trigger.ts';

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { RunFilter } from '../../../../../../node/api/rest/backend.ts';
+import { listRuns } from '../../../../../../node/api/service/run-list.ts';
 import { resultBlobs } from '../../../../../../node/cluster/state/blobs.ts';
 import { hashOf } from '../../../../../../node/cluster/state/hash-list.ts';
 import { UNREFERENCED_MS } from '../../../../../../node/cluster/store/blobs/backend.ts';
 import { PushIntake } from '../../../../../../node/cluster/store/blobs/push-intake.ts';
 import { storedBytes } from '../../../../../../node/master/files/storage-quota.ts';
 import { resolveKey } from '../../../../../../node/master/runs/idempotency-keys.ts';
-import type { RunFilter } from '../../../../../../node/rest/backend.ts';
-import { listRuns } from '../../../../../../node/service/run-list.ts';
 import { ArchiveUnavailableError } from '../../../../../../protocols/schema/archive.ts';
 import { fail, succeed } from '../../../../../../protocols/schema/outcome.ts';
 import { resultOf } from '../../../../../support/builders/entities.ts';

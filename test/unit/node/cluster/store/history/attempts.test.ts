@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
+import { RunOutput } from '../../../../../../node/api/service/run-output.ts';
 import type { ConsensusStatus } from '../../../../../../node/cluster/consensus/types.ts';
 import { createRun } from '../../../../../../node/cluster/state/run-lifecycle.ts';
-import { RunOutput } from '../../../../../../node/service/run-output.ts';
 import { succeed } from '../../../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../../../support/fake-clock.ts';
 import { assignment, finish, spec, stateWithTask } from '../../state/fixtures.ts';

@@ -1,0 +1,91 @@
+/**
+ * Finds what a host name serves. If a route set has the name, its routes serve the requests. Otherwise the function or
+ * alias with that name does. A custom domain serves the same as its target's host name.
+ */
+import { functionOfHost, hostPrefixOf } from '../../../../protocols/schema/function-url.ts';
+import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
+import { DEFAULT_TENANT, type QualifiedName } from '../../../../protocols/schema/tenant.ts';
+import { cookieDomainsAt, type OwnNames, reservedBy } from '../../../base/net/domain-names.ts';
+import type { FunctionHost, Host } from '../../../calls/entries/urls/host.ts';
+import type { ResolvedTask } from '../../../calls/routing/types.ts';
+import type { RestBackend } from '../backend.ts';
+import { resolveAliasHost } from './alias-url.ts';
+import { configuredHost, referenceOfResource } from './configured-url.ts';
+
+type Backend = Pick<RestBackend, 'invoker' | 'aliases' | 'routeSet' | 'configuredUrl' | 'domain'>;
+
+/**
+ * Fails with UNAVAILABLE if this node is cut off from the cluster.
+ * @param hostName as `hostNameOf` returns it
+ */
+export async function describeHost(backend: Backend, own: OwnNames, hostName: string): Promise<Answer<Host>> {
+  const domain = own.functionUrls?.domain;
+  const wanted = domain === undefined ? null : functionOfHost(hostName, domain);
+  const found = await (wanted ? findLabel(backend, wanted) : findDomain(backend, own, hostName));
+  if (!found.ok) return found;
+  if (found.value !== null) return succeed(found.value);
+  const message = `no function has a URL at this host name; deploy it with --url, and use NAME.${domain}, NAME.TENANT.${domain} or a name from "fsched domains"`;
+  return succeed({ type: 'refused', cors: undefined, failure: { code: 'NOT_FOUND', message } });
+}
+
+async function findDomain(backend: Backend, own: OwnNames, name: string): Promise<Answer<Host | null>> {
+  // The master could check only its own reserved names.
+  if (reservedBy(name, own) !== null) return succeed(null);
+  // Resolving any name waits until this node's state is current.
+  const current = await backend.invoker.resolve('', DEFAULT_TENANT);
+  if (!current.ok && current.error.code === 'UNAVAILABLE') return current;
+  const view = backend.domain(name);
+  if (!view?.host) return succeed(null);
+  const found = await findLabel(backend, view.host);
+  if (!found.ok || found.value === null || found.value.type === 'refused') return found;
+  return succeed({
+    ...found.value,
+    domain: { name, cookieDomains: cookieDomainsAt(view.cookieDomains, own) },
+  });
+}
+
+async function findLabel(backend: Backend, wanted: QualifiedName): Promise<Answer<Host | null>> {
+  // Resolve the name even if it belongs to a route set, because that waits until this node's state is current.
+  const named = await backend.invoker.resolve(wanted.name, wanted.tenant);
+  if (!named.ok && named.error.code === 'UNAVAILABLE') return named;
+  const set = backend.routeSet(wanted);
+  if (set)
+    return succeed({ type: 'routes', tenant: set.tenant, urlId: hostPrefixOf(set.name, set.tenant), set });
+  const configured = await findConfiguredUrl(backend, wanted);
+  return succeed(configured ?? (await findUrl(backend, wanted, taskOf(named))));
+}
+
+async function findConfiguredUrl(backend: Backend, label: QualifiedName): Promise<Host | null> {
+  const resource = backend.configuredUrl(label);
+  if (resource === undefined) return null;
+  const task = taskOf(await backend.invoker.resolve(referenceOfResource(resource), label.tenant));
+  return task && configuredHost(resource, task);
+}
+
+/**
+ * Returns a function's or alias's URL. Returns null both for a function without a URL and for an unknown function, so
+ * that callers cannot tell the two apart.
+ * @param named what the name itself resolves to
+ */
+async function findUrl(
+  backend: Backend,
+  { name, tenant }: QualifiedName,
+  named: ResolvedTask | null,
+): Promise<FunctionHost | null> {
+  // Check that the function has this name, because the lookup also accepts a task id. With an id, a caller could reach
+  // an old version after the function's URL was disabled.
+  const isOwn = named?.settings?.url !== undefined && named.name === name;
+  const task = isOwn ? named : await resolveAliasHost(backend, { name, tenant });
+  const access = task?.selection ? task.selection.url : task?.settings?.url;
+  if (task === null || access === undefined) return null;
+  // The newest version still decides who may call, so that rolling the alias back never reopens a URL.
+  const alias = isOwn ? task.settings?.urlAlias : undefined;
+  const called =
+    alias === undefined ? task : taskOf(await backend.invoker.resolve(`${name}@${alias}`, tenant));
+  // The CORS settings are not those of the version that is drawn, because a preflight request and the call that
+  // follows may get different versions.
+  const cors = task.settings?.urlCors;
+  return { type: 'function', tenant, urlId: hostPrefixOf(name, tenant), access, cors, task: called };
+}
+
+const taskOf = (found: Answer<ResolvedTask>): ResolvedTask | null => (found.ok ? found.value : null);

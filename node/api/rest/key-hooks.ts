@@ -1,0 +1,61 @@
+/** Routes that have always accepted unknown keys return a warning. All other routes refuse the request. */
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import {
+  type Described,
+  headerOf,
+  MAX_WARNINGS,
+  refusalOf,
+  unknownKeys,
+  warningOf,
+} from '../../calls/http/unknown-keys.ts';
+import { toleranceOf } from './tolerant-routes.ts';
+
+const NO_KEYS: Described = { properties: {} };
+
+/**
+ * Yields a warning for each unknown key that the route accepts.
+ * @throws ApiError for any other unknown key
+ */
+function* checkKeys(request: FastifyRequest, part: 'query' | 'body'): Generator<string> {
+  const { url = '', schema, config } = request.routeOptions;
+  // AWS clients add query keys over time. Lambda's operations check their own bodies.
+  const isLambda = config.signedBody !== undefined;
+  if (request.is404 || (isLambda && part === 'body')) return;
+  const described = part === 'query' ? schema?.querystring : schema?.body;
+  const isNeedlessBody = part === 'body' && described === undefined;
+  for (const { key, known } of unknownKeys(described ?? NO_KEYS, request[part])) {
+    const tolerance = toleranceOf(request.method, url);
+    if (tolerance !== 'everywhere' && tolerance !== part && !isLambda && !isNeedlessBody)
+      throw refusalOf(key, known, part);
+    yield warningOf(key, part);
+  }
+}
+
+/**
+ * Checks the keys of every request, whether or not its route has a schema. Ignored keys are reported in the
+ * `Fsched-Warning` header and, on the routes of the first release, as `warnings` in a JSON object.
+ */
+export function addKeyHooks(app: FastifyInstance): void {
+  const found = new WeakMap<FastifyRequest, readonly string[]>();
+  const check =
+    (part: 'query' | 'body') => (request: FastifyRequest, reply: FastifyReply, done: () => void) => {
+      const added = checkKeys(request, part).take(MAX_WARNINGS);
+      const warnings = [...(found.get(request) ?? []), ...added].slice(0, MAX_WARNINGS);
+      if (warnings.length > 0) {
+        found.set(request, warnings);
+        // Set the header on the raw response, because routes that stream write their own head.
+        reply.raw.setHeader('fsched-warning', headerOf(warnings));
+      }
+      done();
+    };
+  app.addHook('preValidation', check('query'));
+  app.addHook('preHandler', check('body'));
+  app.addHook('preSerialization', (request, _reply, payload, done) => {
+    const ignored = found.get(request);
+    if (ignored === undefined || Array.isArray(payload)) return done(null, payload);
+    if (toleranceOf(request.method, request.routeOptions.url ?? '') !== 'everywhere')
+      return done(null, payload);
+    const { warnings = [], ...fields } = Object(payload);
+    done(null, { ...fields, warnings: [...warnings, ...ignored] });
+  });
+}

@@ -1,0 +1,139 @@
+/**
+ * Routes for aliases. Changing an alias needs the `operate` scope and is audited, because aliases select the version
+ * that runs in production.
+ */
+import type { FastifyContextConfig, FastifyRequest } from 'fastify';
+import type { Static } from 'typebox';
+import { type AliasKey, hostLabelOf, referenceOf, urlAccessOf } from '../../../../protocols/schema/alias.ts';
+import { isHostLabel } from '../../../../protocols/schema/function-url.ts';
+import { unwrap } from '../../../calls/http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { type AliasView, unknownAlias } from '../../../master/functions/alias-service.ts';
+import { missingUrlAlias } from '../../../master/functions/url-alias.ts';
+import {
+  AliasAnswer,
+  AliasBody,
+  AliasList,
+  AliasListQuery,
+  AliasParams,
+  DeleteAliasQuery,
+  DeletedAlias,
+  presentAlias,
+  toAliasChange,
+} from '../schemas/aliases.ts';
+import { masterErrors } from '../schemas/fields.ts';
+import type { App, RouteContext } from './context.ts';
+import { auditSubject } from './webhooks.ts';
+
+const tags = ['tasks'];
+const url = '/functions/:name/aliases/:alias';
+
+function keyOf(request: FastifyRequest): AliasKey {
+  const { name, alias } = request.params as Static<typeof AliasParams>;
+  return { tenant: tenantAccessOf(request).own, functionName: name, name: alias };
+}
+
+const changing = {
+  scope: 'operate',
+  isTenantScoped: true,
+  subject: (request: FastifyRequest) => auditSubject(request, { name: referenceOf(keyOf(request)) }),
+} as const satisfies FastifyContextConfig;
+
+export function aliasRoutes(app: App, { backend, functionUrlOf }: RouteContext): void {
+  const present = (view: AliasView) => {
+    const { alias } = view;
+    const main = backend.functionNamed({ tenant: alias.tenant, name: referenceOf(alias) });
+    const name = hostLabelOf(alias);
+    const hasUrl = main.ok && urlAccessOf(alias, main.value.task) !== null && isHostLabel(name);
+    return presentAlias(view, hasUrl ? functionUrlOf({ ...main.value.task, name }) : null);
+  };
+
+  app.route({
+    method: 'GET',
+    url: '/aliases',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'listAliases',
+      tags,
+      summary: 'List aliases',
+      querystring: AliasListQuery,
+      response: { 200: AliasList, ...masterErrors(404) },
+    },
+    handler: async (request) => {
+      const { function_name: name } = request.query;
+      const of = name === undefined ? undefined : unwrap(backend.functionNamed(qualify(request, name))).task;
+      const reach = tenantAccessOf(request);
+      const aliases = backend.aliases(of && qualify(request, of.name));
+      return { aliases: aliases.filter(({ alias }) => sees(reach, alias)).map(present) };
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url,
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'getAlias',
+      tags,
+      summary: 'Show an alias',
+      params: AliasParams,
+      response: { 200: AliasAnswer, ...masterErrors(404) },
+    },
+    handler: async (request) => {
+      const key = keyOf(request);
+      const view = backend
+        .aliases(qualify(request, key.functionName))
+        .find(({ alias }) => alias.name === key.name);
+      return present(view ?? unwrap(unknownAlias(key)));
+    },
+  });
+
+  app.route({
+    method: 'PUT',
+    url,
+    config: changing,
+    schema: {
+      operationId: 'putAlias',
+      tags,
+      summary: 'Create, move or change an alias',
+      description:
+        'Responds once every reachable node routes NAME@ALIAS by the change. Calls and runs that were already accepted keep their version.',
+      params: AliasParams,
+      body: AliasBody,
+      response: { 200: AliasAnswer, ...masterErrors(404, 409) },
+    },
+    handler: async (request) =>
+      present(
+        unwrap(
+          await backend.changeAliases((aliases) => aliases.put(keyOf(request), toAliasChange(request.body))),
+        ),
+      ),
+  });
+
+  app.route({
+    method: 'DELETE',
+    url,
+    config: changing,
+    schema: {
+      operationId: 'deleteAlias',
+      tags,
+      summary: 'Delete an alias',
+      description:
+        'Its versions remain. Schedules, triggers and routes that name it fail until it exists again.',
+      params: AliasParams,
+      querystring: DeleteAliasQuery,
+      response: { 200: DeletedAlias, ...masterErrors(404, 409) },
+    },
+    handler: async (request) => {
+      const key = keyOf(request);
+      const view = unwrap(
+        await backend.changeAliases((aliases) => aliases.delete(key, request.query.if_revision)),
+      );
+      const newest = backend.functionNamed({ tenant: key.tenant, name: key.functionName });
+      const warnings = newest.ok
+        ? missingUrlAlias(newest.value.task, (name) => name !== key.name, view.version)
+        : [];
+      return { ...present(view), ...(warnings.length > 0 && { warnings }) };
+    },
+  });
+}

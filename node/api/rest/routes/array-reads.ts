@@ -1,0 +1,162 @@
+/** Requests that read arrays: list, status, items and results. */
+import type { FastifyRequest } from 'fastify';
+import { pause } from '../../../base/lib/pause.ts';
+import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { type ArrayView, isFinished } from '../../../cluster/state/array-view.ts';
+import { unknownArray } from '../../../master/arrays/context.ts';
+import type { RestBackend, RunView } from '../backend.ts';
+import {
+  ItemPage,
+  ItemQuery,
+  type ItemResultJson,
+  presentItems,
+  presentOutcome,
+  ResultPage,
+} from '../schemas/array-items.ts';
+import {
+  ArrayList,
+  ArrayListQuery,
+  ArrayParams,
+  ArrayStatus,
+  ArrayWaitQuery,
+  presentArray,
+} from '../schemas/arrays.ts';
+import { masterErrors } from '../schemas/fields.ts';
+import { pageOf } from '../schemas/pages.ts';
+import { limitWait } from '../wait-limit.ts';
+import { type App, clientSignal, type RouteContext, waitsWith } from './context.ts';
+
+const tags = ['arrays'];
+const config = { scope: 'read' } as const;
+const POLL_MS = 100;
+/** A page of results ends when it exceeds this size or has taken this long. */
+const PAGE_BYTES = 2 * 1024 ** 2;
+const PAGE_MS = 5000;
+const RESULTS_PER_TURN = 100;
+
+/** Returns an array that the caller may see. Another tenant's array gives the same error as an unknown array. */
+export function visibleArray(
+  backend: Pick<RestBackend, 'arrays'>,
+  request: FastifyRequest & { readonly params: { readonly array_id: string } },
+): ArrayView {
+  const id = request.params.array_id;
+  const array = backend.arrays.get(id);
+  return array !== undefined && sees(tenantAccessOf(request), array.header.spec)
+    ? array
+    : unwrap(unknownArray(id));
+}
+
+/**
+ * Returns the size of a run's output.
+ * @throws ApiError if the output could not be fetched, so that it is not presented as empty
+ */
+function outputBytes({ run, stdout, stderr, value }: RunView): number {
+  if (run.result !== null && (stdout === null || stderr === null))
+    throw new ApiError(
+      'UNAVAILABLE',
+      `no reachable node has the output of run ${run.spec.id}; try again later`,
+    );
+  return [stdout, stderr, value, run.result?.exception?.stack].reduce(
+    (sum, part) => sum + (part?.length ?? 0),
+    0,
+  );
+}
+
+export function arrayReadRoutes(app: App, { backend, clock, stopping }: RouteContext): void {
+  app.route({
+    method: 'GET',
+    url: '/arrays',
+    config,
+    schema: {
+      operationId: 'listArrays',
+      tags,
+      summary: 'List arrays',
+      querystring: ArrayListQuery,
+      response: { 200: ArrayList, ...masterErrors() },
+    },
+    handler: async (request) => {
+      const reach = tenantAccessOf(request);
+      const visible = backend.arrays.all().filter(({ header }) => sees(reach, header.spec));
+      const { items, ...page } = pageOf(visible.reverse(), request.query, ({ header }) => header.spec);
+      return { arrays: items.map(presentArray), ...page };
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/arrays/:array_id',
+    config: { ...config, waitsFor: waitsWith('wait', 'GET /arrays/ID?wait') },
+    schema: {
+      operationId: 'getArray',
+      tags,
+      summary: 'Show an array, or wait for it',
+      params: ArrayParams,
+      querystring: ArrayWaitQuery,
+      response: { 200: ArrayStatus, ...masterErrors(404) },
+    },
+    handler: async (request, reply) => {
+      const deadlineMs = clock.monotonicMs() + limitWait(request, 1000 * (request.query.wait ?? 0), clock);
+      const hungUp = clientSignal(reply);
+      for (;;) {
+        const array = visibleArray(backend, request);
+        const leftMs = deadlineMs - clock.monotonicMs();
+        if (isFinished(array) || leftMs <= 0 || hungUp.aborted || stopping.aborted)
+          return presentArray(array);
+        await pause(clock, Math.min(POLL_MS, leftMs), hungUp);
+      }
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/arrays/:array_id/items',
+    config,
+    schema: {
+      operationId: 'listArrayItems',
+      tags,
+      summary: 'List the states and run ids of the items of an array',
+      params: ArrayParams,
+      querystring: ItemQuery,
+      response: { 200: ItemPage, ...masterErrors(404) },
+    },
+    handler: async (request) => presentItems(visibleArray(backend, request), request.query),
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/arrays/:array_id/results',
+    config: { ...config, waitsFor: () => 'file transfer' },
+    schema: {
+      operationId: 'listArrayResults',
+      tags,
+      summary: 'List the items of an array with their output and return values',
+      params: ArrayParams,
+      querystring: ItemQuery,
+      response: { 200: ResultPage, ...masterErrors(404) },
+    },
+    handler: async (request) => {
+      const array = visibleArray(backend, request);
+      const { items, next } = presentItems(array, request.query);
+      const deadlineMs = clock.monotonicMs() + PAGE_MS;
+      const results: ItemResultJson[] = [];
+      let bytes = 0;
+      for (const item of items) {
+        if (['pending', 'queued', 'running'].includes(item.state)) results.push(item);
+        else if (item.run_id === null)
+          results.push({
+            ...item,
+            error: item.state === 'cancelled' ? 'cancelled by request' : array.header.error,
+          });
+        else {
+          const view = await backend.runView(item.run_id);
+          bytes += view === null ? 0 : outputBytes(view);
+          results.push({ ...item, ...(view === null ? { expired: true } : presentOutcome(view)) });
+        }
+        if (bytes > PAGE_BYTES || clock.monotonicMs() > deadlineMs) break;
+        if (results.length % RESULTS_PER_TURN === 0) await pause(clock, 0);
+      }
+      return { results, next: items[results.length]?.index ?? next };
+    },
+  });
+}

@@ -1,0 +1,173 @@
+/** Requests that create or change an array. */
+import type { Static } from 'typebox';
+import { MAX_ARRAY_ITEMS } from '../../../../protocols/schema/array.ts';
+import { elementSources, memberSource } from '../../../base/lib/json-source.ts';
+import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import { traceOf } from '../../../calls/http/request-trace.ts';
+import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import type { ArrayRequest } from '../../../master/arrays/intake.ts';
+import {
+  AppendBody,
+  ArrayBody,
+  ArrayParams,
+  ArrayStatus,
+  presentArray,
+  RetryAnswer,
+  RetryBody,
+} from '../schemas/arrays.ts';
+import { masterErrors } from '../schemas/fields.ts';
+import { visibleArray } from './array-reads.ts';
+import { type App, idempotencyKey, type RouteContext } from './context.ts';
+import { toSubmission } from './execution.ts';
+
+const tags = ['arrays'];
+const config = { repeatable: true, scope: 'submit' } as const;
+
+const itemsOf = (body: string): readonly string[] => elementSources(memberSource(body, 'items') ?? '[]');
+const invalid = (message: string): ApiError => new ApiError('BAD_REQUEST', message);
+
+function toContent(
+  { range, items, size }: Static<typeof ArrayBody>,
+  parameters: string | null,
+  text: string,
+): Pick<ArrayRequest, 'size' | 'range' | 'items'> {
+  if (items !== undefined) {
+    if (range !== undefined || parameters !== null)
+      throw invalid('"items" cannot be combined with "range" or "parameters"');
+    if (size !== undefined && size < items.length)
+      throw invalid(`"size" is ${size}, but there are ${items.length} items`);
+    return { size: size ?? items.length, range: null, items: itemsOf(text) };
+  }
+  if (range === undefined || size !== undefined)
+    throw invalid('give either "range", or "items" with an optional "size"');
+  const { first, last, step = 1 } = range;
+  const length = Math.floor((last - first) / step) + 1;
+  if (length < 1 || length > MAX_ARRAY_ITEMS)
+    throw invalid(`"range" must cover 1 to ${MAX_ARRAY_ITEMS} numbers in ascending order`);
+  if (
+    parameters !== null &&
+    (!parameters.startsWith('{') || memberSource(parameters, 'array_index') !== null)
+  )
+    throw invalid('"range" adds array_index to "parameters", which must be an object without that key');
+  return { size: length, range: { first, step, parameters: parameters ?? '{}' }, items: [] };
+}
+
+export function arrayRoutes(app: App, { backend, clock }: RouteContext): void {
+  app.route({
+    method: 'POST',
+    url: '/arrays',
+    config,
+    schema: {
+      operationId: 'createArray',
+      tags,
+      summary: 'Submit an array',
+      description:
+        'Accepts all items or none, however full the queue is. The error for an invalid item starts with "item INDEX:", counted from 0.',
+      body: ArrayBody,
+      response: { 202: ArrayStatus, ...masterErrors(404, 409, 422) },
+    },
+    handler: async (request, reply) => {
+      const text = request.bodyText ?? '';
+      const { parameters, ...shared } = toSubmission(
+        request.body,
+        text,
+        tenantAccessOf(request),
+        clock.nowMs(),
+      );
+      const asked = {
+        ...shared,
+        ...toContent(request.body, parameters, text),
+        ...traceOf(request),
+        idempotencyKey: idempotencyKey(request),
+      };
+      const status = presentArray(unwrap(await backend.changeArrays(({ intake }) => intake.create(asked))));
+      return reply.code(202).header('location', `/arrays/${status.array_id}`).send(status);
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/arrays/:array_id/items',
+    config,
+    schema: {
+      operationId: 'uploadArrayItems',
+      tags,
+      summary: 'Upload more items of an array',
+      description: 'The array starts when it has `size` items. Repeating a request has no effect.',
+      params: ArrayParams,
+      body: AppendBody,
+      response: { 202: ArrayStatus, ...masterErrors(404, 409, 422) },
+    },
+    handler: async (request, reply) => {
+      const { id } = visibleArray(backend, request).header.spec;
+      const items = itemsOf(request.bodyText ?? '');
+      const answer = await backend.changeArrays(({ intake }) =>
+        intake.append(id, request.body.offset, items),
+      );
+      return reply.code(202).send(presentArray(unwrap(answer)));
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/arrays/:array_id/cancel',
+    config: { scope: 'submit' },
+    schema: {
+      operationId: 'cancelArray',
+      tags,
+      summary: 'Cancel the unfinished items of an array',
+      description:
+        'The array is `cancelling` until all its runs have ended. A finished array is left as it is.',
+      params: ArrayParams,
+      response: { 202: ArrayStatus, ...masterErrors(404) },
+    },
+    handler: async (request, reply) => {
+      const { id } = visibleArray(backend, request).header.spec;
+      return reply
+        .code(202)
+        .send(presentArray(unwrap(await backend.changeArrays((arrays) => arrays.cancel(id)))));
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/arrays/:array_id/retry-failed',
+    config,
+    schema: {
+      operationId: 'retryArray',
+      tags,
+      summary: 'Retry the failed items of an array',
+      description:
+        'Each item that failed, timed out or was lost gets a new run with its original parameters, secrets and options.',
+      params: ArrayParams,
+      body: RetryBody,
+      response: { 202: RetryAnswer, ...masterErrors(404, 409) },
+    },
+    handler: async (request, reply) => {
+      const { id } = visibleArray(backend, request).header.spec;
+      const { include_cancelled: includeCancelled = false, latest = false } = request.body;
+      const asked = { key: idempotencyKey(request), includeCancelled, latest };
+      const { array, count } = unwrap(await backend.changeArrays((arrays) => arrays.retry(id, asked)));
+      return reply.code(202).send({ retried: count, array: presentArray(array) });
+    },
+  });
+
+  app.route({
+    method: 'DELETE',
+    url: '/arrays/:array_id',
+    config: { scope: 'submit' },
+    schema: {
+      operationId: 'deleteArray',
+      tags,
+      summary: 'Delete an array that is not active',
+      description: 'Drops the parameters and secrets that it keeps for retries. Its runs remain.',
+      params: ArrayParams,
+      response: { 200: ArrayStatus, ...masterErrors(404, 409) },
+    },
+    handler: async (request) => {
+      const array = visibleArray(backend, request);
+      unwrap(await backend.changeArrays((arrays) => arrays.delete(array.header.spec.id)));
+      return presentArray(array);
+    },
+  });
+}

@@ -1,0 +1,65 @@
+/** Cancels many runs in one request. */
+import Type, { type Static } from 'typebox';
+import { RunId } from '../../../../protocols/schema/fields.ts';
+import { unwrap } from '../../../calls/http/errors.ts';
+import { sees, type TenantAccess, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { masterErrors, Refusal } from '../schemas/fields.ts';
+import { Result } from '../schemas/run-result.ts';
+import type { App, RouteContext } from './context.ts';
+import { missingRun } from './runs.ts';
+
+/** The number of cancellations that share one commit. */
+const RUNS_PER_STEP = 500;
+
+const CancelBody = Type.Object(
+  { run_ids: Type.Array(RunId, { minItems: 1, maxItems: 10_000 }) },
+  { title: 'CancelRequest', examples: [{ run_ids: ['run123', 'run124'] }] },
+);
+
+const Outcome = Type.Union([
+  Type.Object({ run_id: Type.String(), state: Result.properties.state }),
+  Type.Object({ run_id: Type.String(), ...Refusal.properties }),
+]);
+
+const CancelAnswer = Type.Object(
+  { runs: Type.Array(Outcome) },
+  {
+    title: 'CancelAnswer',
+    description: 'In request order: the state of each run, or why it was not cancelled.',
+    examples: [{ runs: [{ run_id: 'run123', state: 'cancelled' }] }],
+  },
+);
+
+export function cancelRoutes(app: App, { backend }: RouteContext): void {
+  async function cancel(id: string, reach: TenantAccess): Promise<Static<typeof Outcome>> {
+    const run = await backend.knownRun(id);
+    if (run === null || !sees(reach, run.spec))
+      return { run_id: id, ...missingRun(backend, reach, id).toJSON() };
+    const answer = await backend.cancelRun(id);
+    if (answer.ok || answer.error.code === 'NO_MASTER') return { run_id: id, state: unwrap(answer).state };
+    return { run_id: id, code: answer.error.code, message: answer.error.message };
+  }
+
+  app.route({
+    method: 'POST',
+    url: '/runs/cancel',
+    config: { repeatable: true, scope: 'submit' },
+    schema: {
+      operationId: 'cancelRuns',
+      tags: ['runs'],
+      summary: 'Cancel many runs',
+      description:
+        'A run that cannot be cancelled does not affect the others. The request is safe to repeat.',
+      body: CancelBody,
+      response: { 200: CancelAnswer, ...masterErrors() },
+    },
+    handler: async (request) => {
+      const ids = request.body.run_ids;
+      const reach = tenantAccessOf(request);
+      const runs: Static<typeof Outcome>[] = [];
+      for (let at = 0; at < ids.length; at += RUNS_PER_STEP)
+        runs.push(...(await Promise.all(ids.slice(at, at + RUNS_PER_STEP).map((id) => cancel(id, reach)))));
+      return { runs };
+    },
+  });
+}

@@ -1,0 +1,152 @@
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
+import { includes } from '../../../calls/http/principal.ts';
+import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import type { VersionRequest } from '../../../master/functions/deploy-types.ts';
+import {
+  DeployBody,
+  PlainNameParams,
+  RollbackBody,
+  toDeployRequest,
+  toUpdateRequest,
+  UpdateBody,
+} from '../schemas/deploy-requests.ts';
+import {
+  DeployAnswer,
+  DeployProgress,
+  PlanAnswer,
+  presentDeployment,
+  presentProgress,
+} from '../schemas/deployments.ts';
+import { masterErrors } from '../schemas/fields.ts';
+import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
+import { type App, idempotencyKey, type RouteContext } from './context.ts';
+
+const mayReadSecrets = ({ principal }: FastifyRequest): boolean =>
+  principal !== null && includes(principal.scope, 'operate');
+
+export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: RouteContext): void {
+  const config = { repeatable: true, scope: 'submit', waitsFor: () => 'POST /functions' } as const;
+  const response = {
+    200: DeployAnswer,
+    202: DeployProgress,
+    307: StillWaiting,
+    ...masterErrors(404, 409, 422, 507),
+  };
+
+  async function deploy(version: VersionRequest, request: FastifyRequest, reply: FastifyReply) {
+    const key = idempotencyKey(request) ?? request.id;
+    const preferredMs = preferredWaitMs(request);
+    const outcome = unwrap(await backend.deploy(version, key, limitWait(request, preferredMs, clock)));
+    if (!('stage' in outcome)) return presentDeployment(outcome, functionUrlOf);
+    if (preferredMs === null) return redirectToWait(reply, outcome.runId);
+    reply.code(202);
+    return presentProgress(outcome);
+  }
+
+  app.route({
+    method: 'POST',
+    url: '/functions',
+    config,
+    schema: {
+      operationId: 'deployFunction',
+      tags: ['tasks'],
+      summary: 'Deploy a function',
+      description:
+        'Deploys code that was uploaded with POST /files: runs the build command, detects the handler, installs the dependencies, runs the release command, loads the handler and commits a new version. Fields override fsched.json. A failed build, release or load returns 422 with its output and leaves the previous version live. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow deployment returns 202; repeat the request to poll it.',
+      body: DeployBody,
+      response,
+    },
+    handler: (request, reply) => {
+      const version = toDeployRequest(tenantAccessOf(request).own, request.body);
+      const mayKeepSecrets = version.secrets.length > 0 && mayReadSecrets(request);
+      return deploy({ ...version, ...(mayKeepSecrets && { mayKeepSecrets }) }, request, reply);
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/deployments/plan',
+    config: { scope: 'submit' },
+    schema: {
+      operationId: 'planDeployment',
+      tags: ['tasks'],
+      summary: 'Preview a deployment',
+      description:
+        'Validates the body of POST /functions, and returns the settings that it would drop. It builds, loads and changes nothing.',
+      body: DeployBody,
+      response: { 200: PlanAnswer, ...masterErrors(404, 409, 422, 507) },
+    },
+    handler: async (request) => {
+      const plan = unwrap(
+        await backend.planDeployment(toDeployRequest(tenantAccessOf(request).own, request.body)),
+      );
+      return { ...plan, dropped: [...plan.dropped], warnings: [...plan.warnings] };
+    },
+  });
+
+  app.route({
+    method: 'PATCH',
+    url: '/functions/:name',
+    config,
+    schema: {
+      operationId: 'updateFunction',
+      tags: ['tasks'],
+      summary: 'Change settings of a function',
+      description:
+        'Creates a version from the stored code, dependencies, secrets and settings of the newest one. An absent field stays, and null removes it. Concurrent updates apply one after the other. Keeping a secret needs the scope `operate`. It is verified and polled like POST /functions.',
+      params: PlainNameParams,
+      body: UpdateBody,
+      response,
+    },
+    handler: (request, reply) => {
+      const mayKeepSecrets = mayReadSecrets(request);
+      return deploy(
+        { ...toUpdateRequest(qualify(request, request.params.name), request.body), mayKeepSecrets },
+        request,
+        reply,
+      );
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/functions/:name/rollback',
+    config,
+    schema: {
+      operationId: 'rollBackFunction',
+      tags: ['tasks'],
+      summary: 'Roll a function back',
+      description:
+        'Creates a version with the code, dependencies, secrets, settings and profiles of an earlier one. It deletes nothing and moves no alias. It is verified and polled like POST /functions.',
+      params: PlainNameParams,
+      body: RollbackBody,
+      response,
+    },
+    handler: (request, reply) => {
+      const { name, tenant } = qualify(request, request.params.name);
+      const { version, verify, skip_release: skipsRelease } = request.body;
+      const found = backend.functionNamed({ tenant, name: `${name}@${version}` });
+      if (!found.ok)
+        throw new ApiError(
+          'NOT_FOUND',
+          `${name} has no version ${version}; "fsched task list" shows the versions`,
+        );
+      const { task } = found.value;
+      return deploy(
+        {
+          tenant,
+          name,
+          from: task.id,
+          changes: {},
+          verify,
+          mayKeepSecrets: true,
+          ...(skipsRelease && { skipsRelease }),
+        },
+        request,
+        reply,
+      );
+    },
+  });
+}

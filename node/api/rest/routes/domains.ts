@@ -1,0 +1,160 @@
+/** Routes for custom domains, which a tenant's operator manages, and for grants, which only an admin does. */
+import type { FastifyContextConfig, FastifyRequest } from 'fastify';
+import type { Static } from 'typebox';
+import { parseTarget } from '../../../../protocols/schema/domain.ts';
+import type { Outcome } from '../../../../protocols/schema/outcome.ts';
+import { parseDomainName, parseDomainPattern, reservedBy } from '../../../base/net/domain-names.ts';
+import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import {
+  DomainAnswer,
+  DomainBody,
+  DomainList,
+  DomainParams,
+  GrantAnswer,
+  GrantBody,
+  GrantParams,
+  presentDomain,
+  presentGrant,
+  WithdrawalAnswer,
+  WithdrawQuery,
+} from '../schemas/domains.ts';
+import { masterErrors } from '../schemas/fields.ts';
+import type { App, RouteContext } from './context.ts';
+
+const tags = ['domains'];
+
+function valid<T>(parsed: Outcome<T, string>): T {
+  if (!parsed.ok) throw new ApiError('BAD_REQUEST', parsed.error);
+  return parsed.value;
+}
+
+const nameOf = ({ params }: FastifyRequest): string =>
+  valid(parseDomainName((params as Static<typeof DomainParams>).name));
+const patternOf = ({ params }: FastifyRequest): string =>
+  valid(parseDomainPattern((params as Static<typeof GrantParams>).pattern));
+
+export function domainRoutes(app: App, context: RouteContext): void {
+  const { backend, options } = context;
+  const ofTenant = { scope: 'operate', isTenantScoped: true } as const satisfies FastifyContextConfig;
+
+  app.route({
+    method: 'GET',
+    url: '/domains',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'listDomains',
+      tags,
+      summary: 'List custom domains, and the names that tenants may use',
+      response: { 200: DomainList, ...masterErrors() },
+    },
+    handler: async (request) => {
+      const reach = tenantAccessOf(request);
+      const { domains, grants } = backend.domains();
+      return {
+        domains: domains
+          .filter(({ domain }) => sees(reach, domain))
+          .map((view) => presentDomain(view, context)),
+        grants: grants.filter((grant) => sees(reach, grant)).map(presentGrant),
+      };
+    },
+  });
+
+  app.route({
+    method: 'PUT',
+    url: '/domains/:name',
+    config: {
+      ...ofTenant,
+      subject: (request) =>
+        `${nameOf(request)} to ${(request.body as Static<typeof DomainBody>).target} of tenant ${tenantAccessOf(request).own}`,
+    },
+    schema: {
+      operationId: 'putDomain',
+      tags,
+      summary: 'Add a custom domain or change its target',
+      description:
+        "The tenant needs a grant for the name. The target's URL or routes decide who may call the domain.",
+      params: DomainParams,
+      body: DomainBody,
+      response: { 200: DomainAnswer, ...masterErrors(404, 409) },
+    },
+    handler: async (request) => {
+      const name = nameOf(request);
+      const wanted = {
+        name,
+        tenant: tenantAccessOf(request).own,
+        target: valid(parseTarget(request.body.target)),
+      };
+      const flag = reservedBy(name, options);
+      if (flag !== null)
+        throw new ApiError('CONFLICT', `${name} is reserved by ${flag}; choose another name`);
+      return presentDomain(unwrap(await backend.changeDomains((service) => service.put(wanted))), context);
+    },
+  });
+
+  app.route({
+    method: 'DELETE',
+    url: '/domains/:name',
+    config: { ...ofTenant, subject: nameOf },
+    schema: {
+      operationId: 'deleteDomain',
+      tags,
+      summary: 'Remove a custom domain',
+      description: 'Its target remains.',
+      params: DomainParams,
+      response: { 200: DomainAnswer, ...masterErrors(404) },
+    },
+    handler: async (request) => {
+      const [name, reach] = [nameOf(request), tenantAccessOf(request)];
+      const removed = await backend.changeDomains((service) =>
+        service.delete(name, (each) => sees(reach, each)),
+      );
+      return presentDomain(unwrap(removed), context);
+    },
+  });
+
+  app.route({
+    method: 'PUT',
+    url: '/domain-grants/:pattern',
+    config: {
+      scope: 'admin',
+      subject: (request) =>
+        `${patternOf(request)} to tenant ${(request.body as Static<typeof GrantBody>).tenant}`,
+    },
+    schema: {
+      operationId: 'putDomainGrant',
+      tags,
+      summary: 'Allow a tenant to use host names',
+      description: 'The grants of two tenants may not match the same name.',
+      params: GrantParams,
+      body: GrantBody,
+      response: { 200: GrantAnswer, ...masterErrors(404, 409) },
+    },
+    handler: async (request) => {
+      const [pattern, { tenant }] = [patternOf(request), request.body];
+      return presentGrant(unwrap(await backend.changeDomains((service) => service.grant(pattern, tenant))));
+    },
+  });
+
+  app.route({
+    method: 'DELETE',
+    url: '/domain-grants/:pattern',
+    config: { scope: 'admin', subject: patternOf },
+    schema: {
+      operationId: 'deleteDomainGrant',
+      tags,
+      summary: 'Withdraw a grant',
+      description: 'Without `force`, the request is refused while a domain needs the grant.',
+      params: GrantParams,
+      querystring: WithdrawQuery,
+      response: { 200: WithdrawalAnswer, ...masterErrors(404, 409) },
+    },
+    handler: async (request) => {
+      const [pattern, { force = false }] = [patternOf(request), request.query];
+      const { grant, removed } = unwrap(
+        await backend.changeDomains((service) => service.withdraw(pattern, force)),
+      );
+      return { grant: presentGrant(grant), removed_domains: [...removed] };
+    },
+  });
+}

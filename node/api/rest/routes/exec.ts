@@ -1,0 +1,55 @@
+import type { FastifyRequest } from 'fastify';
+import Type, { type Static } from 'typebox';
+import { TimeLimitField } from '../../../../protocols/schema/fields.ts';
+import { ArgumentVector } from '../../../../protocols/schema/function.ts';
+import { InvokeParams } from '../../../calls/entries/invoke/schema.ts';
+import { unwrap } from '../../../calls/http/errors.ts';
+import { qualify } from '../../../calls/http/tenancy.ts';
+import { DEFAULT_EXEC_TIME_LIMIT_MS, describeCommand } from '../../../master/functions/command-service.ts';
+import { masterErrors } from '../schemas/fields.ts';
+import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
+import { type App, idempotencyKey, type RouteContext } from './context.ts';
+import { auditSubject } from './webhooks.ts';
+
+const ExecBody = Type.Object(
+  {
+    command: ArgumentVector,
+    time_limit_seconds: Type.Optional({
+      ...TimeLimitField,
+      description: `Time limit of the command. Default: ${DEFAULT_EXEC_TIME_LIMIT_MS / 1000}.`,
+    }),
+  },
+  { title: 'ExecRequest', examples: [{ command: ['python', 'manage.py', 'clearsessions'] }] },
+);
+
+function subject(request: FastifyRequest): string {
+  const { command } = request.body as Static<typeof ExecBody>;
+  return `${auditSubject(request, request.params as Static<typeof InvokeParams>)}: ${describeCommand(command)}`;
+}
+
+export function execRoutes(app: App, { backend }: RouteContext): void {
+  app.route({
+    method: 'POST',
+    url: '/functions/:name/exec',
+    config: { repeatable: true, scope: 'operate', isTenantScoped: true, subject },
+    schema: {
+      operationId: 'execCommand',
+      tags: ['tasks'],
+      summary: 'Run a one-off command',
+      description:
+        "Submits a run that executes the command with the version's code, dependencies, variables, secrets and network. The run is never started twice. Follow it with GET /runs/{run_id}/output, and stop it with DELETE /runs/{run_id}.",
+      params: InvokeParams,
+      body: ExecBody,
+      response: { 202: RunDetail, ...masterErrors(404, 409, 422) },
+    },
+    handler: async (request, reply) => {
+      const { command: argv, time_limit_seconds: seconds } = request.body;
+      const { task } = unwrap(backend.functionNamed(qualify(request, request.params.name)));
+      const timeLimitMs = seconds == null ? null : Math.ceil(seconds * 1000);
+      const key = idempotencyKey(request) ?? request.id;
+      const run = unwrap(await backend.execCommand({ task, argv, timeLimitMs, idempotencyKey: key }));
+      reply.code(202);
+      return presentRunDetail((await backend.runView(run.spec.id)) ?? { run, stdout: null, stderr: null });
+    },
+  });
+}

@@ -1,0 +1,188 @@
+/** Uploads input files, and downloads the output files and return values of runs. Content is always streamed. */
+import type { Readable } from 'node:stream';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { BlobRef } from '../../../../protocols/schema/files.ts';
+import { isTerminal, outputFiles, type Run } from '../../../../protocols/schema/run.ts';
+import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { InvokeAnswer } from '../schemas/deployments.ts';
+import { MessageBody, masterErrors, RawBody } from '../schemas/fields.ts';
+import {
+  FileAnswer,
+  FileContent,
+  FileList,
+  FileParams,
+  OutputFileParams,
+  presentUpload,
+} from '../schemas/files.ts';
+import { RunParams } from '../schemas/runs.ts';
+import type { App, RouteContext } from './context.ts';
+import { visibleRun } from './runs.ts';
+
+export function uploadRoutes(app: App, { backend }: RouteContext): void {
+  app.register(async (scope) => {
+    scope.removeAllContentTypeParsers();
+    scope.addContentTypeParser('*', (_request, _payload, done) => done(null));
+    scope.route({
+      method: 'POST',
+      url: '/files',
+      config: { scope: 'submit', waitsFor: () => 'file transfer' },
+      schema: {
+        operationId: 'uploadFile',
+        tags: ['files'],
+        summary: 'Upload a file',
+        description:
+          "Stores the request body for 24 hours, as an input for the tenant's runs or as code to deploy.",
+        consumes: ['application/octet-stream'],
+        body: FileContent,
+        response: { 200: FileAnswer, ...masterErrors(404, 409, 507) },
+      },
+      validatorCompiler: () => () => true,
+      handler: async (request) => {
+        if (/^multipart\/form-data/i.test(request.headers['content-type'] ?? ''))
+          throw new ApiError(
+            'UNSUPPORTED_MEDIA_TYPE',
+            'send the file as the request body, not as a form: curl -X POST -T FILE',
+          );
+        // Do not destroy the request after an error, because that would also destroy the error response.
+        const content = request.raw.iterator({ destroyOnReturn: false });
+        return presentUpload(unwrap(await backend.uploadFile(tenantAccessOf(request).own, content)));
+      },
+    });
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/files',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'listFiles',
+      tags: ['files'],
+      summary: 'List uploaded files',
+      response: { 200: FileList, ...masterErrors() },
+    },
+    handler: async (request) => {
+      const reach = tenantAccessOf(request);
+      return {
+        files: backend
+          .files()
+          .filter((file) => sees(reach, file))
+          .map(presentUpload),
+      };
+    },
+  });
+
+  app.route({
+    method: 'DELETE',
+    url: '/files/:sha256',
+    config: { scope: 'submit' },
+    schema: {
+      operationId: 'deleteFile',
+      tags: ['files'],
+      summary: 'Delete an uploaded file',
+      description: 'Runs that were already submitted with the file still receive it.',
+      params: FileParams,
+      response: { 200: MessageBody('The file was deleted.', 'file deleted'), ...masterErrors(404) },
+    },
+    handler: async (request) => {
+      unwrap(await backend.deleteFile(tenantAccessOf(request).own, request.params.sha256));
+      return { message: 'file deleted' };
+    },
+  });
+}
+
+export function outputRoutes(app: App, { backend }: RouteContext): void {
+  async function finishedRun(request: FastifyRequest, id: string): Promise<Run> {
+    const run = await visibleRun(backend, request, id);
+    if (!isTerminal(run))
+      throw new ApiError('CONFLICT', `run ${id} is still ${run.state}: wait until it finishes`);
+    return run;
+  }
+
+  async function open(reply: FastifyReply, { sha256, size }: BlobRef): Promise<Readable> {
+    const content = unwrap(await backend.openBlob(sha256));
+    reply.headers({ 'content-length': size, etag: `"${sha256}"` });
+    return content;
+  }
+
+  app.route({
+    method: 'GET',
+    url: '/runs/:run_id/value',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'getRunValue',
+      tags: ['runs'],
+      summary: 'Get the return value of a run',
+      params: RunParams,
+      response: { 200: InvokeAnswer, ...masterErrors(404, 409) },
+    },
+    handler: async (request, reply) => {
+      const { spec, state, result } = await finishedRun(request, request.params.run_id);
+      const value = result?.value;
+      if (value === undefined)
+        throw new ApiError('NOT_FOUND', `run ${spec.id} (${state}) has no return value`);
+      const body = 'json' in value ? value.json : await open(reply, value);
+      return reply
+        .headers({ 'fsched-run-id': spec.id, 'x-content-type-options': 'nosniff' })
+        .type('application/json; charset=utf-8')
+        .send(body);
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/runs/:run_id/files/:name',
+    config: { scope: 'read', waitsFor: () => 'file transfer' },
+    schema: {
+      operationId: 'getRunFile',
+      tags: ['files'],
+      summary: 'Download an output file',
+      description:
+        'The result of the run lists the files with their URLs. Encode a slash in the name as %2F.',
+      params: OutputFileParams,
+      response: {
+        200: RawBody('application/octet-stream', 'The content of the file.', '42\n'),
+        ...masterErrors(404, 409),
+      },
+    },
+    handler: async (request, reply) => {
+      const { run_id: id, name } = request.params;
+      const run = await finishedRun(request, id);
+      const file = outputFiles(run).find((each) => each.name === name);
+      if (file === undefined)
+        throw new ApiError(
+          'NOT_FOUND',
+          run.filesDeleted
+            ? `the outputs of run ${id} were deleted`
+            : `run ${id} has no output file ${JSON.stringify(name)}`,
+        );
+      const content = await open(reply, file);
+      // A browser must never render a function's output in the dashboard's origin.
+      return reply
+        .headers({ 'content-disposition': 'attachment', 'x-content-type-options': 'nosniff' })
+        .type('application/octet-stream')
+        .send(content);
+    },
+  });
+
+  app.route({
+    method: 'DELETE',
+    url: '/runs/:run_id/files',
+    config: { scope: 'submit' },
+    schema: {
+      operationId: 'deleteRunFiles',
+      tags: ['files'],
+      summary: 'Delete the output files of a run',
+      params: RunParams,
+      response: {
+        200: MessageBody('The files no longer count against the quota.', 'output files deleted'),
+        ...masterErrors(404, 409),
+      },
+    },
+    handler: async (request) => {
+      const { spec } = await finishedRun(request, request.params.run_id);
+      unwrap(await backend.deleteOutputs(spec.id));
+      return { message: 'output files deleted' };
+    },
+  });
+}

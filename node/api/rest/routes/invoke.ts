@@ -1,0 +1,98 @@
+/** Invokes a handler as a durable run. The first hook gives direct calls to the call path (../../calls/invoke/). */
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { Static } from 'typebox';
+import { MAX_PARAMETERS_BYTES } from '../../../../protocols/schema/fields.ts';
+import { MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
+import { isTerminal } from '../../../../protocols/schema/run.ts';
+import { INVOKE_ROUTE, JSON_TYPE, needsRun } from '../../../calls/entries/invoke/entry.ts';
+import { InvokeParams, InvokeQuery } from '../../../calls/entries/invoke/schema.ts';
+import { functionSubject } from '../../../calls/http/connection-shares.ts';
+import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
+import { eventTooLarge } from '../../../calls/http/lambda/raw-body.ts';
+import { traceOf } from '../../../calls/http/request-trace.ts';
+import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { Event, InvokeAnswer, InvokeFailure } from '../schemas/deployments.ts';
+import { Accepted } from '../schemas/execution.ts';
+import { masterErrors, toMs } from '../schemas/fields.ts';
+import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
+import { type App, clientSignal, idempotencyKey, type RouteContext } from './context.ts';
+import { accept } from './execution.ts';
+
+type InvokeRequest = FastifyRequest<{
+  Params: Static<typeof InvokeParams>;
+  Querystring: Static<typeof InvokeQuery>;
+}>;
+
+const DURABLE_TOO_LARGE = `the event is larger than the limit of ${MAX_PARAMETERS_BYTES} bytes for a durable call; send less data, or pass it as an input file of a run`;
+
+export function invokeRoutes(app: App, context: RouteContext): void {
+  const waitsFor = (request: FastifyRequest): string => {
+    const { name } = request.params as Static<typeof InvokeParams>;
+    return functionSubject(name.replace(/@[\w-]+$/, ''));
+  };
+  // A direct call comes here only if its declared length exceeds the limit of every request.
+  const tooLarge = ({ headers, query }: FastifyRequest): ApiError =>
+    context.backend.invoker.isSupported && !needsRun(headers, query as Record<string, unknown>)
+      ? eventTooLarge()
+      : new ApiError('TOO_LARGE', DURABLE_TOO_LARGE);
+  app.route({
+    method: 'POST',
+    url: INVOKE_ROUTE,
+    bodyLimit: MAX_EVENT_BYTES,
+    config: { repeatable: true, scope: 'submit', waitsFor, tooLarge },
+    schema: {
+      operationId: 'invokeFunction',
+      tags: ['execution'],
+      summary: 'Invoke a handler',
+      description:
+        'Calls the handler with the body as its event, and responds with its return value. By default the call goes directly to a resident instance and executes at most once; after 429 or 503 it has not started. The header Fsched-Cache says which cache ways it had, and whether they were enforced. It is a durable run instead, which executes at least once, with `durable=true`, an Idempotency-Key, `max_slowdown`, `time_limit_seconds` or `Prefer: respond-async, wait=SECONDS`. With that preference a slow run returns 202. Use POST /submit for input files, retries and plain programs.',
+      params: InvokeParams,
+      querystring: InvokeQuery,
+      body: Event,
+      response: {
+        200: InvokeAnswer,
+        202: Accepted,
+        307: StillWaiting,
+        422: InvokeFailure,
+        ...masterErrors(404, 409),
+      },
+    },
+    handler: (request, reply) => invokeDurably(request, reply, context),
+  });
+}
+
+async function invokeDurably(
+  request: InvokeRequest,
+  reply: FastifyReply,
+  { backend, clock }: RouteContext,
+): Promise<unknown> {
+  const submitted = await backend.submit({
+    tenant: tenantAccessOf(request).own,
+    functionName: request.params.name,
+    requiresHandler: true,
+    parameters: request.bodyText?.trim() ?? null,
+    secrets: [],
+    maxSlowdown: request.query.max_slowdown ?? null,
+    timeLimitMs: toMs(request.query.time_limit_seconds),
+    idempotencyKey: idempotencyKey(request),
+    ...traceOf(request),
+  });
+  const { id } = unwrap(submitted).spec;
+  reply.header('fsched-run-id', id);
+  const preferredMs = preferredWaitMs(request);
+  const { run, value } = unwrap(
+    await backend.awaitRun(id, limitWait(request, preferredMs, clock), clientSignal(reply)),
+  );
+  if (!isTerminal(run)) return preferredMs === null ? redirectToWait(reply, id) : accept(run, reply);
+  if (run.state !== 'succeeded') {
+    const exception = run.result?.exception;
+    const message = run.error ?? `run ${id} ${run.state}`;
+    return reply
+      .code(422)
+      .send({ code: 'UNPROCESSABLE', message, run_id: id, ...(exception && { exception }) });
+  }
+  if (value == null)
+    throw new ApiError('UNAVAILABLE', `run ${id} succeeded, but no reachable node has its return value`);
+  return reply.type(JSON_TYPE).send(value);
+}

@@ -1,0 +1,135 @@
+/** The predictor: generosity, versions of the model, training, explanations. */
+import type { Static } from 'typebox';
+import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import type { ExplainRequest } from '../../../master/requests.ts';
+import { masterErrors } from '../schemas/fields.ts';
+import {
+  drawExplanation,
+  ExplainQuery,
+  ExplanationAnswer,
+  Generosity,
+  Model,
+  presentExplanation,
+  presentModel,
+  SelectBody,
+  Selected,
+  TrainingBegun,
+} from '../schemas/predictor.ts';
+import type { App, RouteContext } from './context.ts';
+
+const tags = ['predictor'];
+
+export function predictorRoutes(app: App, { backend }: RouteContext): void {
+  app.route({
+    method: 'GET',
+    url: '/scheduler/generosity',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'getGenerosity',
+      tags,
+      summary: 'Show the generosity',
+      response: { 200: Generosity, ...masterErrors() },
+    },
+    handler: async () => ({ generosity: backend.generosity() }),
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/predictor/model',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'getModel',
+      tags,
+      summary: 'Show the predictor in use',
+      description:
+        "Returns the model's version and scores, the selectable versions, and the version loaded on each node.",
+      response: { 200: Model, ...masterErrors() },
+    },
+    handler: async () => presentModel(backend.predictor()),
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/predictor/model/select',
+    config: {
+      scope: 'operate',
+      subject: ({ body }) => `version ${(body as Static<typeof SelectBody>).version}`,
+    },
+    schema: {
+      operationId: 'selectModel',
+      tags,
+      summary: 'Select a model version',
+      body: SelectBody,
+      response: { 200: Selected, ...masterErrors(404) },
+    },
+    handler: async ({ body: { version } }) => {
+      unwrap(await backend.selectModel(version));
+      return { message: `version ${version} is now current; the nodes are loading it`, current: version };
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/predictor/model/train',
+    config: { scope: 'operate', subject: () => 'the model' },
+    schema: {
+      operationId: 'trainModel',
+      tags,
+      summary: "Train the model on the cluster's measurements",
+      description:
+        'Responds when training starts. The new model replaces the current version only if it scores better on held-out tasks.',
+      response: { 202: TrainingBegun, ...masterErrors(409) },
+    },
+    handler: async (_request, reply) => {
+      const { tasks, points } = unwrap(await backend.trainModel());
+      const message = `training started on ${points} points of ${tasks} tasks; see GET /predictor/model for the result`;
+      return reply.code(202).send({ message, tasks, points });
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/predictor/explain',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'explainPrediction',
+      tags,
+      summary: 'Explain how many ways a run would get',
+      description:
+        'Returns the measured points, the predicted curve with its uncertainty band, the chosen ways, and a recommendation. format=svg returns a chart (image/svg+xml).',
+      querystring: ExplainQuery,
+      response: { 200: ExplanationAnswer, ...masterErrors(404) },
+    },
+    handler: async (request, reply) => {
+      const { query } = request;
+      const { own, within } = tenantAccessOf(request);
+      const explained = unwrap(
+        await backend.explain({
+          task: whichTask(query, own),
+          within,
+          inputSize: query.input_size,
+          maxSlowdown: query.max_slowdown ?? null,
+        }),
+      );
+      if (query.format !== 'svg') return presentExplanation(explained);
+      // An SVG that is opened directly is an active document, so forbid scripts and external resources.
+      reply.headers({
+        'content-security-policy': "default-src 'none'; style-src 'unsafe-inline'",
+        'x-content-type-options': 'nosniff',
+      });
+      reply.type('image/svg+xml; charset=utf-8').serializer((picture: string) => picture);
+      return reply.send(drawExplanation(explained));
+    },
+  });
+}
+
+function whichTask(
+  query: { readonly task_id?: string; readonly function?: string },
+  tenant: string,
+): ExplainRequest['task'] {
+  const { task_id: id, function: name } = query;
+  if (id !== undefined && name === undefined) return { id };
+  if (name !== undefined && id === undefined) return { name, tenant };
+  throw new ApiError('BAD_REQUEST', 'give either task_id or function in the query');
+}

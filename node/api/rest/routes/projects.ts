@@ -1,0 +1,162 @@
+/**
+ * Routes for projects. Deploying a project needs the `submit` scope, and `operate` if the deployment moves an alias
+ * or has event sources.
+ */
+import type { FastifyRequest } from 'fastify';
+import type { Project } from '../../../../protocols/schema/project.ts';
+import { providerWarnings } from '../../../calls/entries/authorizers/provider-warnings.ts';
+import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
+import { includes } from '../../../calls/http/principal.ts';
+import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { unknownName } from '../../../master/names.ts';
+import type { ProjectView } from '../../../master/projects/types.ts';
+import { auditEventOf } from '../audit.ts';
+import { DeployProgress, presentDeployment, presentProgress } from '../schemas/deployments.ts';
+import { masterErrors } from '../schemas/fields.ts';
+import {
+  ProjectAnswer,
+  ProjectBody,
+  ProjectDeployment,
+  ProjectList,
+  ProjectParams,
+  presentProject,
+  toProjectRequest,
+} from '../schemas/projects.ts';
+import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
+import { type App, idempotencyKey, type RouteContext } from './context.ts';
+
+const tags = ['projects'];
+
+export function projectRoutes(app: App, context: RouteContext): void {
+  const { backend, functionUrlOf, clock } = context;
+  const urlOf = (project: Project): string | null => (project.hasRoutes ? functionUrlOf(project) : null);
+  const present = (view: ProjectView) => presentProject(view, urlOf(view.project));
+
+  /**
+   * Checks that the caller may move aliases and connect brokers, and returns a function that audits the change. The deployment calls that
+   * function once, however often the client polls.
+   */
+  function authorize(request: FastifyRequest, name: string, parts: string) {
+    const { principal } = request;
+    if (principal === null || !includes(principal.scope, 'operate'))
+      throw new ApiError(
+        'FORBIDDEN',
+        `the project ${name} has ${parts}, which need a token with the scope operate`,
+      );
+    return () => backend.record(auditEventOf(request, principal, `${parts} of ${name}`, context));
+  }
+
+  app.route({
+    method: 'GET',
+    url: '/projects',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'listProjects',
+      tags,
+      summary: 'List projects',
+      response: { 200: ProjectList, ...masterErrors() },
+    },
+    handler: async (request) => {
+      const reach = tenantAccessOf(request);
+      return {
+        projects: backend
+          .projects()
+          .filter(({ project }) => sees(reach, project))
+          .map(present),
+      };
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/projects/:name',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'getProject',
+      tags,
+      summary: 'Show a project',
+      params: ProjectParams,
+      response: { 200: ProjectAnswer, ...masterErrors(404) },
+    },
+    handler: async (request) => {
+      const { tenant, name } = qualify(request, request.params.name);
+      const view = backend
+        .projects()
+        .find(({ project }) => project.tenant === tenant && project.name === name);
+      return present(view ?? unwrap(unknownName('project', { tenant, name })));
+    },
+  });
+
+  app.route({
+    method: 'PUT',
+    url: '/projects/:name',
+    config: {
+      repeatable: true,
+      scope: 'submit',
+      waitsFor: () => 'POST /functions',
+      tooLarge: ({ routeOptions: { bodyLimit } }) =>
+        new ApiError(
+          'TOO_LARGE',
+          `the project's settings, variables and routes are larger than the limit of ${bodyLimit} bytes as JSON; split the project`,
+        ),
+    },
+    schema: {
+      operationId: 'deployProject',
+      tags,
+      summary: 'Deploy a project',
+      description:
+        'Builds and loads every function as POST /functions does, then commits all versions, aliases, schedules, event sources and routes in one step, or none. Schedules, event sources and routes of the previous deployment that the request lacks are removed; functions stay. An alias or an event source needs the scope `operate`. It is polled like POST /functions.',
+      params: ProjectParams,
+      body: ProjectBody,
+      response: {
+        200: ProjectDeployment,
+        202: DeployProgress,
+        307: StillWaiting,
+        ...masterErrors(404, 409, 422, 507),
+      },
+    },
+    handler: async (request, reply) => {
+      const owner = qualify(request, request.params.name);
+      const wanted = toProjectRequest(owner, request.body, request.principal?.who ?? 'unknown');
+      const parts = [
+        ...(wanted.functions.some(({ alias }) => alias !== null) ? ['aliases'] : []),
+        ...(wanted.eventSources?.length ? ['event sources'] : []),
+      ];
+      const audit = parts.length > 0 && authorize(request, owner.name, parts.join(' and '));
+      const key = idempotencyKey(request) ?? request.id;
+      const preferredMs = preferredWaitMs(request);
+      const waitMs = limitWait(request, preferredMs, clock);
+      const outcome = unwrap(
+        await backend.deployProject({ ...wanted, ...(audit && { audit }) }, key, waitMs),
+      );
+      if ('stage' in outcome && preferredMs === null) return redirectToWait(reply, outcome.runId);
+      if ('stage' in outcome) return reply.code(202).send(presentProgress(outcome));
+      return {
+        name: owner.name,
+        url: urlOf(outcome.project),
+        functions: outcome.functions.map((each) => presentDeployment(each, functionUrlOf)),
+        warnings: [
+          ...outcome.warnings,
+          ...(await providerWarnings(wanted.http?.authorizers, context.signingKeys)),
+        ],
+      };
+    },
+  });
+
+  app.route({
+    method: 'DELETE',
+    url: '/projects/:name',
+    config: { scope: 'submit' },
+    schema: {
+      operationId: 'deleteProject',
+      tags,
+      summary: 'Delete a project',
+      description: 'Removes its routes, schedules and event sources. Its functions and their aliases stay.',
+      params: ProjectParams,
+      response: { 200: ProjectAnswer, ...masterErrors(404) },
+    },
+    handler: async (request) =>
+      present(unwrap(await backend.deleteProject(qualify(request, request.params.name)))),
+  });
+}

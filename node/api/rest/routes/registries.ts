@@ -1,0 +1,85 @@
+/**
+ * Routes for image registry credentials. Changing credentials needs the `operate` scope, because all of the tenant's
+ * deployments use them.
+ */
+import type { FastifyContextConfig, FastifyRequest } from 'fastify';
+import type { Static } from 'typebox';
+import { canonicalRegistry } from '../../../../protocols/schema/oci-image.ts';
+import type { LoginKey } from '../../../../protocols/schema/registry-login.ts';
+import { unwrap } from '../../../calls/http/errors.ts';
+import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { masterErrors } from '../schemas/fields.ts';
+import { LoginAnswer, LoginBody, LoginList, presentLogin, RegistryParams } from '../schemas/registries.ts';
+import type { App, RouteContext } from './context.ts';
+
+const tags = ['registries'];
+
+const keyOf = (request: FastifyRequest): LoginKey => ({
+  tenant: tenantAccessOf(request).own,
+  registry: canonicalRegistry((request.params as Static<typeof RegistryParams>).registry),
+});
+
+export function registryRoutes(app: App, { backend }: RouteContext): void {
+  const config = {
+    scope: 'operate',
+    isTenantScoped: true,
+    subject: (request: FastifyRequest) => `${keyOf(request).registry} of tenant ${keyOf(request).tenant}`,
+  } as const satisfies FastifyContextConfig;
+
+  app.route({
+    method: 'GET',
+    url: '/registries',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'listRegistryLogins',
+      tags,
+      summary: 'List the image registries with stored credentials',
+      response: { 200: LoginList, ...masterErrors() },
+    },
+    handler: async (request) => {
+      const reach = tenantAccessOf(request);
+      return {
+        registries: backend
+          .registryLogins()
+          .filter((login) => sees(reach, login))
+          .map(presentLogin),
+      };
+    },
+  });
+
+  app.route({
+    method: 'PUT',
+    url: '/registries/:registry',
+    config,
+    schema: {
+      operationId: 'putRegistryLogin',
+      tags,
+      summary: 'Store credentials for an image registry',
+      description:
+        "They are sealed like secrets, and used for the tenant's deploys and pulls from that registry.",
+      params: RegistryParams,
+      body: LoginBody,
+      response: { 200: LoginAnswer, ...masterErrors(404, 409) },
+    },
+    handler: async (request) =>
+      presentLogin(
+        unwrap(await backend.changeLogins((service) => service.put(keyOf(request), request.body))),
+      ),
+  });
+
+  app.route({
+    method: 'DELETE',
+    url: '/registries/:registry',
+    config,
+    schema: {
+      operationId: 'deleteRegistryLogin',
+      tags,
+      summary: 'Delete the credentials for an image registry',
+      description: 'Nodes keep starting the images that they have.',
+      params: RegistryParams,
+      response: { 200: LoginAnswer, ...masterErrors(404) },
+    },
+    handler: async (request) =>
+      presentLogin(unwrap(await backend.changeLogins((service) => service.delete(keyOf(request))))),
+  });
+}

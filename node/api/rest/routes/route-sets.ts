@@ -1,0 +1,99 @@
+/**
+ * Routes that manage HTTP route sets. Changing a route set needs the `submit` scope, like deploying a function with a
+ * URL.
+ */
+import type { RouteSet } from '../../../../protocols/schema/route-set.ts';
+import { providerWarnings } from '../../../calls/entries/authorizers/provider-warnings.ts';
+import { unwrap } from '../../../calls/http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { unknownName } from '../../../master/names.ts';
+import { masterErrors } from '../schemas/fields.ts';
+import {
+  presentRouteSet,
+  RouteSetAnswer,
+  RouteSetBody,
+  RouteSetList,
+  RouteSetParams,
+  toRouteSet,
+} from '../schemas/route-sets.ts';
+import type { App, RouteContext } from './context.ts';
+
+const tags = ['routes'];
+
+export function routeSetRoutes(app: App, { backend, functionUrlOf, signingKeys }: RouteContext): void {
+  const present = (set: RouteSet) => presentRouteSet(set, functionUrlOf(set));
+
+  app.route({
+    method: 'GET',
+    url: '/routes',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'listRouteSets',
+      tags,
+      summary: 'List HTTP route sets',
+      response: { 200: RouteSetList, ...masterErrors() },
+    },
+    handler: async (request) => {
+      const reach = tenantAccessOf(request);
+      const visible = backend.routeSets().filter((set) => sees(reach, set));
+      return { route_sets: visible.map(present) };
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/routes/:name',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'getRouteSet',
+      tags,
+      summary: 'Show an HTTP route set',
+      params: RouteSetParams,
+      response: { 200: RouteSetAnswer, ...masterErrors(404) },
+    },
+    handler: async (request) => {
+      const name = qualify(request, request.params.name);
+      return present(backend.routeSet(name) ?? unwrap(unknownName('route set', name)));
+    },
+  });
+
+  app.route({
+    method: 'PUT',
+    url: '/routes/:name',
+    config: { scope: 'submit' },
+    schema: {
+      operationId: 'putRouteSet',
+      tags,
+      summary: 'Create or replace an HTTP route set',
+      description:
+        'The name is the first part of its host name. Every function must exist and have a handler.',
+      params: RouteSetParams,
+      body: RouteSetBody,
+      response: { 200: RouteSetAnswer, ...masterErrors(404, 409) },
+    },
+    handler: async (request) => {
+      const wanted = toRouteSet(qualify(request, request.params.name), request.body);
+      const set = unwrap(await backend.changeRoutes((service) => service.put(wanted)));
+      const warnings = await providerWarnings(set.authorizers, signingKeys);
+      return { ...present(set), ...(warnings.length > 0 && { warnings }) };
+    },
+  });
+
+  app.route({
+    method: 'DELETE',
+    url: '/routes/:name',
+    config: { scope: 'submit' },
+    schema: {
+      operationId: 'deleteRouteSet',
+      tags,
+      summary: 'Delete an HTTP route set',
+      description: 'Its functions remain.',
+      params: RouteSetParams,
+      response: { 200: RouteSetAnswer, ...masterErrors(404) },
+    },
+    handler: async (request) => {
+      const name = qualify(request, request.params.name);
+      return present(unwrap(await backend.changeRoutes((service) => service.delete(name))));
+    },
+  });
+}

@@ -1,0 +1,155 @@
+/** Runs: list, show, output, cancel. */
+
+import { pipeline } from 'node:stream';
+import type { FastifyRequest } from 'fastify';
+import type { Run } from '../../../../protocols/schema/run.ts';
+import { ApiError, failureToError, unwrap } from '../../../calls/http/errors.ts';
+import { qualify, sees, type TenantAccess, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { expiredRun } from '../../../cluster/store/history/lookup.ts';
+import type { RestBackend } from '../backend.ts';
+import { HEARTBEAT_MS } from '../event-streams.ts';
+import { frameOutput } from '../output-framer.ts';
+import { FRAMES_TYPE } from '../output-frames.ts';
+import { masterErrors, RawBody } from '../schemas/fields.ts';
+import { readPage } from '../schemas/pages.ts';
+import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
+import { OutputQuery, presentRuns, RunList, RunParams, RunQuery } from '../schemas/runs.ts';
+import { limitWait } from '../wait-limit.ts';
+import { type App, clientSignal, type RouteContext, waitsWith } from './context.ts';
+
+const MIN_HEARTBEAT_MS = 250;
+
+const unknownRun = (id: string) => new ApiError('NOT_FOUND', `there is no run "${id}"; GET /runs lists them`);
+
+/**
+ * Returns the error for a run that was not found. Only a caller who could have seen the run is told that it has
+ * expired.
+ */
+export function missingRun(backend: RestBackend, reach: TenantAccess, id: string): ApiError {
+  const tenant = backend.expiredIn(id);
+  return tenant !== null && sees(reach, { tenant }) ? failureToError(expiredRun(id)) : unknownRun(id);
+}
+
+export async function visibleRun(backend: RestBackend, request: FastifyRequest, id: string): Promise<Run> {
+  const run = await backend.knownRun(id);
+  if (run === null || !sees(tenantAccessOf(request), run.spec))
+    throw missingRun(backend, tenantAccessOf(request), id);
+  return run;
+}
+
+export function runRoutes(app: App, { backend, clock }: RouteContext): void {
+  app.route({
+    method: 'GET',
+    url: '/runs',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'listRuns',
+      tags: ['runs'],
+      summary: 'List runs',
+      querystring: RunQuery,
+      response: { 200: RunList, ...masterErrors() },
+    },
+    handler: async (request) => {
+      const { state = null, task_id: taskId = null, function_name: name, search, ...page } = request.query;
+      const { within } = tenantAccessOf(request);
+      return presentRuns(
+        await backend.runs({
+          state,
+          taskId,
+          within,
+          ...(name && { function: qualify(request, name) }),
+          ...(search && { search }),
+          ...readPage(page),
+        }),
+      );
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/runs/:run_id',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'getRun',
+      tags: ['runs'],
+      summary: 'Show a run',
+      params: RunParams,
+      response: { 200: RunDetail, ...masterErrors(404) },
+    },
+    handler: async (request) => {
+      const { params } = request;
+      const view = await backend.runView(params.run_id);
+      if (view === null || !sees(tenantAccessOf(request), view.run.spec))
+        throw missingRun(backend, tenantAccessOf(request), params.run_id);
+      return presentRunDetail(view);
+    },
+  });
+
+  app.route({
+    method: 'DELETE',
+    url: '/runs/:run_id',
+    config: { scope: 'submit' },
+    schema: {
+      operationId: 'cancelRun',
+      tags: ['runs'],
+      summary: 'Cancel a run',
+      description: 'A queued run is removed from the queue. A running one is killed.',
+      params: RunParams,
+      response: { 200: RunDetail, ...masterErrors(404, 409) },
+    },
+    handler: async (request) => {
+      const { params } = request;
+      await visibleRun(backend, request, params.run_id);
+      const run = unwrap(await backend.cancelRun(params.run_id));
+      return presentRunDetail((await backend.runView(params.run_id)) ?? { run, stdout: null, stderr: null });
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/runs/:run_id/output',
+    config: { scope: 'read', waitsFor: waitsWith('follow', 'followed output') },
+    schema: {
+      operationId: 'getRunOutput',
+      tags: ['runs'],
+      summary: 'Get the output of a run',
+      description:
+        "Returns one stream's output so far. With follow=true, streams it until the run finishes. The header Fsched-Truncated marks the output of a finished run that exceeded the limit. With `Accept: application/x-ndjson` the response is JSON lines of type `data`, `heartbeat` and `end`, which a proxy does not time out.",
+      params: RunParams,
+      querystring: OutputQuery,
+      response: {
+        200: RawBody('application/octet-stream', 'The bytes as the program wrote them.', 'sorted\n'),
+        ...masterErrors(404),
+      },
+    },
+    handler: async (request, reply) => {
+      const { params, query } = request;
+      await visibleRun(backend, request, params.run_id);
+      const { stream = 'stdout' } = query;
+      // A HEAD request has no body, so it must not wait for the run to finish.
+      const follow = query.follow === true && request.method !== 'HEAD';
+      const isFramed = request.headers.accept?.includes(FRAMES_TYPE) === true;
+      const isTruncated = async (): Promise<boolean> =>
+        (await backend.knownRun(params.run_id))?.result?.[stream].truncated === true;
+      const flag = (await isTruncated()) && { 'fsched-truncated': 'true' };
+      const content = unwrap(
+        await backend.output(params.run_id, stream, { follow, signal: clientSignal(reply) }),
+      );
+      // Bypass Fastify, because the headers must be sent even if the program has written nothing yet.
+      reply.hijack();
+      reply.raw.writeHead(200, {
+        'content-type': isFramed ? FRAMES_TYPE : 'application/octet-stream',
+        'x-accel-buffering': 'no',
+        ...flag,
+        'x-content-type-options': 'nosniff',
+      });
+      reply.raw.flushHeaders();
+      const heartbeatMs = Math.max(MIN_HEARTBEAT_MS, limitWait(request, 3 * HEARTBEAT_MS, clock) / 3);
+      pipeline(
+        isFramed ? frameOutput(content, { heartbeatMs, isTruncated, clock }) : content,
+        reply.raw,
+        () => {},
+      );
+    },
+  });
+}

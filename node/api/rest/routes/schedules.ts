@@ -1,0 +1,121 @@
+/** Routes for cron schedules. */
+import type { FastifyRequest } from 'fastify';
+import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import type { ScheduleView } from '../../../master/triggers/schedule-service.ts';
+import { masterErrors } from '../schemas/fields.ts';
+import {
+  PauseBody,
+  presentSchedule,
+  ScheduleAnswer,
+  ScheduleBody,
+  ScheduleList,
+  ScheduleParams,
+  toScheduleRequest,
+} from '../schemas/schedules.ts';
+import type { App, RouteContext } from './context.ts';
+
+const tags = ['schedules'];
+
+/** Rejects parameters that cannot be serialized again, because responses include them with the schedule. */
+function checkShowable(parameters: unknown): void {
+  try {
+    JSON.stringify(parameters);
+  } catch {
+    throw new ApiError('BAD_REQUEST', '"parameters" is nested too deeply');
+  }
+}
+
+export function scheduleRoutes(app: App, { backend }: RouteContext): void {
+  /** The schedules that the caller may see. */
+  const seenBy = (request: FastifyRequest): readonly ScheduleView[] => {
+    const reach = tenantAccessOf(request);
+    return backend.schedules().filter(({ schedule }) => sees(reach, schedule));
+  };
+
+  app.route({
+    method: 'GET',
+    url: '/schedules',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'listSchedules',
+      tags,
+      summary: 'List the schedules',
+      response: { 200: ScheduleList, ...masterErrors() },
+    },
+    handler: async (request) => ({ schedules: seenBy(request).map(presentSchedule) }),
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/schedules/:name',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'getSchedule',
+      tags,
+      summary: 'Show a schedule',
+      params: ScheduleParams,
+      response: { 200: ScheduleAnswer, ...masterErrors(404) },
+    },
+    handler: async (request) =>
+      presentSchedule(unwrap(backend.scheduleNamed(qualify(request, request.params.name)))),
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/schedules',
+    config: { scope: 'submit', repeatable: true },
+    schema: {
+      operationId: 'createSchedule',
+      tags,
+      summary: 'Create a cron schedule',
+      description:
+        'Each occurrence submits one run. Repeating the request returns the existing schedule. To change a schedule, delete it first.',
+      body: ScheduleBody,
+      response: { 201: ScheduleAnswer, ...masterErrors(404, 409, 422) },
+    },
+    handler: async (request, reply) => {
+      const { body, bodyText, principal } = request;
+      checkShowable(body.parameters);
+      const wanted = toScheduleRequest(body, bodyText ?? '', tenantAccessOf(request).own);
+      const made = await backend.createSchedule(wanted, principal?.who ?? 'nobody');
+      return reply.code(201).send(presentSchedule(unwrap(made)));
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/schedules/:name/pause',
+    config: { scope: 'submit', repeatable: true },
+    schema: {
+      operationId: 'pauseSchedule',
+      tags,
+      summary: 'Pause or resume a schedule',
+      params: ScheduleParams,
+      body: PauseBody,
+      response: { 200: ScheduleAnswer, ...masterErrors(404) },
+    },
+    handler: async (request) => {
+      const name = qualify(request, request.params.name);
+      return presentSchedule(unwrap(await backend.pauseSchedule(name, request.body.paused)));
+    },
+  });
+
+  app.route({
+    method: 'DELETE',
+    url: '/schedules/:name',
+    config: { scope: 'submit' },
+    schema: {
+      operationId: 'deleteSchedule',
+      tags,
+      summary: 'Delete a schedule',
+      description: 'Runs that the schedule already created are not affected.',
+      params: ScheduleParams,
+      response: { 200: ScheduleAnswer, ...masterErrors(404) },
+    },
+    handler: async (request) => {
+      const name = qualify(request, request.params.name);
+      return presentSchedule(unwrap(await backend.deleteSchedule(name)));
+    },
+  });
+}

@@ -1,0 +1,156 @@
+/** Routes that every node serves locally: health, metrics, the OpenAPI document and an index. */
+import Type from 'typebox';
+import { VERSION } from '../../../base/lib/version.ts';
+import { needsToken } from '../../../calls/http/auth.ts';
+import { ApiError, noMaster } from '../../../calls/http/errors.ts';
+import { localErrors, RawBody } from '../schemas/fields.ts';
+import {
+  Caller,
+  HealthAnswer,
+  Index,
+  ProbeAnswer,
+  presentBriefly,
+  presentCaller,
+  presentHealth,
+} from '../schemas/service.ts';
+import type { App, RouteContext } from './context.ts';
+
+const links = {
+  dashboard: '/ui',
+  openapi: '/openapi.json',
+  health: '/healthz',
+  metrics: '/metrics',
+  cluster: '/cluster',
+  workers: '/cluster/workers',
+  tasks: '/tasks',
+  runs: '/runs',
+  events: '/events',
+  model: '/predictor/model',
+};
+
+export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteContext): void {
+  const config = { local: true, scope: 'read' } as const;
+  const forProbes = { local: true, scope: 'probe' } as const;
+  const forAnyone = { local: true, scope: 'anyone' } as const;
+
+  app.route({
+    method: 'GET',
+    url: '/',
+    config,
+    schema: {
+      operationId: 'getIndex',
+      tags: ['node'],
+      summary: 'List the main endpoints',
+      response: { 200: Index, ...localErrors() },
+    },
+    handler: async () => ({ name: 'fsched', version: VERSION, links }),
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/healthz',
+    config: forAnyone,
+    schema: {
+      operationId: 'getHealth',
+      tags: ['node'],
+      summary: "Get this node's health",
+      description:
+        'Always returns 200 while the node is up, with or without a master. Unauthenticated callers receive only `status`.',
+      response: { 200: HealthAnswer, ...localErrors() },
+    },
+    handler: async ({ principal }) => {
+      const health = backend.localHealth();
+      if (principal === null) return presentBriefly(health);
+      // A node's warnings can concern any tenant.
+      return presentHealth(principal.tenant === null ? health : { ...health, troubles: [] });
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/livez',
+    config: forProbes,
+    schema: {
+      operationId: 'getLiveness',
+      tags: ['node'],
+      summary: 'Liveness probe',
+      description:
+        'Succeeds whenever the node responds, whatever its health. Use it to decide when to restart the node.',
+      response: { 200: ProbeAnswer, ...localErrors() },
+    },
+    handler: async () => ({ status: 'ok' }) as const,
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/readyz',
+    config: forProbes,
+    schema: {
+      operationId: 'getReadiness',
+      tags: ['node'],
+      summary: 'Readiness probe',
+      description:
+        'Succeeds if the node is serving, knows a master, and is neither drained nor stopping. During an election the request waits briefly for the new master.',
+      response: { 200: ProbeAnswer, ...localErrors(503) },
+    },
+    handler: async (_request, reply) => {
+      const { leaving } = backend.localHealth();
+      if (leaving !== null) throw new ApiError('UNAVAILABLE', leaving);
+      const authority = await nextMaster.known(reply);
+      if (authority.kind === 'none') throw noMaster(authority.reason, authority.retryAfterSeconds);
+      return { status: 'ok' } as const;
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/whoami',
+    config,
+    schema: {
+      operationId: 'getCaller',
+      tags: ['access'],
+      summary: "Get the caller's identity and permissions",
+      response: { 200: Caller, ...localErrors() },
+    },
+    handler: async ({ principal }) => {
+      if (principal === null) throw needsToken();
+      return presentCaller(principal);
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/metrics',
+    config,
+    schema: {
+      operationId: 'getMetrics',
+      tags: ['node'],
+      summary: "Get this node's Prometheus metrics",
+      response: {
+        200: RawBody('text/plain', 'Prometheus text format.', 'fsched_is_master 1\n'),
+        ...localErrors(),
+      },
+    },
+    handler: async ({ principal }, reply) =>
+      reply.type(metrics.contentType).send(await metrics.scrape(principal?.tenant === null)),
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/openapi.json',
+    config: forAnyone,
+    schema: {
+      operationId: 'getOpenApi',
+      tags: ['node'],
+      summary: 'Get this OpenAPI document',
+      response: {
+        200: Type.Object(
+          { openapi: Type.String() },
+          { description: 'OpenAPI 3.1.', examples: [{ openapi: '3.1.0' }] },
+        ),
+        ...localErrors(),
+      },
+    },
+    handler: async (_request, reply) => reply.send(app.swagger() as { openapi: string }),
+  });
+}

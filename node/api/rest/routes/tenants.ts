@@ -1,0 +1,85 @@
+/** Routes for tenants, their limits and their usage. */
+import type { Static } from 'typebox';
+import type { TenantLimits } from '../../../../protocols/schema/tenant.ts';
+import { unwrap } from '../../../calls/http/errors.ts';
+import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { MessageBody, masterErrors } from '../schemas/fields.ts';
+import { presentTenant, TenantAnswer, TenantBody, TenantList, TenantParams } from '../schemas/tenants.ts';
+import type { App, RouteContext } from './context.ts';
+
+const tags = ['tenants'];
+const subject = ({ params }: { readonly params: unknown }): string =>
+  (params as Static<typeof TenantParams>).name;
+
+const toLimits = (limits: Static<typeof TenantBody>['limits']): TenantLimits => ({
+  runs: limits?.runs ?? null,
+  ways: limits?.ways ?? null,
+  waySecondsPerDay: limits?.way_seconds_per_day ?? null,
+  queued: limits?.queued ?? null,
+  storedBytes: limits?.stored_bytes ?? null,
+});
+
+export function tenantRoutes(app: App, { backend }: RouteContext): void {
+  app.route({
+    method: 'GET',
+    url: '/tenants',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'listTenants',
+      tags,
+      summary: 'List tenants with their quotas and usage',
+      response: { 200: TenantList, ...masterErrors() },
+    },
+    handler: async (request) => {
+      const reach = tenantAccessOf(request);
+      const seen = backend.tenants().filter(({ tenant }) => sees(reach, { tenant: tenant.name }));
+      return { tenants: seen.map(presentTenant) };
+    },
+  });
+
+  app.route({
+    method: 'PUT',
+    url: '/tenants/:name',
+    config: { scope: 'admin', subject },
+    schema: {
+      operationId: 'putTenant',
+      tags,
+      summary: 'Create a tenant or replace its settings',
+      params: TenantParams,
+      body: TenantBody,
+      response: { 200: TenantAnswer, ...masterErrors(404, 409) },
+    },
+    handler: async ({ params, body }) => {
+      const { weight = 1, limits, retention } = body;
+      return presentTenant(
+        unwrap(
+          await backend.putTenant(params.name, {
+            weight,
+            limits: toLimits(limits),
+            ...(retention && { retention }),
+          }),
+        ),
+      );
+    },
+  });
+
+  app.route({
+    method: 'DELETE',
+    url: '/tenants/:name',
+    config: { scope: 'admin', subject },
+    schema: {
+      operationId: 'deleteTenant',
+      tags,
+      summary: 'Delete an empty tenant',
+      params: TenantParams,
+      response: {
+        200: MessageBody('The tenant was deleted.', 'tenant acme deleted'),
+        ...masterErrors(404, 409),
+      },
+    },
+    handler: async ({ params }) => {
+      unwrap(await backend.deleteTenant(params.name));
+      return { message: `tenant ${params.name} deleted` };
+    },
+  });
+}

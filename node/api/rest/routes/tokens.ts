@@ -1,0 +1,144 @@
+/** Routes for API tokens, join tokens and the audit trail. */
+import type { Static } from 'typebox';
+import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import type { TokenRequest } from '../../../master/requests.ts';
+import { masterErrors } from '../schemas/fields.ts';
+import {
+  AuditQuery,
+  AuditTrail,
+  DEFAULT_TTL,
+  MadeAnswer,
+  presentAudit,
+  presentMade,
+  presentToken,
+  TokenAnswer,
+  TokenBody,
+  TokenList,
+  TokenParams,
+} from '../schemas/tokens.ts';
+import type { App, RouteContext } from './context.ts';
+
+const tags = ['access'];
+const scope = 'admin';
+/** Responses that contain a secret must not be cached. */
+const NO_STORE = { 'cache-control': 'no-store' };
+
+export function tokenRoutes(app: App, { backend }: RouteContext): void {
+  app.route({
+    method: 'GET',
+    url: '/tokens',
+    config: { scope },
+    schema: {
+      operationId: 'listTokens',
+      tags,
+      summary: 'List the tokens',
+      response: { 200: TokenList, ...masterErrors() },
+    },
+    handler: async () => ({ tokens: backend.tokens().map(presentToken) }),
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/tokens',
+    config: {
+      scope,
+      subject: ({ body }) => {
+        const { kind, name, scope: of, role, tenant } = body as Static<typeof TokenBody>;
+        return [kind, of ?? role, tenant && `of ${tenant}`, name && JSON.stringify(name)]
+          .filter(Boolean)
+          .join(' ');
+      },
+    },
+    schema: {
+      operationId: 'createToken',
+      tags,
+      summary: 'Create a token',
+      description: 'Not idempotent. If the response is lost, revoke the token and create another.',
+      body: TokenBody,
+      response: { 201: MadeAnswer, ...masterErrors(404, 409) },
+    },
+    handler: async ({ body, principal }, reply) => {
+      const made = unwrap(await backend.createToken(toRequest(body), principal?.who ?? 'nobody'));
+      return reply.code(201).headers(NO_STORE).send(presentMade(made));
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/tokens/:id/rotate',
+    config: { scope, subject: ({ params }) => (params as Static<typeof TokenParams>).id },
+    schema: {
+      operationId: 'rotateToken',
+      tags,
+      summary: 'Rotate a token',
+      description:
+        'Creates a token with the same properties and lifetime, counted from now, and revokes the old one immediately.',
+      params: TokenParams,
+      response: { 201: MadeAnswer, ...masterErrors(404, 409) },
+    },
+    handler: async ({ params, principal }, reply) => {
+      const made = unwrap(await backend.rotateToken(params.id, principal?.who ?? 'nobody'));
+      return reply.code(201).headers(NO_STORE).send(presentMade(made));
+    },
+  });
+
+  app.route({
+    method: 'DELETE',
+    url: '/tokens/:id',
+    config: { scope, subject: ({ params }) => (params as Static<typeof TokenParams>).id },
+    schema: {
+      operationId: 'revokeToken',
+      tags,
+      summary: 'Revoke a token',
+      description: 'Nodes reject the token once this request returns.',
+      params: TokenParams,
+      response: { 200: TokenAnswer, ...masterErrors(404) },
+    },
+    handler: async ({ params }) => presentToken(unwrap(await backend.revokeToken(params.id))),
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/audit',
+    config: { scope },
+    schema: {
+      operationId: 'getAuditTrail',
+      tags,
+      summary: 'Get the audit log',
+      description:
+        'Actions that need the operate or admin scope, each recorded before it executes. The latest 10000 are retained.',
+      querystring: AuditQuery,
+      response: { 200: AuditTrail, ...masterErrors() },
+    },
+    handler: async ({ query }) => {
+      const sinceMs = query.since === undefined ? null : Date.parse(query.since);
+      if (Number.isNaN(sinceMs))
+        throw new ApiError(
+          'BAD_REQUEST',
+          '"since" is not a valid time: use a time such as 2025-01-31T12:00:00Z',
+        );
+      return presentAudit(backend.auditTrail(sinceMs), query);
+    },
+  });
+}
+
+function toRequest({ kind, ttl_seconds: ttl, ...body }: Static<typeof TokenBody>): TokenRequest {
+  const foreign = (kind === 'api' ? (['role', 'uses'] as const) : (['scope', 'tenant', 'aws'] as const)).find(
+    (key) => body[key] !== undefined,
+  );
+  if (foreign !== undefined)
+    throw new ApiError('BAD_REQUEST', `"${foreign}" does not apply to ${kind} tokens: omit it`);
+  const seconds = ttl === undefined ? DEFAULT_TTL[kind] : ttl;
+  const common = { name: body.name ?? 'unnamed', ttlMs: seconds === null ? null : seconds * 1000 };
+  if (kind === 'api') {
+    const { scope: may = 'submit', tenant } = body;
+    return {
+      ...common,
+      kind,
+      scope: may,
+      ...(tenant !== undefined && { tenant }),
+      ...(body.aws && { aws: true }),
+    };
+  }
+  return { ...common, kind, role: body.role ?? 'voter', uses: body.uses === undefined ? 1 : body.uses };
+}

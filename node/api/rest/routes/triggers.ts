@@ -1,0 +1,105 @@
+/**
+ * Routes for queue triggers. Changing a trigger needs the `operate` scope, because a trigger makes the master connect
+ * to another host.
+ */
+import type { Static } from 'typebox';
+import { unwrap } from '../../../calls/http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { unknownName } from '../../../master/names.ts';
+import { masterErrors } from '../schemas/fields.ts';
+import {
+  presentTrigger,
+  TriggerAnswer,
+  TriggerBody,
+  TriggerList,
+  TriggerParams,
+  toTriggerRequest,
+} from '../schemas/triggers.ts';
+import type { App, RouteContext } from './context.ts';
+import { auditSubject } from './webhooks.ts';
+
+const tags = ['triggers'];
+
+export function triggerRoutes(app: App, { backend }: RouteContext): void {
+  app.route({
+    method: 'GET',
+    url: '/triggers',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'listTriggers',
+      tags,
+      summary: 'List queue triggers',
+      response: { 200: TriggerList, ...masterErrors() },
+    },
+    handler: async (request) => {
+      const reach = tenantAccessOf(request);
+      const visible = backend.triggers().filter(({ trigger }) => sees(reach, trigger.settings));
+      return { triggers: visible.map(presentTrigger) };
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/triggers/:name',
+    config: { scope: 'read' },
+    schema: {
+      operationId: 'getTrigger',
+      tags,
+      summary: 'Show a queue trigger and its status',
+      params: TriggerParams,
+      response: { 200: TriggerAnswer, ...masterErrors(404) },
+    },
+    handler: async (request) => {
+      const { tenant, name } = qualify(request, request.params.name);
+      const view = backend
+        .triggers()
+        .find(({ trigger: { settings } }) => settings.tenant === tenant && settings.name === name);
+      return presentTrigger(view ?? unwrap(unknownName('trigger', { tenant, name })));
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/triggers',
+    config: {
+      scope: 'operate',
+      subject: (request) => auditSubject(request, request.body as Static<typeof TriggerBody>),
+    },
+    schema: {
+      operationId: 'createTrigger',
+      tags,
+      summary: 'Run a function for each message in a RabbitMQ queue',
+      description:
+        'The master first connects to the broker, and responds with 422 if the login fails or the queue does not exist. Repeating the request with other credentials replaces them.',
+      body: TriggerBody,
+      response: { 201: TriggerAnswer, ...masterErrors(404, 409, 422) },
+    },
+    handler: async (request, reply) => {
+      const wanted = toTriggerRequest(
+        request.body,
+        tenantAccessOf(request).own,
+        request.principal?.who ?? 'nobody',
+      );
+      return reply.code(201).send(presentTrigger(unwrap(await backend.createTrigger(wanted))));
+    },
+  });
+
+  app.route({
+    method: 'DELETE',
+    url: '/triggers/:name',
+    config: {
+      scope: 'operate',
+      subject: (request) => auditSubject(request, request.params as Static<typeof TriggerParams>),
+    },
+    schema: {
+      operationId: 'deleteTrigger',
+      tags,
+      summary: 'Remove a queue trigger',
+      description: 'Messages in progress return to the queue. Their runs continue, but send no reply.',
+      params: TriggerParams,
+      response: { 200: TriggerAnswer, ...masterErrors(404) },
+    },
+    handler: async (request) =>
+      presentTrigger(unwrap(await backend.deleteTrigger(qualify(request, request.params.name)))),
+  });
+}

@@ -1,0 +1,103 @@
+/** Routes for webhooks, which are notified of finished runs. */
+import type { FastifyRequest } from 'fastify';
+import type { Static } from 'typebox';
+import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
+import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { masterErrors } from '../schemas/fields.ts';
+import {
+  presentWebhook,
+  toWebhookRequest,
+  WebhookAnswer,
+  WebhookBody,
+  WebhookList,
+  WebhookParams,
+} from '../schemas/webhooks.ts';
+import type { App, RouteContext } from './context.ts';
+
+const tags = ['webhooks'];
+/**
+ * These routes need the `operate` scope, because webhooks send run data out of the cluster and their URLs may be
+ * secret.
+ */
+const scope = 'operate';
+
+export function auditSubject(request: FastifyRequest, { name }: { readonly name: string }): string {
+  const { own } = tenantAccessOf(request);
+  return own === DEFAULT_TENANT ? name : `${own}/${name}`;
+}
+
+export function webhookRoutes(app: App, { backend }: RouteContext): void {
+  app.route({
+    method: 'GET',
+    url: '/webhooks',
+    config: { scope },
+    schema: {
+      operationId: 'listWebhooks',
+      tags,
+      summary: 'List the webhooks',
+      response: { 200: WebhookList, ...masterErrors() },
+    },
+    handler: async (request) => {
+      const reach = tenantAccessOf(request);
+      const visible = backend.webhooks().filter(({ webhook }) => sees(reach, webhook));
+      return { webhooks: visible.map(presentWebhook) };
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/webhooks',
+    config: {
+      scope,
+      subject: (request) => auditSubject(request, request.body as Static<typeof WebhookBody>),
+    },
+    schema: {
+      operationId: 'createWebhook',
+      tags,
+      summary: 'Create a webhook',
+      description:
+        'Each finished run is posted as JSON at least once: {"type": "run.succeeded", "timestamp", "data"}, where data is the run as GET /runs lists it. Requests carry a Standard Webhooks signature, and are retried for 24 hours until the response is 2xx. With the Fsched-Tenant header the webhook receives the runs of that tenant and its sub-tenants; without it, those of all tenants. `function_name` selects one function of that tenant, or of `default` without the header.',
+      body: WebhookBody,
+      response: { 201: WebhookAnswer, ...masterErrors(404, 409) },
+    },
+    handler: async (request, reply) => {
+      const { body, principal } = request;
+      checkUrl(body.url);
+      const made = await backend.createWebhook(
+        toWebhookRequest(body, tenantAccessOf(request).within),
+        principal?.who ?? 'nobody',
+      );
+      return reply.code(201).send(presentWebhook(unwrap(made)));
+    },
+  });
+
+  app.route({
+    method: 'DELETE',
+    url: '/webhooks/:name',
+    config: {
+      scope,
+      subject: (request) => auditSubject(request, request.params as Static<typeof WebhookParams>),
+    },
+    schema: {
+      operationId: 'deleteWebhook',
+      tags,
+      summary: 'Delete a webhook',
+      description: 'Pending deliveries are discarded.',
+      params: WebhookParams,
+      response: { 200: WebhookAnswer, ...masterErrors(404) },
+    },
+    handler: async (request) =>
+      presentWebhook(unwrap(await backend.deleteWebhook(qualify(request, request.params.name)))),
+  });
+}
+
+/** Requires an HTTP(S) URL without credentials, which would be visible to anyone who can list webhooks. */
+function checkUrl(text: string): void {
+  const url = URL.canParse(text) ? new URL(text) : null;
+  if (url !== null && /^https?:$/.test(url.protocol) && url.username === '' && url.password === '') return;
+  throw new ApiError(
+    'BAD_REQUEST',
+    '"url" must be an HTTP or HTTPS URL without credentials, such as https://example.com/path',
+  );
+}

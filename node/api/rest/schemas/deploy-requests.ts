@@ -1,0 +1,158 @@
+/** Requests that deploy, update and roll back functions. */
+
+import Type, { type Static } from 'typebox';
+import { isValid } from '../../../../protocols/schema/check.ts';
+import { FileName, FunctionName, nullable, Sha256, whole } from '../../../../protocols/schema/fields.ts';
+import { FunctionConfig, SettingsPatch } from '../../../../protocols/schema/function-config.ts';
+import { type Secret, secretNameOf, secretVariable } from '../../../../protocols/schema/secret.ts';
+import { VARIABLE_RULE, Variable } from '../../../../protocols/schema/task.ts';
+import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
+import { ApiError } from '../../../calls/http/errors.ts';
+import type { DeployRequest, UpdateRequest } from '../../../master/functions/deploy-types.ts';
+import { SecretsField, toSecrets } from './secrets.ts';
+import { TaskAnswer } from './tasks.ts';
+
+type Changes = Readonly<Record<string, string | null>>;
+
+const [taskExample] = TaskAnswer.examples;
+
+const verify = Type.Optional(
+  Type.Boolean({ description: 'Load the handler before the version goes live. Default: true.' }),
+);
+
+const SkipRelease = Type.Optional(
+  Type.Boolean({
+    description: 'Let the version go live without running its release command. Default: false.',
+  }),
+);
+
+const SecretVariables = Type.Unsafe<Readonly<Record<string, string>>>({
+  type: 'object',
+  additionalProperties: { type: 'string' },
+  description:
+    'Environment variables whose values are stored encrypted and never returned. The values are plain text.',
+  'x-expected': 'an object whose values are strings',
+});
+
+const changesOf = (description: string) =>
+  Type.Optional(
+    Type.Unsafe<Changes>({
+      type: 'object',
+      additionalProperties: nullable(Type.String()),
+      description: `${description} to set, or with null to remove. The others stay.`,
+      'x-expected': 'an object whose values are strings or null',
+    }),
+  );
+
+export const DeployBody = Type.Object(
+  {
+    sha256: Type.Optional({
+      ...Sha256,
+      description:
+        'Hash of the code, as POST /files returned it. Required, except for an image in a registry.',
+    }),
+    file_name: Type.Optional({
+      ...FileName,
+      description: 'Name of the uploaded file. A .zip, .tar, .tar.gz or .tgz is unpacked.',
+    }),
+    ...FunctionConfig.properties,
+    secrets: Type.Optional(SecretsField),
+    secret_environment: Type.Optional(SecretVariables),
+    verify,
+    upgrade: Type.Optional(
+      Type.Boolean({
+        description: 'Resolve the dependencies again, even if their declaration is unchanged.',
+      }),
+    ),
+  },
+  {
+    title: 'DeployRequest',
+    examples: [{ sha256: taskExample?.sha256, file_name: 'thumbnail.zip', size_from: 'width' }],
+  },
+);
+
+export const PlainNameParams = Type.Object({
+  name: { ...FunctionName, description: 'Function name, without a version or alias.' },
+});
+
+export const UpdateBody = Type.Object(
+  {
+    ...SettingsPatch.properties,
+    secrets: changesOf('Base64 secret values'),
+    secret_environment: changesOf('Secret variables'),
+    verify,
+    skip_release: SkipRelease,
+  },
+  { title: 'FunctionUpdate', examples: [{ environment: { LEVEL: 'debug' }, url: null }] },
+);
+
+export const RollbackBody = Type.Object(
+  {
+    version: whole({ minimum: 1, maximum: 999_999_999, description: 'The version to copy.' }),
+    verify,
+    skip_release: SkipRelease,
+  },
+  { title: 'Rollback', examples: [{ version: 1 }] },
+);
+
+const toSet = (changes: Changes = {}): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(changes).flatMap(([name, value]) => (value === null ? [] : [[name, value]])),
+  );
+const toRemove = (changes: Changes = {}): string[] =>
+  Object.keys(changes).filter((name) => changes[name] === null);
+
+/** Returns the secrets sorted by name. Errors never include a value. */
+function allSecrets(files?: Changes, variables?: Changes, plain?: Changes | null): Secret[] {
+  const secret = Object.entries(toSet(variables)).map(([name, value]) => {
+    const shown = `the secret variable ${JSON.stringify(name.slice(0, 64))}`;
+    if (!isValid(Variable, { name, value }))
+      throw new ApiError(
+        'BAD_REQUEST',
+        `${shown} is invalid: a name has ${VARIABLE_RULE}, and a value has at most 8192 characters and no NUL`,
+      );
+    if (Object.hasOwn(toSet(plain ?? {}), name))
+      throw new ApiError('BAD_REQUEST', `${shown} is also given as a plain variable; remove one of them`);
+    return secretVariable(name, value);
+  });
+  return [...toSecrets(toSet(files)), ...secret].sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+export function toDeployRequest(tenant: string, body: Static<typeof DeployBody>): DeployRequest {
+  const {
+    sha256,
+    file_name: fileName,
+    secrets,
+    secret_environment: variables,
+    upgrade = false,
+    verify,
+    ...config
+  } = body;
+  return {
+    tenant,
+    sha256,
+    fileName,
+    config,
+    upgrade,
+    verify,
+    secrets: allSecrets(secrets, variables, config.environment),
+  };
+}
+
+export function toUpdateRequest(
+  { tenant, name }: QualifiedName,
+  {
+    secrets,
+    secret_environment: variables,
+    verify,
+    skip_release: skipsRelease,
+    ...changes
+  }: Static<typeof UpdateBody>,
+): Omit<UpdateRequest, 'mayKeepSecrets'> {
+  return {
+    ...{ tenant, name, changes, verify },
+    ...(skipsRelease && { skipsRelease }),
+    secrets: allSecrets(secrets, variables, changes.environment),
+    removedSecrets: [...toRemove(secrets), ...toRemove(variables).map(secretNameOf)],
+  };
+}

@@ -1,0 +1,155 @@
+/** The responses to deployments, and the requests and responses of invocations. */
+
+import Type, { type Static } from 'typebox';
+import { nullable } from '../../../../protocols/schema/fields.ts';
+import { HandlerException } from '../../../../protocols/schema/function.ts';
+import { CallFailure } from '../../../../protocols/schema/invocation.ts';
+import type { Task } from '../../../../protocols/schema/task.ts';
+import type { Deployed, DeployProgress as Progress } from '../../../master/functions/deploy-types.ts';
+import { PROGRAM_PARTS } from '../../../master/profiling/carry-over.ts';
+import { jsonOf } from '../json.ts';
+import { Refusal } from './fields.ts';
+import { presentTask, TaskAnswer } from './tasks.ts';
+
+const [taskExample] = TaskAnswer.examples;
+
+export const deploymentExample = {
+  ...taskExample,
+  ...{ created: true, build: 'none', verification: 'loaded', dropped: [], warnings: [] },
+};
+
+const Dropped = Type.Array(Type.String(), {
+  description:
+    'The settings of the replaced version that the new one lacks, such as `variable A` or `time-limit`.',
+});
+
+const CommandRuns = Type.Optional(
+  Type.Array(Type.Object({ stage: Type.Enum(['build', 'release']), run_id: Type.String() }), {
+    description: 'The runs of the build command and the release command. Absent if neither has run.',
+  }),
+);
+
+const presentCommandRuns = (runs: Deployed['commandRuns'] = []) =>
+  runs.length > 0 && { command_runs: runs.map(({ stage, runId }) => ({ stage, run_id: runId })) };
+
+export const presentProgress = ({ stage, runId, commandRuns }: Progress): Static<typeof DeployProgress> => ({
+  stage,
+  run_id: runId,
+  ...presentCommandRuns(commandRuns),
+});
+
+export const DeployAnswer = Type.Object(
+  {
+    ...TaskAnswer.properties,
+    created: Type.Boolean({
+      description: 'False if the newest version already had this code and these settings.',
+    }),
+    build: Type.Enum(['none', 'reused', 'installed'], { description: 'How the dependencies were obtained.' }),
+    command_runs: CommandRuns,
+    function_url: Type.Optional(
+      Type.String({ description: "The function's URL at the master, if that node serves function URLs." }),
+    ),
+    carried_profiles: Type.Optional(
+      Type.Object(
+        {
+          version: Type.Integer({ description: 'The earlier version that has profiles.' }),
+          count: Type.Integer({ description: 'How many of them were copied to this version.' }),
+          changed: Type.Array(Type.Enum(PROGRAM_PARTS), {
+            description: 'What differs from that version. Profiles carry over only if this is empty.',
+          }),
+        },
+        {
+          description: 'Absent if there were no profiles to carry over, or the version already had its own.',
+        },
+      ),
+    ),
+    verification: Type.Enum(['loaded', 'failed', 'skipped'], {
+      description:
+        'Whether the handler loaded. With `failed`, no working version was replaced, and `warnings` has the stack.',
+    }),
+    dropped: Dropped,
+    warnings: Type.Array(Type.String()),
+  },
+  {
+    title: 'Deployment',
+    description: 'The function version that is now live.',
+    examples: [deploymentExample],
+  },
+);
+
+export function presentDeployment(
+  { task, isNew, build, commandRuns, carryOver, verification, dropped, warnings }: Deployed,
+  functionUrlOf: (task: Task) => string | null | undefined,
+): Static<typeof DeployAnswer> {
+  const url = task.settings?.url && functionUrlOf(task);
+  return {
+    ...presentTask(task),
+    ...{ created: isNew, build, verification, dropped: [...dropped], warnings: [...warnings] },
+    ...presentCommandRuns(commandRuns),
+    ...(carryOver && { carried_profiles: { ...carryOver, changed: [...carryOver.changed] } }),
+    ...(url && { function_url: url }),
+  };
+}
+
+export const PlanAnswer = Type.Object(
+  {
+    name: Type.String({ description: 'Function name.' }),
+    replaces: nullable(Type.Integer({ description: 'The newest version. Null for a new function.' })),
+    dropped: Dropped,
+    warnings: Type.Array(Type.String()),
+  },
+  {
+    title: 'DeployPlan',
+    description: 'What the deployment would replace.',
+    examples: [{ name: 'thumbnail', replaces: 2, dropped: [], warnings: [] }],
+  },
+);
+
+export const DeployProgress = Type.Object(
+  {
+    stage: Type.Enum(['inspect', 'pull', 'resolve', 'install', 'build', 'release', 'verify']),
+    run_id: nullable(
+      Type.String({ description: 'The run of this stage. A build writes all its output to standard error.' }),
+    ),
+    command_runs: CommandRuns,
+  },
+  {
+    title: 'DeployProgress',
+    description: 'The deployment is in progress. Repeat the request with the same Idempotency-Key.',
+    examples: [{ stage: 'install', run_id: 'run123' }],
+  },
+);
+
+export const Event = Type.Unknown({
+  title: 'FunctionEvent',
+  description: 'The event: any JSON value.',
+  examples: [{ width: 200 }],
+});
+
+export const InvokeAnswer = Type.Unknown({
+  title: 'ReturnValue',
+  description: "The handler's return value.",
+  headers: {
+    'fsched-run-id': { type: 'string', description: 'Durable call: the run, for its logs and output files.' },
+    'fsched-request-id': { type: 'string', description: 'Direct call: its id in logs and traces.' },
+    'fsched-version': { type: 'string', description: 'Direct call: the function version that executed.' },
+    'fsched-log-tail': { type: 'string', description: 'Direct call: the last 4 KiB of its logs, in base64.' },
+    'server-timing': { type: 'string', description: 'Direct call: handler time and cold start time.' },
+  },
+  examples: [{ width: 200, height: 150 }],
+});
+
+export const InvokeFailure = Type.Object(
+  {
+    ...Refusal.properties,
+    run_id: Type.Optional(Type.String()),
+    request_id: Type.Optional(Type.String()),
+    failure: Type.Optional(CallFailure),
+    exception: Type.Optional(jsonOf(HandlerException)),
+  },
+  {
+    title: 'InvokeFailure',
+    description: 'The handler raised an exception, timed out or was cancelled.',
+    examples: [{ code: 'UNPROCESSABLE', message: "KeyError: 'width'", run_id: 'run123' }],
+  },
+);

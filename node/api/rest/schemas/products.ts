@@ -1,0 +1,48 @@
+/** The fields of a run's result that describe its return value, exception, output files and guessed input size. */
+
+import Type, { type Static } from 'typebox';
+import { nullable } from '../../../../protocols/schema/fields.ts';
+import { HandlerException } from '../../../../protocols/schema/function.ts';
+import { outputFiles } from '../../../../protocols/schema/run.ts';
+import { ApiError } from '../../../calls/http/errors.ts';
+import { rawJson } from '../../../calls/http/raw-json.ts';
+import { adviseSize } from '../../../master/functions/input-size.ts';
+import type { RunView } from '../backend.ts';
+import { jsonOf } from '../json.ts';
+import { OutputFile, presentOutputFile } from './files.ts';
+
+export const Products = Type.Object({
+  value: Type.Optional(Type.Unknown({ description: "The handler's return value. Absent if there is none." })),
+  exception: Type.Optional(jsonOf(HandlerException)),
+  files: Type.Optional(Type.Array(OutputFile, { description: 'Output files, if the run declared any.' })),
+  size_guess: Type.Optional(
+    Type.Object(
+      {
+        field: nullable(Type.String({ description: 'The probable source of the real size.' })),
+        message: Type.String(),
+      },
+      { description: 'Present if the input size was guessed. Such a run has no slowdown prediction.' },
+    ),
+  ),
+});
+
+export function presentProducts({ run, value, sizeFrom }: RunView): Static<typeof Products> {
+  const { id, outputs, sizeGuess } = run.spec;
+  if (value === null)
+    throw new ApiError(
+      'UNAVAILABLE',
+      `run ${id} succeeded, but no reachable node has its return value; try again later`,
+    );
+  const exception = run.result?.exception;
+  return {
+    ...(value !== undefined && { value: rawJson(value) }),
+    ...(exception !== undefined && { exception }),
+    ...(outputs !== undefined && { files: outputFiles(run).map((file) => presentOutputFile(id, file)) }),
+    ...(sizeGuess !== undefined && {
+      size_guess: {
+        field: sizeGuess.field,
+        message: `the input size was guessed, so no slowdown is predicted or guaranteed; ${adviseSize(sizeGuess.field, sizeFrom)}`,
+      },
+    }),
+  };
+}

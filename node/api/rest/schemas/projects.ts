@@ -1,0 +1,163 @@
+/** Projects as JSON. */
+
+import Type, { type Static } from 'typebox';
+import { AliasName } from '../../../../protocols/schema/alias.ts';
+import { MAX_EVENT_SOURCES } from '../../../../protocols/schema/event-source.ts';
+import { FunctionName, nullable } from '../../../../protocols/schema/fields.ts';
+import {
+  MAX_PROJECT_FUNCTIONS,
+  MAX_PROJECT_SCHEDULES,
+  Project,
+} from '../../../../protocols/schema/project.ts';
+import { Schedule } from '../../../../protocols/schema/schedule.ts';
+import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
+import { ApiError } from '../../../calls/http/errors.ts';
+import type { ProjectRequest, ProjectView } from '../../../master/projects/types.ts';
+import { timestamp } from '../json.ts';
+import { DeployBody, toDeployRequest } from './deploy-requests.ts';
+import { DeployAnswer, deploymentExample } from './deployments.ts';
+import { ProjectSourceBody, settingsOf } from './event-sources.ts';
+import { named, Timestamp } from './fields.ts';
+import { RouteSetBody, toRouteSet } from './route-sets.ts';
+
+const { name, tenant } = Project.properties;
+const { upgrade, verify, ...functionFields } = DeployBody.properties;
+const url = nullable(
+  Type.String({
+    description: 'Base URL of its routes. Null without routes, or if the node serves no function URLs.',
+  }),
+);
+
+const FunctionBody = Type.Object({
+  ...functionFields,
+  name: FunctionName,
+  alias: Type.Optional({
+    ...AliasName,
+    description: 'An alias to create, or to move to the deployed version.',
+  }),
+});
+const ScheduleBody = Type.Object({
+  name: Schedule.properties.name,
+  function_name: { ...FunctionName, description: 'A function of the project, as NAME or NAME@ALIAS.' },
+  cron: Schedule.properties.cron,
+  timezone: Type.Optional({ ...Schedule.properties.timezone, default: 'UTC' }),
+  event: Type.Optional(
+    Type.Unknown({ description: "The event of each run. Default: EventBridge's scheduled event." }),
+  ),
+  paused: Type.Optional(Type.Boolean()),
+});
+
+export const ProjectBody = Type.Object(
+  {
+    functions: Type.Array(FunctionBody, { minItems: 1, maxItems: MAX_PROJECT_FUNCTIONS }),
+    schedules: Type.Optional(Type.Array(ScheduleBody, { maxItems: MAX_PROJECT_SCHEDULES })),
+    event_sources: Type.Optional(Type.Array(ProjectSourceBody, { maxItems: MAX_EVENT_SOURCES })),
+    http: Type.Optional(Type.Object(RouteSetBody.properties)),
+    upgrade,
+    verify,
+  },
+  {
+    title: 'ProjectRequest',
+    examples: [
+      {
+        functions: [
+          { name: 'get-item', sha256: 'ab'.repeat(32), file_name: 'api.zip', handler: 'app.handler' },
+        ],
+        http: { routes: [{ method: 'GET', path: '/items/{id}', function_name: 'get-item' }] },
+      },
+    ],
+  },
+);
+
+export const ProjectParams = Type.Object({ name });
+
+const ProjectObject = named('Project', {
+  name,
+  tenant,
+  url,
+  functions: Type.Array(
+    Type.Object({
+      name: FunctionName,
+      version: nullable(
+        Type.Integer({ description: 'The version that the project deployed. Null if it was deleted.' }),
+      ),
+    }),
+  ),
+  schedules: Type.Array(Type.String({ description: 'Schedule name.' })),
+  deployed_at: Timestamp,
+});
+const example = {
+  name: 'shop',
+  tenant: 'default',
+  url: 'http://shop.localhost:8400',
+  functions: [{ name: 'get-item', version: 2 }],
+  schedules: [],
+  deployed_at: '2025-01-31T12:00:00.000Z',
+};
+
+export const ProjectAnswer = { ...ProjectObject, description: 'The project.', examples: [example] };
+export const ProjectList = Type.Object(
+  { projects: Type.Array(ProjectObject) },
+  { title: 'ProjectList', description: 'Projects, oldest first.', examples: [{ projects: [example] }] },
+);
+export const ProjectDeployment = Type.Object(
+  {
+    name,
+    url,
+    functions: Type.Array(Type.Object(DeployAnswer.properties)),
+    warnings: Type.Array(Type.String()),
+  },
+  {
+    title: 'ProjectDeployment',
+    description: 'The function versions that are now live, in the order of the request.',
+    examples: [{ name: example.name, url: example.url, functions: [deploymentExample], warnings: [] }],
+  },
+);
+
+export function toProjectRequest(
+  owner: QualifiedName,
+  body: Static<typeof ProjectBody>,
+  by: string,
+): ProjectRequest {
+  return {
+    ...owner,
+    by,
+    upgrade: body.upgrade ?? false,
+    verify: body.verify,
+    functions: body.functions.map(({ alias = null, ...fields }) => {
+      const { sha256, fileName, config, secrets } = toDeployRequest(owner.tenant, fields);
+      return { name: fields.name, alias, sha256, fileName, config, secrets };
+    }),
+    schedules: (body.schedules ?? []).map(
+      ({ name, function_name, cron, timezone = 'UTC', event, paused = false }) => ({
+        ...{ name, functionName: function_name, cron, timezone, paused },
+        ...(event === undefined ? { parameters: null, eventBridge: true } : { parameters: eventText(event) }),
+      }),
+    ),
+    eventSources: (body.event_sources ?? []).map(({ name, function_name: functionName, ...fields }) => ({
+      settings: settingsOf({ tenant: owner.tenant, name, functionName }, fields),
+      paused: fields.paused ?? false,
+    })),
+    http: body.http === undefined ? null : toRouteSet(owner, body.http),
+  };
+}
+
+function eventText(event: unknown): string {
+  try {
+    return JSON.stringify(event);
+  } catch {
+    throw new ApiError('BAD_REQUEST', 'the event of a schedule is nested too deeply');
+  }
+}
+
+export const presentProject = (
+  { project, functions, schedules }: ProjectView,
+  url: string | null,
+): Static<typeof ProjectObject> => ({
+  name: project.name,
+  tenant: project.tenant,
+  url,
+  functions: [...functions],
+  schedules: [...schedules],
+  deployed_at: timestamp(project.deployedAtMs),
+});

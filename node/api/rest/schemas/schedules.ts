@@ -1,0 +1,155 @@
+/** Schedules as JSON. */
+import Type, { type Static } from 'typebox';
+import { nullable } from '../../../../protocols/schema/fields.ts';
+import { RunState } from '../../../../protocols/schema/run.ts';
+import { Schedule, ScheduleName } from '../../../../protocols/schema/schedule.ts';
+import { DEFAULT_TENANT, tenantOf } from '../../../../protocols/schema/tenant.ts';
+import { memberSource } from '../../../base/lib/json-source.ts';
+import type { ScheduleRequest } from '../../../master/requests.ts';
+import type { ScheduleView } from '../../../master/triggers/schedule-service.ts';
+import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
+import { SubmitBody } from './execution.ts';
+import { named, Timestamp } from './fields.ts';
+import { RecurringOptionsJson, recurringOptionFields, toRecurringOptions } from './run-options.ts';
+
+const { name, cron, timezone, missed, overlap } = Schedule.properties;
+const { function_name, parameters, max_slowdown, time_limit_seconds } = SubmitBody.properties;
+
+const DEFAULTS = { timezone: 'UTC', missed: 'once', overlap: 'allow' } as const;
+
+const bodyExample = {
+  name: 'nightly-report',
+  function_name: 'report',
+  cron: '30 2 * * *',
+  timezone: 'Europe/Berlin',
+  parameters: { input_size: 1000 },
+} as const;
+
+export const ScheduleBody = Type.Object(
+  {
+    name,
+    function_name: {
+      ...function_name,
+      description: 'Function to run: NAME for its newest version, NAME@VERSION or NAME@ALIAS.',
+    },
+    cron,
+    timezone: Type.Optional({ ...timezone, default: DEFAULTS.timezone }),
+    parameters,
+    max_slowdown,
+    time_limit_seconds,
+    ...recurringOptionFields,
+    missed: Type.Optional({ ...missed, default: DEFAULTS.missed }),
+    overlap: Type.Optional({ ...overlap, default: DEFAULTS.overlap }),
+  },
+  { title: 'ScheduleRequest', examples: [bodyExample] },
+);
+
+export const ScheduleParams = Type.Object({ name: ScheduleName });
+
+export const PauseBody = Type.Object(
+  {
+    paused: Type.Boolean({
+      description: 'True pauses the schedule, false resumes it. Occurrences during the pause are skipped.',
+    }),
+  },
+  { title: 'SchedulePause', examples: [{ paused: true }] },
+);
+
+const {
+  id: _,
+  parameters: __,
+  tenantScoped: _scoped,
+  timeLimitMs: _limit,
+  eventBridge: _event,
+  ...told
+} = Schedule.properties;
+const ScheduleObject = named('Schedule', {
+  ...jsonProperties(told),
+  parameters: Type.Unknown({ description: 'Parameters of each run, as submitted. Null if there are none.' }),
+  event_bridge: Type.Optional(
+    Type.Boolean({ description: "Each run gets EventBridge's scheduled event instead of the parameters." }),
+  ),
+  time_limit_seconds,
+  options: RecurringOptionsJson,
+  paused: Type.Boolean(),
+  next_at: nullable({
+    ...Timestamp,
+    description: 'When the next run is due; null while the schedule is paused.',
+  }),
+  last_run: nullable(
+    Type.Object({
+      run_id: Type.String(),
+      due_at: Timestamp,
+      state: {
+        ...jsonOf(nullable(RunState)),
+        description: 'State of the run. Null if it is no longer retained.',
+      },
+    }),
+  ),
+  last_skipped: nullable(
+    Type.Object(
+      { due_at: Timestamp, reason: Type.String() },
+      { description: 'The last occurrence that was skipped.' },
+    ),
+  ),
+  trouble: nullable(
+    Type.String({ description: 'Why the run that is due has not been created yet. Creation is retried.' }),
+  ),
+});
+export type ScheduleJson = Static<typeof ScheduleObject>;
+
+const example: ScheduleJson = {
+  ...bodyExample,
+  max_slowdown: null,
+  ...DEFAULTS,
+  timezone: bodyExample.timezone,
+  created_at: '2025-01-31T12:00:00.000Z',
+  created_by: 'root',
+  tenant: 'default',
+  paused: false,
+  next_at: '2025-02-02T01:30:00.000Z',
+  last_run: { run_id: 'run123', due_at: '2025-02-01T01:30:00.000Z', state: 'succeeded' },
+  last_skipped: null,
+  trouble: null,
+};
+
+export const ScheduleAnswer = { ...ScheduleObject, description: 'The schedule.', examples: [example] };
+export const ScheduleList = Type.Object(
+  { schedules: Type.Array(ScheduleObject) },
+  { title: 'ScheduleList', description: 'Schedules, oldest first.', examples: [{ schedules: [example] }] },
+);
+
+export function presentSchedule(view: ScheduleView): ScheduleJson {
+  const { schedule, paused, nextAtMs, lastRun, lastRunState, lastSkipped, trouble } = view;
+  const { id: _, tenantScoped: _scoped, parameters, eventBridge, timeLimitMs, ...rest } = schedule;
+  return {
+    ...toJson({ ...rest, tenant: tenantOf(schedule) }),
+    parameters: parameters === null ? null : JSON.parse(parameters),
+    ...(eventBridge && { event_bridge: true }),
+    ...(timeLimitMs !== undefined && { time_limit_seconds: timeLimitMs / 1000 }),
+    paused,
+    next_at: nextAtMs === null ? null : timestamp(nextAtMs),
+    last_run: lastRun && { ...toJson(lastRun), state: lastRunState },
+    last_skipped: toJson(lastSkipped),
+    trouble,
+  };
+}
+
+/** @param text the JSON text that `body` was parsed from */
+export const toScheduleRequest = (
+  body: Static<typeof ScheduleBody>,
+  text: string,
+  tenant: string,
+): ScheduleRequest => ({
+  name: body.name,
+  functionName: body.function_name,
+  cron: body.cron,
+  timezone: body.timezone ?? DEFAULTS.timezone,
+  parameters: memberSource(text, 'parameters'),
+  maxSlowdown: body.max_slowdown ?? null,
+  ...(body.time_limit_seconds !== undefined && { timeLimitMs: Math.ceil(body.time_limit_seconds * 1000) }),
+  ...toRecurringOptions(body),
+  missed: body.missed ?? DEFAULTS.missed,
+  overlap: body.overlap ?? DEFAULTS.overlap,
+  ...(tenant !== DEFAULT_TENANT && { tenant }),
+});

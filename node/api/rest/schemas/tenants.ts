@@ -1,0 +1,98 @@
+/** Tenants as JSON. */
+import Type, { type Static } from 'typebox';
+import {
+  NO_LIMITS,
+  Tenant,
+  TenantLimits,
+  TenantName,
+  TenantRetention,
+} from '../../../../protocols/schema/tenant.ts';
+import type { TenantView } from '../../../master/access/tenant-service.ts';
+import { jsonProperties, toJson } from '../json.ts';
+import { named } from './fields.ts';
+
+export const TenantParams = Type.Object({ name: TenantName });
+
+const { runs, ways, waySecondsPerDay, queued, storedBytes } = TenantLimits.properties;
+const limits = named('TenantLimits', jsonProperties(TenantLimits.properties));
+
+export const TenantBody = Type.Object(
+  {
+    weight: Type.Optional(Tenant.properties.weight),
+    retention: Type.Optional(TenantRetention),
+    limits: Type.Optional(
+      Type.Object({
+        runs: Type.Optional(runs),
+        ways: Type.Optional(ways),
+        way_seconds_per_day: Type.Optional(waySecondsPerDay),
+        queued: Type.Optional(queued),
+        stored_bytes: Type.Optional(storedBytes),
+      }),
+    ),
+  },
+  {
+    title: 'TenantRequest',
+    description:
+      'Omitted fields reset to their defaults: weight 1 and no limits. An omitted `retention` is unchanged; send {} to reset it.',
+    examples: [{ weight: 3, limits: { runs: 64, way_seconds_per_day: 500_000 } }],
+  },
+);
+
+const TenantJson = named('Tenant', {
+  name: TenantName,
+  weight: Tenant.properties.weight,
+  limits,
+  retention: Type.Optional(TenantRetention),
+  running: Type.Integer({
+    description: 'Runs placed on a node. All usage figures include sub-tenants.',
+  }),
+  ways: Type.Integer({ description: 'Ways currently allocated to the tenant.' }),
+  queued: Type.Integer(),
+  stored_bytes: Type.Integer({ description: "Bytes of the tenant's stored files." }),
+  ended_runs: Type.Integer({ description: 'Total number of finished runs.' }),
+  calls: Type.Optional(Type.Integer({ description: 'Direct invocations. Absent before the first.' })),
+  call_seconds: Type.Optional(Type.Number({ description: 'Handler time of direct invocations.' })),
+  way_seconds: Type.Number({ description: 'Total cache usage, in ways times seconds.' }),
+  way_seconds_today: Type.Number({
+    description: 'Way-seconds used today (UTC), including current allocations.',
+  }),
+});
+export type TenantJson = Static<typeof TenantJson>;
+
+const example: TenantJson = {
+  name: 'acme',
+  weight: 3,
+  limits: { ...toJson(NO_LIMITS), runs: 64 },
+  running: 12,
+  ways: 40,
+  queued: 3,
+  stored_bytes: 81_920,
+  ended_runs: 5123,
+  way_seconds: 81_234.5,
+  way_seconds_today: 2310.25,
+};
+
+export const TenantAnswer = { ...TenantJson, description: 'The tenant.', examples: [example] };
+export const TenantList = Type.Object(
+  { tenants: Type.Array(TenantJson) },
+  {
+    title: 'TenantList',
+    description: 'Tenants, sorted by name. `default` always exists.',
+    examples: [{ tenants: [example] }],
+  },
+);
+
+export const presentTenant = ({ tenant, wayMs, wayMsToday, ...rest }: TenantView): TenantJson => ({
+  name: tenant.name,
+  weight: tenant.weight,
+  limits: toJson(tenant.limits),
+  ...(tenant.retention && { retention: tenant.retention }),
+  running: rest.running,
+  ways: rest.ways,
+  queued: rest.queued,
+  stored_bytes: rest.storedBytes,
+  ended_runs: rest.endedRuns,
+  ...(rest.calls > 0 && { calls: rest.calls, call_seconds: rest.callMs / 1000 }),
+  way_seconds: wayMs / 1000,
+  way_seconds_today: wayMsToday / 1000,
+});

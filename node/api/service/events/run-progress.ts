@@ -1,0 +1,44 @@
+/** Converts an applied command into an update of the run counters. Pure, like `event-of.ts`. */
+import type { Command } from '../../../../protocols/schema/command.ts';
+import { isTerminal } from '../../../../protocols/schema/run.ts';
+import type { StateStore } from '../../../cluster/state/state-store.ts';
+import type { ApplyResult } from '../../../cluster/state/types.ts';
+import type { RunProgress } from '../../rest/backend.ts';
+
+/**
+ * Returns null unless the command begins an attempt or ends a run. A speculative attempt counts as an attempt but not
+ * as a run. `stateStore` is the state after the command was applied.
+ */
+export function progressOf(
+  command: Command,
+  result: ApplyResult,
+  stateStore: Pick<StateStore, 'run'>,
+): RunProgress | null {
+  if (!result.ok) return null;
+  switch (command.type) {
+    case 'run-create':
+    case 'run-assign': {
+      const id = command.type === 'run-create' ? command.spec.id : command.runId;
+      const spec = stateStore.run(id)?.spec;
+      const { assignment } = command;
+      if (spec === undefined || assignment === null) return null;
+      // Do not record the wait of a run with dependencies, because only part of that wait was for capacity.
+      const hasWaited = assignment.attempt === 1 && spec.after === undefined && spec.rivalOf === undefined;
+      const waitSeconds = hasWaited ? Math.max(0, assignment.atMs - spec.createdAtMs) / 1000 : null;
+      return { type: 'placed', purpose: spec.purpose, waitSeconds };
+    }
+    case 'run-finish':
+    case 'run-requeue':
+    case 'run-expire':
+    case 'run-cancel': {
+      const run = stateStore.run(command.runId);
+      if (run === undefined || !isTerminal(run) || run.spec.rivalOf !== undefined) return null;
+      const seconds = run.result && run.result.executionTimeNs / 1e9;
+      const { rival } = run;
+      const wonBy = rival === undefined ? null : rival.beaten === undefined ? 'first' : 'second';
+      return { type: 'ended', purpose: run.spec.purpose, state: run.state, seconds, wonBy };
+    }
+    default:
+      return null;
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * Runs the master role while this node is the leader. The role starts only after an entry of the leader's own term has
+ * been committed and applied. Before that, the state may lack changes that an earlier master acknowledged (Raft,
+ * section 8).
+ */
+
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import type { Consensus, ConsensusStatus } from '../../cluster/consensus/types.ts';
+import type { ApplyResult } from '../../cluster/state/types.ts';
+import type { Master } from '../../master/master.ts';
+import type { RunWatch } from './run-watch.ts';
+
+/** After this time without a master, requests that wait for a run on this node fail with NO_MASTER. */
+const LEADERLESS_MS = 15_000;
+
+export interface MasterLifecycleDependencies {
+  readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'onChange'>;
+  readonly create: () => Master;
+  readonly watch: RunWatch;
+  /** Called after this node becomes the master, and after it steps down. */
+  readonly onChange: () => void;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class MasterLifecycle {
+  readonly #deps: MasterLifecycleDependencies;
+  #active: { readonly master: Master; readonly term: number } | null = null;
+  #known: { readonly leader: string | null; readonly term: number } = { leader: null, term: 0 };
+  #unsubscribe: Cancel | null = null;
+  #cancelLeaderlessTimer: Cancel | null = null;
+
+  constructor(dependencies: MasterLifecycleDependencies) {
+    this.#deps = dependencies;
+  }
+
+  get master(): Master | null {
+    return this.#active?.master ?? null;
+  }
+
+  start(): void {
+    this.#unsubscribe = this.#deps.consensus.onChange((status) => this.#follow(status));
+    this.#follow(this.#deps.consensus.status());
+  }
+
+  stop(): void {
+    this.#unsubscribe?.();
+    this.#cancelLeaderlessTimer?.();
+    this.#stopMaster();
+  }
+
+  #follow(status: ConsensusStatus): void {
+    if (status.leader !== this.#known.leader || status.term !== this.#known.term) {
+      this.#known = { leader: status.leader, term: status.term };
+      this.#deps.logger.info(
+        { ...this.#known, role: status.role },
+        status.leader ? 'master known' : 'no master',
+      );
+      this.#watchLeaderless(status);
+    }
+    const leads = status.role === 'leader' && status.ready;
+    if (this.#active && (!leads || this.#active.term !== status.term)) this.#stopMaster();
+    if (leads && !this.#active) this.#take(status.term);
+  }
+
+  #take(term: number): void {
+    const master = this.#deps.create();
+    this.#active = { master, term };
+    this.#deps.logger.info({ term }, 'this node is master');
+    master.start();
+    this.#deps.onChange();
+  }
+
+  #stopMaster(): void {
+    if (!this.#active) return;
+    const { master, term } = this.#active;
+    this.#active = null;
+    master.stop();
+    this.#deps.logger.info({ term }, 'this node is no longer master');
+    this.#deps.onChange();
+  }
+
+  #watchLeaderless(status: ConsensusStatus): void {
+    this.#cancelLeaderlessTimer?.();
+    this.#cancelLeaderlessTimer = null;
+    if (status.leader !== null) return;
+    this.#cancelLeaderlessTimer = this.#deps.clock.after(LEADERLESS_MS, () =>
+      this.#deps.watch.abandon({
+        code: 'NO_MASTER',
+        message:
+          'the cluster has had no master for a while; the run continues, check GET /runs once a master is elected',
+        retryAfterSeconds: 5,
+      }),
+    );
+  }
+}

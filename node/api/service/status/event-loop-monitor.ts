@@ -1,0 +1,79 @@
+/**
+ * Monitors event loop lag. Lag delays heartbeats, so a master that is repeatedly late will soon lose an election. Such
+ * a master transfers leadership first, which avoids the downtime of an election.
+ */
+import type { Cancel, Clock, Logger } from '../../../base/lib/ports.ts';
+
+const PERIOD_MS = 1_000;
+/**
+ * A master transfers leadership when its event loop lagged in LATE_PERIODS of the last PERIODS measurement periods.
+ */
+const PERIODS = 10;
+const LATE_PERIODS = 3;
+/** How long the health warning lasts after the event loop has lagged. */
+const WARNING_MS = 60_000;
+/** Minimum time between transfers. If every machine is overloaded, repeated transfers only add load. */
+const MIN_TRANSFER_INTERVAL_MS = 300_000;
+
+export interface EventLoopMonitorOptions {
+  /** The time within which followers must receive a heartbeat from the master. */
+  readonly electionTimeoutMs: number;
+}
+
+export interface EventLoopMonitorDependencies {
+  /** The longest event loop delay since the previous call, in milliseconds. */
+  readonly readLag: () => number;
+  /** Starts a leadership transfer. Returns false if this node is not the leader or has no successor. */
+  readonly transferLeadership: () => boolean;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class EventLoopMonitor {
+  readonly #boundMs: number;
+  readonly #deps: EventLoopMonitorDependencies;
+  /** The monotonic times of the periods in which the event loop lagged, oldest first. */
+  #late: number[] = [];
+  #worstMs = 0;
+  #warnedAtMs = Number.NEGATIVE_INFINITY;
+  #transferredAtMs = Number.NEGATIVE_INFINITY;
+  #stop: Cancel | null = null;
+
+  constructor({ electionTimeoutMs }: EventLoopMonitorOptions, dependencies: EventLoopMonitorDependencies) {
+    this.#boundMs = electionTimeoutMs / 2;
+    this.#deps = dependencies;
+  }
+
+  start(): void {
+    // Discard the lag from startup, when no peer depended on this node yet.
+    this.#deps.readLag();
+    this.#stop = this.#deps.clock.every(PERIOD_MS, () => this.#look());
+  }
+
+  stop(): void {
+    this.#stop?.();
+  }
+
+  /** A health warning for the operator, or null. */
+  get healthWarning(): string | null {
+    const last = this.#late.at(-1);
+    if (last === undefined || this.#deps.clock.monotonicMs() - last > WARNING_MS) return null;
+    return `it is overloaded: its event loop was blocked for ${Math.round(this.#worstMs)} ms, and late heartbeats can cause an election`;
+  }
+
+  #look(): void {
+    const { readLag, transferLeadership, clock, logger } = this.#deps;
+    const lagMs = readLag();
+    if (lagMs < this.#boundMs) return;
+    const now = clock.monotonicMs();
+    if (this.healthWarning === null) this.#worstMs = 0;
+    this.#worstMs = Math.max(this.#worstMs, lagMs);
+    this.#late = [...this.#late.filter((at) => now - at < PERIODS * PERIOD_MS), now];
+    if (now - this.#warnedAtMs >= WARNING_MS) {
+      this.#warnedAtMs = now;
+      logger.warn({ ms: Math.round(lagMs) }, 'the event loop was blocked');
+    }
+    if (this.#late.length < LATE_PERIODS || now - this.#transferredAtMs < MIN_TRANSFER_INTERVAL_MS) return;
+    if (transferLeadership()) this.#transferredAtMs = now;
+  }
+}

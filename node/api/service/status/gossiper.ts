@@ -1,0 +1,84 @@
+/**
+ * Gossips this node's capacity and, while this node is the master, a summary of the cluster (the digest). Each message
+ * supersedes the previous one.
+ */
+
+import type { Cancel, Clock } from '../../../base/lib/ports.ts';
+import type { Signal } from '../../../base/lib/signal.ts';
+import type { NodeStatusCache } from '../../../cluster/membership/node-status-cache.ts';
+import { HEARTBEAT_MS, spacingMs } from '../../../cluster/membership/pace.ts';
+import type { Mesh } from '../../../cluster/mesh/types.ts';
+import type { NodeStatusReporter } from './node-status.ts';
+
+/** Changes within this time are coalesced into one message, because outbound gossip has no backpressure. */
+const COALESCE_MS = 50;
+export interface GossiperDependencies {
+  readonly mesh: Pick<Mesh, 'publishCapacity' | 'publishDigest'>;
+  readonly statusCache: NodeStatusCache;
+  readonly self: Pick<NodeStatusReporter, 'capacity' | 'digest'>;
+  /** Raised when the node's status changes. The gossiper then publishes the status soon. */
+  readonly changed: Signal;
+  /** The number of members. */
+  readonly members: () => number;
+  readonly clock: Clock;
+}
+
+export class Gossiper {
+  readonly #deps: GossiperDependencies;
+  #sequence = 0;
+  #publishedAtMs = Number.NEGATIVE_INFINITY;
+  #cancelPublish: Cancel | null = null;
+  #stops: Cancel[] = [];
+
+  constructor(dependencies: GossiperDependencies) {
+    this.#deps = dependencies;
+  }
+
+  start(): void {
+    const { clock, changed } = this.#deps;
+    this.#stops = [clock.every(HEARTBEAT_MS, () => this.#tick()), changed.on(() => this.#publishSoon())];
+    this.publish();
+  }
+
+  stop(): void {
+    this.#cancelPublish?.();
+    this.#cancelPublish = null;
+    for (const stop of this.#stops.splice(0)) stop();
+  }
+
+  /** The digest is published every second. Capacity is published less often as the cluster grows. */
+  #tick(): void {
+    if (this.#dueInMs() <= 0) this.publish();
+    else this.#publishDigest();
+  }
+
+  #dueInMs(): number {
+    const { clock, members } = this.#deps;
+    return this.#publishedAtMs + spacingMs(members()) - clock.monotonicMs();
+  }
+
+  #publishSoon(): void {
+    if (this.#cancelPublish !== null) return;
+    this.#cancelPublish = this.#deps.clock.after(Math.max(COALESCE_MS, this.#dueInMs()), () =>
+      this.publish(),
+    );
+  }
+
+  publish(): void {
+    const { self, statusCache, mesh, clock } = this.#deps;
+    this.#cancelPublish?.();
+    this.#cancelPublish = null;
+    this.#publishedAtMs = clock.monotonicMs();
+    this.#sequence += 1;
+    const notice = { ...self.capacity(), sequence: this.#sequence };
+    statusCache.receive(notice);
+    mesh.publishCapacity(notice);
+    this.#publishDigest();
+  }
+
+  #publishDigest(): void {
+    const { self, mesh } = this.#deps;
+    const digest = self.digest();
+    if (digest) mesh.publishDigest(digest);
+  }
+}

@@ -1,0 +1,146 @@
+/**
+ * Builds this node's status reports: the capacity that it gossips, the cluster summary (digest) that it gossips while
+ * it is the master, and the full view for `fsched inspect`.
+ */
+
+import type { ModelHost } from '../../../../predictor/model-host.ts';
+import type {
+  CapacityNotice,
+  ClusterDigest,
+  NodeEnforcement,
+} from '../../../../protocols/schema/capacity.ts';
+import { LEGACY_FLAGS, SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
+import type { LimitStatus } from '../../../../protocols/schema/limits.ts';
+import type { Inspection } from '../../../../protocols/schema/views.ts';
+import type { InterpreterOffers } from '../../../base/lib/interpreter-choice.ts';
+import type { MachineReading } from '../../../base/os/machine.ts';
+import type { Mesh } from '../../../cluster/mesh/types.ts';
+import { OWN_ARCHITECTURE } from '../../../code/images/start.ts';
+import type { Topology } from '../../../llc/types.ts';
+import type { Interpreters } from '../../../worker/interpreters.ts';
+import type { ProfilerSet } from '../../../worker/profilers/profiler-set.ts';
+import type { Worker } from '../../../worker/worker.ts';
+import { type ClusterViewDependencies, viewCluster } from '../cluster-view.ts';
+import type { MasterLifecycle } from '../master-lifecycle.ts';
+import type { ModelSync } from '../sync/model-sync.ts';
+import type { StateCheck } from './state-check.ts';
+
+export interface NodeStatusReporterOptions {
+  readonly name: string;
+  readonly version: string;
+  readonly labels: readonly string[];
+  /** Memory limit per run, in bytes. Null if there is none. */
+  readonly memoryLimit: number | null;
+}
+
+export interface NodeStatusReporterDependencies extends ClusterViewDependencies {
+  /** This node's `--blob-store`, which a reload may change. */
+  readonly blobStoreSetting?: () => string | null;
+  readonly mesh: Pick<Mesh, 'id' | 'addresses' | 'peers' | 'duplicatePeers'>;
+  readonly topology: Topology;
+  readonly worker: Pick<Worker, 'capacity' | 'held'>;
+  readonly profilers: Pick<ProfilerSet, 'names'>;
+  readonly interpreters: Pick<Interpreters, 'missing'>;
+  readonly functions: { readonly offers: InterpreterOffers };
+  readonly executor: {
+    readonly allowsNetwork: boolean;
+    readonly runsImages?: boolean;
+    readonly sandboxNotice?: Pick<CapacityNotice, 'sharesNetwork' | 'sandboxLacks'>;
+    readonly limitStatus: LimitStatus | null;
+  };
+  readonly host: Pick<ModelHost, 'info'>;
+  readonly modelSync: Pick<ModelSync, 'healthWarning'>;
+  readonly masterLifecycle: Pick<MasterLifecycle, 'master'>;
+  readonly check: Pick<StateCheck, 'newest'>;
+  readonly readMachine: () => MachineReading;
+  /** Whether this node currently starts new runs. */
+  readonly takesRuns: () => boolean;
+  readonly lowDisk?: () => CapacityNotice['lowDisk'];
+  /** Health warnings for the operator, one clause each. */
+  readonly healthWarnings: () => readonly string[];
+  /** How this node confines runs to their cache ways. */
+  readonly enforcement: () => NodeEnforcement;
+  /** The last cluster summary (digest) that the master gossiped, or null. */
+  readonly lastDigest: () => ClusterDigest | null;
+  /** The address of this node's REST API. */
+  readonly rest: { readonly url: string };
+}
+
+export class NodeStatusReporter {
+  readonly #options: NodeStatusReporterOptions;
+  readonly #deps: NodeStatusReporterDependencies;
+  readonly #startedAtMs: number;
+
+  constructor(options: NodeStatusReporterOptions, dependencies: NodeStatusReporterDependencies) {
+    this.#options = options;
+    this.#deps = dependencies;
+    this.#startedAtMs = dependencies.clock.nowMs();
+  }
+
+  capacity(): Omit<CapacityNotice, 'sequence'> {
+    const { mesh, topology, worker, profilers, host, enforcement, readMachine, takesRuns, healthWarnings } =
+      this.#deps;
+    const { version: modelVersion } = host.info();
+    const { name, version, labels, memoryLimit } = this.#options;
+    const blobStore = this.#deps.blobStoreSetting?.();
+    const lowDisk = this.#deps.lowDisk?.();
+    return {
+      node: mesh.id,
+      name,
+      version,
+      startedAtMs: this.#startedAtMs,
+      atMs: this.#deps.clock.nowMs(),
+      featureLevel: SUPPORTED_LEVEL,
+      ...LEGACY_FLAGS,
+      mostMemoryBytes: memoryLimit,
+      ...(labels.length > 0 && { labels }),
+      missingInterpreters: this.#deps.interpreters.missing,
+      ...this.#deps.functions.offers,
+      allowsNetwork: this.#deps.executor.allowsNetwork,
+      ...this.#deps.executor.sandboxNotice,
+      ...(this.#deps.executor.runsImages && { imageArchitecture: OWN_ARCHITECTURE }),
+      ...(blobStore && { blobStore }),
+      cpuModel: topology.cpuModel,
+      enforcement: enforcement(),
+      ...readMachine(),
+      ...worker.capacity(),
+      profilers: profilers.names(),
+      modelVersion,
+      takesRuns: takesRuns(),
+      ...(lowDisk && { lowDisk }),
+      troubles: healthWarnings(),
+    };
+  }
+
+  /** Builds the cluster digest. Returns null while this node is not the master. */
+  digest(): ClusterDigest | null {
+    const { consensus, stateStore, mesh, masterLifecycle, check } = this.#deps;
+    if (!masterLifecycle.master) return null;
+    const { term, commitIndex } = consensus.status();
+    return {
+      term,
+      master: mesh.id,
+      commitIndex,
+      versions: stateStore.versions(),
+      queued: stateStore.queueLength,
+      running: stateStore.placedCount,
+      ...(check.newest && { checksum: check.newest }),
+    };
+  }
+
+  inspection(): Inspection {
+    const { mesh, worker, stateStore, host, modelSync, lastDigest, rest, executor } = this.#deps;
+    const { name, version } = this.#options;
+    return {
+      node: { id: mesh.id, name, version, mesh: mesh.addresses(), rest: rest.url },
+      cluster: viewCluster(this.#deps),
+      peers: mesh.peers(),
+      capacity: this.capacity(),
+      held: worker.held(),
+      ...(executor.limitStatus && { limits: executor.limitStatus }),
+      digest: lastDigest(),
+      model: { ...host.info(), current: stateStore.models.current, trouble: modelSync.healthWarning },
+      tables: { versions: stateStore.versions(), fingerprint: stateStore.fingerprint() },
+    };
+  }
+}

@@ -1,0 +1,31 @@
+/** Shows the cache ways that a function can fill on one LLC domain, both as a row of cells and in words. */
+import type { CallCache } from '../../../protocols/schema/invocation.ts';
+import { describeCache } from './shared/call-text.ts';
+import { hasWay } from './shared/way-owners.ts';
+import { cluster } from './state.ts';
+
+interface CacheUseProps {
+  /** The function's cache ways. Null if the node runs an older version that does not report them. */
+  readonly cache: CallCache | null;
+  /** A node name. */
+  readonly node: string;
+  readonly domain: number;
+}
+
+export function CacheUse({ cache, node, domain }: CacheUseProps) {
+  if (cache === null) return <span class="soft">not reported</span>;
+  const { mask } = cache;
+  const llc = cluster.value?.members.find(({ name }) => name === node)?.llc.find(({ id }) => id === domain);
+  return (
+    <>
+      {mask !== null && llc !== undefined && (
+        <span class="mask" aria-hidden="true">
+          {Array.from({ length: llc.ways }, (_, way) => (
+            <span key={way} class={hasWay(mask, way) ? cache.class : 'outside'} />
+          ))}
+        </span>
+      )}
+      {describeCache(cache)}
+    </>
+  );
+}

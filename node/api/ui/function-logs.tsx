@@ -1,0 +1,124 @@
+/** Follows the output and errors of a function's direct calls. */
+import { useRef, useState } from 'preact/hooks';
+import type { FunctionLog, Task } from '../../../client/index.ts';
+import { bodyOf, fsched } from './api.ts';
+import { Download } from './download.tsx';
+import { headersFor } from './function-names.ts';
+import { plainText } from './plain-text.ts';
+import { describeGap } from './shared/gap-text.ts';
+import { POLL_MS, useApi } from './use-api.ts';
+import { ErrorText, formatClock, Section } from './widgets.tsx';
+
+const KEPT_ENTRIES = 2_000;
+const SHOWN_ENTRIES = 200;
+
+type Entry = FunctionLog['entries'][number] & { readonly key: number };
+
+/** Drops the oldest log entries. Errors have their own limit, so that ordinary output does not push them out. */
+function trim(entries: readonly Entry[]): readonly Entry[] {
+  const errors = new Set(entries.filter(({ stream }) => stream === 'error').slice(-SHOWN_ENTRIES));
+  return entries.filter((entry, index) => index >= entries.length - KEPT_ENTRIES || errors.has(entry));
+}
+
+function useLog(task: Task) {
+  const log = useRef({
+    cursor: '',
+    count: 0,
+    entries: [] as readonly Entry[],
+    gaps: new Map<string, string>(),
+  }).current;
+  const loadNewer = async (signal: AbortSignal) => {
+    const params = { path: { name: task.task_id }, query: { cursor: log.cursor } };
+    const call = fsched.GET('/functions/{name}/logs', { params, headers: headersFor(task), signal });
+    const { cursor, entries, gaps, unreachable } = await bodyOf(call);
+    for (const gap of gaps) log.gaps.set(`${gap.node} ${gap.reason}`, describeGap(gap, 'logs'));
+    const missing = [
+      ...unreachable.map((node) => `node ${node} did not respond, so its logs are missing`),
+      ...log.gaps.values(),
+    ];
+    log.cursor = cursor;
+    log.entries = trim([
+      ...log.entries,
+      ...entries.map((entry) => ({ ...entry, text: plainText(entry.text), key: log.count++ })),
+    ]);
+    return { data: { entries: log.entries, missing }, response: (await call).response };
+  };
+  return useApi(loadNewer, [], POLL_MS);
+}
+
+const lineOf = ({ at, node, request_id, stream, text }: Entry): string =>
+  `${at} ${node} ${request_id ?? '-'} ${stream} ${text.trimEnd()}\n`;
+
+export function FunctionLogs({ task }: { readonly task: Task }) {
+  const { value, error } = useLog(task);
+  const [filter, setFilter] = useState('');
+  const [errorsOnly, setErrorsOnly] = useState(false);
+  const wanted = filter.trim().toLowerCase();
+  const matches = (value?.entries ?? []).filter(
+    ({ stream, text, request_id }) =>
+      (!errorsOnly || stream === 'error') &&
+      (request_id?.startsWith(wanted) || text.toLowerCase().includes(wanted)),
+  );
+  const showCall = (id: string | null): void => {
+    setFilter(id ?? '');
+    setErrorsOnly(false);
+  };
+  const tools = (
+    <>
+      <input
+        type="search"
+        aria-label="Filter logs"
+        placeholder="Text or request id"
+        value={filter}
+        onInput={({ currentTarget }) => setFilter(currentTarget.value)}
+      />
+      <label class="check">
+        <input type="checkbox" checked={errorsOnly} onChange={() => setErrorsOnly(!errorsOnly)} />
+        Errors only
+      </label>
+      <Download name={`${task.name}.log`} load={() => matches.map(lineOf).join('')} />
+    </>
+  );
+  return (
+    <Section title="Logs" tools={tools}>
+      <ErrorText error={error} />
+      {value?.missing.map((text) => (
+        <p key={text} class="soft">
+          {text}
+        </p>
+      ))}
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be reachable by keyboard */}
+      <ol class="log" tabIndex={0}>
+        {matches
+          .slice(-SHOWN_ENTRIES)
+          .reverse()
+          .map(({ key, at, node, version, request_id: id, stream, text }) => (
+            <li key={key}>
+              <p class="soft">
+                <time dateTime={at}>{formatClock(at)}</time> · {stream} · version {version} · {node}{' '}
+                {id !== null && (
+                  <button
+                    type="button"
+                    class="plain"
+                    title="Show only this call"
+                    onClick={() => showCall(id)}
+                  >
+                    {id.slice(0, 8)}
+                  </button>
+                )}
+              </p>
+              <pre class={stream === 'error' ? 'bad' : ''}>{text.trimEnd()}</pre>
+            </li>
+          ))}
+        {value !== null && matches.length === 0 && (
+          <li class="soft">
+            {value.entries.length === 0
+              ? 'No logs from direct calls. Each durable run has its own.'
+              : 'No matching entries.'}
+          </li>
+        )}
+        {matches.length > SHOWN_ENTRIES && <li class="soft">Filter or download to see older entries.</li>}
+      </ol>
+    </Section>
+  );
+}

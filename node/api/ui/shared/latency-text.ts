@@ -1,0 +1,56 @@
+/** The phases of a function's latency and the outcome of its target in words, for the CLI and the dashboard. Pure. */
+import type { FunctionStats } from '../../../../client/index.ts';
+import { formatSeconds, plural } from '../../../base/lib/format.ts';
+
+type Split = NonNullable<FunctionStats['latency_split']>;
+
+const LABELS = {
+  queue: 'queue',
+  cold_start: 'cold start',
+  cpu_wait: 'waiting for a CPU',
+  compute: 'computing',
+  own_wait: 'own waiting',
+  unknown: 'not attributable',
+} as const;
+/** Samples that stand for less than this share of the calls leave out more than chance usually does. */
+const COVERED = 0.75;
+
+export const TARGET_METHOD =
+  "Compares each sampled call's latency with that latency less queue, cold start and waiting for a CPU. Computing that cache contention slowed is not seen.";
+
+/** Rounds to whole percent, but never to all or none. */
+export function formatShare(share: number): string {
+  if (share > 0 && share < 0.01) return '<1%';
+  return share > 0.99 && share < 1 ? '>99%' : `${Math.round(100 * share)}%`;
+}
+
+export function phaseRows(split: Split): { label: string; time: string; share: number }[] {
+  const phases = (Object.keys(LABELS) as (keyof typeof LABELS)[])
+    .filter((phase) => phase !== 'unknown' || split.unknown_ms > 0)
+    .map((phase) => ({ label: LABELS[phase], ms: split[`${phase}_ms`] }));
+  const totalMs = phases.reduce((sum, { ms }) => sum + ms, 0);
+  return phases.map(({ label, ms }) => ({
+    label,
+    time: formatSeconds(ms / 1000),
+    share: ms && ms / totalMs,
+  }));
+}
+
+export function describeSamples(split: Split | undefined, calls: number): string {
+  if (split === undefined) return 'unknown: no call was sampled (older releases sample none)';
+  const basis = `mean of ${plural(split.samples, 'sampled call')}`;
+  if (split.calls >= COVERED * calls) return basis;
+  return `${basis}, standing for only about ${formatShare(split.calls / calls)} of the calls (older releases sample none)`;
+}
+
+export function describeTarget(target: FunctionStats['target']): string {
+  if (target === undefined) return 'outcome unknown: no call with a target was sampled';
+  const { kept, missed, unknown, main_cause: cause, samples } = target;
+  return [
+    `kept by about ${formatShare(kept)} of calls (${plural(samples, 'sample')})`,
+    ...(cause === null ? [] : [`missed by ${formatShare(missed)}, main cause: ${LABELS[cause]}`]),
+    ...(unknown > 0
+      ? [`cannot tell for ${formatShare(unknown)} (short-lived threads, or work that overlaps)`]
+      : []),
+  ].join('; ');
+}

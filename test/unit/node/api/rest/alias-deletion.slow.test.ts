@@ -1,0 +1,23 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { aliasOf } from '../../../../support/builders/entities.ts';
+import { FakeBackend } from './fake-backend.ts';
+import { aTask } from './fixtures.ts';
+import { startRest } from './harness.ts';
+
+test("deleting the alias that a function's URL calls gives a warning with the version to restore", async () => {
+  const backend = new FakeBackend();
+  const task = { ...aTask('t'), name: 'f', version: 5, settings: { url: 'public', urlAlias: 'live' } };
+  backend.functionNamed = () => succeed({ task } as never);
+  backend.changeAliases = async () =>
+    succeed({ alias: aliasOf('f', 't'), version: 3, canary: null } as never);
+  await using rest = await startRest({}, backend);
+  const warningsOf = async (alias: string) => {
+    const { status, json } = await rest.call('DELETE', `/functions/f/aliases/${alias}`);
+    assert.equal(status, 200);
+    return json.warnings;
+  };
+  assert.match(String(await warningsOf('live')), /fsched alias set f@live 3/);
+  assert.equal(await warningsOf('beta'), undefined);
+});

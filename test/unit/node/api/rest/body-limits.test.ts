@@ -1,0 +1,56 @@
+/** A 413 names the limit that applies to the request, and a remedy. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { MAX_PARAMETERS_BYTES } from '../../../../../protocols/schema/fields.ts';
+import { MAX_EVENT_BYTES } from '../../../../../protocols/schema/invocation.ts';
+import { other, type Rest, sendRaw, startRest } from './harness.ts';
+
+const OPTIONS = { maxBodyBytes: 300_000, maxUploadBytes: 10_000_000, maxFileBytes: 20_000_000 };
+const HUGE = 30_000_000;
+
+/** Announces a body without sending it, and returns the message of the 413. */
+async function refusalOf({ port }: Rest, route: string, bytes: number): Promise<string> {
+  const head = `${route} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: ${bytes}\r\n\r\n`;
+  const response = await sendRaw(port, head, /"\}$/);
+  assert.match(response, /^HTTP\/1\.1 413 /, route);
+  return JSON.parse(response.slice(response.indexOf('{'))).message;
+}
+
+const assertNames = (message: unknown, limit: number, remedy: string) =>
+  assert.match(String(message), new RegExp(` ${limit} bytes.*[;:] .*${remedy}`));
+
+test("a body just above its route's limit, or above every limit, is refused with that route's limit", async () => {
+  await using rest = await startRest(OPTIONS);
+  for (const [route, sizes, limit, remedy] of [
+    ['POST /submit', [300_001, HUGE], 300_000, 'POST /files'],
+    ['PUT /projects/p', [300_001, HUGE], 300_000, 'split the project'],
+    ['POST /functions/f/invoke', [MAX_EVENT_BYTES + 1, HUGE], MAX_EVENT_BYTES, 'less data'],
+    [
+      'POST /functions/f/invoke?durable=true',
+      [MAX_EVENT_BYTES + 1, HUGE],
+      MAX_PARAMETERS_BYTES,
+      'input file',
+    ],
+    ['POST /controller/task/new', [HUGE], 10_000_000, '--max-upload-bytes$'],
+    ['POST /files', [20_000_001], 20_000_000, '--max-file-bytes$'],
+    ['POST /2015-03-31/functions/f/invocations', [HUGE], MAX_EVENT_BYTES, 'less data'],
+    // Here the node's limit is lower than the route's.
+    ['POST /2015-03-31/functions', [HUGE], 10_000_000, 'smaller request, or raise --max-upload-bytes'],
+  ] as const)
+    for (const bytes of sizes) assertNames(await refusalOf(rest, route, bytes), limit, remedy);
+});
+
+test('a node that forwards requests names the same limits', async () => {
+  await using master = await startRest(OPTIONS);
+  await using follower = await startRest(OPTIONS);
+  follower.backend.authorityNow = other(master);
+  for (const [method, path, limit, remedy] of [
+    ['POST', '/submit', 300_000, 'POST /files'],
+    ['PUT', '/projects/p', 300_000, 'split the project'],
+    ['POST', '/functions/f/invoke?durable=true', MAX_PARAMETERS_BYTES, 'input file'],
+  ] as const) {
+    const { status, json } = await follower.call(method, path, { text: 'x'.repeat(300_000) });
+    assert.equal(status, 413);
+    assertNames(json.message, limit, remedy);
+  }
+});

@@ -1,0 +1,21 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { aTask } from './fixtures.ts';
+import { startRest } from './harness.ts';
+
+test('a one-off command is audited, and has an idempotency key even if the client sends none', async (t) => {
+  await using rest = await startRest();
+  t.mock.method(rest.backend, 'functionNamed', () => succeed({ task: aTask('t1') }));
+  const { mock } = t.mock.method(rest.backend, 'execCommand');
+  const exec = async (fields = {}, headers = {}) => {
+    const { status } = await rest.call('POST', '/functions/f/exec', { command: ['ls'], ...fields }, headers);
+    return { status, ...mock.calls.at(-1)?.arguments[0] };
+  };
+  assert.partialDeepStrictEqual(await exec(), { status: 202, argv: ['ls'], timeLimitMs: null });
+  assert.equal((await exec({ time_limit_seconds: 0.0015 })).timeLimitMs, 2);
+  const keyOf = async (headers = {}) => (await exec({}, headers)).idempotencyKey;
+  assert.notEqual(await keyOf(), await keyOf());
+  assert.equal(await keyOf({ 'idempotency-key': 'k' }), await keyOf({ 'idempotency-key': 'k' }));
+  assert.match(JSON.stringify(rest.backend.auditEvents[0]), /f: ls/);
+});

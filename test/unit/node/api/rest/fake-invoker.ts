@@ -1,0 +1,34 @@
+import { ClusterActivity } from '../../../../../node/calls/routing/activity.ts';
+import type { DirectInvocations, FinishedCall } from '../../../../../node/calls/routing/types.ts';
+import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
+import type { Call } from '../../../../../protocols/schema/invocation.ts';
+import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { TASK } from '../../cluster/state/fixtures.ts';
+
+/** A fake invoker in which every function name resolves to a handler that returns its event. */
+export class FakeInvoker implements DirectInvocations {
+  isSupported = true;
+  readonly calls: Call[] = [];
+  resolve: DirectInvocations['resolve'] = async (name, tenant) =>
+    succeed({ ...TASK, name, tenant, version: 1 });
+  invoke: DirectInvocations['invoke'] = async (_task, call) => {
+    this.calls.push(call);
+    return succeed({ type: 'value', value: call.event, durationMs: 1 });
+  };
+  readonly listeners: ((call: FinishedCall) => void)[] = [];
+  onCall: DirectInvocations['onCall'] = (listener) => {
+    this.listeners.push(listener);
+    return () => {};
+  };
+  readonly refusals: Parameters<DirectInvocations['recordRefusal']>[] = [];
+  recordRefusal: DirectInvocations['recordRefusal'] = (...refusal) => void this.refusals.push(refusal);
+  recordRejection: DirectInvocations['recordRejection'] = (task, failure) => {
+    for (const listener of this.listeners) listener({ task, answer: fail(failure), latencyMs: 0 });
+  };
+  /** The activity of a cluster without members. */
+  activity: DirectInvocations['activity'] = new ClusterActivity({
+    stateStore: new StateStore(),
+    clock: { nowMs: () => 0 },
+    mesh: { call: async () => fail({ code: 'UNREACHABLE', message: 'there is no member' }) },
+  });
+}

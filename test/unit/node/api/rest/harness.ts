@@ -1,0 +1,165 @@
+/** A REST server with a fake backend, over real HTTP on a free port of loopback. */
+
+import { request as httpRequest, type IncomingMessage } from 'node:http';
+import { connect } from 'node:net';
+import { type Duplex, duplexPair } from 'node:stream';
+import type { Authority } from '../../../../../node/api/rest/backend.ts';
+import { LocalCallers, trustedUsers } from '../../../../../node/api/rest/local-callers.ts';
+import {
+  createRestServer,
+  type RestDependencies,
+  type RestServer,
+} from '../../../../../node/api/rest/server.ts';
+import type { Clock } from '../../../../../node/base/lib/ports.ts';
+import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.ts';
+import { SocketOwners } from '../../../../../node/base/os/socket-owners.ts';
+import type { RestOptions } from '../../../../../node/calls/http/options.ts';
+import { eventually } from '../../../../support/eventually.ts';
+import { silentLogger } from '../../../../support/silent-logger.ts';
+import { FakeBackend } from './fake-backend.ts';
+
+export interface Reply {
+  readonly status: number;
+  readonly headers: IncomingMessage['headers'];
+  readonly text: string;
+  // The parsed body. It is untyped, because the tests inspect responses of any shape.
+  readonly json: Record<string, unknown>;
+}
+
+interface RestParts {
+  readonly clock?: Clock;
+  readonly createGateways?: RestDependencies['createGateways'];
+  readonly trusts?: ReturnType<typeof localUser>;
+}
+
+export interface Rest extends AsyncDisposable {
+  readonly server: RestServer;
+  readonly backend: FakeBackend;
+  readonly url: string;
+  readonly port: number;
+  call(method: string, path: string, body?: unknown, headers?: Record<string, string>): Promise<Reply>;
+  form(form: FormData, path?: string): Promise<Reply>;
+}
+
+/** Trusts the user who runs the tests, like a node whose programs run as other users. */
+export const localUser = (
+  callers = new LocalCallers(
+    { trusted: () => trustedUsers(process.geteuid?.() ?? -1, false) },
+    { owners: new SocketOwners() },
+  ),
+) => callers.trusted.bind(callers);
+/** Trusts no local user, so every request without a token is anonymous. */
+export const nobodyTrusted = async (): Promise<null> => null;
+
+export async function startRest(
+  options: Partial<RestOptions> = {},
+  backend = new FakeBackend(),
+  { clock = systemClock, trusts = localUser(), createGateways }: RestParts = {},
+): Promise<Rest> {
+  const server = createRestServer(
+    { port: 0, masterRetryMs: 5, electionGraceMs: 0, stopTimeoutMs: 200, lingerMs: 500, ...options },
+    { backend, logger: silentLogger, clock, random: systemRandom, localUser: trusts, createGateways },
+  );
+  const { port } = await server.start();
+  const send = (method: string, path: string, body: string | undefined, headers: Record<string, string>) =>
+    new Promise<Reply>((resolve, reject) => {
+      // Use node:http, because fetch does not let a test set Host or omit Content-Type.
+      const request = httpRequest({ port, host: '127.0.0.1', method, path, headers, agent: false });
+      request.on('error', reject);
+      request.on('response', (response) => {
+        const chunks: Buffer[] = [];
+        response.on('data', (chunk: Buffer) => chunks.push(chunk));
+        response.on('error', reject);
+        const answered = () => {
+          const text = Buffer.concat(chunks).toString();
+          const isJson = text !== '' && /json/.test(response.headers['content-type'] ?? '');
+          resolve({
+            status: response.statusCode ?? 0,
+            headers: response.headers,
+            text,
+            json: isJson ? JSON.parse(text) : {},
+          });
+        };
+        response.on('end', answered);
+        // An event stream never ends, so resolve on its first chunk.
+        if (response.headers['content-type'] === 'text/event-stream')
+          response.once('data', () => {
+            answered();
+            response.destroy();
+          });
+      });
+      request.end(body);
+    });
+  return {
+    server,
+    backend,
+    port,
+    url: server.url,
+    call: (method, path, body, headers = {}) => {
+      if (body === undefined) return send(method, path, undefined, headers);
+      if (typeof body === 'string') return send(method, path, body, headers);
+      return send(method, path, JSON.stringify(body), { 'content-type': 'application/json', ...headers });
+    },
+    form: async (form, path = '/controller/task/new') => {
+      const response = await fetch(`${server.url}${path}`, { method: 'POST', body: form });
+      const text = await response.text();
+      return {
+        status: response.status,
+        headers: Object.fromEntries(response.headers),
+        text,
+        json: JSON.parse(text) as Record<string, unknown>,
+      };
+    },
+    [Symbol.asyncDispose]: () => server.stop(),
+  };
+}
+
+/** Sends raw bytes and returns everything received until the connection closes or `until` matches. */
+export function sendRaw(port: number, bytes: string | Buffer, until?: RegExp): Promise<string> {
+  return new Promise((resolve) => {
+    const socket = connect(port, '127.0.0.1', () => socket.write(bytes));
+    let received = '';
+    socket.on('data', (chunk) => {
+      received += chunk.toString('latin1');
+      if (until?.test(received)) socket.destroy();
+    });
+    socket.on('error', () => {});
+    socket.on('close', () => resolve(received));
+  });
+}
+
+export async function until(condition: () => boolean, what = 'condition'): Promise<void> {
+  await eventually(what, condition);
+}
+
+/**
+ * Returns the `Authority` value that makes a node forward its requests to the master `to`. A test can cut the streams
+ * that are opened to that master.
+ */
+export function other(
+  to: Rest,
+  name = 'node-m',
+  from = 'node-a',
+): Extract<Authority, { kind: 'other' }> & { readonly streams: Duplex[] } {
+  const streams: Duplex[] = [];
+  return {
+    kind: 'other',
+    master: name,
+    streams,
+    open: async () => {
+      const [near, far] = duplexPair();
+      streams.push(near);
+      // Closing either end closes the other, as on a real connection.
+      near.once('close', () => far.destroy());
+      far.once('close', () => near.destroy());
+      to.server.acceptForwarded(far, from);
+      return near;
+    },
+  };
+}
+
+export const noMasterAuthority: Authority = {
+  kind: 'none',
+  reason: 'An election is going on.',
+  retryAfterSeconds: 1,
+};

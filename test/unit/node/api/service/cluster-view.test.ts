@@ -1,0 +1,173 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { viewCluster } from '../../../../../node/api/service/cluster-view.ts';
+import { type PeerViolation, VIOLATIONS } from '../../../../../node/cluster/consensus/protocol-violations.ts';
+import { emptyStatus } from '../../../../../node/cluster/consensus/status-view.ts';
+import { NodeStatusCache } from '../../../../../node/cluster/membership/node-status-cache.ts';
+import type { PeerView } from '../../../../../protocols/schema/views.ts';
+import { memberOf, noticeOf, peerId, shareOf } from '../../../../support/builders/entities.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
+import { silentLogger } from '../../../../support/silent-logger.ts';
+import { assignment, spec, stateWithTask } from '../../cluster/state/fixtures.ts';
+
+test('cluster health reports a member that recently violated the Raft protocol, with a remedy', () => {
+  const [self, liar] = [peerId('self'), peerId('liar')];
+  const clock = new FakeClock(10_000_000);
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'member-put', member: memberOf(liar, { id: liar, name: 'mallory' }) });
+  const now = clock.monotonicMs();
+  const violations: PeerViolation[] = [
+    { peer: liar, violation: 'second-leader', count: 3, lastAtMs: now - 1000 },
+    { peer: liar, violation: 'unsound-append', count: 1, lastAtMs: now - 3_600_000 },
+    { peer: self, violation: 'not-a-voter', count: 1, lastAtMs: now },
+  ];
+  const { health } = viewCluster({
+    consensus: { status: () => emptyStatus(self), violations: () => violations },
+    stateStore,
+    statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
+    mesh: { id: self, peers: () => [], duplicatePeers: () => [] },
+    clusterId: () => null,
+    clock,
+  });
+  const named = health.reasons.filter((reason) => reason.includes('examine it'));
+  assert.deepEqual(named, [
+    `mallory ${VIOLATIONS['second-leader'].says}: examine it, or remove it with: fsched workers remove ${liar}`,
+  ]);
+});
+
+test('cluster health reports a member that runs as two processes, with both addresses and a remedy', () => {
+  const [self, id] = [peerId('self'), peerId('voter')];
+  const clock = new FakeClock(10_000_000);
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'member-put', member: memberOf(id, { id, name: 'alice' }) });
+  const twins = { id, kept: '/ip4/10.0.0.1/tcp/8300', refused: '/ip4/10.0.0.2/tcp/8300' };
+  const reasonsAt = (lastAtMs: number): string[] =>
+    viewCluster({
+      consensus: { status: () => emptyStatus(self), violations: () => [] },
+      stateStore,
+      statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
+      mesh: { id: self, peers: () => [], duplicatePeers: () => [{ ...twins, lastAtMs }] },
+      clusterId: () => null,
+      clock,
+    }).health.reasons.filter((reason) => reason.includes('twice'));
+  assert.deepEqual(reasonsAt(clock.monotonicMs() - 3_600_000), []);
+  assert.deepEqual(reasonsAt(clock.monotonicMs()), [
+    `alice (${id}) runs twice, at ${twins.kept} and ${twins.refused}, and the second is refused: stop it, remove its data directory, which is a copy, and let it join as a new node`,
+  ]);
+});
+
+test("cluster health reports how far a member's clock differs from the majority", () => {
+  const ids = ['self', 'right', 'wrong', 'old'].map(peerId) as [string, string, string, string];
+  const [self, right, wrong, old] = ids;
+  const clock = new FakeClock(10_000_000);
+  const { stateStore, apply } = stateWithTask();
+  const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
+  for (const id of ids) apply({ type: 'member-put', member: memberOf(id, { id, name: id.slice(-5) }) });
+  const now = clock.nowMs();
+  const { atMs: _, ...untold } = noticeOf(old);
+  const notices = [noticeOf(self, { atMs: now }), noticeOf(right, { atMs: now - 100 }), untold];
+  for (const notice of [...notices, noticeOf(wrong, { atMs: now - 35_000 })])
+    assert.ok(statusCache.receive(notice));
+  const peers = ids.map((id) => ({ ...peerOf(id), lastHeardAtMs: clock.monotonicMs() }));
+  const { health } = viewCluster({
+    consensus: { status: () => emptyStatus(self), violations: () => [] },
+    stateStore,
+    statusCache,
+    mesh: { id: self, peers: () => peers, duplicatePeers: () => [] },
+    clusterId: () => null,
+    clock,
+  });
+  const named = health.reasons.filter((reason) => reason.includes('clock'));
+  assert.equal(named.length, 1);
+  assert.match(
+    named[0] ?? '',
+    new RegExp(`^${wrong.slice(-5)} .*its clock is 35 s behind that of the others`),
+  );
+});
+
+const peerOf = (id: string): PeerView => ({
+  id,
+  connected: true,
+  addresses: [],
+  remoteAddress: null,
+  rttMs: null,
+  lastHeardAtMs: null,
+  redial: null,
+});
+
+test("the cluster view shows each member's drain state, run count and replication lag", () => {
+  const [master, other, silent] = ['master', 'other', 'silent'].map(peerId) as [string, string, string];
+  const { stateStore, apply } = stateWithTask();
+  for (const id of [master, other, silent]) apply({ type: 'member-put', member: memberOf(id) });
+  apply({ type: 'member-drain', id: other, drained: true, atMs: 1 });
+  apply({ type: 'run-create', spec: spec('placed'), assignment: assignment({ node: other }) });
+  apply({ type: 'run-create', spec: spec('waiting'), assignment: null });
+  const clock = new FakeClock();
+  const progress = new Map([[other, { matchIndex: 7, nextIndex: 8, active: true, caughtUp: true }]]);
+  const { members } = viewCluster({
+    consensus: {
+      status: () => ({ ...emptyStatus(master), role: 'leader', leader: master, lastIndex: 9, progress }),
+      violations: () => [],
+    },
+    stateStore,
+    statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
+    mesh: { id: master, peers: () => [], duplicatePeers: () => [] },
+    clusterId: () => null,
+    clock,
+  });
+  assert.deepEqual(
+    members.map(({ drained, runs, lag }) => [drained, runs, lag]),
+    [
+      [false, 0, 0],
+      [true, 1, 2],
+      [false, 0, null],
+    ],
+  );
+});
+
+test("the cluster view prefers a member's non-loopback address", () => {
+  const [self, id] = [peerId('self'), peerId('voter')];
+  const clock = new FakeClock();
+  const { stateStore, apply } = stateWithTask();
+  const addresses = ['/ip4/127.0.0.1/tcp/8300', '/ip6/::1/tcp/8300', '/ip4/10.0.0.2/tcp/8300'];
+  apply({ type: 'member-put', member: memberOf(id, { id, addresses }) });
+  const { members } = viewCluster({
+    consensus: { status: () => emptyStatus(self), violations: () => [] },
+    stateStore,
+    statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
+    mesh: { id: self, peers: () => [], duplicatePeers: () => [] },
+    clusterId: () => null,
+    clock,
+  });
+  assert.deepEqual([members[0]?.host, members[0]?.member.addresses[0]], ['10.0.0.2', addresses[2]]);
+});
+
+test("a tenant's view has its own warnings and run ids, and no node's warnings", () => {
+  const id = peerId('self');
+  const clock = new FakeClock();
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'member-put', member: memberOf(id) });
+  for (const [runId, tenant] of Object.entries({ own: 'red.a', foreign: 'reds' }))
+    apply({ type: 'run-create', spec: spec(runId, { tenant }), assignment: assignment({ node: id }) });
+  const runs = ['own', 'foreign', 'unknown'].map((runId) => shareOf({ runId }));
+  const view = (takesRuns: boolean, troubles: string[], warnings: string[] = []) => {
+    const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
+    statusCache.receive(noticeOf(id, { runs, takesRuns, troubles }));
+    const consensus = { status: () => ({ ...emptyStatus(id), leader: id }), violations: () => [] };
+    const mesh = { id, peers: () => [], duplicatePeers: () => [] };
+    return viewCluster(
+      { consensus, stateStore, statusCache, mesh, clusterId: () => null, clock },
+      { tenant: 'red', warnings },
+    );
+  };
+  const { health, members } = view(true, ['secret']);
+  assert.deepEqual(health, { state: 'healthy', reasons: [] });
+  assert.deepEqual(
+    members[0]?.capacity?.domains[0]?.runs.map(({ runId }) => runId),
+    ['own', 'other1', 'other2'],
+  );
+  assert.deepEqual(view(false, [], ['mine']).health, { state: 'degraded', reasons: ['mine'] });
+  const impaired = view(false, ['secret']);
+  assert.equal(impaired.health.state, 'degraded');
+  assert.doesNotMatch(JSON.stringify(impaired), /secret/);
+});

@@ -1,0 +1,100 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { pause } from '../../../../node/base/lib/pause.ts';
+import { emptyStatus } from '../../../../node/cluster/consensus/status-view.ts';
+import { NodeStatusCache } from '../../../../node/cluster/membership/node-status-cache.ts';
+import { GracefulShutdown } from '../../../../node/daemon/shutdown.ts';
+import type { Fence } from '../../../../protocols/schema/attempt.ts';
+import { succeed } from '../../../../protocols/schema/outcome.ts';
+import { FakeClock, settled } from '../../../support/fake-clock.ts';
+import { silentLogger } from '../../../support/silent-logger.ts';
+import { stateWithTask } from '../cluster/state/fixtures.ts';
+
+const HELD = { runId: 'r', attempt: 1, term: 1, domain: 0, ways: 1, phase: 'running' } as const;
+const { domain: _, ways: __, phase: ___, ...FENCE } = HELD;
+
+/** A leader with `runs` active runs. `did` records its actions in order. */
+function setUp(runs: number) {
+  const clock = new FakeClock();
+  const did: string[] = [];
+  const held = Array.from({ length: runs }, () => HELD);
+  const idle = Promise.withResolvers<void>();
+  if (runs === 0) idle.resolve();
+  let leads = true;
+  const progress = new Map([['b', { matchIndex: 1, nextIndex: 2, active: true, caughtUp: true }]]);
+  const shutdown = new GracefulShutdown(
+    { drainTimeout: 30_000 },
+    {
+      consensus: {
+        status: () => ({
+          ...emptyStatus('a'),
+          role: leads ? 'leader' : 'follower',
+          configuration: { voters: ['a', 'b', 'c'], learners: [] },
+          progress,
+        }),
+        transfer: async (to = '') => {
+          did.push(`hands over to ${to}`);
+          leads = false;
+          return succeed({ leader: to, term: 2 });
+        },
+      },
+      worker: {
+        leave: () => did.push('takes nothing new'),
+        held: () => held,
+        idle: () => idle.promise,
+        giveBack: async () => {
+          idle.resolve();
+          await settled();
+          return held.splice(0).map(() => FENCE);
+        },
+      },
+      announce: () => did.push('says so'),
+      deliverGivenBack: async ({ runId }: Fence) => {
+        await pause(clock, 100);
+        did.push(`gives back ${runId}`);
+      },
+      stateStore: stateWithTask().stateStore,
+      statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
+      clock,
+      logger: silentLogger,
+    },
+  );
+  const force = new AbortController();
+  const said = shutdown.drain(force.signal).then(() => did.push('is gone'));
+  const end = (): void => {
+    held.length = 0;
+    idle.resolve();
+  };
+  return { clock, did, said, end, force, shutdown, elect: () => (leads = true) };
+}
+
+const FIRST = ['takes nothing new', 'says so', 'hands over to b'];
+
+test('on shutdown, a leader without runs transfers leadership and stops immediately', async () => {
+  const { did, said, shutdown } = setUp(0);
+  await said;
+  assert.deepEqual(did, [...FIRST, 'is gone']);
+  assert.match(shutdown.healthWarning ?? '', /being stopped/);
+});
+
+test('a stopping node waits for its runs, and transfers leadership again if it is re-elected', async () => {
+  const { clock, did, said, end, elect } = setUp(1);
+  await clock.pass(20_000);
+  assert.deepEqual(did, FIRST);
+  elect();
+  end();
+  await said;
+  assert.deepEqual(did, [...FIRST, 'hands over to b', 'is gone']);
+});
+
+for (const why of ['time is over', 'the wait is aborted']) {
+  test(`a stopping node returns its runs to the master when ${why}`, async () => {
+    const { clock, did, said, force } = setUp(2);
+    await settled();
+    if (why === 'time is over') await clock.pass(30_000);
+    else force.abort();
+    await clock.pass(1_000);
+    await said;
+    assert.deepEqual(did, [...FIRST, 'gives back r', 'gives back r', 'is gone']);
+  });
+}
