@@ -3,8 +3,8 @@
 import { randomUUID } from 'node:crypto';
 import { type Command, Option } from 'commander';
 import type { Submission } from '../client/index.ts';
-import { findAmbiguity } from '../node/config/ambiguity.ts';
-import { parseDuration, parseSize } from '../node/config/values.ts';
+import { findAmbiguity } from '../node/daemon/config/ambiguity.ts';
+import { parseDuration, parseSize } from '../node/daemon/config/values.ts';
 import { readInteger, readNumber } from '../protocols/input/number.ts';
 import { readTraceParent } from '../protocols/schema/trace.ts';
 import { ApiClient, DEFAULT_API } from './api-client.ts';

@@ -6,8 +6,8 @@ import { orNull } from '../node/base/lib/or-null.ts';
 import { isLoopback } from '../node/base/net/addresses.ts';
 import { readSmallFileSync } from '../node/base/os/small-file.ts';
 import { SocketOwners } from '../node/base/os/socket-owners.ts';
-import { defaultDataDir, type Environment, readHost } from '../node/config/config.ts';
-import { listenersOf, nodeIn } from '../node/doctor/listeners.ts';
+import { defaultDataDir, type Environment, readHost } from '../node/daemon/config/config.ts';
+import { listenersOf, nodeIn } from '../node/daemon/doctor/listeners.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { note } from './output.ts';
 

@@ -3,7 +3,7 @@
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { homeDirectory } from '../node/base/os/home.ts';
 import { readSmallFileSync } from '../node/base/os/small-file.ts';
-import type { Environment } from '../node/config/config.ts';
+import type { Environment } from '../node/daemon/config/config.ts';
 import { parseJson } from '../protocols/input/text.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 

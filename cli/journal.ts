@@ -1,7 +1,7 @@
 /** Priorities for lines that go to the systemd journal. See sd-daemon(3), and JOURNAL_STREAM in systemd.exec(5). */
 import { fstatSync } from 'node:fs';
 import { orNull } from '../node/base/lib/or-null.ts';
-import type { Environment } from '../node/config/config.ts';
+import type { Environment } from '../node/daemon/config/config.ts';
 
 export const ERROR_PREFIX = '<3>';
 /** Journal priority prefixes, keyed by pino's numeric log level. */

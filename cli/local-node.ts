@@ -4,8 +4,8 @@
  */
 import { existsSync } from 'node:fs';
 import { access, constants } from 'node:fs/promises';
-import { defaultDataDir, type Environment, type NodeConfig, readHost } from '../node/config/config.ts';
-import { nodeIn } from '../node/doctor/listeners.ts';
+import { defaultDataDir, type Environment, type NodeConfig, readHost } from '../node/daemon/config/config.ts';
+import { nodeIn } from '../node/daemon/doctor/listeners.ts';
 import { configOf, type NodeFlags } from './commands/start.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { note } from './output.ts';

@@ -1,5 +1,5 @@
 /** Command output. Results go to standard output, and everything else to standard error. */
-import type { Environment } from '../node/config/config.ts';
+import type { Environment } from '../node/daemon/config/config.ts';
 import { printable, printableJson, printableLines } from '../protocols/schema/text.ts';
 
 /** The only escape sequences that are allowed through are the colours that the CLI draws with. */

@@ -1,6 +1,6 @@
 /** Runs one command for `fsched profile` and handles the signals that arrive meanwhile. */
 import type { ChildProcess } from 'node:child_process';
-import type { Environment } from '../node/config/config.ts';
+import type { Environment } from '../node/daemon/config/config.ts';
 import { type Execution, executeOnce } from '../predictor/onepass/execute.ts';
 import type { OnePassTool } from '../predictor/onepass/tool.ts';
 import { CliError, EXIT } from './exit-codes.ts';

@@ -2,7 +2,7 @@
 import { access, stat } from 'node:fs/promises';
 import { delimiter, resolve } from 'node:path';
 import { searchPathOf } from '../node/base/os/search-path.ts';
-import type { Environment } from '../node/config/config.ts';
+import type { Environment } from '../node/daemon/config/config.ts';
 import { resolveProgram, splitCommand } from '../node/worker/command.ts';
 import { wholeNumber } from './api-command.ts';
 import { CliError, EXIT, messageOf } from './exit-codes.ts';

@@ -1,7 +1,7 @@
 /** The command tree of `fsched`, from which its help, completion and manual pages are generated. */
 import { Command } from 'commander';
 import { VERSION } from '../node/base/lib/version.ts';
-import type { Environment } from '../node/config/config.ts';
+import type { Environment } from '../node/daemon/config/config.ts';
 import { printableLines } from '../protocols/schema/text.ts';
 import { EXIT_HELP } from './exit-codes.ts';
 

@@ -1,8 +1,8 @@
 /** The retention flags of `fsched tenants set`. They delete data, so an ambiguous value is refused. */
 import type { Command } from 'commander';
 import type { Tenant } from '../client/index.ts';
-import { findAmbiguity } from '../node/config/ambiguity.ts';
-import { formatDuration, parseCount, parseDuration, parseSize } from '../node/config/values.ts';
+import { findAmbiguity } from '../node/daemon/config/ambiguity.ts';
+import { formatDuration, parseCount, parseDuration, parseSize } from '../node/daemon/config/values.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { formatBytes } from './format.ts';
 

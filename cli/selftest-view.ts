@@ -1,5 +1,5 @@
 /** Renders the report of the cache self-test for a terminal. */
-import type { CacheReport, Scenario } from '../node/selftest/types.ts';
+import type { CacheReport, Scenario } from '../node/daemon/selftest/types.ts';
 import { formatBytes, plural } from './format.ts';
 import { formatInterval, intervalAxis } from './interval-plot.ts';
 import { formatPairs, formatTable, wrap } from './table.ts';

@@ -1,7 +1,7 @@
 /** Maps a node's startup failure to a one-line message and a specific exit code. */
 
 import { formatHostPort } from '../node/base/net/addresses.ts';
-import type { NodeConfig } from '../node/config/config.ts';
+import type { NodeConfig } from '../node/daemon/config/config.ts';
 import { CliError, EXIT, type ExitCode } from './exit-codes.ts';
 
 interface Clue {

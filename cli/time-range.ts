@@ -1,6 +1,6 @@
 /** The flags `--since` and `--until` of a function's logs and statistics. */
 import type { Command } from 'commander';
-import { parseDuration } from '../node/config/values.ts';
+import { parseDuration } from '../node/daemon/config/values.ts';
 import { readNumber } from '../protocols/input/number.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 

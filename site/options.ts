@@ -1,6 +1,6 @@
 /** Generates the page of node options from the table that also defines the help of `fsched start`. */
-import { LIVE_OPTIONS } from '../node/config/live.ts';
-import { NODE_OPTIONS, type NodeOption } from '../node/config/options.ts';
+import { LIVE_OPTIONS } from '../node/daemon/config/live.ts';
+import { NODE_OPTIONS, type NodeOption } from '../node/daemon/config/options.ts';
 import { plain, tableOf } from './rest/fields.ts';
 import type { GeneratedPage } from './stage.ts';
 

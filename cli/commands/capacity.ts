@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { Environment } from '../../node/config/config.ts';
+import type { Environment } from '../../node/daemon/config/config.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { mayColour, show } from '../output.ts';
 import { drawWays } from '../ways.ts';

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { systemClock } from '../../node/base/os/adapters.ts';
 import { searchPathOf } from '../../node/base/os/search-path.ts';
-import type { Environment } from '../../node/config/config.ts';
+import type { Environment } from '../../node/daemon/config/config.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { localNodeConfig } from '../local-node.ts';
 import { show } from '../output.ts';
@@ -25,7 +25,7 @@ export function registerCleanup(program: Command, environment: Environment): voi
 
 async function run({ json, ...flags }: Flags, environment: Environment): Promise<void> {
   const config = await localNodeConfig(flags, environment);
-  const { cleanUp, describeLeftovers } = await import('../../node/doctor/cleanup.ts');
+  const { cleanUp, describeLeftovers } = await import('../../node/daemon/doctor/cleanup.ts');
   const done = await cleanUp(config, searchPathOf(environment), systemClock).catch((cause: unknown) => {
     throw CliError.because(EXIT.FAILED, 'the cleanup failed', cause);
   });

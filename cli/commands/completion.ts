@@ -1,5 +1,5 @@
 import { Argument, Command, Option } from 'commander';
-import type { Environment } from '../../node/config/config.ts';
+import type { Environment } from '../../node/daemon/config/config.ts';
 import { tenantOf } from '../../protocols/schema/tenant.ts';
 import { printable } from '../../protocols/schema/text.ts';
 import type { ApiClient } from '../api-client.ts';

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { type Environment, readHost } from '../../node/config/config.ts';
-import { LIVE_OPTIONS } from '../../node/config/live.ts';
-import { type ConfigError, examineConfig, unknownVariables } from '../../node/config/load.ts';
+import { type Environment, readHost } from '../../node/daemon/config/config.ts';
+import { LIVE_OPTIONS } from '../../node/daemon/config/live.ts';
+import { type ConfigError, examineConfig, unknownVariables } from '../../node/daemon/config/load.ts';
 import { EXIT } from '../exit-codes.ts';
 import { note, show } from '../output.ts';
 

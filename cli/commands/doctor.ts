@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { systemClock } from '../../node/base/os/adapters.ts';
 import { searchPathOf } from '../../node/base/os/search-path.ts';
-import type { Environment } from '../../node/config/config.ts';
-import type { Finding } from '../../node/doctor/finding.ts';
+import type { Environment } from '../../node/daemon/config/config.ts';
+import type { Finding } from '../../node/daemon/doctor/finding.ts';
 import { EXIT } from '../exit-codes.ts';
 import { localNodeConfig } from '../local-node.ts';
 import { show } from '../output.ts';
@@ -27,7 +27,7 @@ type Flags = NodeFlags & { readonly json?: never };
 
 async function examineMachine({ json, ...flags }: Flags, environment: Environment): Promise<void> {
   const config = await localNodeConfig(flags, environment);
-  const { examine } = await import('../../node/doctor/doctor.ts');
+  const { examine } = await import('../../node/daemon/doctor/doctor.ts');
   const findings = await examine(config, searchPathOf(environment), systemClock);
   const ok = findings.every(({ state }) => state !== 'failed');
   show({ json }, { ok, findings }, () => describe(findings));

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { parseTarget } from '../../node/base/net/addresses.ts';
 import { loadToken } from '../../node/cluster/membership/token.ts';
-import { defaultDataDir, type Environment, readHost } from '../../node/config/config.ts';
+import { defaultDataDir, type Environment, readHost } from '../../node/daemon/config/config.ts';
 import type { Credential } from '../../protocols/proof/index.ts';
 import { joinCredential } from '../../protocols/proof/token-keys.ts';
 import { printable } from '../../protocols/schema/text.ts';

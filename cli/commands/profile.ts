@@ -4,7 +4,7 @@ import { dirname, isAbsolute, join } from 'node:path';
 import type { Command } from 'commander';
 import { homeDirectory } from '../../node/base/os/home.ts';
 import { searchPathOf } from '../../node/base/os/search-path.ts';
-import type { Environment } from '../../node/config/config.ts';
+import type { Environment } from '../../node/daemon/config/config.ts';
 import { parseGeometry } from '../../node/llc/geometry.ts';
 import { discoverTopology } from '../../node/llc/topology.ts';
 import { findValgrind } from '../../node/worker/profilers/valgrind.ts';

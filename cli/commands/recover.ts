@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { systemClock, systemRandom } from '../../node/base/os/adapters.ts';
 import type { Recovery } from '../../node/cluster/recovery/recover.ts';
-import type { Environment } from '../../node/config/config.ts';
+import type { Environment } from '../../node/daemon/config/config.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { show } from '../output.ts';
 import { configOf } from './start.ts';

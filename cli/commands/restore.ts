@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { systemClock, systemRandom } from '../../node/base/os/adapters.ts';
 import type { Restored } from '../../node/cluster/recovery/restore.ts';
-import type { Environment } from '../../node/config/config.ts';
+import type { Environment } from '../../node/daemon/config/config.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { formatMoment, plural } from '../format.ts';
 import { show } from '../output.ts';

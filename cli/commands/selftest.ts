@@ -4,10 +4,10 @@ import { toJson } from '../../node/api/rest/json.ts';
 import { VERSION } from '../../node/base/lib/version.ts';
 import { systemClock } from '../../node/base/os/adapters.ts';
 import { searchPathOf } from '../../node/base/os/search-path.ts';
-import type { Environment } from '../../node/config/config.ts';
+import type { Environment } from '../../node/daemon/config/config.ts';
+import type { TestbedOptions } from '../../node/daemon/selftest/testbed.ts';
+import { type CacheReport, SelftestError } from '../../node/daemon/selftest/types.ts';
 import { parseGeometry } from '../../node/llc/geometry.ts';
-import type { TestbedOptions } from '../../node/selftest/testbed.ts';
-import { type CacheReport, SelftestError } from '../../node/selftest/types.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { note, show } from '../output.ts';
 import { describeCacheReport } from '../selftest-view.ts';
@@ -80,8 +80,8 @@ const openReport = (path: string): Promise<FileHandle> =>
   });
 
 async function measure(seconds: number, options: Omit<TestbedOptions, 'signal'>): Promise<CacheReport> {
-  const { openTestbed } = await import('../../node/selftest/testbed.ts');
-  const { testCache } = await import('../../node/selftest/cache-experiment.ts');
+  const { openTestbed } = await import('../../node/daemon/selftest/testbed.ts');
+  const { testCache } = await import('../../node/daemon/selftest/cache-experiment.ts');
   const { NeuralModel } = await import('../../predictor/model/neural-model.ts');
   const interrupt = new AbortController();
   await using stack = new AsyncDisposableStack();

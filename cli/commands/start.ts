@@ -1,8 +1,8 @@
 import { type Command, Option } from 'commander';
 import { searchPathOf } from '../../node/base/os/search-path.ts';
-import { type Environment, type NodeConfig, readHost } from '../../node/config/config.ts';
-import { ConfigError, loadConfig, unknownVariables } from '../../node/config/load.ts';
-import { NODE_OPTIONS, type NodeOption } from '../../node/config/options.ts';
+import { type Environment, type NodeConfig, readHost } from '../../node/daemon/config/config.ts';
+import { ConfigError, loadConfig, unknownVariables } from '../../node/daemon/config/load.ts';
+import { NODE_OPTIONS, type NodeOption } from '../../node/daemon/config/options.ts';
 import type { Daemon } from '../../node/daemon/daemon.ts';
 import { DaemonLog } from '../../node/daemon/log.ts';
 import { printableJson } from '../../protocols/schema/text.ts';

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import type { NewToken, Token, TokenRequest } from '../../client/index.ts';
-import { parseDuration } from '../../node/config/values.ts';
+import { parseDuration } from '../../node/daemon/config/values.ts';
 import { readNumber } from '../../protocols/input/number.ts';
 import { MemberRole, SCOPES } from '../../protocols/schema/token.ts';
 import {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Cluster } from '../../client/index.ts';
-import type { Environment } from '../../node/config/config.ts';
+import type { Environment } from '../../node/daemon/config/config.ts';
 import type { ApiClient } from '../api-client.ts';
 import { messageOf } from '../exit-codes.ts';
 import { DemoNode } from './demo-node.ts';

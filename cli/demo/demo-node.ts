@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { openSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import type { Environment } from '../../node/config/config.ts';
+import type { Environment } from '../../node/daemon/config/config.ts';
 import { ApiClient } from '../api-client.ts';
 import { readToken } from '../api-token.ts';
 import { messageOf } from '../exit-codes.ts';

@@ -8,7 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { loadCredential } from '../../node/cluster/mesh/key-file.ts';
 import { inspectPeer } from '../../node/cluster/mesh/unauthenticated-requests.ts';
-import type { Environment } from '../../node/config/config.ts';
+import type { Environment } from '../../node/daemon/config/config.ts';
 import { printableLines } from '../../protocols/schema/text.ts';
 import type { Inspection } from '../../protocols/schema/views.ts';
 import { repeatable } from '../api-command.ts';

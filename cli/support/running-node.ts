@@ -3,8 +3,8 @@ import { execFile } from 'node:child_process';
 import { open, readFile, readlink, stat } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { Command } from 'commander';
-import { type NodeConfig, readHost } from '../../node/config/config.ts';
-import { loadConfig } from '../../node/config/load.ts';
+import { type NodeConfig, readHost } from '../../node/daemon/config/config.ts';
+import { loadConfig } from '../../node/daemon/config/load.ts';
 import { type NodeFlags, withNodeOptions } from '../commands/start.ts';
 import { journalToNdjson } from '../journal.ts';
 

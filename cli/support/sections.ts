@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { VERSION } from '../../node/base/lib/version.ts';
 import { formatHostPort } from '../../node/base/net/addresses.ts';
 import { systemClock, systemRandom } from '../../node/base/os/adapters.ts';
-import type { NodeConfig } from '../../node/config/config.ts';
+import type { NodeConfig } from '../../node/daemon/config/config.ts';
 import { ApiClient } from '../api-client.ts';
 import { readToken } from '../api-token.ts';
 import { recentLog } from './running-node.ts';
@@ -26,7 +26,7 @@ const json = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
 /** Returns the sections by file name. */
 export async function sectionsOf(subject: Subject): Promise<Sections> {
   const { config, pid } = subject;
-  const { inspectOwnNode } = await import('../../node/doctor/check-members.ts');
+  const { inspectOwnNode } = await import('../../node/daemon/doctor/check-members.ts');
   const own = pid === null ? null : await inspectOwnNode(config, systemClock);
   const client = clientOf(config, own?.view.node.rest ?? null);
   const whenUp = async (text: () => Promise<string>): Promise<string> => {
@@ -86,7 +86,7 @@ async function versions(): Promise<string> {
 }
 
 async function examineMachine({ config, searchPath }: Subject): Promise<string> {
-  const { examine } = await import('../../node/doctor/doctor.ts');
+  const { examine } = await import('../../node/daemon/doctor/doctor.ts');
   return json(await examine(config, searchPath, systemClock));
 }
 

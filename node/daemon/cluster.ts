@@ -18,7 +18,7 @@ import { NodeStatusCache } from '../cluster/membership/node-status-cache.ts';
 import { openMesh } from '../cluster/mesh/libp2p-mesh.ts';
 import { StateStore } from '../cluster/state/state-store.ts';
 import type { ApplyResult } from '../cluster/state/types.ts';
-import type { NodeConfig } from '../config/config.ts';
+import type { NodeConfig } from './config/config.ts';
 import type { Context } from './context.ts';
 import { fetchChunk } from './rpc-router.ts';
 import type { StorageParts } from './storage.ts';

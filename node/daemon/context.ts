@@ -3,8 +3,8 @@
 import type { Logger } from '../base/lib/ports.ts';
 import { Signal } from '../base/lib/signal.ts';
 import { systemClock, systemRandom } from '../base/os/adapters.ts';
-import type { Environment, NodeConfig } from '../config/config.ts';
 import type { Emulate } from '../llc/choose-partitions.ts';
+import type { Environment, NodeConfig } from './config/config.ts';
 import { Health } from './health.ts';
 import type { DaemonLog } from './log.ts';
 

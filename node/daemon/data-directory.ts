@@ -20,9 +20,9 @@ import { loadToken } from '../cluster/membership/token.ts';
 import { BlobStore } from '../cluster/store/blobs/blob-store.ts';
 import { openLevelLogStore } from '../cluster/store/level-log-store.ts';
 import { openPatientLogStore, type RetryingLogStore } from '../cluster/store/retrying-log-store.ts';
-import type { NodeConfig } from '../config/config.ts';
 import { canMeasure } from '../worker/quota/disk-usage.ts';
 import { DiskWatch } from '../worker/quota/disk-watch.ts';
+import type { NodeConfig } from './config/config.ts';
 import { loadApiToken, warnIfOpen } from './preflight.ts';
 
 export interface Disk {

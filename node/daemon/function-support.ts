@@ -25,9 +25,9 @@ import { ImageStore, type Images } from '../code/images/image-store.ts';
 import { connectByProxy } from '../code/images/registry-proxy.ts';
 import { defaultsOf, RuntimeFinder } from '../code/runtimes/installed.ts';
 import type { Installation } from '../code/runtimes/types.ts';
-import type { Environment, NodeConfig } from '../config/config.ts';
 import { imageMountPoints } from '../worker/isolation/image-view.ts';
 import type { FunctionServices } from '../worker/workspace/step.ts';
+import type { Environment, NodeConfig } from './config/config.ts';
 
 interface FunctionSupportOptions
   extends Pick<

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { formatHostPort, hostOf, portOf } from '../../node/base/net/addresses.ts';
-import { FIXED_DEFAULTS } from '../../node/config/config.ts';
+import { FIXED_DEFAULTS } from '../../node/daemon/config/config.ts';
 import { tagOf } from '../../node/worker/workspace/work-directory.ts';
 import { eventually, HANG_MS } from './eventually.ts';
 import { ownPort } from './own-port.ts';

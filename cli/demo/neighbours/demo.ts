@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { mkdtempDisposable, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Environment } from '../../../node/config/config.ts';
+import type { Environment } from '../../../node/daemon/config/config.ts';
 import { readAllowedCpus } from '../../../node/llc/cpu-list.ts';
 import { readCpus } from '../../../node/llc/sysfs.ts';
 import { randomFrom } from '../../../predictor/random.ts';

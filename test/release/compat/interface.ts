@@ -108,7 +108,9 @@ function* clientExports(tree: string): Generator<string> {
 export async function listInterface(tree: string, node: DaemonProcess): Promise<string[]> {
   const cli: Cli = (...args) =>
     execFileSync(process.execPath, [node.bundle, ...args], { encoding: 'utf8', env: node.environment });
-  const options = ['config/options.ts', 'config-options.ts'].map((name) => join(tree, 'node', name));
+  const options = ['daemon/config/options.ts', 'config/options.ts', 'config-options.ts'].map((name) =>
+    join(tree, 'node', name),
+  );
   const { NODE_OPTIONS } = await import(options.find(existsSync) ?? '');
   const items = [
     ...routes((await node.get('/openapi.json')).json),

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { EXIT } from '../../../../cli/exit-codes.ts';
 import { explainStartFailure } from '../../../../cli/start-failure.ts';
-import { defaultsOf, readHost } from '../../../../node/config/config.ts';
+import { defaultsOf, readHost } from '../../../../node/daemon/config/config.ts';
 
 const failing = (message: string, fields: object, options?: ErrorOptions) =>
   Object.assign(new Error(message, options), fields);

@@ -8,7 +8,7 @@ import { systemClock, systemRandom } from '../../../../node/base/os/adapters.ts'
 import { USUAL_PATH } from '../../../../node/base/os/search-path.ts';
 import { BlobStore } from '../../../../node/cluster/store/blobs/blob-store.ts';
 import { packDirectory } from '../../../../node/code/bundle/pack.ts';
-import { FIXED_DEFAULTS } from '../../../../node/config/config.ts';
+import { FIXED_DEFAULTS } from '../../../../node/daemon/config/config.ts';
 import { FunctionSupport } from '../../../../node/daemon/function-support.ts';
 import type { IsolationOptions } from '../../../../node/worker/isolation/types.ts';
 import type { FunctionServices } from '../../../../node/worker/workspace/step.ts';

@@ -8,7 +8,7 @@ test('a user id without an account or HOME gets a sandbox and a configuration', 
   skip: NEEDS_ROOT,
 }, async () => {
   const source = `
-    import { readHost } from '../../../../../node/config/config.ts';
+    import { readHost } from '../../../../../node/daemon/config/config.ts';
     import { Sandbox } from '../../../../../node/worker/isolation/sandbox.ts';
     process.setuid(1_987_654);
     new Sandbox({ program: null, filter: null, searchPath: '/usr/bin', hidden: [], root: '/tmp' });

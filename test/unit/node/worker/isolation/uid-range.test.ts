@@ -7,7 +7,7 @@ import {
   UidPool,
   WIDE_RUN_UIDS,
 } from '../../../../../node/base/os/uid-range.ts';
-import { parseUidRange } from '../../../../../node/config/values.ts';
+import { parseUidRange } from '../../../../../node/daemon/config/values.ts';
 
 describe('a range of user ids', () => {
   test('a uid range is parsed from FIRST-LAST, and must not include system users or the user nobody', () => {

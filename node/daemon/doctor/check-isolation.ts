@@ -1,0 +1,129 @@
+/** Checks how runs would be isolated on this machine: their user and their sandbox. */
+import { accessSync, constants } from 'node:fs';
+import { chmod, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { SandboxLacks } from '../../../protocols/schema/capacity.ts';
+import { orNull } from '../../base/lib/or-null.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
+import { formatUidRange } from '../../base/os/uid-range.ts';
+import { resolveProgram } from '../../worker/command.ts';
+import { openIsolation, UNFILTERED } from '../../worker/isolation/open-isolation.ts';
+import { chooseRunAs, resolveIdentity, warningOf } from '../../worker/isolation/run-user.ts';
+import { IsolationError, type IsolationOptions, UNLIMITED } from '../../worker/isolation/types.ts';
+import { explainUserNamespaces } from '../../worker/isolation/user-namespaces.ts';
+import type { LauncherClient } from '../../worker/launcher/launcher-client.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { type Finding, finding, succeeds } from './finding.ts';
+
+/** A logger that discards everything, because the doctor reports problems as findings. */
+export const SILENT: Logger = {
+  error: () => undefined,
+  warn: () => undefined,
+  info: () => undefined,
+  debug: () => undefined,
+  child: () => SILENT,
+};
+
+/** Attempts the same setup as a node, in a temporary directory. */
+export async function checkIsolation(
+  config: NodeConfig,
+  searchPath: string,
+  clock: Clock,
+  native: LauncherClient | null,
+): Promise<Finding[]> {
+  const runAs = chooseRunAs(config);
+  // If the --run-as user does not exist, test the sandbox as the current user, so that the sandbox check does not fail
+  // for that reason.
+  const exists = await succeeds(resolveIdentity(runAs));
+  const [sandbox, ...features] = await checkSandbox(config, exists ? runAs : null, searchPath, {
+    clock,
+    native,
+  });
+  return [await checkUser(runAs, config.sandbox !== 'off' && sandbox.state === 'ok'), sandbox, ...features];
+}
+
+async function checkUser(runAs: IsolationOptions['runAs'], sandboxed: boolean): Promise<Finding> {
+  try {
+    const identity = await resolveIdentity(runAs);
+    if (identity.kind === 'own') {
+      return finding('user', 'ok', `each run has its own user, from ${formatUidRange(identity.range)}`);
+    }
+    const { user } = identity;
+    const shared = warningOf(identity, sandboxed);
+    return shared === null
+      ? finding('user', 'ok', `programs run as ${user.name}`)
+      : finding('user', 'missing', shared);
+  } catch (error) {
+    if (!(error instanceof IsolationError)) throw error;
+    return finding('user', 'failed', error.message);
+  }
+}
+
+const lacksAll = (cause: string): SandboxLacks => ({ writableLayer: cause, privatePort: cause });
+
+const describeLacks = ({ writableLayer, privatePort }: SandboxLacks): Finding[] => [
+  writableLayer === undefined
+    ? finding('layers', 'ok', 'servers and images get a writable layer')
+    : finding('layers', 'missing', `the files of servers and images are read-only: ${writableLayer}`),
+  privatePort === undefined
+    ? finding('ports', 'ok', 'the ports of servers with network access are private')
+    : finding('ports', 'missing', `other programs can reach servers with network access: ${privatePort}`),
+];
+
+/** Layers depend on the file system, so the test uses that of the data directory if it can. */
+const scratchParentOf = ({ dataDir }: NodeConfig): string =>
+  orNull(() => accessSync(dataDir, constants.W_OK)) === null ? tmpdir() : dataDir;
+
+async function checkSandbox(
+  config: NodeConfig,
+  runAs: IsolationOptions['runAs'],
+  searchPath: string,
+  own: { readonly clock: Clock; readonly native: LauncherClient | null },
+): Promise<[sandbox: Finding, ...features: Finding[]]> {
+  const bubblewrap = await resolveProgram('bwrap', searchPath, '/');
+  const scratch = await mkdtemp(join(scratchParentOf(config), 'fsched-doctor-'));
+  try {
+    await chmod(scratch, 0o711);
+    const isolator = await openIsolation(
+      { runAs, sandbox: 'on', sandboxNetwork: config.sandboxNetwork, limits: UNLIMITED },
+      {
+        searchPath,
+        directory: join(scratch, 'work'),
+        openDirectory: join(scratch, 'open'),
+        hidden: [config.dataDir],
+        tag: 'doctor',
+        claimsDirectory: join(scratch, 'run-uids'),
+      },
+      { ...own, logger: SILENT },
+    );
+    const { seccomp, sandbox } = isolator.describe(null);
+    await isolator[Symbol.asyncDispose]();
+    const found = seccomp
+      ? finding(
+          'sandbox',
+          'ok',
+          sandbox === 'launcher' || !bubblewrap.ok ? 'provided by the launcher' : bubblewrap.value,
+        )
+      : finding('sandbox', 'missing', UNFILTERED);
+    return [
+      found,
+      ...describeLacks(config.sandbox === 'off' ? lacksAll('--sandbox is off') : isolator.lacks),
+    ];
+  } catch (error) {
+    if (!(error instanceof IsolationError)) throw error;
+    const refused = typeof error.cause === 'string' ? `${error.cause}: ` : '';
+    const allow =
+      explainUserNamespaces(own.native?.path ?? null) ??
+      'enable user namespaces, or in a container grant SYS_ADMIN and NET_ADMIN';
+    const why = bubblewrap.ok || refused !== '' ? `${refused}${allow}` : 'install bubblewrap';
+    const state = config.sandbox === 'on' ? 'failed' : 'missing';
+    const reach = "they can access this machine's files and network with their user's permissions";
+    return [
+      finding('sandbox', state, `programs run without a sandbox: ${why} (${reach})`),
+      ...describeLacks(lacksAll('there is no sandbox')),
+    ];
+  } finally {
+    await rm(scratch, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,168 @@
+/** Checks whether this machine can run a node with the given configuration. It makes no lasting changes. */
+
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { whyNoOnePass } from '../../../predictor/onepass/tool.ts';
+import type { Outcome } from '../../../protocols/schema/outcome.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+import { defaultsOf, RuntimeFinder } from '../../code/runtimes/installed.ts';
+import { describeUnusedWays } from '../../llc/partitions/leftovers.ts';
+import { detectResctrl } from '../../llc/resctrl/detect.ts';
+import { RealResctrl } from '../../llc/resctrl/real.ts';
+import { resolveProgram } from '../../worker/command.ts';
+import { detectExecChain } from '../../worker/exec/spawn/exec-chain.ts';
+import type { LauncherClient } from '../../worker/launcher/launcher-client.ts';
+import { openLauncher } from '../../worker/launcher/open-launcher.ts';
+import { findValgrind } from '../../worker/profilers/valgrind.ts';
+import { canMeasure } from '../../worker/quota/disk-usage.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { checkBlobStore } from './check-blob-store.ts';
+import { checkHardening } from './check-hardening.ts';
+import { checkIsolation, SILENT } from './check-isolation.ts';
+import { checkLimits } from './check-limits.ts';
+import { checkMembers, inspectOwnNode } from './check-members.ts';
+import {
+  checkDataDirectory,
+  checkDiskSpace,
+  checkExecutable,
+  checkLatency,
+  checkPorts,
+  checkReach,
+} from './check-place.ts';
+import { checkLeftovers } from './cleanup.ts';
+import { type Finding, finding } from './finding.ts';
+
+const OLDEST_NODE = 20;
+
+/**
+ * Runs all checks and returns their findings.
+ * @param open opens the native launcher. By default it is opened as a node would, but in a temporary folder.
+ */
+export async function examine(
+  config: NodeConfig,
+  searchPath: string,
+  clock: Clock,
+  open: typeof openLauncher = openLauncher,
+): Promise<readonly Finding[]> {
+  const folder = await mkdtemp(join(tmpdir(), 'fsched-doctor-'));
+  const opened = await open({ folder }, SILENT);
+  const launcher = opened.ok ? opened.value : null;
+  try {
+    const findings = await examineWith(config, searchPath, clock, launcher);
+    // Check the launcher last, so that the finding reflects the launcher's attempt to create a sandbox.
+    return [checkLauncher(opened), ...findings];
+  } finally {
+    await launcher?.[Symbol.asyncDispose]();
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+function checkLauncher(opened: Outcome<LauncherClient, string>): Finding {
+  if (!opened.ok)
+    return finding('launcher', 'missing', `unavailable, so programs start more slowly: ${opened.error}`);
+  const { path, slowness } = opened.value;
+  return finding('launcher', 'ok', slowness === null ? path : `${path}; ${slowness}`);
+}
+
+async function examineWith(
+  config: NodeConfig,
+  searchPath: string,
+  clock: Clock,
+  launcher: LauncherClient | null,
+): Promise<readonly Finding[]> {
+  const own = await inspectOwnNode(config, clock);
+  const found = await Promise.all([
+    checkNode(),
+    checkInterpreters(searchPath),
+    checkTools(searchPath, launcher !== null),
+    checkLimits(config, own?.view.limits),
+    checkIsolation(config, searchPath, clock, launcher),
+    checkValgrind(searchPath),
+    checkResctrl(config),
+    checkLeftovers(config, searchPath, clock),
+    checkDataDirectory(config),
+    checkDiskSpace(config),
+    checkLatency(config),
+    checkExecutable(config),
+    checkBlobStore(config, clock),
+    checkFind(),
+    checkPorts(config),
+    checkReach(config),
+    checkMembers(config, own, clock),
+    checkHardening(config, clock),
+  ]);
+  return found.flat();
+}
+
+function checkNode(): Finding {
+  const version = process.versions.node;
+  return Number(version.split('.')[0]) >= OLDEST_NODE
+    ? finding('node', 'ok', version)
+    : finding('node', 'failed', `${version} is too old: install Node ${OLDEST_NODE} or newer`);
+}
+
+async function checkInterpreters(searchPath: string): Promise<readonly Finding[]> {
+  const found = await new RuntimeFinder({ searchPath, environment: process.env }).scan();
+  const { python } = defaultsOf(found);
+  const versions = found.map(({ runtime, version }) => `${runtime} ${version}`);
+  return [
+    python === undefined
+      ? finding('python', 'missing', 'Python handlers cannot run on this node: install a current python3')
+      : finding('python', 'ok', `${python.executable} (${python.platform})`),
+    finding('runtimes', 'ok', versions.join(', ')),
+  ];
+}
+
+/** The consequence of each tool being missing. */
+const TOOLS = {
+  taskset: 'programs are not pinned to the CPUs of their domain',
+  setpriv: 'programs may gain privileges, and outlive a node that crashes',
+  prlimit: 'only cgroups can enforce limits',
+  flock: 'resctrl changes are not locked against other programs',
+} as const;
+
+/** Checks the external tools. The native launcher makes all of them unnecessary except flock. */
+async function checkTools(searchPath: string, hasLauncher: boolean): Promise<Finding[]> {
+  const [chain, flock] = await Promise.all([
+    detectExecChain(searchPath),
+    resolveProgram('flock', searchPath, '/'),
+  ]);
+  const paths = { ...chain, flock: flock.ok ? flock.value : null };
+  const needed = hasLauncher ? (['flock'] as const) : (['taskset', 'setpriv', 'prlimit', 'flock'] as const);
+  return needed.map((what) =>
+    paths[what] === null
+      ? finding(what, 'missing', `${TOOLS[what]}: install util-linux`)
+      : finding(what, 'ok', paths[what]),
+  );
+}
+
+async function checkFind(): Promise<Finding> {
+  if (await canMeasure()) return finding('find', 'ok', 'measures the disk usage of runs');
+  return finding('find', 'missing', 'the disk usage of runs is not limited: install findutils');
+}
+
+async function checkValgrind(searchPath: string): Promise<Finding> {
+  const valgrind = await findValgrind(searchPath);
+  if (valgrind !== null) {
+    const obstacle = await whyNoOnePass(valgrind);
+    if (obstacle === null)
+      return finding('valgrind', 'ok', `${valgrind}; one execution measures a whole curve`);
+    return finding('valgrind', 'ok', `${valgrind}; to measure a whole curve in one execution: ${obstacle}`);
+  }
+  const message = 'without cache partitions, benchmarks cannot measure cache needs: install valgrind';
+  return finding('valgrind', 'missing', message);
+}
+
+async function checkResctrl({ llc }: NodeConfig): Promise<Finding> {
+  const found = await detectResctrl();
+  const { message } = found;
+  if (found.kind === 'usable') {
+    await using fs = new RealResctrl({ root: found.root });
+    const waste = await describeUnusedWays(fs, found.root);
+    return waste === null
+      ? finding('resctrl', 'ok', message)
+      : finding('resctrl', 'missing', `${message}, but ${waste}`);
+  }
+  return finding('resctrl', llc === 'resctrl' ? 'failed' : 'missing', message);
+}

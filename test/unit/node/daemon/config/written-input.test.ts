@@ -1,0 +1,94 @@
+import assert from 'node:assert/strict';
+import { mkdtempDisposable, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { durationMs, wholeNumber } from '../../../../../cli/api-command.ts';
+import { readToken } from '../../../../../cli/api-token.ts';
+import { Redactor } from '../../../../../cli/support/redactor.ts';
+import { readHost } from '../../../../../node/daemon/config/config.ts';
+import { type ExaminedConfig, examineConfig } from '../../../../../node/daemon/config/load.ts';
+import { parseDuration, parseSize } from '../../../../../node/daemon/config/values.ts';
+
+async function withFile<T>(content: string | Buffer, use: (path: string) => Promise<T>): Promise<T> {
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'fsched-input-'));
+  const path = join(directory.path, 'file');
+  await writeFile(path, content);
+  return await use(path);
+}
+
+const examine = (content: string | Buffer): Promise<ExaminedConfig> =>
+  withFile(content, (config) =>
+    examineConfig({ flags: { config }, environment: {}, workingDirectory: '/', host: readHost() }),
+  );
+
+const encodings = (text: string): Buffer[] =>
+  [text, `\uFEFF${text}`].flatMap((each) => [
+    Buffer.from(each),
+    Buffer.from(each, 'utf16le'),
+    Buffer.from(each, 'utf16le').swap16(),
+  ]);
+
+test('configuration and token files may be UTF-8 or UTF-16, with or without a byte order mark', async () => {
+  for (const bytes of encodings('{"name": "Müller"}\r\n'))
+    assert.equal((await examine(bytes)).config.name, 'Müller');
+  const token = 'abcdefghijklmnopqrstuvwxyz';
+  for (const bytes of encodings(`${token}\r\n`))
+    await withFile(bytes, async (path) => {
+      assert.equal(readToken('token', path), token);
+      assert.ok(!(await Redactor.of([path], [])).redact(`saw ${token}`).includes(token));
+    });
+});
+
+test('the error for a malformed configuration names the cause', async () => {
+  for (const [content, cause] of [
+    [Buffer.from('{\n"name": "Müller"}', 'latin1'), /line 2, perhaps Windows-1252/],
+    ['{"name": "http://a",}', /remove the comma/],
+    ['{"name": "a" // ours\n}', /remove the comments/],
+    ["{'name': 'a'}", /double quotes/],
+    ['{"keepRunsFor": "6M"}', /could delete data: 6M means 6 minutes/],
+    ['{"keepRunsFor": 86400}', /could delete data: 86400 means 1.44 minutes/],
+    ['{"keepRuns": "5.000"}', /could delete data: 5.000 means 5;/],
+    ['{"keepRuns": 5.000 }', /could delete data: 5.000 means 5;/],
+  ] as const)
+    assert.match((await examine(content)).faults[0]?.message ?? 'accepted', cause);
+});
+
+test('an ambiguous option value, such as a duration without a unit, is accepted with a warning', async () => {
+  for (const [key, written, value, warning] of [
+    ['drainTimeout', '30', 30, /30 means 30 milliseconds; add a unit/],
+    ['foundingTokenTtl', '"6M"', 360_000, /6M means 6 minutes/],
+    ['keepRunsFor', '"6m"', 360_000, /6m means 6 minutes/],
+    ['keepRunsFor', '2592000000', 2_592_000_000, /means 30 days/],
+    ['queueLimit', '"5.000"', 5, /5.000 means 5;/],
+    ['queueLimit', '2.5', 3, /2.5 means 3;/],
+  ] as const) {
+    const { config, warnings } = await examine(`{"${key}": ${written}}`);
+    assert.equal(config[key], value);
+    assert.match(warnings.join(), warning);
+  }
+});
+
+test('common spellings of times, sizes and counts are accepted without a warning', async () => {
+  const { config, warnings, faults } = await examine(
+    '{"drainTimeout": "1h30m", "keepRunsFor": "1w", "memoryLimit": "4Gi", "queueLimit": "1e6", "fileLimit": "100_000", "timeLimitMs": 5000}',
+  );
+  assert.deepEqual([...warnings, ...faults], []);
+  assert.deepEqual(
+    [config.drainTimeout, config.keepRunsFor, config.memoryLimit, config.queueLimit, config.fileLimit],
+    [5_400_000, 604_800_000, 2 ** 32, 1e6, 1e5],
+  );
+  assert.deepEqual(
+    ['1e6', '100_000'].map((text) => wholeNumber('SIZE', text)),
+    [1e6, 1e5],
+  );
+});
+
+test('malformed quantities in option values are rejected', () => {
+  for (const text of ['1h30', '6m2d', '1 000', '1,5h', '1.5.5s', '6mo', '1_s', '1constructor', ''])
+    assert.equal(parseDuration(0, 1e15)(text).ok, false, text);
+  assert.equal(parseSize(0, 1e15)('1G500M').ok, false);
+  for (const text of ['5.000', '5,000', '1.5', '1e30', '-1', ''])
+    assert.throws(() => wholeNumber('SIZE', text), /whole number/);
+  assert.throws(() => durationMs('--wait', '1e3'), /unit/);
+});
