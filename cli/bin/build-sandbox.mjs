@@ -18,7 +18,7 @@ const ESM = {
   banner: { js: "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);" },
 };
 /**
- * Build options for node/code/runtimes, which run on the function's Node. CommonJS starts faster, because it needs no ES
+ * Build options for the runtimes, which run on the function's Node. CommonJS starts faster, because it needs no ES
  * module loader.
  */
 const COMMONJS = { format: 'cjs', outExtension: { '.js': '.cjs' }, target: 'node20' };

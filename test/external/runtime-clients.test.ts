@@ -1,5 +1,5 @@
 /**
- * Checks that AWS's runtime clients still give the recorded responses. unit/runtimes/like-lambda.test.ts compares
+ * Checks that AWS's runtime clients still give the recorded responses. like-lambda.slow.test.ts compares
  * fsched's shims with the same recording. FSCHED_REWRITE=1 updates the recording.
  */
 import assert from 'node:assert/strict';

@@ -1,5 +1,5 @@
 /**
- * The interface between the REST server and the daemon. It is implemented in node/api/service/, and by a fake in tests. In
+ * The interface between the REST server and the daemon. It is implemented in ../service/, and by a fake in tests. In
  * `RestBackend`, the methods up to `nodePrincipal` are called on any node; the remaining methods normally run on the
  * master.
  */

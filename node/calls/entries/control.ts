@@ -1,5 +1,5 @@
 /**
- * What the call path needs from its node. The daemon provides it directly (rest/control/). A gateway provides it
+ * What the call path needs from its node. The daemon provides it directly (api/rest/control/). A gateway provides it
  * through messages to the daemon, and caches the answers (../gateway/child/).
  */
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';

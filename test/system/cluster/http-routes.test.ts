@@ -1,5 +1,5 @@
 /**
- * Route sets and URL settings, from the command line to a handler. test/unit/node/calls/entries/http-routes.slow.test.ts has the details.
+ * Route sets and URL settings, from the command line to a handler. http-routes.slow.test.ts has the details.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

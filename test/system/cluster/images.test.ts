@@ -1,5 +1,5 @@
 /**
- * Tests images on a real daemon. unit/images/ tests the details, and external/images.test.ts tests real tools on three
+ * Tests images on a real daemon. unit/node/code/images/ tests the details, and external/images.test.ts tests real tools on three
  * nodes.
  */
 import assert from 'node:assert/strict';

@@ -1,5 +1,5 @@
 /**
- * Tests web servers on a real daemon. unit/runtimes/server-bridge.test.ts tests the details, and external/ tests real
+ * Tests web servers on a real daemon. server-bridge.slow.test.ts tests the details, and external/ tests real
  * frameworks.
  */
 import assert from 'node:assert/strict';

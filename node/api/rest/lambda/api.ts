@@ -1,6 +1,6 @@
 /**
  * Lambda's API on the REST listener: authentication, and Invoke with the type Event. Synchronous calls take the call
- * path (../../calls/lambda/).
+ * path (node/calls/entries/lambda/).
  */
 
 import { Readable } from 'node:stream';

@@ -1,4 +1,4 @@
-/** Invokes a handler as a durable run. The first hook gives direct calls to the call path (../../calls/invoke/). */
+/** Invokes a handler as a durable run. The first hook gives direct calls to node/calls/entries/invoke/. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { MAX_PARAMETERS_BYTES } from '../../../../protocols/schema/fields.ts';

@@ -1,5 +1,5 @@
 /**
- * Tests compatibility with a fake older master and a fake older CLI. test/release/compat/clients-upgrade.test.ts uses the real
+ * Tests compatibility with a fake older master and a fake older CLI. clients-upgrade.test.ts uses the real
  * releases.
  */
 import assert from 'node:assert/strict';

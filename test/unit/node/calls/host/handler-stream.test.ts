@@ -1,4 +1,4 @@
-/** The order, window and cancellation of a handler's stream. test/system/cluster/streaming.test.ts has real processes. */
+/** The order, window and cancellation of a handler's stream. system/cluster/streaming.test.ts has real processes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HandlerStream } from '../../../../../node/calls/host/handler-stream.ts';

@@ -1,0 +1,72 @@
+import assert from 'node:assert/strict';
+import { globSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { importsOf } from '../import-graph.ts';
+import { ORDER, RESTRICTIONS, whyForbidden } from '../layers.ts';
+import { ROOT } from '../suites.ts';
+
+const foldersOf = (parent: string) =>
+  readdirSync(join(ROOT, parent), { withFileTypes: true }).flatMap((entry) =>
+    entry.isDirectory() ? entry.name : [],
+  );
+
+test('every folder has a place in the order, and every restriction names existing files', () => {
+  for (const [parent, folders] of Object.entries(ORDER))
+    if (parent !== '') assert.deepEqual(folders.toSorted(), foldersOf(parent).sort());
+  const patterns = RESTRICTIONS.flatMap((each) => [...each.in, ...each.forbid]).map((each) =>
+    each.replace(/^!/, ''),
+  );
+  const unused = patterns.filter(
+    (each) => !/^(node:|\*)/.test(each) && globSync(each, { cwd: ROOT }).length === 0,
+  );
+  assert.deepEqual(unused, []);
+});
+
+test("each layer's README names all of its folders", () => {
+  for (const layer of foldersOf('node')) {
+    const text = readFileSync(join(ROOT, 'node', layer, 'README.md'), 'utf8');
+    assert.deepEqual(
+      foldersOf(`node/${layer}`).filter((name) => !text.includes(`\`${name}/\``)),
+      [],
+      layer,
+    );
+  }
+});
+
+test('an import may point down, but not up or against a restriction', () => {
+  for (const [file, target, isAllowed] of [
+    ['node/calls/host/a.ts', 'node/worker/b.ts', true],
+    ['node/worker/a.ts', 'node/calls/host/b.ts', false],
+    ['node/llc/classes/a.ts', 'node/llc/partitions/b.ts', false],
+    ['node/llc/classes/a.ts', 'node/llc/masks.ts', true],
+    ['protocols/wire/a.ts', 'node/base/lib/b.ts', false],
+    ['cli/a.ts', 'test/support/b.ts', false],
+    ['cli/a.ts', 'predictor/research/eval/b.ts', false],
+    ['predictor/research/a.ts', 'predictor/research/b.ts', true],
+    ['predictor/a.ts', 'protocols/wire/b.ts', false],
+    ['node/worker/a.ts', 'node/cluster/state/b.ts', false],
+    ['node/cluster/consensus/a.ts', 'node:fs', false],
+    ['node/cluster/state/apply/a.ts', 'node:fs/promises', false],
+    ['node/cluster/consensus/driver.ts', 'node:fs', true],
+    ['node/master/scheduler/a.ts', 'node:crypto', false],
+    ['node/master/scheduler/a.ts', 'node/master/names.ts', false],
+    ['node/master/scheduler/a.ts', 'node/llc/masks.ts', true],
+  ] as const)
+    assert.equal(whyForbidden(file, target) === null, isAllowed, `${file} -> ${target}`);
+});
+
+test('imports are found in every form', () => {
+  const lines = [
+    "import type { A } from '../a.ts';",
+    "import b, {\n  type B,\n} from './b.ts';",
+    "export * from 'c';",
+    "import 'd';",
+    "const e = await import(\n  'node:e'\n);",
+    "export const text = `from 'f'`;",
+  ];
+  assert.deepEqual(
+    importsOf('x/y/z.ts', lines.join('\n')).map(({ target, isTypeOnly }) => `${target} ${isTypeOnly}`),
+    ['x/a.ts true', 'x/y/b.ts false', 'c false', 'd false', 'node:e false'],
+  );
+});
