@@ -36,6 +36,8 @@ import { Archiver, type ArchiverOptions } from './archive/archiver.ts';
 import { ArchiveWriter } from './archive/writer.ts';
 import { ArrayController } from './arrays/controller.ts';
 import { ArrayService } from './arrays/service.ts';
+import { BudgetService } from './budgets/budget-service.ts';
+import type { LoadOptions } from './budgets/version-loader.ts';
 import { Autopilot, type AutopilotOptions } from './cluster/autopilot.ts';
 import { LevelRaiser } from './cluster/feature-level.ts';
 import { JoinHandler } from './cluster/join-handler.ts';
@@ -51,8 +53,6 @@ import { ImageKeeper } from './functions/image-keeper.ts';
 import { createFunctions, type Functions } from './functions/index.ts';
 import { RouteService } from './functions/route-service.ts';
 import { TaskService } from './functions/task-service.ts';
-import { InstanceService } from './instances/instance-service.ts';
-import type { LoadOptions } from './instances/version-loader.ts';
 import { LambdaService } from './lambda/service.ts';
 import { BackgroundProfiler, type BackgroundProfilerOptions } from './profiling/background-profiler.ts';
 import { BenchmarkService } from './profiling/benchmark-service.ts';
@@ -119,7 +119,7 @@ export class Master {
   readonly #deps: MasterDependencies;
   readonly #propose: Propose;
   readonly #reportHandler: ReportHandler;
-  readonly #instances: InstanceService;
+  readonly #budgets: BudgetService;
   readonly #reconciler: Reconciler;
   readonly #traces: RunTraces | null;
   readonly #autopilot: Autopilot;
@@ -200,7 +200,7 @@ export class Master {
     this.tasks = new TaskService(options, { ...dependencies, blobStore, replicate, propose, secretService });
     this.domains = new DomainService({ ...dependencies, propose });
     this.routes = new RouteService({ ...dependencies, propose });
-    const load = (taskId: string, how: LoadOptions) => this.#instances.load(taskId, how, call);
+    const load = (taskId: string, how: LoadOptions) => this.#budgets.load(taskId, how, call);
     this.aliases = new AliasService({ ...dependencies, propose, load });
     this.planner = new WayPlanner({
       ...dependencies,
@@ -259,7 +259,7 @@ export class Master {
       ...dependencies,
       ...{ propose, replicate, mayMove, outputs },
     });
-    this.#instances = new InstanceService({
+    this.#budgets = new BudgetService({
       ...dependencies,
       ...{ propose, dispatcher, term },
       demands: this.scheduler.demands,
@@ -299,7 +299,7 @@ export class Master {
     this.#levelRaiser.start();
     this.#announce();
     void this.#putFoundingToken();
-    this.#instances.start();
+    this.#budgets.start();
     this.scheduler.start();
     this.#reconciler.start();
     this.#speculation.start();
@@ -341,7 +341,7 @@ export class Master {
     this.#speculation.stop();
     this.#reconciler.stop();
     this.scheduler.stop();
-    this.#instances.stop();
+    this.#budgets.stop();
     this.#levelRaiser.stop();
     this.#traces?.stop();
   }
@@ -374,7 +374,7 @@ export class Master {
       case 'instance-order':
       case 'instance-released':
       case 'instance-unfit':
-        return this.#instances.handle(from, request);
+        return this.#budgets.handle(from, request);
       case 'source-sync':
         return this.sources.coordinator.sync(from, request);
       case 'given-back':
@@ -441,7 +441,7 @@ export class Master {
     if (force) await this.arrays.cancelAllOf(id);
     const cancel = (run: string) => this.cancel(run);
     const deleted = await deleteTask({ id, force }, { ...this.#deps, propose: this.#propose, cancel });
-    if (deleted.ok && force) this.#instances.endCalls(id);
+    if (deleted.ok && force) this.#budgets.endCalls(id);
     return deleted;
   }
 

@@ -7,6 +7,7 @@ import { ALIAS_COMMANDS } from './alias.ts';
 import { ArchiveChange, MAX_SEGMENT_RUNS } from './archive.ts';
 import { ARRAY_COMMANDS } from './array.ts';
 import { BLOB_STORAGE_COMMANDS } from './blob-storage.ts';
+import { BlockFence, BudgetBlock, LoadReport } from './budget.ts';
 import { CallTimes, MAX_CALL_SERIES } from './call-times.ts';
 import { DOMAIN_COMMANDS } from './domain.ts';
 import { EVENT_SOURCE_COMMANDS } from './event-source.ts';
@@ -29,7 +30,6 @@ import {
 } from './fields.ts';
 import { StoredFile } from './files.ts';
 import { BuiltEnvironment } from './function.ts';
-import { Instance, InstanceFence, LoadReport } from './instance.ts';
 import { IfNewest, LAMBDA_COMMANDS } from './lambda.ts';
 import { Member } from './member.ts';
 import { DroppedModel, NewModel } from './model.ts';
@@ -245,13 +245,13 @@ export const Command = Type.Union([
   ...DOMAIN_COMMANDS,
   ...EVENT_SOURCE_COMMANDS,
   /**
-   * Creates or updates a function instance. Fails with `STALE` unless `instance` has the next generation number. This
+   * Creates or updates a budget block. Fails with `STALE` unless `instance` has the next generation number. This
    * command and the next two need the feature `instances`.
    */
-  command('instance-put', { instance: Instance, atMs: moment() }),
-  command('instance-remove', { ...InstanceFence.properties, atMs: moment() }),
+  command('instance-put', { instance: BudgetBlock, atMs: moment() }),
+  command('instance-remove', { ...BlockFence.properties, atMs: moment() }),
   /**
-   * Records the usage of direct calls. Also charges tenants for the cache ways of all allocated instances up to
+   * Records the usage of direct calls. Also charges tenants for the cache ways of all allocated blocks up to
    * `atMs`.
    */
   command('call-usage', { usage: LoadReport.properties.usage, atMs: moment() }),

@@ -1,6 +1,7 @@
 /** Logs and statistics of direct invocations. Each node stores its own part. */
 
 import Type from 'typebox';
+import { BlockState } from './budget.ts';
 import { LatencySplit, TargetOutcome, TimingSums } from './call-timing.ts';
 import {
   amount,
@@ -14,7 +15,6 @@ import {
   type Value,
   whole,
 } from './fields.ts';
-import { InstanceState } from './instance.ts';
 import { CallCache } from './invocation.ts';
 import { Mode } from './run.ts';
 import { Task } from './task.ts';
@@ -230,7 +230,7 @@ export const FunctionInstance = Type.Object({
   id: Type.String(),
   version: LogEntry.properties.version,
   state: {
-    ...InstanceState,
+    ...BlockState,
     description:
       'active: is loading or has a call. idle: waits for one. draining: finishes its calls, then stops. releasing: only on nodes of an older version.',
   },

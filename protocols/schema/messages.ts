@@ -2,6 +2,7 @@
 
 import Type from 'typebox';
 import { AttemptReport, Dispatch, Fence, HeldAttempt, OutputStream, StartedNotice } from './attempt.ts';
+import { BlockFence, LoadReport, MAX_REPORTED, Shortage } from './budget.ts';
 import { LinkKind, LinkPass } from './call-link.ts';
 import { NodeOverview } from './call-overview.ts';
 import { ConsumerOrder, ConsumerReport, MAX_EVENT_SOURCES } from './event-source.ts';
@@ -36,7 +37,6 @@ import {
   ProcessReport,
   StatsRange,
 } from './function-activity.ts';
-import { InstanceFence, LoadReport, MAX_REPORTED, Shortage } from './instance.ts';
 import { KnownPeer, NewMember } from './member.ts';
 import { PreloadRequest, PreloadStatus } from './preload.ts';
 import { ClusterKey, KeyId } from './secret.ts';
@@ -134,12 +134,12 @@ export const ControlRequest = Type.Union([
    * To the master, from a node that routes direct calls. This and the following requests need the feature `instances`.
    */
   message('instance-load', LoadReport.properties),
-  /** To the master, from an instance's node: requests the instance's secrets, limits and ways. */
-  message('instance-order', InstanceFence.properties),
-  /** To the master: the instance has released its CPU and cache ways or, if it was draining, has stopped. */
-  message('instance-released', InstanceFence.properties),
-  /** To the master: the sending node cannot start the instance's process. */
-  message('instance-unfit', { ...InstanceFence.properties, reason: sentence() }),
+  /** To the master, from a block's node: requests the block's secrets, limits and ways. */
+  message('instance-order', BlockFence.properties),
+  /** To the master: the block has released its CPU and cache ways or, if it was draining, has stopped. */
+  message('instance-released', BlockFence.properties),
+  /** To the master: the sending node cannot start the block's process. */
+  message('instance-unfit', { ...BlockFence.properties, reason: sentence() }),
   /**
    * From the master: preload a version. The receiver responds once the load has a result, or after one second at most.
    * Needs the feature `verifiedDeploys`.

@@ -2,6 +2,7 @@
 
 import Type from 'typebox';
 import { HeldAttempt } from './attempt.ts';
+import { BlockState } from './budget.ts';
 import {
   CapacityNotice,
   ClusterDigest,
@@ -30,7 +31,6 @@ import {
   Ways,
   whole,
 } from './fields.ts';
-import { InstanceState } from './instance.ts';
 import { LimitStatus } from './limits.ts';
 import { Member } from './member.ts';
 
@@ -82,7 +82,7 @@ export const MemberView = Type.Object({
   ),
   instances: Type.Optional(
     Type.Array(
-      Type.Object({ id: Type.String(), taskId: Type.String(), tenant: Type.String(), state: InstanceState }),
+      Type.Object({ id: Type.String(), taskId: Type.String(), tenant: Type.String(), state: BlockState }),
     ),
   ),
 });

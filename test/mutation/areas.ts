@@ -372,7 +372,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   scaling: {
     sources: [
       'node/calls/host/{function-site,local-scaling,site-queue,site-scaler,budget}.ts',
-      'node/master/instances/*.ts',
+      'node/master/budgets/*.ts',
     ],
     tests: ['invoke/*', 'master/sizing/call-evidence'],
   },

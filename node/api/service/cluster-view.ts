@@ -48,13 +48,13 @@ export function viewCluster(dependencies: ClusterViewDependencies, viewer?: Tena
     // A drain is complete only when the node's instances have finished their calls too.
     runs:
       stateStore.allocated.runsOn(member.id) +
-      (stateStore.isDrained(member.id) ? stateStore.instances.onNode(member.id).length : 0),
+      (stateStore.isDrained(member.id) ? stateStore.blocks.onNode(member.id).length : 0),
     lag: lagOf(member.id, status),
     reserved: sumReservations(
       holders.get(member.id) ?? [],
       dependencies.statusCache.get(member.id)?.notice.domains ?? [],
     ),
-    instances: stateStore.instances
+    instances: stateStore.blocks
       .onNode(member.id)
       .map(({ spec, state }) => ({ id: spec.id, taskId: spec.taskId, tenant: tenantOf(spec), state })),
   }));
@@ -124,7 +124,7 @@ function noticeFor({ tenant }: TenantViewer, notice: CapacityNotice, stateStore:
     // Reservations of instances are listed here too. Their ids refer to the member's `instances`.
     const isShown = run
       ? isWithin(tenantOf(run.spec), tenant)
-      : stateStore.instances.get(share.runId) !== undefined;
+      : stateStore.blocks.get(share.runId) !== undefined;
     return isShown ? share : { ...share, runId: `other${index}` };
   });
   const isImpaired = !notice.takesRuns && notice.troubles.length > 0;

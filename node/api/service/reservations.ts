@@ -20,7 +20,7 @@ export function holdersByNode(stateStore: StateStore): ReadonlyMap<string, reado
   for (const { spec, assignment, state } of stateStore.activeRuns())
     if (assignment !== null && state !== 'queued')
       lanes.set(assignment.lane ?? spec.id, { spec, assignment });
-  const instances = stateStore.instances.all().filter(({ isAllocated }) => isAllocated);
+  const instances = stateStore.blocks.all().filter(({ isAllocated }) => isAllocated);
   return Map.groupBy([...lanes.values(), ...instances], ({ assignment }) => assignment.node);
 }
 

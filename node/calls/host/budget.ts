@@ -1,14 +1,14 @@
 /**
- * Derives a function's budget at one site from its instance records, and finds the records that the node can
+ * Derives a function's budget at one site from its blocks, and finds the records that the node can
  * return to the master. Pure.
  */
-import { type Instance, processesOf } from '../../../protocols/schema/instance.ts';
+import { type BudgetBlock, processesOf } from '../../../protocols/schema/budget.ts';
 import type { Budget, Excess } from './types.ts';
 
 export interface BudgetRules {
   readonly concurrency: number;
   /**
-   * Whether a quota or concurrency limit applies. Such limits count only the processes of active instance records, so
+   * Whether a quota or concurrency limit applies. Such limits count only the processes of active blocks, so
    * only those processes may take calls.
    */
   readonly isLimited: boolean;
@@ -18,15 +18,15 @@ export interface BudgetRules {
   readonly hasWayLimit?: boolean;
 }
 
-export const sumProcesses = (records: readonly Instance[]): number =>
+export const sumProcesses = (records: readonly BudgetBlock[]): number =>
   records.reduce((sum, record) => sum + processesOf(record), 0);
 
-/** Whether all processes that this instance record covers may take calls. */
-export const takesCalls = ({ state }: Instance, { isLimited, isReserved }: BudgetRules): boolean =>
+/** Whether all processes that this block covers may take calls. */
+export const takesCalls = ({ state }: BudgetBlock, { isLimited, isReserved }: BudgetRules): boolean =>
   state === 'active' || (state !== 'draining' && !isLimited && !isReserved);
 
-/** Computes the budget that the instance records allow. */
-export function budgetOf(records: readonly Instance[], rules: BudgetRules): Budget {
+/** Computes the budget that the blocks allow. */
+export function budgetOf(records: readonly BudgetBlock[], rules: BudgetRules): Budget {
   const blocks = records.filter((each) => each.state !== 'draining');
   const processes = sumProcesses(blocks);
   const open = blocks.filter((each) => takesCalls(each, rules));
@@ -44,10 +44,10 @@ export function budgetOf(records: readonly Instance[], rules: BudgetRules): Budg
 }
 
 /**
- * Returns the instance records in `wantedBack` that are no longer in use. The other records are retained for processes
+ * Returns the blocks in `wantedBack` that are no longer in use. The other records are retained for processes
  * that still run beyond the budget, so the master never counts fewer processes than the node runs.
  */
-export function returnable(wantedBack: readonly Instance[], excess: Excess): Instance[] {
+export function returnable(wantedBack: readonly BudgetBlock[], excess: Excess): BudgetBlock[] {
   let { processes, busy } = excess;
   return wantedBack.filter((record) => {
     const isDraining = record.state === 'draining';

@@ -4,8 +4,8 @@
  */
 import { availableParallelism } from 'node:os';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import { type CallSample, MAX_CALL_SAMPLES } from '../../../protocols/schema/budget.ts';
 import type { CallTiming } from '../../../protocols/schema/call-timing.ts';
-import { type CallSample, MAX_CALL_SAMPLES } from '../../../protocols/schema/instance.ts';
 import type { CallResult, FinishedCache } from '../../../protocols/schema/invocation.ts';
 import type { QueuedCall } from '../../base/lib/call-queue.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';

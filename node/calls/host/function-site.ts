@@ -3,8 +3,8 @@
  * dispatch and its budget. `site-queue.ts` passes calls to them.
  */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import type { CallSample } from '../../../protocols/schema/budget.ts';
 import { lastIdleTimeoutMs } from '../../../protocols/schema/function.ts';
-import type { CallSample } from '../../../protocols/schema/instance.ts';
 import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
 import type { PreloadStatus } from '../../../protocols/schema/preload.ts';
 import type { Clock } from '../../base/lib/ports.ts';

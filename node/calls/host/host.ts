@@ -3,7 +3,7 @@
  * a lost message, a restart or a change of master never leaves an orphaned process.
  */
 
-import { fenceOf, type Instance } from '../../../protocols/schema/instance.ts';
+import { type BudgetBlock, fenceOf } from '../../../protocols/schema/budget.ts';
 import { type Call, type CallResult, notStarted } from '../../../protocols/schema/invocation.ts';
 import type { PreloadRequest, PreloadStatus } from '../../../protocols/schema/preload.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -19,10 +19,10 @@ type LogWriter = (chunk: LogChunk) => void;
 export interface HostDependencies extends Omit<PlacedSiteDependencies, 'onLog' | 'sizeOf'> {
   readonly sites: Pick<Sites, 'open' | 'domainsLike'>;
   /**
-   * Returns the instance records of this node, or an empty list while the node's copy of the state is too old to
+   * Returns the blocks of this node, or an empty list while the node's copy of the state is too old to
    * trust.
    */
-  readonly records: () => readonly Instance[];
+  readonly records: () => readonly BudgetBlock[];
   /** Returns a function's task, budget rules and revision, or undefined once the function is deleted. */
   readonly describe: (
     taskId: string,
@@ -36,13 +36,13 @@ export interface HostDependencies extends Omit<PlacedSiteDependencies, 'onLog' |
 interface HostedFunction {
   readonly task: Task;
   readonly log: LogWriter;
-  /** Whether each process has a CPU reserved, which binds it to the domain of its instance record. */
+  /** Whether each process has a CPU reserved, which binds it to the domain of its block. */
   isReserved: boolean;
   /** The function's sites (call queues with their processes), by the list of their LLC domains. */
   readonly sites: Map<string, PlacedSite>;
 }
 
-/** The rules for a deleted function. It takes no calls, even if it still has instance records. */
+/** The rules for a deleted function. It takes no calls, even if it still has blocks. */
 const DELETED: BudgetRules = { concurrency: 1, isLimited: true, isReserved: false };
 
 export class FunctionHost implements HostedProcesses {
@@ -59,7 +59,7 @@ export class FunctionHost implements HostedProcesses {
   }
 
   /**
-   * Updates the sites to match the instance records. Call this after every change of the replicated state, and
+   * Updates the sites to match the blocks. Call this after every change of the replicated state, and
    * periodically.
    * @param taskIds the only function versions whose records have changed; by default, anything may have
    */
@@ -130,7 +130,7 @@ export class FunctionHost implements HostedProcesses {
     return [...this.#functions.values()].flatMap(({ sites }) => [...sites.values()]);
   }
 
-  #followFunction(taskId: string, records: readonly Instance[]): void {
+  #followFunction(taskId: string, records: readonly BudgetBlock[]): void {
     const { describe, callMaster, logWriterFor, sizeOf } = this.#deps;
     const known = describe(taskId);
     if (records.length === 0 && !this.#functions.has(taskId)) return;
@@ -144,7 +144,7 @@ export class FunctionHost implements HostedProcesses {
     }
     this.#functions.set(taskId, hosted);
     hosted.isReserved = known?.rules.isReserved ?? hosted.isReserved;
-    const domainsOf = ({ assignment: { domain } }: Instance): readonly number[] =>
+    const domainsOf = ({ assignment: { domain } }: BudgetBlock): readonly number[] =>
       hosted.isReserved ? [domain] : this.#deps.sites.domainsLike(domain);
     const bySite = Map.groupBy(records, (record) => domainsOf(record).join());
     for (const [key, [first]] of bySite)

@@ -1,8 +1,8 @@
 /**
- * Keeps one site (a function version on this node) in sync with its instance records. It fetches the dispatch
+ * Keeps one site (a function version on this node) in sync with its blocks. It fetches the dispatch
  * from the master, sets the budget, and tells the master which records the site has released.
  */
-import { fenceOf, type Instance, isGuarantee } from '../../../protocols/schema/instance.ts';
+import { type BudgetBlock, fenceOf, isGuarantee } from '../../../protocols/schema/budget.ts';
 import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
@@ -26,15 +26,15 @@ export interface PlacedSiteDependencies extends Pick<SiteListener, 'onLog' | 'si
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
-const keyOf = ({ spec, generation }: Instance): string => `${spec.id} ${generation}`;
+const keyOf = ({ spec, generation }: BudgetBlock): string => `${spec.id} ${generation}`;
 
 export class PlacedSite {
   readonly site: Site;
   mode: Mode = 'INOP';
   readonly #deps: PlacedSiteDependencies;
-  /** The ids of the instance records whose release has been reported to the master, or is being reported. */
+  /** The ids of the blocks whose release has been reported to the master, or is being reported. */
   readonly #confirmed = new Set<string>();
-  #records: readonly Instance[] = [];
+  #records: readonly BudgetBlock[] = [];
   #rules: BudgetRules = { concurrency: 1, isLimited: true, isReserved: false };
   #budget = NO_BUDGET;
   /**
@@ -74,7 +74,7 @@ export class PlacedSite {
     return this.#blocks().length > 0;
   }
 
-  /** Whether the site has no instance record and no call left. */
+  /** Whether the site has no block and no call left. */
   get isFinished(): boolean {
     return this.#records.length === 0 && this.site.calls === 0;
   }
@@ -83,7 +83,7 @@ export class PlacedSite {
    * Applies the current records and rules to the site, and retries failed requests to the master.
    * @param revision values that change whenever the function's secrets, settings, profiles or tenant weights do
    */
-  follow(records: readonly Instance[], rules: BudgetRules, revision: readonly unknown[]): void {
+  follow(records: readonly BudgetBlock[], rules: BudgetRules, revision: readonly unknown[]): void {
     this.#records = records;
     this.#rules = rules;
     this.mode = this.#blocks().at(-1)?.spec.mode ?? this.mode;
@@ -100,7 +100,7 @@ export class PlacedSite {
     return this.site.call(call);
   }
 
-  #blocks(): Instance[] {
+  #blocks(): BudgetBlock[] {
     return this.#records.filter((each) => !isGuarantee(each) && each.state !== 'draining');
   }
 
@@ -115,7 +115,7 @@ export class PlacedSite {
     for (const record of returnable(wantedBack, site.excess)) void this.#confirm(record);
   }
 
-  async #confirm(record: Instance): Promise<void> {
+  async #confirm(record: BudgetBlock): Promise<void> {
     this.#confirmed.add(keyOf(record));
     const response = await this.#deps.callMaster({ type: 'instance-released', ...fenceOf(record) });
     if (response?.type !== 'ok') this.#confirmed.delete(keyOf(record));

@@ -3,8 +3,8 @@
  * functions.
  */
 
+import { type FunctionUse, MAX_REPORTED } from '../../../protocols/schema/budget.ts';
 import { MAX_INSTANCES } from '../../../protocols/schema/function.ts';
-import { type FunctionUse, MAX_REPORTED } from '../../../protocols/schema/instance.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { Partitions } from '../../llc/partitions/types.ts';
 import { DomainLoads, type DomainLoadsDependencies } from './domain-loads.ts';

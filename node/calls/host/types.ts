@@ -1,7 +1,7 @@
 /** The interfaces through which direct calls reach the handler processes of a node. */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import type { FunctionUse } from '../../../protocols/schema/budget.ts';
 import type { LogEntry } from '../../../protocols/schema/function-activity.ts';
-import type { FunctionUse } from '../../../protocols/schema/instance.ts';
 import type { Call, CallCache, CallResult, FinishedCache } from '../../../protocols/schema/invocation.ts';
 import type { PreloadStatus } from '../../../protocols/schema/preload.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';

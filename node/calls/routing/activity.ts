@@ -68,13 +68,13 @@ const fromReport = ({ name, ...report }: ProcessReport, member: Member): Unnumbe
 });
 
 /**
- * Derives the process list of a node that runs an older release from the node's instance records. Such a node reports
+ * Derives the process list of a node that runs an older release from the node's blocks. Such a node reports
  * no processes, but runs one process per record. Once all members are upgraded, a record only limits the number of
  * processes, and the result is empty.
  */
 function fromRecords(member: Member, stateStore: StateStore): readonly Unnumbered[] {
   if (supports(stateStore.featureLevel, 'budgets')) return [];
-  return stateStore.instances.onNode(member.id).map(({ spec, assignment, state, isAllocated }) => ({
+  return stateStore.blocks.onNode(member.id).map(({ spec, assignment, state, isAllocated }) => ({
     id: spec.id,
     tenant: tenantOf(spec),
     functionName: stateStore.task(spec.taskId)?.name ?? spec.taskId,

@@ -1,6 +1,7 @@
 /** Chooses the node for the next call of one function version: the one with the least expected delay. Pure. */
+
+import { type BudgetBlock, isGuarantee, processesOf } from '../../../protocols/schema/budget.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
-import { type Instance, isGuarantee, processesOf } from '../../../protocols/schema/instance.ts';
 import type { CallResult, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
 import { takesCalls } from '../host/budget.ts';
@@ -39,7 +40,7 @@ export interface Target {
   hasUnreserved: boolean;
   /**
    * The number of cache ways that are charged to the tenant for each call on the node. It is 0 if the ways are charged
-   * through an instance record instead.
+   * through a block instead.
    */
   chargedWays: number;
   /** The number of call slots that are taken to be warm while no recent result tells. */
@@ -74,7 +75,7 @@ export class Balancer {
   }
 
   /** @param localWarm the number of call slots in this node's loaded processes */
-  update(records: readonly Instance[], policy: Policy, localWarm: number): void {
+  update(records: readonly BudgetBlock[], policy: Policy, localWarm: number): void {
     const known = new Map(this.#targets.map((target) => [target.node, target]));
     const byNode = Map.groupBy(records, ({ assignment }) => assignment.node);
     this.#concurrency = policy.concurrency;

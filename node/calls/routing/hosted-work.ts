@@ -3,7 +3,7 @@
  * gateway, each weighted by its share of a CPU. Work is thus the number of CPUs that the calls want, like a load
  * average.
  */
-import type { FunctionUse } from '../../../protocols/schema/instance.ts';
+import type { FunctionUse } from '../../../protocols/schema/budget.ts';
 import { type HostLoad, MAX_WORK } from '../../../protocols/schema/invocation.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { HostedProcess } from '../host/types.ts';

@@ -2,8 +2,8 @@
  * Everything that one node does for direct invocations: it routes calls, hosts instances and records their activity.
  */
 
+import type { BudgetBlock } from '../../../protocols/schema/budget.ts';
 import { supports } from '../../../protocols/schema/features.ts';
-import type { Instance } from '../../../protocols/schema/instance.ts';
 import type { Call, CallResult, ExecutedCall, HostLoad } from '../../../protocols/schema/invocation.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import { type Answer, type ApiFailure, fail } from '../../../protocols/schema/outcome.ts';
@@ -110,7 +110,7 @@ export class Invocations implements DirectInvocations {
     this.#stats = dependencies.history?.recent ?? new CallStats();
     this.#host = new FunctionHost({
       ...common,
-      records: () => (this.#hasLease() ? stateStore.instances.onNode(mesh.id) : []),
+      records: () => (this.#hasLease() ? stateStore.blocks.onNode(mesh.id) : []),
       describe: (taskId) => {
         const task = stateStore.task(taskId);
         const measured = stateStore.profiles(taskId).map(({ measuredAtMs }) => measuredAtMs);
@@ -178,7 +178,7 @@ export class Invocations implements DirectInvocations {
     this.#host.leave();
     const untilMs = clock.monotonicMs() + NEWS_WAIT_MS;
     const isListed = (): boolean =>
-      leader() !== null && clock.monotonicMs() < untilMs && stateStore.instances.onNode(mesh.id).length > 0;
+      leader() !== null && clock.monotonicMs() < untilMs && stateStore.blocks.onNode(mesh.id).length > 0;
     while (!signal.aborted && (this.#host.isBusy || isListed())) await pause(clock, POLL_MS, signal);
     // Clients may keep this node busy forever, so wait only for the calls that are already in progress.
     const earlier = this.#router.inProgress();
@@ -245,13 +245,13 @@ export class Invocations implements DirectInvocations {
   }
 
   /**
-   * Returns a function's instance records if a gateway may send its calls to their nodes. That is so while this node
+   * Returns a function's blocks if a gateway may send its calls to their nodes. That is so while this node
    * has none, since only this node's router can weigh them against its own, and until this node drains.
    */
-  remotePlacement(task: Task): { readonly records: readonly Instance[]; readonly policy: Policy } | null {
+  remotePlacement(task: Task): { readonly records: readonly BudgetBlock[]; readonly policy: Policy } | null {
     if (this.#isDraining) return null;
     const { stateStore, mesh } = this.#deps;
-    const [records, policy] = [stateStore.instances.ofTask(task.id), policyOf(stateStore, task)];
+    const [records, policy] = [stateStore.blocks.ofTask(task.id), policyOf(stateStore, task)];
     const nodes = new Set(records.map(({ assignment }) => assignment.node));
     const isAllowed = supports(stateStore.featureLevel, 'callLinks') && policy.maxQueued >= MAX_QUEUED_CALLS;
     return isAllowed && nodes.size > 0 && nodes.size <= MAX_LINKED_NODES && !nodes.has(mesh.id)
@@ -387,9 +387,9 @@ export class Invocations implements DirectInvocations {
 
   /**
    * Schedules an update from the cluster state, so that one update covers a whole batch of log entries.
-   * @param instance the only record that has changed; by default, anything may have
+   * @param block the only record that has changed; by default, anything may have
    */
-  #followSoon(instance?: Instance): void {
+  #followSoon(block?: BudgetBlock): void {
     if (this.#changed === null) {
       const changed: Changes = { taskIds: new Set(), isLocal: false };
       this.#changed = changed;
@@ -399,8 +399,8 @@ export class Invocations implements DirectInvocations {
         this.#router.follow(changed.taskIds);
       });
     }
-    if (instance === undefined) this.#changed.taskIds = undefined;
-    else this.#changed.taskIds?.add(instance.spec.taskId);
-    this.#changed.isLocal ||= instance === undefined || instance.assignment.node === this.#deps.mesh.id;
+    if (block === undefined) this.#changed.taskIds = undefined;
+    else this.#changed.taskIds?.add(block.spec.taskId);
+    this.#changed.isLocal ||= block === undefined || block.assignment.node === this.#deps.mesh.id;
   }
 }

@@ -3,8 +3,8 @@
  * to an instance.
  */
 
+import type { CallUsage, FunctionLoad, Shortage } from '../../../protocols/schema/budget.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
-import type { CallUsage, FunctionLoad, Shortage } from '../../../protocols/schema/instance.ts';
 import type { Call, CallResult, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -130,7 +130,7 @@ export class Route {
     if (stateStore.task(id) === undefined)
       this.refuse({ code: 'NOT_FOUND', message: `this version of ${name} was deleted` });
     this.#policy = policyOf(stateStore, this.#task);
-    this.#balancer.update(stateStore.instances.ofTask(id), this.#policy, hostedWork.warmSlots(id));
+    this.#balancer.update(stateStore.blocks.ofTask(id), this.#policy, hostedWork.warmSlots(id));
     this.#pump();
   }
 

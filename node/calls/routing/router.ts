@@ -8,7 +8,7 @@ import {
   type FunctionUse,
   type LoadReport,
   MAX_REPORTED,
-} from '../../../protocols/schema/instance.ts';
+} from '../../../protocols/schema/budget.ts';
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { Answer, ApiFailure } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';

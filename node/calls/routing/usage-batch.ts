@@ -1,5 +1,5 @@
 /** Sums the calls of each tenant between two reports or commits. */
-import { type CallUsage, MAX_REPORTED } from '../../../protocols/schema/instance.ts';
+import { type CallUsage, MAX_REPORTED } from '../../../protocols/schema/budget.ts';
 
 export class UsageBatch {
   readonly #sums = new Map<string, { calls: number; callMs: number; wayMs: number }>();

@@ -20,7 +20,7 @@ export interface Placement {
   readonly cpus?: number;
 }
 
-/** A run or a resident instance that holds cache ways. */
+/** A run or a budget block that holds cache ways. */
 export interface Holder extends Placement {
   /**
    * False if the holder gains nothing from dedicated ways, and so uses the shared pool.

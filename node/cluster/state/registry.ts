@@ -5,11 +5,11 @@ import { ArchiveTable } from './archive.ts';
 import { ArrayTable } from './arrays.ts';
 import { AuditTrail } from './audit-trail.ts';
 import { BlobStorageTable } from './blob-storage.ts';
+import { BlockTable } from './blocks.ts';
 import { ClusterKeyTable } from './cluster-keys.ts';
 import { DomainTable } from './domains.ts';
 import { EventSourceTable } from './event-sources.ts';
 import { FileTable } from './files.ts';
-import { InstanceTable } from './instances.ts';
 import { LambdaResourceTable } from './lambda-resources.ts';
 import { MemberTable } from './members.ts';
 import { ModelTable } from './models.ts';
@@ -48,7 +48,7 @@ export function createState(retention: RunRetention) {
     archive: new ArchiveTable(),
     files: new FileTable(),
     arrays: new ArrayTable(),
-    instances: new InstanceTable(),
+    blocks: new BlockTable(),
     triggers: new TriggerTable(),
     aliases: new AliasTable(),
     routeSets: new RouteSetTable(),

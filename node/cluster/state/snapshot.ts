@@ -9,6 +9,7 @@ import { Alias } from '../../../protocols/schema/alias.ts';
 import { HashList, Segment } from '../../../protocols/schema/archive.ts';
 import { ArrayChunk, ArrayHeader, ArrayId, ItemBytes } from '../../../protocols/schema/array.ts';
 import { BlobStorage } from '../../../protocols/schema/blob-storage.ts';
+import { BlockRecord } from '../../../protocols/schema/budget.ts';
 import { TableVersions } from '../../../protocols/schema/capacity.ts';
 import { Change } from '../../../protocols/schema/change.ts';
 import { Domain, DomainGrant } from '../../../protocols/schema/domain.ts';
@@ -27,7 +28,6 @@ import {
   whole,
 } from '../../../protocols/schema/fields.ts';
 import { StoredFile } from '../../../protocols/schema/files.ts';
-import { InstanceRecord } from '../../../protocols/schema/instance.ts';
 import { LambdaResource } from '../../../protocols/schema/lambda.ts';
 import { Member } from '../../../protocols/schema/member.ts';
 import { DroppedModel, ModelVersion } from '../../../protocols/schema/model.ts';
@@ -116,7 +116,7 @@ export const Row = Type.Union([
   row('webhook-events', { id: WebhookId, pending: WebhookState.properties.pending }),
   row('array', { header: ArrayHeader, states: ItemBytes, rounds: ItemBytes }),
   row('array-chunk', { arrayId: ArrayId, chunk: ArrayChunk }),
-  row('instance', { instance: InstanceRecord }),
+  row('instance', { instance: BlockRecord }),
   row('cluster-key', { current: nullable(KeyId), removals: whole(), covered: whole() }),
 ]);
 export type Row = Value<typeof Row>;

@@ -240,8 +240,8 @@ export class StateStore implements StateMachine<ApplyResult> {
   get schedules(): Pick<State['schedules'], 'all' | 'named' | 'get'> {
     return this.#state.schedules;
   }
-  get instances(): Pick<State['instances'], 'get' | 'all' | 'ofTask' | 'onNode' | 'allocated'> {
-    return this.#state.instances;
+  get blocks(): Pick<State['blocks'], 'get' | 'all' | 'ofTask' | 'onNode' | 'allocated'> {
+    return this.#state.blocks;
   }
   get webhooks(): Pick<State['webhooks'], 'get' | 'isPending' | 'all' | 'secrets' | 'isEmpty'> {
     return this.#state.webhooks;

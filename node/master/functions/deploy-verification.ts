@@ -3,7 +3,7 @@ import { stripVTControlCharacters } from 'node:util';
 import { isServer } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import type { LoadOptions, LoadResult } from '../instances/version-loader.ts';
+import type { LoadOptions, LoadResult } from '../budgets/version-loader.ts';
 import type { Deployed } from './deploy-types.ts';
 
 export type Verdict = Pick<Deployed, 'verification' | 'warnings'>;

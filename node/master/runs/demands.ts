@@ -1,9 +1,10 @@
 /**
- * Places demands (requests for capacity) that are not runs, such as function instances. Such demands are never queued,
+ * Places demands (requests for capacity) that are not runs, such as budget blocks. Such demands are never queued,
  * so the caller must retry.
  */
+
+import { type BudgetBlock, processesOf } from '../../../protocols/schema/budget.ts';
 import { MAX_WAYS } from '../../../protocols/schema/fields.ts';
-import { type Instance, processesOf } from '../../../protocols/schema/instance.ts';
 import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
@@ -33,7 +34,7 @@ export interface DemandsDependencies extends AwaitedWaysDependencies {
 }
 
 export class Demands {
-  /** Whether a demand (such as a function instance) with priority over the queued runs found no free capacity. */
+  /** Whether a demand (such as a budget block) with priority over the queued runs found no free capacity. */
   lacksCapacity = false;
   readonly #deps: DemandsDependencies;
   readonly #awaited: AwaitedWays;
@@ -122,7 +123,7 @@ export class Demands {
   /**
    * Whether a lowered limit would still be exceeded after the blocks of processes in `returning` have been released.
    */
-  isOverLimit(demand: Demand, returning: () => readonly Instance[]): boolean {
+  isOverLimit(demand: Demand, returning: () => readonly BudgetBlock[]): boolean {
     const { shares, limits } = this.#deps;
     const returned = (counts: (spec: Demand) => boolean): number =>
       returning().reduce((sum, block) => sum + (counts(block.spec) ? processesOf(block) : 0), 0);

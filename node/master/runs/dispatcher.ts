@@ -129,7 +129,7 @@ export class Dispatcher {
     this.#sent.delete(runId);
   }
 
-  /** Everything that a worker needs for a run or an instance. */
+  /** Everything that a worker needs for a run or a block. */
   buildDispatch(
     spec: RunSpec,
     assignment: Assignment,
@@ -258,7 +258,7 @@ export class Dispatcher {
     const { node, domain, ways } = assignment;
     const notice = statusCache.get(node)?.notice;
     const llc = notice?.domains.find(({ id }) => id === domain);
-    if (stateStore.instances.get(spec.id) !== undefined) {
+    if (stateStore.blocks.get(spec.id) !== undefined) {
       // A call shares its cache, so its traffic is that with one way.
       const traffic = llc && neededBandwidth(stateStore.profiles(spec.taskId), spec, llc.wayBytes);
       return {

@@ -4,8 +4,9 @@
  * so the first runs of a burst free capacity for the queued runs. Nothing here is in the log: a new master starts from
  * `Assignment.cpus`.
  */
+
+import type { FunctionUse } from '../../../protocols/schema/budget.ts';
 import { supports } from '../../../protocols/schema/features.ts';
-import type { FunctionUse } from '../../../protocols/schema/instance.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { type Allocated, NOTHING_ALLOCATED, type Placement } from '../../cluster/state/allocated-ways.ts';

@@ -116,8 +116,8 @@ export class Pipeline {
    */
   *fill(queue: Queue<Run>): Generator<{ readonly run: Run; readonly placement: Placement }, void> {
     const { scheduler, demands, clock } = this.#deps;
-    // An instance with priority over the queued runs needs a free CPU, so old lanes (queues of short runs) are closed
-    // while such an instance is waiting.
+    // A block with priority over the queued runs needs a free CPU, so old lanes (queues of short runs) are closed
+    // while such a block is waiting.
     const oldestMs = demands.lacksCapacity ? clock.monotonicMs() - BACKLOG_MS : Number.NEGATIVE_INFINITY;
     this.#open = [...this.#lanes.values()].filter(({ openedAtMs }) => openedAtMs >= oldestMs);
     const entries = queue[Symbol.iterator]();

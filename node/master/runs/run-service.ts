@@ -200,7 +200,7 @@ export class RunService {
     });
   }
 
-  /** Describes a call of a handler with its predicted cache ways, to size an instance. No run is created. */
+  /** Describes a call of a handler with its predicted cache ways, to size a block. No run is created. */
   typicalCall(task: Task, sampledSize: number | null): RunSpec {
     const inputSize = predictedSize(this.#deps.stateStore.profiles(task.id), sampledSize);
     const call = {

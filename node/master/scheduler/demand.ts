@@ -1,4 +1,4 @@
-/** What the scheduler places: a request for CPUs, memory and cache ways, made for a run or an instance. */
+/** What the scheduler places: a request for CPUs, memory and cache ways, made for a run or a block. */
 import type { CacheGeometry } from '../../../predictor/types.ts';
 import type { BuildStep } from '../../../protocols/schema/function.ts';
 import type { RunChoice } from '../../../protocols/schema/run.ts';
@@ -49,7 +49,7 @@ interface History {
 }
 
 export interface Demand extends WayDemand, RunOptions, History {
-  /** The id of the run or of the resident instance. It is unique across both kinds. */
+  /** The id of the run or of the budget block. It is unique across both kinds. */
   readonly id: string;
   readonly purpose: 'run' | 'instance' | 'benchmark' | 'build' | 'release' | 'exec';
   readonly tenant?: string;

@@ -12,9 +12,9 @@ import { SiteDomains } from '../../../node/calls/host/site-domains.ts';
 import { TICK_MS } from '../../../node/calls/routing/policy.ts';
 import type { Lease } from '../../../node/llc/partitions/types.ts';
 import { TRAFFIC_ROUND_MS, TrafficLimit, type TrafficSource } from '../../../node/llc/traffic-limit.ts';
-import { InstanceService } from '../../../node/master/instances/instance-service.ts';
+import { BudgetService } from '../../../node/master/budgets/budget-service.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
-import { type FunctionUse, fenceOf } from '../../../protocols/schema/instance.ts';
+import { type FunctionUse, fenceOf } from '../../../protocols/schema/budget.ts';
 import { prng } from '../../model/simulation/prng.ts';
 import { specOf } from '../../support/builders/entities.ts';
 import type { CalledFunction } from './call-scenarios.ts';
@@ -55,7 +55,7 @@ export const fschedCalls =
     const cluster = await startCluster(variant, server, clock, batch, functions);
     const { stateStore, scheduler, partitions, leases, unallocated } = cluster;
     let ids = 0;
-    const master = new InstanceService({
+    const master = new BudgetService({
       ...cluster,
       demands: scheduler.demands,
       domains: () => scheduler.domains(),
@@ -82,7 +82,7 @@ export const fschedCalls =
     const follow = async (own: Hosted): Promise<void> => {
       const { name, tenant, cpuMs, waitMs } = own.callee;
       const { active = [], draining = [] } = Object.groupBy(
-        stateStore.instances.ofTask(name),
+        stateStore.blocks.ofTask(name),
         ({ state }) => state,
       );
       for (const each of draining) void master.handle(NODE, { type: 'instance-released', ...fenceOf(each) });

@@ -1,10 +1,10 @@
 /** The cluster and its workers as JSON. */
 
 import Type, { type Static } from 'typebox';
+import { BlockState } from '../../../../protocols/schema/budget.ts';
 import { machine, TableVersions } from '../../../../protocols/schema/capacity.ts';
 import { advertisedLevel } from '../../../../protocols/schema/features.ts';
 import { LogLevel, NodeId, nullable, Term } from '../../../../protocols/schema/fields.ts';
-import { InstanceState } from '../../../../protocols/schema/instance.ts';
 import { Member } from '../../../../protocols/schema/member.ts';
 import { isWithin } from '../../../../protocols/schema/tenant.ts';
 import { PLAIN_WORD } from '../../../../protocols/schema/text.ts';
@@ -82,7 +82,7 @@ const Worker = named('Worker', {
       Type.Object({
         id: Type.String(),
         task_id: nullable(Type.String({ description: "Null for another tenant's instance." })),
-        state: jsonOf(InstanceState),
+        state: jsonOf(BlockState),
       }),
       {
         description:

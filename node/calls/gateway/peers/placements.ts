@@ -2,7 +2,7 @@
  * The entry daemon's side of the calls that a gateway sends to other nodes: it says where a function runs, and records
  * those calls as its own router would.
  */
-import type { Instance } from '../../../../protocols/schema/instance.ts';
+import type { BudgetBlock } from '../../../../protocols/schema/budget.ts';
 import type { ExecutedCall } from '../../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
@@ -34,7 +34,7 @@ export interface PeerReport {
 
 /** The reply to a report. It is valid until the next reply. */
 export interface Placement {
-  readonly records: readonly Instance[];
+  readonly records: readonly BudgetBlock[];
   readonly policy: Policy;
   readonly maxCalls: number;
 }

@@ -7,11 +7,11 @@ import { ACCESS_HANDLERS } from './access.ts';
 import { ALIAS_HANDLERS } from './aliases.ts';
 import { ARRAY_HANDLERS } from './arrays.ts';
 import { BLOB_STORAGE_HANDLERS } from './blob-storage.ts';
+import { BLOCK_HANDLERS } from './blocks.ts';
 import { DOMAIN_HANDLERS } from './domains.ts';
 import { EVENT_SOURCE_HANDLERS } from './event-sources.ts';
 import type { CommandOf, Handlers } from './handler.ts';
 import { HISTORY_HANDLERS } from './history.ts';
-import { INSTANCE_HANDLERS } from './instances.ts';
 import { LAMBDA_HANDLERS } from './lambda.ts';
 import { MEMBER_HANDLERS } from './members.ts';
 import { MODEL_HANDLERS } from './models.ts';
@@ -33,7 +33,7 @@ const HANDLERS: Handlers = {
   ...DOMAIN_HANDLERS,
   ...EVENT_SOURCE_HANDLERS,
   ...HISTORY_HANDLERS,
-  ...INSTANCE_HANDLERS,
+  ...BLOCK_HANDLERS,
   ...LAMBDA_HANDLERS,
   ...LOGIN_HANDLERS,
   ...MEMBER_HANDLERS,

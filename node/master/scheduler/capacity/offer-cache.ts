@@ -16,7 +16,7 @@ import { offersOf } from './offers.ts';
 const ENDING_MS = 10_000;
 
 export interface OfferCacheDependencies {
-  readonly stateStore: Pick<StateStore, 'allocated' | 'instances' | 'member' | 'members' | 'isDrained'>;
+  readonly stateStore: Pick<StateStore, 'allocated' | 'blocks' | 'member' | 'members' | 'isDrained'>;
   readonly statusCache: {
     get(node: NodeId): { readonly notice: CapacityNotice; readonly receivedAtMs: number } | undefined;
     fresh(withinMs: number): readonly CapacityNotice[];
@@ -55,7 +55,7 @@ export class OfferCache {
     const silence = this.#silenceMs();
     const allocated = [
       stateStore.allocated,
-      stateStore.instances.allocated,
+      stateStore.blocks.allocated,
       pending,
       this.#allocatedToEnding,
       ...(measured ? [measured] : []),

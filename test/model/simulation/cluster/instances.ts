@@ -6,8 +6,8 @@
 import type { Cancel, Clock } from '../../../../node/base/lib/ports.ts';
 import { sumProcesses } from '../../../../node/calls/host/budget.ts';
 import type { Executor } from '../../../../node/worker/exec/executor.ts';
+import { type BudgetBlock, fenceOf } from '../../../../protocols/schema/budget.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
-import { fenceOf, type Instance } from '../../../../protocols/schema/instance.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
 import { isPlaced } from '../../../../protocols/schema/run.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
@@ -125,13 +125,13 @@ export class Callers {
     this.#started.add(requestId);
   }
 
-  /** Whether all calls at the live nodes have ended, and no instance record, process or allocation is left. */
+  /** Whether all calls at the live nodes have ended, and no block, process or allocation is left. */
   get isQuiet(): boolean {
     const waiting = new Set(this.#open.values().map(({ node }) => node));
     return this.#nodes().every(
       (node) =>
         !waiting.has(node) &&
-        node.stateStore.instances.all().length === 0 &&
+        node.stateStore.blocks.all().length === 0 &&
         node.handlers.alive === 0 &&
         node.capacity.runs.length === 0,
     );
@@ -170,11 +170,11 @@ export class Callers {
   }
 
   /**
-   * Checks the allocated cache ways by recounting the instance records, independently of the sums that the scheduler
+   * Checks the allocated cache ways by recounting the blocks, independently of the sums that the scheduler
    * reads.
    */
   #checkWays({ stateStore, capacity }: WholeNode): void {
-    const instances = stateStore.instances.all().filter(({ isAllocated }) => isAllocated);
+    const instances = stateStore.blocks.all().filter(({ isAllocated }) => isAllocated);
     const lanes = new Map(
       stateStore
         .activeRuns()
@@ -201,22 +201,22 @@ export class Callers {
    * Whether the instance, a block of handler processes, may be serving calls. A draining instance may still serve
    * calls unless it was idle before the drain, which only the record of its previous generation shows.
    */
-  #mayHaveCalls({ spec, state, generation }: Instance): boolean {
+  #mayHaveCalls({ spec, state, generation }: BudgetBlock): boolean {
     if (state === 'draining') return this.#serving.has(`${spec.id} ${generation - 1}`);
     if (state !== 'idle') this.#serving.add(`${spec.id} ${generation}`);
     return state !== 'idle';
   }
 
   /**
-   * Checks that the replicated instance records respect every limit, and that the node's processes stay within what
+   * Checks that the replicated blocks respect every limit, and that the node's processes stay within what
    * its own copy of those records allows.
    */
   #checkLimits({ id, stateStore, invocations }: WholeNode): void {
-    const counted = stateStore.instances.all().filter((record) => this.#mayHaveCalls(record));
+    const counted = stateStore.blocks.all().filter((record) => this.#mayHaveCalls(record));
     if (sumProcesses(counted.filter(({ spec }) => spec.tenant === 'red')) > TENANT_RUNS)
       this.#fail('quotas hold', 'red');
     for (const { id: taskId, maxRunning, tenant, settings } of HANDLERS) {
-      const records = stateStore.instances.ofTask(taskId);
+      const records = stateStore.blocks.ofTask(taskId);
       // Draining blocks count too, because no simulated node is drained or fails to start a process.
       if (sumProcesses(records) > (settings?.scaling?.maxInstances ?? 0)) this.#fail('budgets hold', taskId);
       if (
@@ -237,7 +237,7 @@ export class Callers {
   }
 
   async #checkFences({ master, stateStore }: WholeNode): Promise<void> {
-    const instance = stateStore.instances.all().find(({ generation }) => generation > 1);
+    const instance = stateStore.blocks.all().find(({ generation }) => generation > 1);
     if (master === null || instance === undefined) return;
     const stale = { ...fenceOf(instance), generation: instance.generation - 1 };
     const response = await master.control(instance.assignment.node, { type: 'instance-order', ...stale });

@@ -6,7 +6,7 @@
 
 import type { Logger } from '../../../../node/base/lib/ports.ts';
 import { encodeCommand } from '../../../../node/cluster/state/commands.ts';
-import { BUDGET_MOVES } from '../../../../node/master/instances/function-spreader.ts';
+import { BUDGET_MOVES } from '../../../../node/master/budgets/function-spreader.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { isTerminal, MAX_ATTEMPTS, type Run } from '../../../../protocols/schema/run.ts';
 import { memberOf, peerId } from '../../../support/builders/entities.ts';

@@ -4,7 +4,7 @@ import { Balancer } from '../../../../../node/calls/routing/balancer.ts';
 import { HALF_LIFE_MS, NodeLoads } from '../../../../../node/calls/routing/node-loads.ts';
 import { type Policy, policyOf } from '../../../../../node/calls/routing/policy.ts';
 import { RecentCalls } from '../../../../../node/calls/routing/recent-calls.ts';
-import type { Instance } from '../../../../../protocols/schema/instance.ts';
+import type { BudgetBlock } from '../../../../../protocols/schema/budget.ts';
 import type { CallResult } from '../../../../../protocols/schema/invocation.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
@@ -18,9 +18,15 @@ const served = (durationMs: number, more = {}): CallResult => ({
   ...more,
 });
 const block = (node: string, processes: number, more = {}) =>
-  ({ assignment: assignment({ node }), processes, state: 'active', isAllocated: false, ...more }) as Instance;
+  ({
+    assignment: assignment({ node }),
+    processes,
+    state: 'active',
+    isAllocated: false,
+    ...more,
+  }) as BudgetBlock;
 
-function setUp(records: Instance[], changes: Partial<Policy> = {}, localWarm = 0) {
+function setUp(records: BudgetBlock[], changes: Partial<Policy> = {}, localWarm = 0) {
   const local = { current: 0, mean: 0, cpus: 4 };
   const [nodeLoads, recent] = [new NodeLoads('s', local), new RecentCalls()];
   const balancer = new Balancer({ self: 's', nodeLoads, recent });

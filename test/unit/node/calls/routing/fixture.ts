@@ -9,12 +9,12 @@ import { SiteSet } from '../../../../../node/calls/host/site-set.ts';
 import { Invocations } from '../../../../../node/calls/routing/invocations.ts';
 import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
 import { UnenforcedPartitions } from '../../../../../node/llc/partitions/unenforced.ts';
-import { InstanceService } from '../../../../../node/master/instances/instance-service.ts';
+import { BudgetService } from '../../../../../node/master/budgets/budget-service.ts';
 import { CoRunnerTracker } from '../../../../../node/worker/co-runners.ts';
 import { type Executor, notStarted } from '../../../../../node/worker/exec/executor.ts';
 import { ProcessPool } from '../../../../../node/worker/handlers/process-pool.ts';
+import { processesOf } from '../../../../../protocols/schema/budget.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
-import { processesOf } from '../../../../../protocols/schema/instance.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { lineageOf, NO_LIMITS, tenantOf } from '../../../../../protocols/schema/tenant.ts';
@@ -59,7 +59,7 @@ export function cluster(
   const alive = (node?: string) =>
     launched.filter((each) => each.process.state !== 'ended' && each.node === (node ?? each.node)).length;
   const random = { next: () => 0, id: () => `i${++state.ids}` };
-  const master = new InstanceService({
+  const master = new BudgetService({
     ...{ stateStore, clock, logger, random, statusCache, scheduler, demands: scheduler.demands },
     propose: async (command) => {
       await pause(clock, 2);
@@ -197,8 +197,8 @@ export function cluster(
   };
   const within = async <T>(ms: number, work: Promise<T>) =>
     Promise.race([work, await pass(ms).then(() => 'pending' as const)]);
-  const states = () => stateStore.instances.all().map((each) => each.state);
-  const budget = () => stateStore.instances.all().reduce((sum, each) => sum + processesOf(each), 0);
+  const states = () => stateStore.blocks.all().map((each) => each.state);
+  const budget = () => stateStore.blocks.all().reduce((sum, each) => sum + processesOf(each), 0);
   return {
     ...{ ...world, state, machine, faults, bodies, silent, master, nodes, launched },
     ...{ alive, call, burst, load, pass, within, tenant, states, budget },

@@ -141,7 +141,7 @@ test('a draining node waits for its calls, and up to two seconds for the master 
   ] as const) {
     const { call, within, nodes, state, master, stateStore } = cluster([f]);
     await within(100, call(f));
-    assert.equal(stateStore.instances.all()[0]?.assignment.node, NODE_A);
+    assert.equal(stateStore.blocks.all()[0]?.assignment.node, NODE_A);
     const running = call(f, callMs, via);
     await within(5, running);
     master.stop();
@@ -173,7 +173,7 @@ test('gateways send calls only to a function that runs elsewhere, and whose tena
   await within(100, call(f));
   assert.deepEqual(
     [host.remotePlacement(f), entry.remotePlacement(f)?.records],
-    [null, stateStore.instances.all()],
+    [null, stateStore.blocks.all()],
   );
   tenant('default', { queued: 4 });
   assert.equal(entry.remotePlacement(f), null);

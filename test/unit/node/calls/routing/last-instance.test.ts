@@ -29,7 +29,7 @@ test('the last instance of a current version stays, without commits, unless the 
   );
   assert.deepEqual(alive, [['f', 'frozen']]);
   assert.deepEqual(
-    stateStore.instances.all().map(({ spec }) => spec.taskId),
+    stateStore.blocks.all().map(({ spec }) => spec.taskId),
     ['f'],
   );
   const before = [state.commits, launched.length];

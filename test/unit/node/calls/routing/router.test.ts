@@ -9,7 +9,7 @@ import {
   type LoadReport,
   MAX_REPORTED,
   type Shortage,
-} from '../../../../../protocols/schema/instance.ts';
+} from '../../../../../protocols/schema/budget.ts';
 import type { CallResult } from '../../../../../protocols/schema/invocation.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';

@@ -115,7 +115,7 @@ test('calls that wait for a deleted version go to the previous version', async (
   apply({ type: 'task-delete', taskId: 'f2', atMs: 1, keepsVersions: true });
   assert.deepEqual(await within(3000, calls), Array(3).fill('value'));
   assert.deepEqual(
-    stateStore.instances.all().map(({ spec }) => spec.taskId),
+    stateStore.blocks.all().map(({ spec }) => spec.taskId),
     ['f'],
   );
 });

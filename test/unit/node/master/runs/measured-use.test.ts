@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MIN_CPUS, USE_LIFETIME_MS } from '../../../../../node/master/runs/measured-use.ts';
+import type { FunctionUse } from '../../../../../protocols/schema/budget.ts';
 import type { CapacityNotice } from '../../../../../protocols/schema/capacity.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
-import type { FunctionUse } from '../../../../../protocols/schema/instance.ts';
 import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { finish, spec, TASK } from '../../cluster/state/fixtures.ts';

@@ -3,13 +3,13 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BATCH_MS, CallEvidence } from '../../../../../node/master/instances/call-evidence.ts';
+import { BATCH_MS, CallEvidence } from '../../../../../node/master/budgets/call-evidence.ts';
+import type { CallSample, FunctionUse } from '../../../../../protocols/schema/budget.ts';
 import {
   type CallTimes,
   MAX_CALL_SERIES,
   MAX_CALL_TIMES,
 } from '../../../../../protocols/schema/call-times.ts';
-import type { CallSample, FunctionUse } from '../../../../../protocols/schema/instance.ts';
 import { profileOf } from '../../../../support/builders/entities.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { notice } from '../runs/scheduling-fixture.ts';

@@ -1,7 +1,7 @@
 /** One function's decisions to spread from the busy node `a` to the idle node `b`, with a fake budget. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { FunctionSpreader, MOVE_MS } from '../../../../../node/master/instances/function-spreader.ts';
+import { FunctionSpreader, MOVE_MS } from '../../../../../node/master/budgets/function-spreader.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
-import { fenceOf } from '../../../../../protocols/schema/instance.ts';
+import { fenceOf } from '../../../../../protocols/schema/budget.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { cluster } from '../../calls/routing/fixture.ts';
 import { finish, spec } from '../../cluster/state/fixtures.ts';
@@ -61,7 +61,7 @@ test('minimum instances are loaded in advance on different nodes, and outlast th
 test('the process budget of a lost node moves to another node', async () => {
   const f = handlerTask('f', { maxInstances: 1 });
   const { call, within, pass, silent, stateStore } = cluster([f]);
-  const nodes = () => stateStore.instances.all().map(({ assignment }) => assignment.node);
+  const nodes = () => stateStore.blocks.all().map(({ assignment }) => assignment.node);
   await within(100, call(f));
   assert.deepEqual(nodes(), [NODE_A]);
   silent.add(NODE_A);
@@ -114,7 +114,7 @@ test('until every member is upgraded, the Raft log gets only records that an old
     ['value'],
   ]);
   const shapes = () =>
-    stateStore.instances
+    stateStore.blocks
       .all()
       .map((each) => `${each.spec.taskId} ${each.processes} ${each.isAllocated}`)
       .sort();
@@ -199,7 +199,7 @@ test('the master refuses stale or misdirected instance requests, and snapshots k
   const f = reserving(handlerTask('f'));
   const { call, within, stateStore, apply, master } = cluster([f], ONE_CPU);
   await within(100, call(f));
-  const instance = stateStore.instances.all()[0] ?? assert.fail();
+  const instance = stateStore.blocks.all()[0] ?? assert.fail();
   const fence = fenceOf(instance);
   assert.equal((await master.handle(NODE_B, { type: 'instance-order', ...fence })).type, 'refused');
   assert.equal(
@@ -213,7 +213,7 @@ test('the master refuses stale or misdirected instance requests, and snapshots k
   for (const chunk of stateStore.snapshot()) restoration.take(chunk);
   restoration.finish();
   assert.deepEqual(
-    [restored.fingerprint(), restored.instances.allocated.on(NODE_A).get(0)?.ways],
+    [restored.fingerprint(), restored.blocks.allocated.on(NODE_A).get(0)?.ways],
     [stateStore.fingerprint(), 2],
   );
 });

@@ -2,8 +2,9 @@
  * Handles the master's messages from nodes that route calls and from nodes that host instances. It also commits usage
  * in batches.
  */
+
+import type { BudgetBlock, FunctionUse } from '../../../protocols/schema/budget.ts';
 import { supports } from '../../../protocols/schema/features.ts';
-import type { FunctionUse, Instance } from '../../../protocols/schema/instance.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { Cancel, Logger } from '../../base/lib/ports.ts';
 import { UsageBatch } from '../../calls/routing/usage-batch.ts';
@@ -12,7 +13,7 @@ import { isTenant } from '../access/tenant-service.ts';
 import type { Dispatcher } from '../runs/dispatcher.ts';
 import { Autoscaler, type AutoscalerDependencies } from './autoscaler.ts';
 import { CallEvidence, type CallEvidenceDependencies } from './call-evidence.ts';
-import { InstanceLedger, type LedgerDependencies } from './ledger.ts';
+import { BlockLedger, type LedgerDependencies } from './ledger.ts';
 import {
   type LoadOptions,
   type LoadResult,
@@ -29,7 +30,7 @@ const STALE: ControlResponse = {
   message: 'the instance has another generation, state or node',
 };
 
-export interface InstanceServiceDependencies
+export interface BudgetServiceDependencies
   extends Omit<AutoscalerDependencies, 'ledger'>,
     Pick<CallEvidenceDependencies, 'statusCache'>,
     LedgerDependencies {
@@ -39,17 +40,17 @@ export interface InstanceServiceDependencies
   readonly logger: Logger;
 }
 
-export class InstanceService {
-  readonly #deps: InstanceServiceDependencies;
-  readonly #ledger: InstanceLedger;
+export class BudgetService {
+  readonly #deps: BudgetServiceDependencies;
+  readonly #ledger: BlockLedger;
   readonly #evidence: CallEvidence;
   readonly #autoscaler: Autoscaler;
   readonly #usage = new UsageBatch();
   #stops: Cancel[] = [];
 
-  constructor(dependencies: InstanceServiceDependencies) {
+  constructor(dependencies: BudgetServiceDependencies) {
     this.#deps = dependencies;
-    this.#ledger = new InstanceLedger(dependencies);
+    this.#ledger = new BlockLedger(dependencies);
     this.#evidence = new CallEvidence(dependencies);
     this.#autoscaler = new Autoscaler({ ...dependencies, ledger: this.#ledger });
   }
@@ -99,21 +100,21 @@ export class InstanceService {
       }
       return { type: 'instance-load', shortages: this.#autoscaler.report(from, request) };
     }
-    const instance = stateStore.instances.get(request.id);
-    if (instance?.generation !== request.generation || instance.assignment.node !== from) return STALE;
-    if (request.type === 'instance-order') return this.#order(instance);
+    const block = stateStore.blocks.get(request.id);
+    if (block?.generation !== request.generation || block.assignment.node !== from) return STALE;
+    if (request.type === 'instance-order') return this.#order(block);
     const isDone =
       request.type === 'instance-unfit'
-        ? await this.#replace(instance, request.reason)
-        : await this.#released(instance);
+        ? await this.#replace(block, request.reason)
+        : await this.#released(block);
     return isDone ? OK : STALE;
   }
 
-  #order(instance: Instance): ControlResponse {
+  #order(block: BudgetBlock): ControlResponse {
     const { stateStore, dispatcher } = this.#deps;
-    const { spec, assignment } = instance;
+    const { spec, assignment } = block;
     const budget = this.#autoscaler.scalerOf(spec.taskId)?.budget;
-    // A node of an older release allocates exactly the cache ways in the instance record.
+    // A node of an older release allocates exactly the cache ways in the block.
     const typical = supports(stateStore.featureLevel, 'budgets') && budget?.typicalCall();
     const order = dispatcher.buildDispatch(typical ? { ...typical, id: spec.id } : spec, assignment);
     const guaranteedWays = budget?.guaranteedWays(assignment) ?? null;
@@ -127,27 +128,27 @@ export class InstanceService {
           ...(maxSlowdown && { maxSlowdown }),
         },
       };
-    void this.#replace(instance, order.error.message);
+    void this.#replace(block, order.error.message);
     return { type: 'refused', ...order.error };
   }
 
-  async #released(instance: Instance): Promise<boolean> {
-    if (instance.state !== 'draining' && instance.state !== 'releasing') return false;
-    const scaler = this.#autoscaler.scalerOf(instance.spec.taskId);
+  async #released(block: BudgetBlock): Promise<boolean> {
+    if (block.state !== 'draining' && block.state !== 'releasing') return false;
+    const scaler = this.#autoscaler.scalerOf(block.spec.taskId);
     scaler?.released();
-    const isDone = await (instance.state === 'draining'
-      ? this.#ledger.remove(instance)
-      : this.#ledger.update(instance, { state: 'idle', isAllocated: false }));
+    const isDone = await (block.state === 'draining'
+      ? this.#ledger.remove(block)
+      : this.#ledger.update(block, { state: 'idle', isAllocated: false }));
     if (isDone && scaler !== undefined && this.#stops.length > 0) this.#autoscaler.reconsider([scaler]);
     return isDone;
   }
 
-  async #replace(instance: Instance, reason: string): Promise<boolean> {
-    const { spec, assignment, state } = instance;
-    if (state === 'draining' || this.#ledger.isChanging(instance)) return false;
+  async #replace(block: BudgetBlock, reason: string): Promise<boolean> {
+    const { spec, assignment, state } = block;
+    if (state === 'draining' || this.#ledger.isChanging(block)) return false;
     this.#deps.logger.warn({ instance: spec.id, node: assignment.node, reason }, 'instance cannot start');
     this.#autoscaler.scalerOf(spec.taskId)?.budget.avoid(assignment.node, reason);
-    return this.#ledger.update(instance, { state: 'draining' });
+    return this.#ledger.update(block, { state: 'draining' });
   }
 
   #commitUsage(): void {
@@ -157,7 +158,7 @@ export class InstanceService {
       .take()
       .map(({ wayMs = 0, ...used }) => (hasBudgets ? { ...used, wayMs } : used));
     if (stateStore.tenants.isEmpty && !supports(stateStore.featureLevel, 'defaultUsage')) return;
-    if (usage.length > 0 || stateStore.instances.all().some(({ isAllocated }) => isAllocated))
+    if (usage.length > 0 || stateStore.blocks.all().some(({ isAllocated }) => isAllocated))
       void propose({ type: 'call-usage', usage, atMs: clock.nowMs() });
   }
 }

@@ -1,7 +1,7 @@
 /** What the master derives for one function from its nodes and its blocks. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { FunctionBudget } from '../../../../../node/master/instances/function-budget.ts';
+import { FunctionBudget } from '../../../../../node/master/budgets/function-budget.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 

@@ -1,8 +1,8 @@
 /** When the master may forget a function, and how often it predicts for one. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { FunctionScaler } from '../../../../../node/master/instances/function-scaler.ts';
-import { NodeConditions } from '../../../../../node/master/instances/node-conditions.ts';
+import { FunctionScaler } from '../../../../../node/master/budgets/function-scaler.ts';
+import { NodeConditions } from '../../../../../node/master/budgets/node-conditions.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { masterRig } from './master-rig.ts';
 
@@ -12,10 +12,10 @@ async function setUp(wasCalled: boolean, changes = {}) {
   const { stateStore, clock, report, world } = masterRig([task]);
   await report({ f: Number(wasCalled) });
   const nodes = new NodeConditions();
-  nodes.update(world.offers as never, stateStore.instances.all(), 0);
+  nodes.update(world.offers as never, stateStore.blocks.all(), 0);
   const seen = { concurrency: 0, predictions: 0 };
   const scaler = new FunctionScaler({ ...task, ...changes }, {
-    ...{ stateStore, clock, nodes, ledger: stateStore.instances, domains: () => world.offers },
+    ...{ stateStore, clock, nodes, ledger: stateStore.blocks, domains: () => world.offers },
     ...{ loads: { of: () => seen }, specOf: () => ({ mode: 'INOP', ways: ++seen.predictions }) },
   } as never);
   return { scaler, seen, clock, review: () => scaler.review({ forCpu: false, forLimit: false }) };

@@ -1,5 +1,5 @@
 /** Which nodes with instances are unresponsive or leaving, as of the last review. Pure. */
-import type { Instance } from '../../../protocols/schema/instance.ts';
+import type { BudgetBlock } from '../../../protocols/schema/budget.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { DomainOffer } from '../scheduler/capacity/offers.ts';
 import type { Situation } from './scale-down.ts';
@@ -19,7 +19,7 @@ export class NodeConditions {
   #nowMs = 0;
 
   /** @param domains the offers of all responsive members */
-  update(domains: readonly DomainOffer[], instances: readonly Instance[], nowMs: number): void {
+  update(domains: readonly DomainOffer[], instances: readonly BudgetBlock[], nowMs: number): void {
     this.#nowMs = nowMs;
     this.#takesCalls = new Map(
       domains.map(({ node, takesRuns, lowDisk }) => [node, lowDisk?.takesCalls ?? takesRuns !== false]),

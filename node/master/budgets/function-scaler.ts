@@ -2,14 +2,15 @@
  * Adds, activates, releases and ends the blocks of one function version. A block allows the version a number of
  * processes on one node.
  */
-import { supports } from '../../../protocols/schema/features.ts';
-import { lastIdleTimeoutMs } from '../../../protocols/schema/function.ts';
+
 import {
-  type Instance,
+  type BudgetBlock,
   isGuarantee,
   processesOf,
   type Shortage,
-} from '../../../protocols/schema/instance.ts';
+} from '../../../protocols/schema/budget.ts';
+import { supports } from '../../../protocols/schema/features.ts';
+import { lastIdleTimeoutMs } from '../../../protocols/schema/function.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Policy } from '../../calls/routing/policy.ts';
@@ -103,7 +104,7 @@ export class FunctionScaler {
    * Places the function's minimum number of instances. On each node, also places as many processes as the blocks in
    * `model` allow on that node. At least one process is placed.
    */
-  placeLike(model: readonly Instance[]): void {
+  placeLike(model: readonly BudgetBlock[]): void {
     const { ledger, nodes } = this.#deps;
     const { budget } = this;
     const { policy } = budget;
@@ -180,7 +181,7 @@ export class FunctionScaler {
     return isHeld || this.budget.needed > 0 || this.#usedAtMs.size > 0 || this.budget.unfit.size > 0;
   }
 
-  #isExcess({ spec, isAllocated }: Instance, { isLimited, isReserved }: Policy): boolean {
+  #isExcess({ spec, isAllocated }: BudgetBlock, { isLimited, isReserved }: Policy): boolean {
     const { demands, ledger } = this.#deps;
     if (isAllocated !== isReserved) return true;
     return isLimited && (demands.isOverQuota(spec) || demands.isOverLimit(spec, () => ledger.returning()));
@@ -190,7 +191,7 @@ export class FunctionScaler {
    * Updates the cache ways of a block of processes, which change with the function's first benchmark. Calls are
    * charged for the ways of their block.
    */
-  #resize(block: Instance): void {
+  #resize(block: BudgetBlock): void {
     const { stateStore } = this.#deps;
     if (block.state !== 'active' || block.isAllocated) return;
     // Most functions were never measured, and a prediction in every review would be the master's largest cost.
@@ -303,5 +304,5 @@ export class FunctionScaler {
   }
 }
 
-/** An instance record without a process count stands for one process that the node loads in advance. */
-const isPreloaded = ({ processes }: Instance): boolean => processes === undefined;
+/** A block without a process count stands for one process that the node loads in advance. */
+const isPreloaded = ({ processes }: BudgetBlock): boolean => processes === undefined;

@@ -1,8 +1,8 @@
 /** Tests the master's decisions about blocks (budgets of processes on one node) that reserve no CPU. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BATCH_MS } from '../../../../../node/master/instances/call-evidence.ts';
-import { fenceOf } from '../../../../../protocols/schema/instance.ts';
+import { BATCH_MS } from '../../../../../node/master/budgets/call-evidence.ts';
+import { fenceOf } from '../../../../../protocols/schema/budget.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { notice } from '../runs/scheduling-fixture.ts';
@@ -58,7 +58,7 @@ test('the master avoids a node that cannot start a function, and ignores its pro
   await pass(4750);
   assert.deepEqual([await report({ f: 1 }), blocks()], [['no-node: broken'], ['f a draining 1']]);
   await pass(250);
-  assert.equal(stateStore.instances.all().length, 1, 'the draining block counts again');
+  assert.equal(stateStore.blocks.all().length, 1, 'the draining block counts again');
   await tell('instance-released', 'i1');
   assert.deepEqual(blocks(), ['f a active 1']);
 });

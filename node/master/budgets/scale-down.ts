@@ -2,7 +2,7 @@
  * Decides when a block (a function's allowance of processes on one node) stops counting against CPUs and limits,
  * and when the block ends. Pure.
  */
-import type { InstanceState } from '../../../protocols/schema/instance.ts';
+import type { BlockState } from '../../../protocols/schema/budget.ts';
 
 /** Without contention a CPU reservation outlasts short pauses, so that sparse calls do not each cause commits. */
 const RELEASE_AFTER_MS = 5_000;
@@ -15,7 +15,7 @@ const TIME_SLICE_MS = 3_000;
 const LOST_AFTER_MS = 5_000;
 
 export interface Situation {
-  readonly state: InstanceState;
+  readonly state: BlockState;
   /** Whether the block's node is drained or stopping. */
   readonly mustLeave: boolean;
   /** How long the block's node has been unresponsive. */

@@ -2,8 +2,9 @@
  * Gives one function version budget on a less busy node, whatever the work that keeps its own node busy. Entry nodes
  * then choose between the nodes for each call. A function that cannot have more budget moves some instead.
  */
+
+import { type BudgetBlock, processesOf } from '../../../protocols/schema/budget.ts';
 import { supports } from '../../../protocols/schema/features.ts';
-import { type Instance, processesOf } from '../../../protocols/schema/instance.ts';
 import { sumProcesses } from '../../calls/host/budget.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { blockSize, budgetFor, lowest } from './block-placement.ts';
@@ -84,7 +85,7 @@ export class FunctionSpreader {
    * Returns the blocks on extra nodes that are still of use, although the calls fit the function's older blocks. They
    * are of use until the function's first node could take their nodes' work.
    */
-  used(): Instance[] {
+  used(): BudgetBlock[] {
     if (this.#extraNodes.size === 0) return [];
     const { loads, nodes } = this.#deps;
     const loadOf = (node: NodeId): NodeLoad => loads.on(node, nodes.cpusByNode.get(node) ?? 1);

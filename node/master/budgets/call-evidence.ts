@@ -1,8 +1,8 @@
 /** Commits the CPU times of direct calls in batches, for the predictor's calibration and drift detection. */
 
+import type { FunctionUse } from '../../../protocols/schema/budget.ts';
 import { type CallTimes, MAX_CALL_SERIES, MAX_CALL_TIMES } from '../../../protocols/schema/call-times.ts';
 import { supports } from '../../../protocols/schema/features.ts';
-import type { FunctionUse } from '../../../protocols/schema/instance.ts';
 import type { RunTime } from '../../../protocols/schema/run.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';

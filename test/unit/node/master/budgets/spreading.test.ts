@@ -1,15 +1,11 @@
 /** Tests how the master's budgets follow the work of all functions. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { IDLE_PER_REVIEW } from '../../../../../node/master/instances/autoscaler.ts';
-import { MOVE_MS } from '../../../../../node/master/instances/function-spreader.ts';
-import {
-  blocksToMove,
-  couldAbsorb,
-  isClearlyBusier,
-} from '../../../../../node/master/instances/imbalance.ts';
-import { Loads } from '../../../../../node/master/instances/loads.ts';
-import { MAX_SPREAD_PER_NODE, rebalance } from '../../../../../node/master/instances/rebalance.ts';
+import { IDLE_PER_REVIEW } from '../../../../../node/master/budgets/autoscaler.ts';
+import { MOVE_MS } from '../../../../../node/master/budgets/function-spreader.ts';
+import { blocksToMove, couldAbsorb, isClearlyBusier } from '../../../../../node/master/budgets/imbalance.ts';
+import { Loads } from '../../../../../node/master/budgets/loads.ts';
+import { MAX_SPREAD_PER_NODE, rebalance } from '../../../../../node/master/budgets/rebalance.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { cluster } from '../../calls/routing/fixture.ts';

@@ -1,9 +1,10 @@
 /**
- * The instance table as it will be once the master's proposals are applied. The ledger also keeps the scheduler's
+ * The block table as it will be once the master's proposals are applied. The ledger also keeps the scheduler's
  * reservations in sync with that table.
  */
+
+import { type BudgetBlock, fenceOf, isGuarantee, processesOf } from '../../../protocols/schema/budget.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
-import { fenceOf, type Instance, isGuarantee, processesOf } from '../../../protocols/schema/instance.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { policyOf } from '../../calls/routing/policy.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -19,12 +20,12 @@ export interface LedgerDependencies {
   readonly clock: Clock;
 }
 
-export class InstanceLedger {
+export class BlockLedger {
   readonly #deps: LedgerDependencies;
-  /** An instance has at most one proposal in flight. */
-  readonly #proposed = new Map<string, Instance>();
-  /** The proposed instances that are new, by task id and instance id. */
-  readonly #created = new Map<string, Map<string, Instance>>();
+  /** A block has at most one proposal in flight. */
+  readonly #proposed = new Map<string, BudgetBlock>();
+  /** The proposed blocks that are new, by task id and block id. */
+  readonly #created = new Map<string, Map<string, BudgetBlock>>();
   readonly #blocks = new Tally<string>();
 
   constructor(dependencies: LedgerDependencies) {
@@ -34,8 +35,7 @@ export class InstanceLedger {
   start(): Cancel {
     const { stateStore, demands } = this.#deps;
     const recount = (): void => {
-      for (const { spec } of stateStore.instances.all())
-        if (!this.#proposed.has(spec.id)) this.#settle(spec.id);
+      for (const { spec } of stateStore.blocks.all()) if (!this.#proposed.has(spec.id)) this.#settle(spec.id);
     };
     recount();
     return stateStore.onApplied((command) => {
@@ -43,12 +43,12 @@ export class InstanceLedger {
       if (command.type === 'instance-remove') this.#settle(command.id);
       if (command.type.startsWith('tenant-') || command.type === 'task-limit') recount();
       if (command.type !== 'call-usage') return;
-      for (const { spec, isAllocated } of stateStore.instances.all()) if (isAllocated) demands.charged(spec);
+      for (const { spec, isAllocated } of stateStore.blocks.all()) if (isAllocated) demands.charged(spec);
     });
   }
 
-  ofTask(taskId: string): readonly Instance[] {
-    const committed = this.#deps.stateStore.instances
+  ofTask(taskId: string): readonly BudgetBlock[] {
+    const committed = this.#deps.stateStore.blocks
       .ofTask(taskId)
       .map((each) => this.#proposed.get(each.spec.id) ?? each);
     const created = this.#created.get(taskId);
@@ -64,41 +64,41 @@ export class InstanceLedger {
    * The blocks of processes that are being released or drained. They count against limits until their nodes have
    * returned the capacity.
    */
-  returning(): readonly Instance[] {
-    return this.#deps.stateStore.instances
+  returning(): readonly BudgetBlock[] {
+    return this.#deps.stateStore.blocks
       .all()
       .map((each) => this.#proposed.get(each.spec.id) ?? each)
       .filter(({ state }) => state === 'releasing' || state === 'draining');
   }
 
-  isChanging({ spec }: Instance): boolean {
+  isChanging({ spec }: BudgetBlock): boolean {
     return this.#proposed.has(spec.id);
   }
 
   /** `create`, `update` and `remove` each resolve with whether the change was committed. */
-  create(fields: Omit<Instance, 'generation'>): Promise<boolean> {
+  create(fields: Omit<BudgetBlock, 'generation'>): Promise<boolean> {
     return this.update({ ...fields, generation: 0 }, {});
   }
 
   update(
-    { spec, assignment, state, isAllocated, processes, generation }: Instance,
-    change: Partial<Instance>,
+    { spec, assignment, state, isAllocated, processes, generation }: BudgetBlock,
+    change: Partial<BudgetBlock>,
   ): Promise<boolean> {
     const size = processes !== undefined && { processes };
-    const instance = { spec, assignment, state, isAllocated, ...size, ...change, generation: generation + 1 };
-    return this.#propose(instance, { type: 'instance-put', instance, atMs: this.#deps.clock.nowMs() });
+    const block = { spec, assignment, state, isAllocated, ...size, ...change, generation: generation + 1 };
+    return this.#propose(block, { type: 'instance-put', instance: block, atMs: this.#deps.clock.nowMs() });
   }
 
-  remove(instance: Instance): Promise<boolean> {
+  remove(block: BudgetBlock): Promise<boolean> {
     const command = {
       type: 'instance-remove',
-      ...fenceOf(instance),
+      ...fenceOf(block),
       atMs: this.#deps.clock.nowMs(),
     } as const;
-    return this.#propose({ ...instance, state: 'draining', generation: instance.generation + 1 }, command);
+    return this.#propose({ ...block, state: 'draining', generation: block.generation + 1 }, command);
   }
 
-  async #propose(next: Instance, command: Command): Promise<boolean> {
+  async #propose(next: BudgetBlock, command: Command): Promise<boolean> {
     const { propose } = this.#deps;
     const { id, taskId } = next.spec;
     if (this.#proposed.has(id)) return false;
@@ -117,13 +117,13 @@ export class InstanceLedger {
     this.#proposed.delete(id);
     this.#created.get(taskId)?.delete(id);
     if (this.#created.get(taskId)?.size === 0) this.#created.delete(taskId);
-    const record = stateStore.instances.get(id);
+    const record = stateStore.blocks.get(id);
     this.#blocks.release(id);
     if (record === undefined) demands.unreserve(id);
     else this.#count(record, 'committed');
   }
 
-  #count(record: Instance, state: 'pending' | 'committed'): void {
+  #count(record: BudgetBlock, state: 'pending' | 'committed'): void {
     const { stateStore, demands } = this.#deps;
     const { spec, assignment } = record;
     const task = stateStore.task(spec.taskId);

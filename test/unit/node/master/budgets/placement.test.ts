@@ -9,11 +9,11 @@ import {
   bestCandidate,
   type Candidate,
   nextBlock,
-} from '../../../../../node/master/instances/block-placement.ts';
-import { Candidates } from '../../../../../node/master/instances/candidates.ts';
-import { Loads } from '../../../../../node/master/instances/loads.ts';
-import { type Situation, scaleDown } from '../../../../../node/master/instances/scale-down.ts';
-import type { FunctionUse, Instance } from '../../../../../protocols/schema/instance.ts';
+} from '../../../../../node/master/budgets/block-placement.ts';
+import { Candidates } from '../../../../../node/master/budgets/candidates.ts';
+import { Loads } from '../../../../../node/master/budgets/loads.ts';
+import { type Situation, scaleDown } from '../../../../../node/master/budgets/scale-down.ts';
+import type { BudgetBlock, FunctionUse } from '../../../../../protocols/schema/budget.ts';
 import { assignment, spec, TASK } from '../../cluster/state/fixtures.ts';
 
 const candidate = (changes: Partial<Candidate> = {}): Candidate => ({
@@ -126,9 +126,9 @@ test("a node's load is the mean of three reports plus expected work, and its sus
 });
 
 const on = (node: string, processes: number, domain = 0) =>
-  ({ assignment: assignment({ node, domain }), processes }) as Instance;
+  ({ assignment: assignment({ node, domain }), processes }) as BudgetBlock;
 
-function candidatesOf(offers: object[], task = TASK, blocks: Instance[] = []) {
+function candidatesOf(offers: object[], task = TASK, blocks: BudgetBlock[] = []) {
   const loads = new Loads();
   const candidates = new Candidates(task, {
     ...{ loads, domains: () => offers, demands: { suitable: (_spec: unknown, domains: unknown) => domains } },

@@ -1,15 +1,15 @@
-/** The table of resident instances (long-lived function processes), and the CPUs and cache ways that they hold. */
-import type { InstanceRecord } from '../../../protocols/schema/instance.ts';
+/** The table of budget blocks, and the CPUs and cache ways that they hold. */
+import type { BlockRecord } from '../../../protocols/schema/budget.ts';
 import type { NodeId } from '../consensus/types.ts';
 import { AllocatedWays, holderOf } from './allocated-ways.ts';
 import type { Row, RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
-type Index = Map<string, Map<string, InstanceRecord>>;
+type Index = Map<string, Map<string, BlockRecord>>;
 
-export class InstanceTable implements Table {
+export class BlockTable implements Table {
   readonly rowTypes = ['instance'] as const;
-  readonly #records = new Map<string, InstanceRecord>();
+  readonly #records = new Map<string, BlockRecord>();
   readonly #byTask: Index = new Map();
   readonly #byNode: Index = new Map();
   readonly #allocated = new AllocatedWays();
@@ -18,25 +18,25 @@ export class InstanceTable implements Table {
     return this.#allocated;
   }
 
-  get(id: string): InstanceRecord | undefined {
+  get(id: string): BlockRecord | undefined {
     return this.#records.get(id);
   }
 
-  /** Returns the instances, oldest first. `ofTask` and `onNode` use the same order. */
-  all(): readonly InstanceRecord[] {
+  /** Returns the blocks, oldest first. `ofTask` and `onNode` use the same order. */
+  all(): readonly BlockRecord[] {
     return [...this.#records.values()];
   }
 
-  ofTask(taskId: string): readonly InstanceRecord[] {
+  ofTask(taskId: string): readonly BlockRecord[] {
     return [...(this.#byTask.get(taskId)?.values() ?? [])];
   }
 
-  onNode(node: NodeId): readonly InstanceRecord[] {
+  onNode(node: NodeId): readonly BlockRecord[] {
     return [...(this.#byNode.get(node)?.values() ?? [])];
   }
 
-  /** Adds or updates an instance. An update must not change the instance's task or node. */
-  put(record: InstanceRecord): void {
+  /** Adds or updates a block. An update must not change the block's task or node. */
+  put(record: BlockRecord): void {
     const { spec, assignment } = record;
     this.#free(spec.id);
     this.#records.set(spec.id, record);
@@ -45,7 +45,7 @@ export class InstanceTable implements Table {
     if (record.isAllocated) this.#allocated.add(holderOf(spec, assignment));
   }
 
-  delete(record: InstanceRecord): void {
+  delete(record: BlockRecord): void {
     const { id } = record.spec;
     this.#free(id);
     this.#records.delete(id);
@@ -56,7 +56,7 @@ export class InstanceTable implements Table {
   }
 
   rows(): Row[] {
-    return this.all().map((instance) => ({ type: 'instance', instance }));
+    return this.all().map((block) => ({ type: 'instance', instance: block }));
   }
 
   restore(row: RowOf<'instance'>): void {
@@ -72,7 +72,7 @@ export class InstanceTable implements Table {
     if (known?.isAllocated) this.#allocated.remove(holderOf(known.spec, known.assignment));
   }
 
-  #indexes({ spec, assignment }: InstanceRecord): readonly (readonly [Index, string])[] {
+  #indexes({ spec, assignment }: BlockRecord): readonly (readonly [Index, string])[] {
     return [
       [this.#byTask, spec.taskId],
       [this.#byNode, assignment.node],

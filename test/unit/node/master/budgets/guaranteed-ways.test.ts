@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PEAK_MS, PeakSize } from '../../../../../node/master/instances/block-ways.ts';
-import { fenceOf } from '../../../../../protocols/schema/instance.ts';
+import { PEAK_MS, PeakSize } from '../../../../../node/master/budgets/block-ways.ts';
+import { fenceOf } from '../../../../../protocols/schema/budget.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { assignment, spec } from '../../cluster/state/fixtures.ts';
 import { masterRig } from './master-rig.ts';
@@ -22,7 +22,7 @@ test('the dispatch carries the need of a slowdown limit, and the log holds no wa
   await rig.report({ f: 1 });
   await rig.report({ f: 1, plain: 1 });
   await rig.pass(1000);
-  assert.ok(rig.stateStore.instances.all().every((each) => !each.isAllocated && each.processes !== 0));
+  assert.ok(rig.stateStore.blocks.all().every((each) => !each.isAllocated && each.processes !== 0));
   const needs = async () => [
     (await dispatchOf(rig, 'i1')).guaranteedWays,
     (await dispatchOf(rig, 'i2')).guaranteedWays,

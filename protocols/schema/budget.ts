@@ -1,7 +1,7 @@
 /**
- * Function instances: their records in the replicated log, and the messages about them.
+ * The blocks of a function's budget, and the messages about them. Stored keys and messages call a block `instance`.
  *
- * An instance record allows a node to run up to `processes` handler processes. The node starts and stops the processes
+ * A block allows a node to run up to `processes` handler processes. The node starts and stops the processes
  * by itself. A record with a CPU reservation binds them to its LLC domain; any other record applies to the whole node.
  */
 import Type from 'typebox';
@@ -25,48 +25,48 @@ import { Assignment, RunSpec } from './run.ts';
 import { TenantName } from './tenant.ts';
 
 /**
- * A `releasing` instance becomes `idle` once its node confirms that it has freed the CPU and cache ways. A `draining`
- * instance is removed once its node confirms that the instance has stopped.
+ * A `releasing` block becomes `idle` once its node confirms that it has freed the CPU and cache ways. A `draining`
+ * block is removed once its node confirms that the block has stopped.
  */
-export const InstanceState = oneOf(['active', 'releasing', 'idle', 'draining'], {
+export const BlockState = oneOf(['active', 'releasing', 'idle', 'draining'], {
   description:
     'active: has CPU and ways allocated. releasing: is returning them. idle: has none. draining: finishes its calls, then stops.',
 });
-export type InstanceState = Value<typeof InstanceState>;
+export type BlockState = Value<typeof BlockState>;
 
-export const Instance = Type.Object({
+export const BudgetBlock = Type.Object({
   /**
-   * The spec of a typical call, so that the instance can be sized and placed like a run. `spec.id` is the instance id.
+   * The spec of a typical call, so that the block can be sized and placed like a run. `spec.id` is the block id.
    */
   spec: RunSpec,
   assignment: Assignment,
   /** Starts at 1 and rises with every change. A command or message about another generation is refused. */
   generation: whole({ minimum: 1 }),
-  state: InstanceState,
-  /** Whether the CPU and cache ways of the instance's assignment count as allocated. */
+  state: BlockState,
+  /** Whether the CPU and cache ways of the block's assignment count as allocated. */
   isAllocated: Type.Boolean(),
   /**
-   * The number of processes that the record allows, which never changes. If absent, the instance is one preloaded
+   * The number of processes that the record allows, which never changes. If absent, the block is one preloaded
    * process. Needs the feature `budgets`.
    */
   processes: Type.Optional(whole({ maximum: MAX_INSTANCES })),
 });
-export type Instance = Value<typeof Instance>;
+export type BudgetBlock = Value<typeof BudgetBlock>;
 
-export const processesOf = ({ processes = 1 }: Pick<Instance, 'processes'>): number => processes;
+export const processesOf = ({ processes = 1 }: Pick<BudgetBlock, 'processes'>): number => processes;
 /** Whether the record is a reservation of cache ways by release 0.2.0. Nodes ignore it, and the master removes it. */
-export const isGuarantee = ({ processes }: Pick<Instance, 'processes'>): boolean => processes === 0;
+export const isGuarantee = ({ processes }: Pick<BudgetBlock, 'processes'>): boolean => processes === 0;
 
 /**
- * An instance as the replicated state stores it. The instance's cache ways have been charged to the tenant up to
+ * A block as the replicated state stores it. The block's cache ways have been charged to the tenant up to
  * `chargedAtMs`.
  */
-export const InstanceRecord = Type.Object({ ...Instance.properties, chargedAtMs: moment() });
-export type InstanceRecord = Value<typeof InstanceRecord>;
+export const BlockRecord = Type.Object({ ...BudgetBlock.properties, chargedAtMs: moment() });
+export type BlockRecord = Value<typeof BlockRecord>;
 
-export const InstanceFence = Type.Object({ id: RunId, generation: Instance.properties.generation });
-export type InstanceFence = Value<typeof InstanceFence>;
-export const fenceOf = ({ spec, generation }: Instance): InstanceFence => ({ id: spec.id, generation });
+export const BlockFence = Type.Object({ id: RunId, generation: BudgetBlock.properties.generation });
+export type BlockFence = Value<typeof BlockFence>;
+export const fenceOf = ({ spec, generation }: BudgetBlock): BlockFence => ({ id: spec.id, generation });
 
 export const MAX_REPORTED = 10_000;
 
@@ -75,8 +75,8 @@ export const CallUsage = Type.Object({
   calls: whole({ maximum: 1e12 }),
   callMs: whole({ maximum: 1e12 }),
   /**
-   * The cache usage (ways times milliseconds) of calls that used cache ways which were not reserved by any instance
-   * record. Needs the feature `budgets`.
+   * The cache usage (ways times milliseconds) of calls that used cache ways which were not reserved by any block.
+   * Needs the feature `budgets`.
    */
   wayMs: Type.Optional(whole({ maximum: 1e14 })),
 });
@@ -121,7 +121,7 @@ export const FunctionUse = Type.Object({
   memoryBytes: nullable(whole()),
   /**
    * The number of processes that the domain's CPU and memory can usefully support, regardless of the number allowed by
-   * instance records. Absent if the function has only durable runs on the domain.
+   * blocks. Absent if the function has only durable runs on the domain.
    */
   processes: Type.Optional(whole({ minimum: 1, maximum: MAX_INSTANCES })),
   /** The samples taken since the previous report. */

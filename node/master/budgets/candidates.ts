@@ -2,7 +2,7 @@
  * Rates the nodes as candidates for one function version, from the version's blocks of processes and the nodes'
  * measurements.
  */
-import { type FunctionUse, type Instance, processesOf } from '../../../protocols/schema/instance.ts';
+import { type BudgetBlock, type FunctionUse, processesOf } from '../../../protocols/schema/budget.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { sumProcesses } from '../../calls/host/budget.ts';
@@ -11,7 +11,7 @@ import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { Demands } from '../runs/demands.ts';
 import { type DomainOffer, keyOf } from '../scheduler/capacity/offers.ts';
 import { type Candidate, lowest } from './block-placement.ts';
-import type { InstanceLedger } from './ledger.ts';
+import type { BlockLedger } from './ledger.ts';
 import type { Loads } from './loads.ts';
 
 /**
@@ -23,7 +23,7 @@ const WEIGHT = { runs: 0.5, block: 0.02 };
 export interface CandidatesDependencies {
   readonly demands: Pick<Demands, 'suitable'>;
   readonly domains: () => readonly DomainOffer[];
-  readonly ledger: Pick<InstanceLedger, 'blocksOn' | 'ofTask'>;
+  readonly ledger: Pick<BlockLedger, 'blocksOn' | 'ofTask'>;
   readonly loads: Loads;
 }
 
@@ -33,7 +33,7 @@ export interface NodeCandidate extends Candidate {
   readonly offers: readonly DomainOffer[];
 }
 
-export function heldByNode(blocks: readonly Instance[]): Map<NodeId, number> {
+export function heldByNode(blocks: readonly BudgetBlock[]): Map<NodeId, number> {
   const held = new Map<NodeId, number>();
   for (const block of blocks)
     held.set(block.assignment.node, (held.get(block.assignment.node) ?? 0) + processesOf(block));
@@ -58,7 +58,7 @@ export class Candidates {
   }
 
   /** The number of processes in these blocks that the nodes can put to use. */
-  effective(blocks: readonly Instance[]): number {
+  effective(blocks: readonly BudgetBlock[]): number {
     return heldByNode(blocks)
       .entries()
       .reduce((sum, [node, held]) => sum + Math.min(held, this.#useful.get(node) ?? held), 0);
@@ -68,7 +68,7 @@ export class Candidates {
    * Finds a block of processes that is not needed, because the function's other blocks on that node already allow as
    * many processes as the node can use.
    */
-  surplus(blocks: readonly Instance[]): Instance | undefined {
+  surplus(blocks: readonly BudgetBlock[]): BudgetBlock | undefined {
     const held = heldByNode(blocks);
     return blocks.findLast((block) => {
       const { node } = block.assignment;
@@ -79,7 +79,7 @@ export class Candidates {
   }
 
   /** A function with a slowdown limit gets only nodes that can partition their cache, if there are any. */
-  list(spec: RunSpec, blocks: readonly Instance[], except: ReadonlySet<NodeId>): NodeCandidate[] {
+  list(spec: RunSpec, blocks: readonly BudgetBlock[], except: ReadonlySet<NodeId>): NodeCandidate[] {
     const { demands, domains, ledger, loads } = this.#deps;
     const held = heldByNode(blocks);
     const hasLimit = this.#task.settings?.maxSlowdown !== undefined;

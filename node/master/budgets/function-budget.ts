@@ -2,8 +2,9 @@
  * What one function version has and needs, as the master sees it: its blocks of processes, its load and its typical
  * call.
  */
+
+import { type BudgetBlock, isGuarantee } from '../../../protocols/schema/budget.ts';
 import { supports } from '../../../protocols/schema/features.ts';
-import { type Instance, isGuarantee } from '../../../protocols/schema/instance.ts';
 import type { Assignment, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -19,7 +20,7 @@ import type { WayPlanner } from '../sizing/way-planner.ts';
 import { budgetFor, type Need } from './block-placement.ts';
 import { countedWays, PeakSize } from './block-ways.ts';
 import { Candidates, type CandidatesDependencies, type NodeCandidate } from './candidates.ts';
-import type { InstanceLedger } from './ledger.ts';
+import type { BlockLedger } from './ledger.ts';
 import type { NodeConditions } from './node-conditions.ts';
 
 /** A node that could not start the function is avoided for this long. */
@@ -34,7 +35,7 @@ interface Unfit {
 
 export interface FunctionScalerDependencies extends CandidatesDependencies {
   readonly stateStore: StateStore;
-  readonly ledger: InstanceLedger;
+  readonly ledger: BlockLedger;
   readonly nodes: NodeConditions;
   readonly demands: Demands;
   readonly planner: Pick<WayPlanner, 'guaranteedWays'>;
@@ -122,7 +123,7 @@ export class FunctionBudget {
    * The placement of an unreserved block, with the ways that its calls are charged and its processes count as.
    * @param replaced an active block that this placement is for
    */
-  counted(placement: Placement, replaced?: Instance): Placement {
+  counted(placement: Placement, replaced?: BudgetBlock): Placement {
     if (this.task.settings?.maxSlowdown === undefined) return placement;
     const now = this.#deps.demands.wayRoom(tenantOf(this.task));
     const room = now && { ...now, free: now.free + (replaced?.assignment.ways ?? 0) };
@@ -157,28 +158,28 @@ export class FunctionBudget {
    * Whether the block of processes is leaving its node. Such a block does not count against the maximum number of
    * instances, so that draining or stopping a node does not delay the block's replacement.
    */
-  #isLeaving({ state, assignment }: Instance): boolean {
+  #isLeaving({ state, assignment }: BudgetBlock): boolean {
     return (
       state === 'draining' &&
       (this.#deps.nodes.of(assignment.node).mustLeave || this.#unfit.has(assignment.node))
     );
   }
 
-  live(): readonly Instance[] {
+  live(): readonly BudgetBlock[] {
     return this.#deps.ledger
       .ofTask(this.task.id)
       .filter((each) => each.state !== 'draining' && !isGuarantee(each));
   }
 
-  usable(): readonly Instance[] {
+  usable(): readonly BudgetBlock[] {
     return this.live().filter(({ assignment }) => this.#deps.nodes.of(assignment.node).silentMs === 0);
   }
 
-  activeBlocks(): readonly Instance[] {
+  activeBlocks(): readonly BudgetBlock[] {
     return this.usable().filter(({ state }) => state === 'active');
   }
 
-  idle(): readonly Instance[] {
+  idle(): readonly BudgetBlock[] {
     return this.usable().filter((each) => each.state === 'idle' && !this.#deps.ledger.isChanging(each));
   }
 
@@ -186,31 +187,31 @@ export class FunctionBudget {
    * Returns the oldest active blocks of processes that cover the load. If no block is active, the first usable block
    * counts instead.
    */
-  used(): ReadonlySet<Instance> {
+  used(): ReadonlySet<BudgetBlock> {
     const need = this.need();
     const active = this.activeBlocks();
-    const used: Instance[] = [];
+    const used: BudgetBlock[] = [];
     for (const block of active.length > 0 ? active : this.usable().slice(0, 1))
       if (sumProcesses(used) < budgetFor(need) || this.candidates.effective(used) < need.processes)
         used.push(block);
     return new Set(used);
   }
 
-  places(blocks: readonly Instance[]): NodeCandidate[] {
+  places(blocks: readonly BudgetBlock[]): NodeCandidate[] {
     const spec = this.typicalCall();
     return this.#deps.awaitsBuild(spec) === null
       ? this.candidates.list(spec, blocks, new Set(this.#unfit.keys()))
       : [];
   }
 
-  blockOn(candidate: NodeCandidate): Pick<Instance, 'spec' | 'assignment' | 'isAllocated'> {
+  blockOn(candidate: NodeCandidate): Pick<BudgetBlock, 'spec' | 'assignment' | 'isAllocated'> {
     const spec = this.spec();
     const offer = this.candidates.homeOn(candidate);
     const placement = { node: offer.node, domain: offer.domain, ways: waysOn(offer, spec.ways) };
     return { spec, assignment: this.assignment(this.counted(placement)), isAllocated: false };
   }
 
-  spec(existing?: Instance): RunSpec {
+  spec(existing?: BudgetBlock): RunSpec {
     const { id, createdAtMs } = existing?.spec ?? {
       id: this.#deps.random.id(),
       createdAtMs: this.#deps.clock.nowMs(),

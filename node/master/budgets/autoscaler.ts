@@ -1,9 +1,9 @@
 /**
  * Sizes each function's budget (its allowed number of processes) to the load reported by the nodes that route calls. A
  * budget grows as soon as a report or free capacity allows, and everything else is reviewed periodically. A new master
- * needs no handover: the instance table and the next reports supply all the state that it needs.
+ * needs no handover: the block table and the next reports supply all the state that it needs.
  */
-import type { FunctionLoad, LoadReport, Shortage } from '../../../protocols/schema/instance.ts';
+import type { FunctionLoad, LoadReport, Shortage } from '../../../protocols/schema/budget.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
@@ -29,7 +29,7 @@ export class Autoscaler {
   readonly #scalers = new Map<string, FunctionScaler>();
   /** Functions that have a smaller budget than their load needs. */
   readonly #short = new Set<FunctionScaler>();
-  /** Ids of force-deleted tasks that still have instance records. */
+  /** Ids of force-deleted tasks that still have blocks. */
   readonly #ended = new Set<string>();
   /** Ids of the tasks that have a minimum number of instances. This cache is null after the tasks have changed. */
   #withMinimum: readonly string[] | null = null;
@@ -48,7 +48,7 @@ export class Autoscaler {
         if (changesFunctions(type)) this.#withMinimum = null;
         if (type !== 'tenant-delete') return;
         // The tenant's name may be in use again before the next review.
-        for (const { spec } of stateStore.instances.all())
+        for (const { spec } of stateStore.blocks.all())
           if (!isTenant(stateStore, tenantOf(spec))) this.#ended.add(spec.taskId);
       }),
     ];
@@ -87,7 +87,7 @@ export class Autoscaler {
 
   updateNodes(): void {
     const { stateStore, domains, clock } = this.#deps;
-    this.#nodes.update(domains(), stateStore.instances.all(), clock.monotonicMs());
+    this.#nodes.update(domains(), stateStore.blocks.all(), clock.monotonicMs());
   }
 
   /**
@@ -145,11 +145,11 @@ export class Autoscaler {
       .flatMap(({ id, settings }) => (settings?.scaling?.minInstances ? id : []));
     for (const taskId of this.#withMinimum) this.scalerOf(taskId);
     for (const taskId of this.#ended) if (ledger.ofTask(taskId).length === 0) this.#ended.delete(taskId);
-    const instances = stateStore.instances.all();
+    const instances = stateStore.blocks.all();
     if (instances.length === 0 && this.#scalers.size === 0) return;
     this.updateNodes();
     for (const orphan of instances.filter(({ spec }) => this.scalerOf(spec.taskId) === undefined)) {
-      // A node ends the calls of a deleted function as soon as the function's instance records are gone.
+      // A node ends the calls of a deleted function as soon as the function's blocks are gone.
       const isEnded = this.#ended.has(orphan.spec.taskId) || !isTenant(stateStore, tenantOf(orphan.spec));
       if (isEnded || isLost(this.#nodes.of(orphan.assignment.node))) void ledger.remove(orphan);
       else if (orphan.state !== 'draining') void ledger.update(orphan, { state: 'draining' });

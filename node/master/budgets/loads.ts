@@ -1,5 +1,5 @@
 /** The latest reports of all nodes: the load of each function version, and the work of each node. Pure. */
-import type { FunctionLoad, FunctionUse, LoadReport } from '../../../protocols/schema/instance.ts';
+import type { FunctionLoad, FunctionUse, LoadReport } from '../../../protocols/schema/budget.ts';
 import { TICK_MS } from '../../calls/routing/policy.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { NodeLoad } from './imbalance.ts';

@@ -3,12 +3,12 @@
  * scheduler.
  */
 import {
-  InstanceService,
-  type InstanceServiceDependencies,
-} from '../../../../../node/master/instances/instance-service.ts';
+  BudgetService,
+  type BudgetServiceDependencies,
+} from '../../../../../node/master/budgets/budget-service.ts';
 import type { Demands } from '../../../../../node/master/runs/demands.ts';
+import { type BudgetBlock, fenceOf, type LoadReport } from '../../../../../protocols/schema/budget.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
-import { fenceOf, type Instance, type LoadReport } from '../../../../../protocols/schema/instance.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
@@ -93,7 +93,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
   } satisfies Partial<Record<keyof Demands, unknown>>;
   let ids = 0;
   const create = () =>
-    new InstanceService({
+    new BudgetService({
       ...{ stateStore, clock, logger, demands, term: () => 1, random: { id: () => `i${++ids}` } },
       ...{ domains: () => world.offers, awaitsBuild: () => world.build },
       planner: { guaranteedWays: () => world.neededWays },
@@ -114,14 +114,14 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
       dispatcher: {
         buildDispatch: (wanted: RunSpec) =>
           world.orderFault === null ? succeed(wanted) : fail({ code: 'NO_KEY', message: world.orderFault }),
-      } satisfies Record<keyof InstanceServiceDependencies['dispatcher'], unknown>,
-    } satisfies Partial<Record<keyof InstanceServiceDependencies, unknown>> as never);
+      } satisfies Record<keyof BudgetServiceDependencies['dispatcher'], unknown>,
+    } satisfies Partial<Record<keyof BudgetServiceDependencies, unknown>> as never);
   let master = create();
   master.start();
   let loads: LoadReport['loads'] = [];
   const send = (more: Partial<LoadReport> = {}) =>
     master.handle('a', { type: 'instance-load', loads, usage: [], ...more });
-  const record = (id: string) => stateStore.instances.get(id) as Instance;
+  const record = (id: string) => stateStore.blocks.get(id) as BudgetBlock;
   return {
     ...{ stateStore, apply, clock, world, record, master: () => master },
     /**
@@ -163,7 +163,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
      * preloaded process, and `cpu` means a CPU reservation.
      */
     blocks: () =>
-      stateStore.instances
+      stateStore.blocks
         .all()
         .map(({ spec, assignment, state, processes, isAllocated }) =>
           [spec.taskId, assignment.node, state, isAllocated ? 'cpu' : (processes ?? 'pre')].join(' '),

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { budgetOf, returnable } from '../../../../../node/calls/host/budget.ts';
-import { type Candidate, nextBlock } from '../../../../../node/master/instances/block-placement.ts';
-import type { Instance } from '../../../../../protocols/schema/instance.ts';
+import { type Candidate, nextBlock } from '../../../../../node/master/budgets/block-placement.ts';
+import type { BudgetBlock } from '../../../../../protocols/schema/budget.ts';
 import { spec } from '../../cluster/state/fixtures.ts';
 
 const EMPTY: Candidate = {
@@ -62,7 +62,7 @@ for (const [title, need, changes, expected] of [
     assert.deepEqual(block && [candidates.indexOf(block.candidate), block.size], expected);
   });
 
-const record = (id: string, state: Instance['state'], processes?: number): Instance => ({
+const record = (id: string, state: BudgetBlock['state'], processes?: number): BudgetBlock => ({
   ...{
     spec: spec(id),
     state,

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TICK_MS } from '../../../../../node/calls/routing/policy.ts';
-import { Loads } from '../../../../../node/master/instances/loads.ts';
-import { NodeConditions } from '../../../../../node/master/instances/node-conditions.ts';
+import { Loads } from '../../../../../node/master/budgets/loads.ts';
+import { NodeConditions } from '../../../../../node/master/budgets/node-conditions.ts';
 
 test("a version's load is the sum of the latest reports, until they expire", () => {
   const loads = new Loads();

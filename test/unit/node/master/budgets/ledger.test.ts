@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { InstanceLedger } from '../../../../../node/master/instances/ledger.ts';
+import { BlockLedger } from '../../../../../node/master/budgets/ledger.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { masterRig } from './master-rig.ts';
@@ -11,7 +11,7 @@ async function setUp() {
   await report({ f: 1 });
   master().stop();
   const log = { hasQuorum: true };
-  const ledger = new InstanceLedger({
+  const ledger = new BlockLedger({
     ...{ stateStore, clock, demands: { unreserve() {} } as never },
     async propose(command) {
       await Promise.resolve();

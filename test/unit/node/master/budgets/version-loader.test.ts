@@ -1,7 +1,7 @@
 /** Tests how the nodes' responses determine when the loading of a function version finishes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { loadVersion } from '../../../../../node/master/instances/version-loader.ts';
+import { loadVersion } from '../../../../../node/master/budgets/version-loader.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
