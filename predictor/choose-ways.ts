@@ -14,7 +14,7 @@ export const DEFAULT_MAX_SLOWDOWN = 1.05;
 export const DEFAULT_CONFIDENCE = 0.9;
 /**
  * The cost of exceeding the slowdown limit, in units of the whole cache. It must be above 1, so that a way count that
- * is certainly too slow is never chosen. `npm run predictor:trade-off` plots other values.
+ * is certainly too slow is never chosen. `npm run research -- trade-off` plots other values.
  */
 export const DEFAULT_RISK = 2;
 /** The additional cost per unit of slowdown beyond the limit, in units of the whole cache. */

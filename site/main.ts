@@ -1,8 +1,8 @@
 /**
  * Builds the documentation site from the repository's documents and the OpenAPI document:
  *
- *     npm run docs                      builds site/dist/html; add `-- --base /PATH/` to serve it below a path
- *     npm run docs:dev                  serves the site and reloads changed documents
+ *     npm run docs                      builds site/dist/html; add `--base /PATH/` to serve it below a path
+ *     npm run docs -- dev               serves the site and reloads changed documents
  *     npm run docs -- --install-only    only installs VitePress, if it is missing
  */
 import { spawn } from 'node:child_process';
@@ -62,7 +62,8 @@ function checkLinks(base: string): void {
   process.exit(1);
 }
 
-const [verb = 'build', ...options] = process.argv.slice(2);
+const words = process.argv.slice(2);
+const [verb = '', ...options] = words[0] === 'dev' ? words : ['build', ...words];
 if (!isInstalled())
   await run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error']);
 if (!options.includes('--install-only')) {

@@ -9,7 +9,8 @@ export interface Import {
   readonly isTypeOnly: boolean;
 }
 
-export const PRODUCT = '{cli,client,node,predictor,protocols}/**/*.{ts,tsx,mjs}';
+export const PRODUCT_FOLDERS: readonly string[] = ['cli', 'client', 'node', 'predictor', 'protocols'];
+export const PRODUCT = `{${PRODUCT_FOLDERS}}/**/*.{ts,tsx,mjs}`;
 
 /** The formatter gives every import one of these forms, and a parser would take ten times as long. */
 const IMPORT = /(?:^(?:import|export) (type )?[^;'=]*?\bfrom |^import |\bimport\(\s*)'([^']+)'/gm;

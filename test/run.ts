@@ -67,7 +67,9 @@ function select(name: string): string[] {
 }
 
 function refuse(name: string): never {
-  process.stderr.write(`Expected the suites ${SUITES.join(', ')}, or paths with tests; got "${name}".\n`);
+  process.stderr.write(
+    `Expected the suites ${SUITES.join(', ')}, or paths with tests; got "${name}". See also npm test -- --help.\n`,
+  );
   process.exit(2);
 }
 
@@ -75,11 +77,13 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     list: { type: 'boolean' },
+    thorough: { type: 'boolean' },
     // Tests often wait for timeouts and disks, so it takes several files to keep a core busy.
     concurrency: { type: 'string', default: '7' },
   },
 });
 if (positionals.length === 0) refuse('');
+if (values.thorough) process.env.TEST_THOROUGH = '1';
 const files = [...new Set(positionals.flatMap(select))].sort();
 if (values.list) for (const file of files) process.stdout.write(`${file}\n`);
 else process.exitCode = (await runFiles(files, Number(values.concurrency))) ? 0 : 1;

@@ -2,7 +2,7 @@
  * Keeps each socket's memory traffic below saturation while a call with a slowdown target computes there, by pausing
  * the heaviest best-effort runs. Exclusive ways do not help a call whose misses queue for memory. Hardware throttling
  * is not used, because it applies to whole resctrl groups, which heavy and light runs share. Deterministic.
- * `npm run bench:policy -- --calls` measures the constants.
+ * `npm run bench -- policy --calls` measures the constants.
  */
 import { STREAMING_BYTES_PER_SECOND } from '../../predictor/interference.ts';
 import type { Dispatch } from '../../protocols/schema/attempt.ts';

@@ -1,4 +1,4 @@
-/** Converts event counts to cycles. `npm run predictor:hardware` fits the constants to hardware curves. Pure. */
+/** Converts event counts to cycles. `npm run research -- hardware` fits the constants to hardware curves. Pure. */
 
 /** The cost of each kind of event, in cycles. `window` is a number of instructions. */
 export interface CostModel {

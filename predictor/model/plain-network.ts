@@ -97,7 +97,7 @@ function withShared(layer: DenseLayer, { values, shared = 0 }: Matrix): DenseLay
 
 /**
  * Applies one layer to all rows. The shared columns must already be folded into the bias. Computing four outputs at
- * once is more than twice as fast as computing them singly (`npm run bench:model`).
+ * once is more than twice as fast as computing them singly (`npm run bench -- model`).
  */
 function apply(
   { inputs, outputs, weights, bias }: DenseLayer,

@@ -1,5 +1,5 @@
 /**
- * `npm run predictor:train`: trains the bundled weights on the data in `predictor/data`, and writes them there.
+ * `npm run research -- train`: trains the bundled weights on the data in `predictor/data`, and writes them there.
  * `--prior` first adapts initial.weights to the current features and synthetic functions, which gives prior.weights.
  * `--from-scratch` replaces initial.weights as well. The same data gives an identical file on the same backend and
  * kind of processor.

@@ -52,7 +52,7 @@ export interface Divided {
 /**
  * The cost of a function exceeding its slowdown limit, in units of slowdown. A higher value keeps more functions
  * within their limits and slows down the remaining functions. This value costs almost no throughput in `npm run
- * bench:policy`.
+ * bench -- policy`.
  */
 export const DEFAULT_VIOLATION_COST = 0.1;
 

@@ -1,7 +1,7 @@
 /**
  * Measures writes per second that a majority of three synced disks has acknowledged, compared with etcd:
  *
- *     npm run bench:consensus [-- --seconds 3 --rounds 5 --only rest --warm-up 8]
+ *     npm run bench -- consensus [--seconds 3 --rounds 5 --only rest --warm-up 8]
  *
  * - `api` is the consensus API in one process. `--learners N` adds N non-voting members to it.
  * - `rest` submits runs to the master of three real daemons, where they stay queued.

@@ -3,7 +3,7 @@
  * alternate with executions of the same script in a local virtual environment. Also times a deployment, and a
  * redeployment with changed code.
  *
- *     npm run bench:functions -- [--nodes 3] [--rounds 40]
+ *     npm run bench -- functions [--nodes 3] [--rounds 40]
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';

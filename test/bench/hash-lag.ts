@@ -1,6 +1,6 @@
 /**
  * Measures how long the event loop is blocked while a large blob is stored and hashed. Run:
- * `node --import tsx test/bench/hash-lag.ts [MIB]`.
+ * `npm run bench -- hash [MIB]`.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -2,7 +2,7 @@
  * Finishes many runs on one real daemon, restarts it, reads every run back, and prints the daemon's memory usage along
  * the way.
  *
- *     npm run bench:history -- [--runs 100000] [--execute-every 100]
+ *     npm run bench -- history [--runs 100000] [--execute-every 100]
  *
  * One run in `--execute-every` executes and prints its number. The other runs depend on a failed run, so they are
  * cancelled without starting a process.

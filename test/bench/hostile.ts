@@ -1,7 +1,7 @@
 /**
  * Measures the latency of `GET /healthz` on three daemons under the attacks of `test/system/hostile`:
  *
- *     npm run bench:hostile [-- --seconds 5 --only 'large frames']
+ *     npm run bench -- hostile [--seconds 5 --only 'large frames']
  *
  * Each attack repeats for `--seconds`. This process is the attacker, so it competes with the daemons for CPU. The
  * health requests come from another thread, so that the attacker's own work is not measured.

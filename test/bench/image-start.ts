@@ -1,6 +1,6 @@
 /**
  * Measures the latency that fsched adds to a cold start from a cached image. The time from a call to its response is
- * compared with starting the same server directly. Run `node test/bench/image-start.ts` after `npm run build`.
+ * compared with starting the same server directly. Run `npm run bench -- image-start`.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';

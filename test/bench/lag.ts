@@ -1,4 +1,4 @@
-/** Measures the worst event-loop lag of three daemons under each kind of load. Run: `npm run bench:lag`. */
+/** Measures the worst event-loop lag of three daemons under each kind of load. Run: `npm run bench -- lag`. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AS_SHIPPED, TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';

@@ -3,7 +3,7 @@
  * compares a bare spawn with the time from dispatch to report: without isolation, pinned, in a partition, with limits,
  * as another user, and in the sandbox. The partition is emulated and responds at once, so that variant measures only
  * the cost of pausing the program until it is in its partition. The variants are interleaved, so that noise affects
- * all of them equally. Run: `npm run bench:launch -- [ROUNDS]`.
+ * all of them equally. Run: `npm run bench -- launch [ROUNDS]`.
  */
 import { spawn } from 'node:child_process';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';

@@ -1,6 +1,6 @@
 /**
  * Measures what the model costs a daemon: prediction latency, event-loop lag during training, and the memory of both.
- * Run: `npm run bench:model [-- --cold]`.
+ * Run: `npm run bench -- model [--cold]`.
  */
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';

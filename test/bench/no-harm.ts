@@ -2,7 +2,7 @@
  * Checks that benchmarking does not slow a batch on a node without cache allocation. Two copies of a pointer chase run
  * in alternating batches, and only one copy is benchmarked. Needs a C compiler and valgrind.
  *
- *     npm run bench:no-harm -- [--kib 20000] [--rounds 5] [--profiler cachegrind]
+ *     npm run bench -- no-harm [--kib 20000] [--rounds 5] [--profiler cachegrind]
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

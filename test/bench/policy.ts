@@ -1,5 +1,5 @@
 /**
- * `npm run bench:policy` compares policies that divide one cache among fixed sets of programs. With `--arrivals` or
+ * `npm run bench -- policy` compares policies that divide one cache among fixed sets of programs. With `--arrivals` or
  * `--calls` it simulates whole servers.
  */
 import { benchmarkArrivals } from './policy/arrivals.ts';

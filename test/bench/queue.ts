@@ -2,7 +2,7 @@
  * Fills the queue of a cluster with one array, cancels the array and reads its results. A change of term means that
  * the load caused an election.
  *
- *     npm run bench:queue -- [--runs 100000] [--queue-limit 200000] [--nodes 3]
+ *     npm run bench -- queue [--runs 100000] [--queue-limit 200000] [--nodes 3]
  */
 import assert from 'node:assert/strict';
 import { parseArgs } from 'node:util';

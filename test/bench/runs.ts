@@ -1,9 +1,9 @@
 /**
  * Compares the cost of a trivial run under fsched, other schedulers and no scheduler, all on this machine.
  *
- *     npm run bench:runs [-- --runs 100 --rounds 5 --clients 8 --only fsched,slurm --json FILE]
- *     npm run bench:runs -- --install             first installs the peers from npm and PyPI into the user's cache
- *     npm run bench:runs -- --lag --seconds 60    measures fsched's event-loop lag under this load instead
+ *     npm run bench -- runs [--runs 100 --rounds 5 --clients 8 --only fsched,slurm --json FILE]
+ *     npm run bench -- runs --install             first installs the peers from npm and PyPI into the user's cache
+ *     npm run bench -- runs --lag --seconds 60    measures fsched's event-loop lag under this load instead
  *
  * Each round starts every system alone, because idle systems use CPU too. It warms the system up and measures it with
  * one client, then with several. A ratio compares with the bare spawns of the same round, and is the median over the

@@ -1,7 +1,7 @@
 /**
  * Checks that the memory and disk use of three daemons stay flat under sustained load:
  *
- *     npm run bench:soak [-- --minutes 15 --rate 25 --keep-runs 10000 --svg soak.svg]
+ *     npm run bench -- soak [--minutes 15 --rate 25 --keep-runs 10000 --svg soak.svg]
  *
  * It submits `--rate` trivial runs per second and samples each node periodically.
  */

@@ -1,6 +1,6 @@
 /**
  * Measures the resident memory of two daemons while large bodies stream through them. Run:
- * `node test/bench/stream-memory.ts [MIB]`.
+ * `npm run bench -- stream-memory [MIB]`.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

@@ -2,7 +2,7 @@
  * Measures the time from saving a file under `fsched deploy --watch` until a call returns the new code's value. The
  * goal is under a second while the dependencies are unchanged.
  *
- *     npm run bench:watch -- [--nodes 3] [--rounds 20]
+ *     npm run bench -- watch [--nodes 3] [--rounds 20]
  */
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';

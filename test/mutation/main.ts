@@ -1,7 +1,7 @@
 /**
  * Runs the nearest unit tests on a seeded sample of mutants. Prints the share that is caught, and lists the survivors:
  *
- *     npm run test:mutation -- [AREA...] [--seed S] [--size N] [--journal FILE [--seconds N]]
+ *     npm test -- mutation [AREA...] [--seed S] [--size N] [--journal FILE [--seconds N]]
  *
  * `--size` is per area. The exit code is 1 if an area is below the goal, 2 for bad arguments, and 75 if `--seconds`
  * ran out, in which case the same command continues from the journal.

@@ -1,5 +1,5 @@
 /**
- * Times a function, the victim, on an idle node and beside another tenant's work. The demo and `bench:neighbours` share
+ * Times a function, the victim, on an idle node and beside another tenant's work. The demo and `npm run bench -- neighbours` share
  * this method.
  *
  * A host's speed drifts, so each round has a short block of calls for every condition, in random order. A call is

@@ -1,7 +1,7 @@
 /**
  * Chooses the LLC domain for each call of one function, and decides when the function should have a process on another
  * domain. A call never waits for such a process. A domain's cost is roughly the share of CPU time that the call, and
- * the calls beside it, would lose there. `npm run bench:policy -- --calls` measures the weights. Pure.
+ * the calls beside it, would lose there. `npm run bench -- policy --calls` measures the weights. Pure.
  */
 import type { GuaranteeRoom } from '../../llc/classes/types.ts';
 import type { CallWeight, DomainLoad } from './domain-loads.ts';

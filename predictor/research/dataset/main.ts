@@ -1,4 +1,4 @@
-/** `npm run dataset`: measures the representative functions and writes `predictor/data/`. */
+/** `npm run research -- dataset`: measures the representative functions and writes `predictor/data/`. */
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';

@@ -8,7 +8,7 @@ export interface DatasetOptions {
   readonly jobs: number;
 }
 
-export const USAGE = `npm run dataset -- [--only NAME[,NAME]] [--out DIR] [--jobs N]
+export const USAGE = `npm run research -- dataset [--only NAME[,NAME]] [--out DIR] [--jobs N]
   --only  measure these functions only; needs --out, so that the whole dataset is not replaced by a part of it
   --out   where the tables go (default: predictor/data)
   --jobs  how many points are measured at a time (default: one per core)`;

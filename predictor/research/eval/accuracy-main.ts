@@ -1,5 +1,5 @@
 /**
- * `npm run predictor:accuracy`: reports, for each cache, the accuracy of predictions for unmeasured input sizes of
+ * `npm run research -- accuracy`: reports, for each cache, the accuracy of predictions for unmeasured input sizes of
  * programs that were not in the training set.
  */
 import process from 'node:process';
@@ -22,7 +22,7 @@ import { learnedAt } from './learned.ts';
 import type { FitOptions } from './method.ts';
 import { functionsOf } from './splits.ts';
 
-const USAGE = `npm run predictor:accuracy -- [--held-out] [--weights FILE]
+const USAGE = `npm run research -- accuracy [--held-out] [--weights FILE]
   (default)   three-fold cross-validation by program on the training split
   --held-out  judge the shipped weights on the held-out split; never tune on it
   --weights   judge this weights file without training`;

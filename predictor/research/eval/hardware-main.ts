@@ -1,5 +1,5 @@
 /**
- * `npm run predictor:hardware -- FILE.csv`: evaluates the cost model on curves measured on hardware, with
+ * `npm run research -- hardware FILE.csv`: evaluates the cost model on curves measured on hardware, with
  * leave-one-out cross-validation by program.
  */
 
@@ -89,7 +89,7 @@ async function report(path: string): Promise<string[]> {
 const [path, ...extra] = process.argv.slice(2);
 try {
   if (path === undefined || path.startsWith('-') || extra.length > 0)
-    throw new Error('usage: npm run predictor:hardware -- FILE.csv');
+    throw new Error('usage: npm run research -- hardware FILE.csv');
   process.stdout.write(`${(await report(path)).join('\n')}\n`);
 } catch (error) {
   process.stderr.write(`${error instanceof Error ? error.message : error}\n`);

@@ -1,4 +1,4 @@
-/** `npm run predictor:eval`: compares the accuracy of the prediction methods. */
+/** `npm run research -- eval`: compares the accuracy of the prediction methods. */
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';

@@ -21,7 +21,7 @@ export interface CliOptions {
   readonly methods: readonly Method[];
 }
 
-export const USAGE = `npm run predictor:eval -- [--train FILE.csv] [--test FILE.csv] [--json]
+export const USAGE = `npm run research -- eval [--train FILE.csv] [--test FILE.csv] [--json]
                           [--quick] [--folds N|all] [--seed N]
                           [--methods NAME[,NAME]] [--truth random|modulo|machine]
 Evaluates methods that predict a function's cache need, on functions that they have not seen.

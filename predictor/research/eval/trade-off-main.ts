@@ -1,5 +1,5 @@
 /**
- * `npm run predictor:trade-off`: evaluates several values of `ChoiceOptions.risk` on held-out functions, and plots the
+ * `npm run research -- trade-off`: evaluates several values of `ChoiceOptions.risk` on held-out functions, and plots the
  * result in docs/trade-off.svg.
  */
 import { writeFile } from 'node:fs/promises';

@@ -1,5 +1,5 @@
 /**
- * `npm run dataset:programs [NAME...]`: measures the programs of catalogue.ts and replaces their rows in the data set.
+ * `npm run research -- programs [NAME...]`: measures the programs of catalogue.ts and replaces their rows in the data set.
  */
 
 import { execFileSync } from 'node:child_process';

@@ -1,4 +1,4 @@
-/** The core of `npm run bench:policy`: draws mixes of functions, predicts their curves and compares the policies. */
+/** The core of `npm run bench -- policy`: draws mixes of functions, predicts their curves and compares the policies. */
 import { DEFAULT_MAX_SLOWDOWN } from '../../choose-ways.ts';
 import type { CurveSet, FunctionCurve } from '../../curves/types.ts';
 import type { CountedExecution } from '../dataset/counts-file.ts';

@@ -1,4 +1,4 @@
-/** `npm run bench:policy`: compares how well policies divide a cache that is too small for all of its functions. */
+/** `npm run bench -- policy`: compares how well policies divide a cache that is too small for all of its functions. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';

@@ -1,4 +1,4 @@
-/** The command line of `npm run bench:policy`. */
+/** The command line of `npm run bench -- policy`. */
 import { parseArgs } from 'node:util';
 import { wholeNumber } from '../eval/options.ts';
 
@@ -12,7 +12,7 @@ export interface CliOptions {
   readonly folds: number;
 }
 
-export const USAGE = `npm run bench:policy -- [--data FILE.csv] [--seed N] [--mixes N] [--folds N]
+export const USAGE = `npm run bench -- policy [--data FILE.csv] [--seed N] [--mixes N] [--folds N]
                         [--json] [--svg FILE]
 Compares the throughput of policies that divide a cache among functions.
   --data      curves to draw functions from (default: the bundled ones):

@@ -2,8 +2,8 @@
  * Compares fsched's direct and durable invocations with similar systems. Needs wrk and nginx, and installs Granian and
  * workerd into the user's cache.
  *
- *     npm run bench:invoke -- [warm] [hop] [cold] [large] [durable] [soak] [--calls 1000000] [--baseline CHECKOUT]
- *     npm run bench:invoke -- --rows python-url,python      # only these rows of `warm`
+ *     npm run bench -- invoke [warm] [hop] [cold] [large] [durable] [soak] [--calls 1000000] [--baseline CHECKOUT]
+ *     npm run bench -- invoke --rows python-url,python      # only these rows of `warm`
  */
 
 import assert from 'node:assert/strict';

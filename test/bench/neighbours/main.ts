@@ -3,7 +3,7 @@
  * CPUs, an otherwise idle machine, Python and a package index. Run it as root, so that the load generator has priority.
  * The method is in `cli/demo/neighbours/experiment.ts`.
  *
- *     npm run bench:neighbours -- [latency] [shares] [--victims dictionary,numpy,sqlite,onnx,compression,flask]
+ *     npm run bench -- neighbours [latency] [shares] [--victims dictionary,numpy,sqlite,onnx,compression,flask]
  *         [--neighbours calls,runs,builds] [--cases none,weights,full] [--rounds 8] [--seed 1]
  *         [--benchmark-rounds 50] [--checkout DIRECTORY] [--non-root] [--json]
  *

@@ -1,4 +1,4 @@
-/** The policies and the tables of `bench:policy --arrivals`. */
+/** The policies and the tables of `npm run bench -- policy --arrivals`. */
 import { domainPerGuarantee, kpart, noPartitions, twoClasses } from './baselines.ts';
 import { formatTable, readOptions } from './command-line.ts';
 import { fsched } from './fsched.ts';
@@ -18,7 +18,7 @@ const POLICIES = [
   { name: 'fsched, unenforced, no score', create: fsched({ isEnforced: false, ...WITHOUT_SCORE }) },
 ];
 
-const USAGE = `npm run bench:policy -- --arrivals [options]
+const USAGE = `npm run bench -- policy --arrivals [options]
 Simulates guaranteed and best-effort runs arriving at 32- to 128-core servers.`;
 
 export async function benchmarkArrivals(args: string[]): Promise<void> {

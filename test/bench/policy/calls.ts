@@ -1,4 +1,4 @@
-/** The policies and the table of `bench:policy --calls`. */
+/** The policies and the table of `npm run bench -- policy --calls`. */
 import { quantile } from '../statistics.ts';
 import { twoClassesOfCalls, unpartitionedCalls } from './call-baselines.ts';
 import { trafficOf, withoutBestEffort, withRogues } from './call-scenarios.ts';
@@ -25,7 +25,7 @@ const ONE_CLASS = {
   create: fschedCalls({ isEnforced: true, ignoresTenants: true }),
 };
 
-const USAGE = `npm run bench:policy -- --calls [options]
+const USAGE = `npm run bench -- policy --calls [options]
 Simulates direct calls of 100 functions beside batch runs on 32- to 128-core servers.
   --costs             use memory whose latency rises far more steeply than on the measured servers
   --seconds N         the period of arrivals (default: 60)

@@ -2,8 +2,8 @@
  * Sends ordinary traffic to real daemons with default settings, and prints each figure beside its goal. Needs two CPUs
  * and an otherwise idle machine. The scenario `guarantee` needs valgrind, and `logging` needs wrk.
  *
- *     npm run bench:traffic -- [SCENARIO...] [--json] [--checkout DIRECTORY] [--seed 1] [--scale 1]
- *     npm run bench:traffic -- trace FILE [OPTIONS]      (see trace.ts)
+ *     npm run bench -- traffic [SCENARIO...] [--json] [--checkout DIRECTORY] [--seed 1] [--scale 1]
+ *     npm run bench -- traffic trace FILE [OPTIONS]      (see trace.ts)
  *
  * A SCENARIO such as `burst` selects all scenarios whose names start with it. `--checkout` measures another built
  * checkout. `--scale 0.1` is a smoke test, to which the goals do not apply. The exit status is 1 if a scenario could

@@ -1,7 +1,7 @@
 /**
  * Replays a trace of many functions with handlers that sleep, on nodes that share this machine.
  *
- *     npm run bench:traffic -- trace FILE [--nodes 1] [--timers together|random] [--boto3]
+ *     npm run bench -- traffic trace FILE [--nodes 1] [--timers together|random] [--boto3]
  *                                         [--skip 0] [--warm-up 2] [--minutes 5]
  *
  * The last three options are minutes of the trace: those left out, those replayed first, and those measured. A third

@@ -2,7 +2,7 @@
  * Sets the rate of event sources beside that of plain consumers, and follows the daemon's memory under a backlog.
  * Needs Java and Maven.
  *
- *     npm run bench:triggers -- [sqs] [kafka] [nodes] [--rounds 3]
+ *     npm run bench -- triggers [sqs] [kafka] [nodes] [--rounds 3]
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** The peers of `bench:triggers`: consumers with fsched's clients and batch sizes, which call no function. */
+/** The peers of `npm run bench -- triggers`: consumers with fsched's clients and batch sizes, which call no function. */
 import { Consumer } from '@platformatic/kafka';
 import type { ElasticMq } from '../../support/elasticmq.ts';
 import type { Kafka } from '../../support/kafka.ts';

@@ -1,7 +1,7 @@
 /**
  * Fuzzes a real daemon with requests that Schemathesis generates from its OpenAPI document, both valid and invalid:
  *
- *     npm run test:contract [-- --seconds N] [--seed S]
+ *     npm test -- contract [--seconds N] [--seed S]
  *
  * No response may be a server error or contradict the document. Schemathesis is installed on first use. The exit code
  * is 1 if a check fails, and 69 if Schemathesis cannot be installed.

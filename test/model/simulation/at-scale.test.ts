@@ -1,4 +1,4 @@
-/** Runs `npm run simulate:cluster` on small clusters, with and without faults. */
+/** Runs `npm run simulate -- cluster` on small clusters, with and without faults. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';

@@ -1,7 +1,7 @@
 /**
  * Plants each bug of `mutants.ts`, or those whose names contain WORDS, and prints the seed that finds it:
  *
- *     npm run simulate:bugs [-- WORDS]
+ *     npm run simulate -- bugs [WORDS]
  *
  * The exit code is 1 if the simulator misses a bug.
  */

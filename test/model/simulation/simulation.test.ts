@@ -1,4 +1,4 @@
-/** Runs a sample of seeds. `npm run simulate -- --seeds N` runs more, and `npm run simulate:bugs` plants bugs. */
+/** Runs a sample of seeds. `npm run simulate -- --seeds N` runs more, and `npm run simulate -- bugs` plants bugs. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

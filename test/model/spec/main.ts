@@ -1,7 +1,7 @@
 /**
  * Validates the traces of N simulated clusters against the TLA+ specification, and model-checks it for small clusters:
  *
- *     npm run spec [-- --seeds N] [--from S]
+ *     npm run simulate -- spec [--seeds N] [--from S]
  *
  * The exit code is 1 if a check fails, and 69 if Java or TLC is missing.
  */

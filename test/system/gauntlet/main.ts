@@ -2,7 +2,7 @@
  * Injects faults into real daemons while clients write and read through REST. It then checks the clients' history and
  * prints how long writes were unavailable:
  *
- *     npm run gauntlet -- --trials 20 --nodes 3,5 --only kill,rolling,pause,cut,disk,power
+ *     npm test -- gauntlet --trials 20 --nodes 3,5 --only kill,rolling,pause,cut,disk,power
  *
  *     --seed S         seeds the random choices, but the daemons' own timing is not reproducible
  *     --results FILE   appends these trials to the file, and prints all trials in it

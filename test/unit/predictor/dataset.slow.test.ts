@@ -253,15 +253,15 @@ describe('the dataset', () => {
   });
 });
 
-describe('the command line of npm run dataset', () => {
+describe('the command line of npm run research -- dataset', () => {
   const defaults = { out: 'data', jobs: 2 };
 
-  test('every option of npm run dataset has a default', () => {
+  test('every option of npm run research -- dataset has a default', () => {
     assert.deepEqual(parseOptions([], defaults), { only: null, out: 'data', jobs: 2 });
     assert.equal(parseOptions(['--help'], defaults), 'help');
   });
 
-  test('npm run dataset refuses invalid options, and --only without --out', () => {
+  test('npm run research -- dataset refuses invalid options, and --only without --out', () => {
     const options = parseOptions(['--only', 'fft,pca', '--out', 'there', '--jobs', '7'], defaults);
     assert.deepEqual(options, { only: ['fft', 'pca'], out: 'there', jobs: 7 });
     assert.throws(() => parseOptions(['--only', 'fft'], defaults), /--only needs --out/);

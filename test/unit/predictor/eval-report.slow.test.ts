@@ -271,7 +271,7 @@ test('onMachine gives each function its own cache miss cost, and prefetched miss
   assert.notDeepEqual(costs(2, 0, 1), others);
 });
 
-describe('npm run predictor:eval', () => {
+describe('npm run research -- eval', () => {
   let folder: string;
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), 'fsched-eval-'));
@@ -296,7 +296,7 @@ describe('npm run predictor:eval', () => {
     return `name,input_size,cos,exec_time\n${rows.join('\n')}\n`;
   }
 
-  test('npm run predictor:eval evaluates on the given training and test files', async () => {
+  test('npm run research -- eval evaluates on the given training and test files', async () => {
     const train = await file('train.csv', csv(SET));
     const renamed = SET.curves.map((each) => ({ ...each, name: each.name.replace('cliff', 'step') }));
     const path = await file('test.csv', csv({ ...SET, curves: renamed }));
@@ -308,7 +308,7 @@ describe('npm run predictor:eval', () => {
     assert.equal(rowOf(report, ORACLE, 'assisted-2', 3).within.value, 1);
   });
 
-  test('npm run predictor:eval prints a one-line error and exits with code 2 for invalid input', async () => {
+  test('npm run research -- eval prints a one-line error and exits with code 2 for invalid input', async () => {
     const good = await file('good.csv', csv(SET));
     const cases: readonly (readonly [readonly string[], RegExp])[] = [
       [['--train', '/nowhere.csv', '--test', good], /\/nowhere\.csv.*ENOENT/],

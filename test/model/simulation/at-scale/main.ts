@@ -1,7 +1,7 @@
 /**
  * Simulates a day of a large cluster in virtual time. The same seed gives the same figures.
  *
- *     npm run simulate:cluster -- [--nodes 1000] [--hours 24] [--seed 1] [--load 0.7] [--queue 1024]
+ *     npm run simulate -- cluster [--nodes 1000] [--hours 24] [--seed 1] [--load 0.7] [--queue 1024]
  *       [--faults KINDS] [--json] [--svg FILE]
  *
  * `--nodes` takes comma-separated sizes, which are simulated in turn and plotted together. `--faults` takes the kinds

@@ -1,0 +1,88 @@
+/** The names that `tasks.mjs` accepts, each with Node's arguments and a description. Pure. */
+
+export const TASKS = {
+  test: {
+    needsBuild: true,
+    fallback: ([first]) => (first === undefined ? 'test/run.ts --concurrency 3 quick' : 'test/run.ts'),
+    names: {
+      affected: ['test/affected.ts', 'the tests that the changes since a commit affect; default HEAD'],
+      long: ['test/run.ts slow daemons tools', 'slow unit tests, real daemons and the CLI'],
+      thorough: [
+        '--import tsx test/run.ts --thorough quick slow toolchains',
+        'all random cases, and toolchains',
+      ],
+      external: ['test/run.ts --concurrency 2 external', 'real outside systems'],
+      upgrade: ['test/release/compat/upgrade.ts', 'upgrades from releases'],
+      install: ['--test --test-reporter=spec test/release/install/routes.test.ts', 'every install route'],
+      vm: ['test/external/vm/main.ts', 'the Debian package under systemd'],
+      contract: ['test/external/contract/main.ts', 'API fuzzing with Schemathesis'],
+      resctrl: ['test/external/resctrl/main.ts', 'conformance of a real resctrl mount, as root'],
+      gauntlet: ['test/system/gauntlet/main.ts', 'daemons under kills, pauses, partitions and full disks'],
+      mutation: ['test/mutation/main.ts', 'mutation testing'],
+    },
+  },
+  bench: {
+    needsBuild: true,
+    names: {
+      cluster: ['test/bench/cluster.ts', 'the overhead of daemons'],
+      consensus: ['test/bench/consensus.ts', 'commits, beside etcd'],
+      functions: ['test/bench/functions.ts', 'the latency of durable calls'],
+      hash: ['test/bench/hash-lag.ts', 'event-loop lag while a large blob is stored'],
+      history: ['test/bench/history.ts', 'memory with many finished runs'],
+      hostile: ['test/bench/hostile.ts', 'latency beside misbehaving peers'],
+      'image-start': ['test/bench/image-start.ts', 'cold starts from an image'],
+      invoke: ['test/bench/invoke/main.ts', 'calls, beside Granian, workerd and nginx'],
+      lag: ['test/bench/lag.ts', 'event-loop lag under each kind of load'],
+      launch: ['test/bench/launch.ts', 'the cost of starting a program'],
+      model: ['test/bench/model.ts', 'the cost of predictions and training'],
+      neighbours: ['test/bench/neighbours/main.ts', 'slowdown targets and CPU shares beside other tenants'],
+      'no-harm': ['test/bench/no-harm.ts', 'benchmarked runs without cache allocation'],
+      placement: ['test/bench/placement.ts', 'the cost of placing a run'],
+      policy: ['test/bench/policy.ts', 'cache policies, simulated'],
+      queue: ['test/bench/queue.ts', 'a full queue'],
+      runs: ['test/bench/runs.ts', 'durable runs, beside other schedulers'],
+      soak: ['test/bench/soak.ts', 'memory and disk use under sustained load'],
+      'stream-memory': ['test/bench/stream-memory.ts', 'memory while large bodies stream'],
+      traffic: ['test/bench/traffic/main.ts', 'ordinary traffic, or a trace'],
+      triggers: ['test/bench/triggers/main.ts', 'event sources, beside plain consumers'],
+      watch: ['test/bench/watch.ts', 'the time from saving a file to calling it'],
+    },
+  },
+  simulate: {
+    fallback: ([first]) => (first?.startsWith('-') ? TASKS.simulate.names.faults[0] : undefined),
+    names: {
+      faults: ['test/model/simulation/main.ts', 'a cluster under random faults; options alone select it'],
+      bugs: ['test/model/simulation/bugs.ts', 'planted bugs that the simulator must find'],
+      cluster: ['test/model/simulation/at-scale/main.ts', 'a day of a large cluster'],
+      spec: ['test/model/spec/main.ts', 'the TLA+ specification of Raft'],
+    },
+  },
+  research: {
+    names: {
+      accuracy: ['predictor/research/eval/accuracy-main.ts', 'cross-validation of the model'],
+      eval: ['predictor/research/eval/main.ts', 'the model on given curves'],
+      hardware: [
+        'predictor/research/eval/hardware-main.ts',
+        'the model on curves from real cache allocation',
+      ],
+      'trade-off': ['predictor/research/eval/trade-off-main.ts', 'the plot of ways against slowdown'],
+      train: ['predictor/research/train-main.ts', 'training of the bundled weights'],
+      dataset: ['predictor/research/dataset/main.ts', "measurement of the data set's functions"],
+      programs: ['predictor/research/programs/main.ts', 'measurement of its real programs'],
+    },
+  },
+};
+
+/** Returns Node's arguments, or null if the words select no task. */
+export function chooseTask(kind, words) {
+  const { names, fallback } = TASKS[kind];
+  const [first, ...rest] = words;
+  if (Object.hasOwn(names, first)) return [...names[first][0].split(' '), ...rest];
+  const command = first === '--help' ? undefined : fallback?.(words);
+  return command === undefined ? null : [...command.split(' '), ...words];
+}
+
+export function describeTasks(kind) {
+  const rows = Object.entries(TASKS[kind].names).map(([name, [, about]]) => `  ${name.padEnd(15)}${about}`);
+  return [`npm run ${kind} -- NAME [OPTIONS]`, ...rows].join('\n');
+}
