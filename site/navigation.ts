@@ -110,6 +110,8 @@ export const NAVIGATION: readonly Group[] = [
   }),
   groupOf('Internals', {
     Architecture: 'docs/architecture.md',
+    'Life of a call': 'docs/life-of-a-call.md',
+    'Life of a deploy': 'docs/life-of-a-deploy.md',
     Scheduling: 'docs/scheduling.md',
     Consensus: 'docs/consensus.md',
     'Runtime protocol': 'docs/runtime-protocol.md',

@@ -47,3 +47,14 @@ test('CONTRIBUTING names existing paths and every module of node/', () => {
   const unlisted = globSync('node/*/', { cwd: ROOT }).filter((module) => !paths.includes(`${module}/`));
   assert.deepEqual({ missing, unlisted }, { missing: [], unlisted: [] });
 });
+
+test('the guides to the source name existing files', () => {
+  const guides = [
+    ['docs/life-of-a-call.md', 'node'],
+    ['docs/life-of-a-deploy.md', 'node/master/functions'],
+    ...globSync('node/*/README.md', { cwd: ROOT }).map((page) => [page, dirname(page)] as const),
+  ] as const;
+  for (const [page, directory] of guides)
+    for (const path of readFileSync(join(ROOT, page), 'utf8').match(/(?<=`)[\w/-]+(\.ts|\/)(?=`)/g) ?? [])
+      assert.ok(existsSync(join(ROOT, directory, path)) || existsSync(join(ROOT, path)), `${page}: ${path}`);
+});
