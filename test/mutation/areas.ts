@@ -1,9 +1,10 @@
 /**
- * Lists the code that is mutated, and the unit tests that must catch the mutants. List only tests that use fakes and
- * loopback. Do not list a source that decides which addresses a node may connect to (`node/base/net/`, `node/cluster/mesh/`).
+ * Lists the code that is mutated. Its tests follow from its paths, and may use only fakes and loopback. The file is long
+ * because it is a table.
  */
-import { globSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, globSync, readFileSync } from 'node:fs';
+import { dirname, join, matchesGlob } from 'node:path';
+import { importsOf } from '../import-graph.ts';
 import { type Mutant, mutantsOf } from './operators.ts';
 
 export const ROOT = join(import.meta.dirname, '../..');
@@ -12,369 +13,403 @@ export interface Area {
   readonly sources: readonly string[];
   /** In these files, only the statements and conditions that match `mentioning` are mutated. */
   readonly partly?: { readonly sources: readonly string[]; readonly mentioning: RegExp };
-  /** Patterns of test files, relative to `test/unit/` and without `.test.ts`. */
-  readonly tests: readonly string[];
+  /** Slow and indirect tests, as patterns relative to `test/unit/` and without `.test.ts`. */
+  readonly moreTests?: readonly string[];
 }
+
+/** This code decides which addresses a node may connect to. */
+const NEVER_MUTATED = 'node/{{base/net,cluster/mesh}/**,code/images/registry-{http,proxy}.ts}';
 
 export const AREAS: Readonly<Record<string, Area>> = {
   sigv4: {
-    sources: ['node/{rest,calls,http}/lambda/**/*.ts', 'node/master/lambda/conditions.ts'],
+    sources: [
+      'node/api/rest/lambda/*.ts',
+      'node/api/rest/lambda/management/*.ts',
+      'node/calls/entries/lambda/*.ts',
+      'node/calls/http/lambda/*.ts',
+      'node/master/lambda/conditions.ts',
+    ],
     partly: { sources: ['node/master/cluster/feature-level.ts'], mentioning: /conditionalChanges/ },
-    tests: ['rest/{sigv4,lambda*,stream-framing,http-routes}'],
+    moreTests: [
+      'node/api/rest/{lambda-aliases.slow,lambda-errors.slow,lambda-functions.slow}',
+      'node/api/rest/{lambda-mappings.slow,lambda.slow}',
+      'node/calls/entries/{http-routes.slow,lambda-invoke}',
+    ],
   },
   authorizers: {
     sources: [
-      'node/calls/entries/authorizers/*.ts',
+      'cli/projects/aws/authorizers.ts',
+      'cli/projects/cloudformation/authorizers.ts',
+      'cli/projects/sam/authorizers.ts',
+      'cli/projects/serverless/authorizers.ts',
       'node/base/lib/wildcard.ts',
+      'node/calls/entries/authorizers/*.ts',
       'protocols/schema/{authorizer,linear-pattern}.ts',
-      'cli/projects/**/authorizers.ts',
     ],
-    tests: ['rest/{authorizer-*,signing-keys,path-readings}', 'projects/authorizers', 'ports/wildcard'],
+    moreTests: ['node/calls/entries/authorizer-functions.slow'],
   },
   calls: {
     sources: [
-      'node/calls/entries/{*,invoke/*,urls/*}.ts',
-      'node/api/rest/{request-target,control/*}.ts',
+      'node/api/rest/control/*.ts',
+      'node/api/rest/request-target.ts',
+      'node/calls/entries/*.ts',
+      'node/calls/entries/invoke/*.ts',
+      'node/calls/entries/urls/*.ts',
       'node/calls/http/{exchange,json-body,rate-limits}.ts',
     ],
-    tests: [
-      'gateway/{same-path,cached-state}',
-      'rest/{call-*,lambda,lambda-invoke,lambda-parts,stream-*,http-routes,server-request-head,domain-hosts}',
-      'rest/{request-target,rate-limits,connection-shares,body-*,authorizer-functions,path-readings}',
+    moreTests: [
+      'node/api/rest/{body-encodings,body-limits,lambda.slow}',
+      'node/calls/entries/{authorizer-functions.slow,domain-hosts.slow,http-routes.slow,lambda-invoke}',
+      'node/calls/gateway/{cached-state,same-path.slow}',
+      'node/calls/http/{connection-shares.slow,rate-limits.slow}',
     ],
   },
   paths: {
     sources: ['node/calls/entries/urls/{ambiguity,path-readings,router}.ts'],
-    tests: ['rest/{path-readings,http-routes,authorizer-functions}'],
+    moreTests: ['node/calls/entries/{authorizer-functions.slow,http-routes.slow}'],
   },
   revocation: {
-    sources: ['node/{http/open-responses,rest/long-requests,calls/revocation}.ts'],
-    tests: ['rest/{long-requests,call-path,events,connection-shares}'],
+    sources: [
+      'node/api/rest/long-requests.ts',
+      'node/calls/entries/revocation.ts',
+      'node/calls/http/open-responses.ts',
+    ],
+    moreTests: ['node/api/rest/{events.slow,long-requests.slow}', 'node/calls/http/connection-shares.slow'],
   },
   latency: {
     sources: [
+      'node/api/ui/shared/latency-text.ts',
       'node/calls/host/sampling/*.ts',
       'node/calls/routing/latency-split.ts',
-      'node/api/ui/shared/latency-text.ts',
     ],
-    tests: ['activity/{sampling,latency-split}', 'gateway/lent-timing'],
+    moreTests: ['node/calls/gateway/lent-timing'],
   },
   gateways: {
     sources: [
-      'node/calls/gateway/{gateway-*,demand,message-batch,simple-request,tunnels}.ts',
-      'node/calls/gateway/peers/{link-passes,peer-host,peer-route,peer-router,placements}.ts',
       'node/calls/gateway/child/!(gateway-worker).ts',
+      'node/calls/gateway/{demand,gateway-link,gateway-pool,gateway-service,message-batch}.ts',
+      'node/calls/gateway/{simple-request,tunnels}.ts',
+      'node/calls/gateway/peers/!(peer-links).ts',
     ],
-    tests: ['gateway/*'],
+    moreTests: ['node/calls/gateway/!(handoff)'],
   },
   links: {
     sources: ['node/calls/gateway/peers/peer-links.ts', 'protocols/call-link/*.ts'],
-    tests: ['gateway/peers', 'protocols/{call-streams,socket-stream}'],
   },
   streaming: {
     sources: [
-      'node/calls/entries/{urls/{client-stream,prelude},lambda/response-streams}.ts',
-      'node/{worker/functions/handler-stream,runtimes/javascript/response-stream}.ts',
+      'node/calls/entries/lambda/response-streams.ts',
+      'node/calls/entries/urls/{client-stream,prelude}.ts',
+      'node/calls/host/handler-stream.ts',
+      'node/code/runtimes/javascript/response-stream.ts',
       'protocols/stream/*.ts',
     ],
-    tests: [
-      'rest/{stream-*,lambda-parts,lambda-invoke}',
-      'protocols/call-streams',
-      'runtimes/response-stream',
-      'worker/handler-stream',
-      'gateway/{peers,same-path}',
-    ],
+    moreTests: ['node/calls/entries/lambda-invoke', 'node/calls/gateway/{peers,same-path.slow}'],
   },
   requests: {
     sources: [
+      'node/api/rest/{body-limits,key-hooks,tolerant-routes}.ts',
       'node/calls/http/{request-trace,unknown-keys}.ts',
-      'node/api/rest/{key-hooks,tolerant-routes,body-limits}.ts',
     ],
-    tests: ['rest/{unknown-keys,submit,body-limits,upload}', 'tracing/request-trace'],
+    moreTests: ['node/api/rest/{body-limits,submit.slow,upload.slow}', 'node/calls/http/unknown-keys.slow'],
   },
   listeners: {
     sources: ['node/api/rest/{certificate,http-servers}.ts'],
-    tests: ['rest/{certificate,http-servers,connections,tls}'],
+    moreTests: ['node/api/rest/tls.slow', 'node/calls/http/connections.slow'],
   },
   proxies: {
-    sources: ['node/calls/http/{trusted-proxies,client}.ts'],
-    tests: ['rest/trusted-proxies'],
+    sources: ['node/calls/http/{client,trusted-proxies}.ts'],
   },
   hosts: {
     sources: [
-      'node/cluster/state/{,apply/}domains.ts',
-      'node/master/functions/{domain-*,url-alias}.ts',
       'node/api/rest/routes/{domains,tls-check}.ts',
       'node/calls/entries/urls/cookies.ts',
+      'node/cluster/state/apply/domains.ts',
+      'node/cluster/state/domains.ts',
+      'node/master/functions/{domain-service,domain-targets,url-alias}.ts',
       'protocols/schema/domain.ts',
     ],
-    tests: ['state/domains', 'rest/{domains,domain-hosts}', 'master/functions/url-alias'],
+    moreTests: ['node/api/rest/domains.slow', 'node/calls/entries/domain-hosts.slow'],
   },
   bucket: {
     sources: [
       'node/base/lib/semaphore.ts',
-      'node/cluster/store/blobs/{blob-cache,bucket,bucket-health,buckets,object-names,pending-outputs,s3-backend}.ts',
+      'node/cluster/store/blobs/{blob-cache,bucket-health,bucket,buckets,object-names,pending-outputs}.ts',
+      'node/cluster/store/blobs/s3-backend.ts',
     ],
     // Without its endpoint, the client would connect to AWS.
     partly: { sources: ['node/cluster/store/blobs/s3-client.ts'], mentioning: /^(?!.*(endpoint|region))/is },
-    tests: ['store/{semaphore,s3-*,blob-migration}'],
+    moreTests: ['node/cluster/store/{blob-migration.slow,s3-client.slow,s3-queue.slow}'],
   },
   blobs: {
     sources: ['node/cluster/store/blobs/{blob-store,intact-blobs}.ts'],
-    tests: ['store/{blob-store,blob-store-disk,intact-blobs}'],
+    moreTests: ['node/cluster/store/blob-store.slow'],
   },
   locks: {
     sources: ['node/base/lib/mutex.ts'],
-    tests: ['ports/mutex'],
   },
   triggers: {
-    sources: ['node/master/triggers/**/*.ts'],
-    tests: ['master/triggers/*'],
+    sources: ['node/master/triggers/*.ts', 'node/master/triggers/queue/*.ts'],
+    moreTests: ['node/master/triggers/*'],
   },
   sources: {
     sources: [
+      'cli/projects/deploy/removed-triggers.ts',
+      'cli/triggers/dropped-flags.ts',
       'node/calls/sources/{batch-call,consumer,delivery,host,runner,tally,types,window}.ts',
-      'node/calls/sources/{sqs/*,kafka/{commits,offsets,partition,records}}.ts',
-      'node/master/{sources/*,projects/project-sources}.ts',
-      'cli/{triggers/dropped-flags,projects/removed-triggers}.ts',
-      'protocols/schema/event-{filter,source-fields,source-mapping}.ts',
+      'node/calls/sources/kafka/{commits,offsets,partition,records}.ts',
+      'node/calls/sources/sqs/*.ts',
+      'node/master/projects/project-sources.ts',
+      'node/master/sources/*.ts',
+      'protocols/schema/{event-filter,event-source-fields,event-source-mapping}.ts',
     ],
-    tests: ['sources/*', 'projects/{service,event-sources}', 'rest/lambda-mappings'],
+    moreTests: ['cli/projects/event-sources', 'node/api/rest/lambda-mappings.slow'],
   },
   brokers: {
-    sources: ['node/calls/sources/{kafka/{client,source},rabbitmq/*,until-raised}.ts'],
-    tests: ['sources/{kafka-source,rabbitmq}'],
+    sources: [
+      'node/calls/sources/kafka/{client,source}.ts',
+      'node/calls/sources/rabbitmq/*.ts',
+      'node/calls/sources/until-raised.ts',
+    ],
   },
   commands: {
     sources: [
-      'cli/{commands/{domains,exec},deploy/command-output,triggers/source-{flags,view}}.ts',
-      'node/api/rest/{source-metrics,routes/{event-sources,exec,failed-deploys},schemas/event-sources}.ts',
+      'cli/commands/{domains,exec}.ts',
+      'cli/deploy/command-output.ts',
+      'cli/triggers/{source-flags,source-view}.ts',
+      'node/api/rest/routes/{event-sources,exec,failed-deploys}.ts',
+      'node/api/rest/schemas/event-sources.ts',
+      'node/api/rest/source-metrics.ts',
       'node/api/ui/shared/{routes,trigger-rows}.ts',
     ],
-    tests: ['commands/*', 'rest/{event-sources,exec,tenant-routes}', 'ui/routes'],
+    moreTests: ['cli/exec.slow', 'node/api/rest/{event-sources,exec,tenant-routes}'],
   },
   builds: {
-    sources: ['node/code/environments/command/!(toolchains).ts', 'node/base/lib/shell-quote.ts'],
-    tests: ['environments/build-{command,steps}'],
+    sources: ['node/base/lib/shell-quote.ts', 'node/code/environments/command/!(toolchains).ts'],
+    moreTests: ['node/code/environments/build-steps.slow'],
   },
   admission: {
     sources: [
+      'node/base/os/process-slots.ts',
       'node/worker/handlers/{admission,fair-share,families,load-gate,scarce-resource}.ts',
-      'node/{worker/quota/scan-schedule,os/process-slots}.ts',
+      'node/worker/quota/scan-schedule.ts',
     ],
-    tests: ['worker/{admission*,fair-share,process-slots,resident-lifecycle,scan-schedule}'],
+    moreTests: ['node/worker/resident-lifecycle.slow'],
   },
   sandbox: {
     sources: ['node/master/functions/sandbox-warnings.ts', 'node/worker/isolation/layer-view.ts'],
     partly: { sources: ['node/worker/handlers/handler-process.ts'], mentioning: /grace|stop\(/i },
-    tests: ['master/functions/sandbox-warnings', 'invoke/graceful-stop', 'isolation/layer-view'],
+    moreTests: ['node/calls/host/graceful-stop'],
   },
   workspaces: {
     sources: ['node/worker/workspace/{command,layers,virtual-environment}.ts'],
-    tests: ['worker/workspace-steps'],
   },
   isolation: {
     sources: [
-      'node/worker/isolation/{probe,uid-sharing}.ts',
       'node/base/os/{make-directory,mountinfo,own-cgroup,uid-range}.ts',
+      'node/worker/isolation/{probe,uid-sharing}.ts',
     ],
-    tests: ['isolation/{probe,uid-range,uid-sharing}', 'ports/{make-directory,own-cgroup}'],
+    moreTests: ['node/worker/isolation/uid-sharing.slow'],
   },
   templates: {
     sources: [
-      'cli/projects/{cloudformation,sam}/*.ts',
+      'cli/projects/aws/{intrinsics,references}.ts',
+      'cli/projects/cloudformation/*.ts',
+      'cli/projects/output-directory.ts',
+      'cli/projects/sam/*.ts',
       'node/base/lib/route-fallback.ts',
-      'cli/projects/{intrinsics,references,output-directory}.ts',
     ],
-    tests: [
-      'projects/{api-gateway,sam-apis,cloudformation*,packaged,sam,builds,web-adapter}',
-      'projects/{authorizers,event-sources,layers,verdicts,values}',
+    moreTests: [
+      'cli/projects/{authorizers,builds,cloudformation-references,cloudformation,event-sources}',
+      'cli/projects/{layers.slow,packaged,sam-apis,sam,values,verdicts,web-adapter}',
     ],
   },
   serverless: {
-    sources: ['cli/projects/serverless/*.ts', 'cli/projects/reading/patterns.ts'],
-    tests: ['projects/{serverless*,authorizers,event-sources,values}'],
+    sources: ['cli/projects/reading/patterns.ts', 'cli/projects/serverless/*.ts'],
+    moreTests: [
+      'cli/projects/{authorizers,event-sources,serverless-dotenv,serverless-events}',
+      'cli/projects/{serverless-harmless,serverless-resources,serverless-warnings,serverless,values}',
+    ],
   },
   projects: {
     sources: [
-      'cli/projects/!(intrinsics|references|output-directory|patterns).ts',
+      'cli/projects/aws/!(intrinsics|references).ts',
+      'cli/projects/deploy/*.ts',
+      'cli/projects/{detect,native,read-project}.ts',
+      'cli/projects/packaging/*.ts',
+      'cli/projects/reading/!(patterns).ts',
+      'node/cluster/state/apply/projects.ts',
+      'node/cluster/state/projects.ts',
       'node/master/projects/*.ts',
-      'node/cluster/state/{,apply/}projects.ts',
     ],
-    tests: ['projects/*', 'state/projects'],
+    moreTests: ['cli/projects/layers.slow', 'node/cluster/state/projects'],
   },
   layers: {
     sources: [
-      'node/code/runtimes/{layers,layer-copies,javascript/layer-packages}.ts',
-      'node/worker/{isolation/opt-view,workspace/lambda-layers,workspace/layer-copies}.ts',
       'node/code/manifests/in-layers.ts',
+      'node/code/runtimes/javascript/layer-packages.ts',
+      'node/code/runtimes/{layer-copies,layers}.ts',
+      'node/worker/isolation/opt-view.ts',
+      'node/worker/workspace/{lambda-layers,layer-copies}.ts',
     ],
-    tests: [
-      'runtimes/{layers,layer-packages}',
-      'isolation/opt-view',
-      'environments/in-layers',
-      'worker/layer-copies',
-    ],
+    moreTests: ['node/code/environments/in-layers'],
   },
   tenancy: {
     sources: [
       'node/calls/http/tenancy.ts',
+      'node/cluster/state/apply/tenants.ts',
+      'node/cluster/state/tenants.ts',
       'node/master/access/tenant-service.ts',
-      'node/cluster/state/{,apply/}tenants.ts',
     ],
     partly: {
       sources: [
+        'node/api/service/cluster-view.ts',
+        'node/api/service/events/event-log.ts',
+        'node/cluster/state/*.ts',
+        'node/cluster/state/apply/*.ts',
         'node/master/access/*.ts',
-        'node/cluster/state/**/*.ts',
-        'node/api/service/{cluster-view,events/event-log}.ts',
       ],
       mentioning: /tenant/i,
     },
-    tests: [
-      'rest/{tenants,tenancy}',
-      'master/{access/*,accounting,tenant-*,functions/aliases}',
-      'state/*',
-      'service/{cluster-view,event-log}',
+    moreTests: [
+      'node/api/rest/tenants',
+      'node/api/service/event-log.slow',
+      'node/cluster/state/*',
+      'node/master/{accounting.slow,tenant-deletion,tenant-reuse}',
+      'node/master/functions/aliases',
     ],
   },
   invocation: {
     sources: ['node/calls/routing/*.ts'],
-    tests: ['invoke/*', 'activity/*', 'logs/{history,pages}'],
+    moreTests: [
+      'node/calls/host/{function-site,graceful-stop,loans,local-scaling.slow,sampling,site-queue}',
+      'node/calls/host/site-scaler',
+      'node/calls/logs/{history,pages}',
+      'node/master/budgets/*',
+    ],
   },
   priority: {
     sources: [
-      'node/worker/isolation/priority/{call-protection,cpu-domain,cpu-shares,load-meter,managed-process}.ts',
-      'node/worker/isolation/priority/{pause-choice,share-levels,turns}.ts',
       'node/base/lib/paused-time.ts',
+      'node/worker/isolation/priority/{call-protection,cpu-domain,cpu-shares,load-meter}.ts',
+      'node/worker/isolation/priority/{managed-process,pause-choice,share-levels,turns}.ts',
     ],
-    tests: ['isolation/{call-protection,cpu-priorities}'],
+    moreTests: ['node/worker/isolation/{call-protection.slow,cpu-priorities.slow}'],
   },
   domains: {
     sources: ['node/calls/host/{domain-choice,domain-loads,site-domains}.ts'],
-    tests: ['worker/{domain-choice,site-domains,site-weights}'],
+    moreTests: ['node/calls/host/site-domains'],
   },
   'log-lines': {
     sources: ['node/calls/host/{call-log,line-buffer}.ts'],
     partly: {
       sources: [
         'node/calls/host/{direct-call,site-processes}.ts',
-        'node/worker/handlers/session.ts',
         'node/calls/logs/history.ts',
+        'node/worker/handlers/session.ts',
       ],
       mentioning: /endLines|lineOwner|lineEnd|#deliver|resetLimits|MAX_LOG_TEXT|splitsPair|\brest\b/,
     },
-    tests: ['logs/{call-log,site-output,history}'],
+    moreTests: ['node/calls/host/site-output'],
   },
   loans: {
     sources: [
       'node/calls/gateway/loans/*.ts',
-      'node/calls/host/{site-loans,process-loan,server-call,server-log}.ts',
-      'node/worker/exec/resident/{server-port,server-connection,response-parser}.ts',
-    ],
-    tests: [
-      'gateway/{borrowed-process,local-route,lent-*,pool}',
-      'invoke/loans',
-      'worker/server-{call*,connection,log}',
+      'node/calls/host/{process-loan,server-call,server-log,site-loans}.ts',
+      'node/worker/exec/resident/{response-parser,server-connection,server-port}.ts',
     ],
   },
   classes: {
-    sources: ['node/llc/classes/*.ts', 'node/llc/classes/unowned-ways.ts', 'node/llc/traffic-limit.ts'],
-    tests: [
-      'llc/{class-*,classes,classes-property,guaranteed-class,partitions-coexistence,sleeping-calls,traffic-limit}',
-    ],
+    sources: ['node/llc/classes/!(mount-port|root-group).ts', 'node/llc/traffic-limit.ts'],
+    moreTests: ['node/llc/classes-property.slow'],
   },
   partitions: {
     sources: [
-      'node/llc/partitions/{foreign-changes,lease-changes,lease-threads,overlaps,rebalance,survey}.ts',
+      'node/llc/groups/{overlaps,survey}.ts',
+      'node/llc/partitions/{foreign-changes,lease-changes,lease-threads,rebalance}.ts',
     ],
-    tests: [
-      'llc/{partitions,partitions-{coexistence,recovery,writes},survey,classes,offline-domains,root-group,spare-ways,warm-processes,yielding}',
+    moreTests: [
+      'node/llc/{classes,offline-domains,partitions-coexistence,partitions-recovery,partitions-writes}',
+      'node/llc/{partitions,root-group,spare-ways.slow,warm-processes,yielding.slow}',
     ],
   },
   runs: {
     sources: [
-      'node/master/scheduler/queue/{awaited-ways,tenant-queue}.ts',
       'node/llc/allocation/yielding.ts',
+      'node/master/scheduler/queue/{awaited-ways,tenant-queue}.ts',
     ],
-    tests: [
-      'scheduler/{run-queue,tenant-queue,awaited-ways}',
-      'master/runs/{demands,scheduling-queue}',
-      'llc/{yielding,shared-spans,many-cores}',
-    ],
+    moreTests: ['node/llc/{many-cores.slow,yielding.slow}', 'node/master/runs/{demands,scheduling-queue}'],
   },
   revisions: {
     sources: [
       'node/cluster/state/revisions.ts',
-      'node/master/functions/deploy-{revision,layers}.ts',
-      'node/code/runtimes/{python/shadowed,javascript/legacy}.ts',
+      'node/code/runtimes/javascript/legacy.ts',
+      'node/code/runtimes/python/shadowed.ts',
+      'node/master/functions/{deploy-layers,deploy-revision}.ts',
       'protocols/schema/runtime-revision.ts',
     ],
-    tests: ['{state,master/functions,runtimes}/revisions', 'runtimes/legacy'],
+    moreTests: ['node/code/runtimes/revisions.slow', 'node/master/functions/revisions'],
   },
   python: {
     sources: [
       'node/code/manifests/python/{own-project,workspace-member}.ts',
-      'node/code/runtimes/{python/virtual-environment,http/start-file}.ts',
+      'node/code/runtimes/http/start-file.ts',
+      'node/code/runtimes/python/virtual-environment.ts',
     ],
-    tests: [
-      'environments/own-project',
-      'master/functions/servers',
-      'runtimes/{start-file,virtual-environment}',
-    ],
+    moreTests: ['node/code/environments/own-project', 'node/master/functions/servers'],
   },
   images: {
     sources: [
+      'node/cluster/recovery/missing-images.ts',
       'node/code/images/!(image-worker|registry-http|registry-proxy).ts',
       'node/master/functions/image-keeper.ts',
-      'node/cluster/recovery/missing-images.ts',
     ],
-    tests: ['images/*'],
+    moreTests: ['node/code/images/*'],
   },
   demo: {
-    sources: ['cli/demo/neighbours/{experiment,estimates,view}.ts'],
-    tests: ['bench/neighbours'],
+    sources: ['cli/demo/neighbours/{estimates,experiment,view}.ts'],
   },
   dashboard: {
     sources: [
-      'node/api/ui/{plain-text,function-status,cpu-rates}.ts',
+      'node/api/ui/{cpu-rates,function-status,plain-text}.ts',
       'node/master/functions/failed-deploys.ts',
     ],
-    tests: ['ui/{plain-text,function-status,cpu-rates}', 'master/functions/failed-deploys'],
   },
   stages: {
     sources: [
-      'node/master/functions/{build-products,command-service,deploy-code-build,inspect-source,procfile,release-service,sketch-code,stage-spec,unused-builds}.ts',
-      'node/{state/releases,lib/system-platform,bundle/digest,environments/command/toolchains}.ts',
+      'node/base/lib/system-platform.ts',
+      'node/cluster/state/releases.ts',
+      'node/code/bundle/digest.ts',
+      'node/code/environments/command/toolchains.ts',
       'node/code/runtimes/javascript/web-application.ts',
+      'node/master/functions/{build-products,command-service,deploy-code-build,inspect-source}.ts',
+      'node/master/functions/{procfile,release-service,sketch-code,stage-spec,unused-builds}.ts',
     ],
-    tests: [
-      'master/functions/{build-command,release,stage-decisions}',
-      'environments/build-command',
-      'runtimes/web-application',
-    ],
+    moreTests: ['node/master/functions/build-command.slow'],
   },
   sensitivity: {
     sources: [
-      'predictor/{interference,intervals}.ts',
-      'node/worker/profilers/trials/experiment.ts',
       'node/master/profiling/{findings,recommendation,resource-advice,trial-budget}.ts',
+      'node/worker/profilers/trials/experiment.ts',
+      'predictor/{interference,intervals}.ts',
     ],
     partly: {
       sources: ['node/master/profiling/{benchmark-service,profile-notes}.ts'],
       mentioning: /[tT]rials|interference|rounds/,
     },
-    tests: [
-      'predictor/interference',
-      'worker/trials',
-      'master/profiling/{benchmark-handlers,recommendation}',
-    ],
   },
   scaling: {
     sources: [
-      'node/calls/host/{function-site,local-scaling,site-queue,site-scaler,budget}.ts',
+      'node/calls/host/{budget,function-site,local-scaling,site-queue,site-scaler}.ts',
       'node/master/budgets/*.ts',
     ],
-    tests: ['invoke/*', 'master/sizing/call-evidence'],
+    moreTests: [
+      'node/calls/host/{graceful-stop,local-scaling.slow}',
+      'node/calls/routing/{aliases,balancer,hosted-work,instance-usage,invocations,last-instance}',
+      'node/calls/routing/{loading,refusal-log,resolver,router,routing}',
+      'node/master/budgets/scaling.slow',
+      'node/master/sizing/call-evidence',
+    ],
   },
 };
 
@@ -391,12 +426,35 @@ const expand = (patterns: readonly string[]): string[] =>
     return files;
   });
 
-export const testsOf = ({ tests }: Area): string[] =>
-  expand(tests.map((name) => `test/unit/${name}.test.ts`));
+/** Returns the quick tests of the nearest directory that mirrors a source directory. */
+function mirrorOf(directory: string): string[] {
+  const tests = globSync(`test/unit/${directory}/*.test.ts`, { cwd: ROOT });
+  return tests.length > 0 ? tests.filter((file) => !file.includes('.slow.')) : mirrorOf(dirname(directory));
+}
+
+/** Returns what a test and its fixtures import. */
+function importedBy(test: string): Set<string> {
+  const files = new Set([test]);
+  for (const file of files)
+    if (file.startsWith('test/'))
+      for (const { target, isTypeOnly } of importsOf(file, read(file)))
+        if (!isTypeOnly && existsSync(join(ROOT, target))) files.add(target);
+  return files;
+}
+
+/** Returns the quick tests that mirror a source of the area and import one, and its `moreTests`. */
+export function testsOf({ sources, partly, moreTests = [] }: Area): string[] {
+  const files = expand([...sources, ...(partly?.sources ?? [])]);
+  const mirrored = [...new Set(files.map(dirname))].flatMap(mirrorOf);
+  const direct = mirrored.filter((test) => !importedBy(test).isDisjointFrom(new Set(files)));
+  return [...new Set([...direct, ...expand(moreTests.map((name) => `test/unit/${name}.test.ts`))])].sort();
+}
 
 export function mutantsIn({ sources, partly }: Area): Mutant[] {
   const whole = expand(sources);
   const others = expand(partly?.sources ?? []).filter((file) => !whole.includes(file));
+  const forbidden = [...whole, ...others].find((file) => matchesGlob(file, NEVER_MUTATED));
+  if (forbidden !== undefined) throw new Error(`${forbidden} must never be mutated`);
   const generate = (file: string): Mutant[] => mutantsOf(file, read(file));
   return [
     ...whole.flatMap(generate),

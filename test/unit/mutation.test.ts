@@ -2,9 +2,11 @@
  * Tests the mutation tool. It must not count a syntax error as a caught mutant, and renaming an identifier must not
  * change which mutants it samples.
  */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Script } from 'node:vm';
+import { AREAS, mutantsIn, testsOf } from '../mutation/areas.ts';
 import { mutantsOf, sample } from '../mutation/operators.ts';
 
 const SOURCE = `function pick(items, limit) {
@@ -29,4 +31,10 @@ test('the sample of mutants depends on the seed, but not on identifier names or 
   assert.equal(drawn(SOURCE, '1').length, 5);
   assert.deepEqual(drawn(`// A comment.\n${SOURCE.replaceAll('limit', 'bound')}`, '1'), drawn(SOURCE, '1'));
   assert.notDeepEqual(drawn(SOURCE, '2'), drawn(SOURCE, '1'));
+});
+
+test("an area's tests follow from its paths, and network code is refused", () => {
+  assert.deepEqual(testsOf({ sources: ['node/base/lib/heap.ts'] }), ['test/unit/node/base/lib/heap.test.ts']);
+  for (const [name, area] of Object.entries(AREAS)) assert.notDeepEqual(testsOf(area), [], name);
+  assert.throws(() => mutantsIn({ sources: ['node/base/net/*.ts'] }), /never be mutated/);
 });
