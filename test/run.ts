@@ -3,7 +3,7 @@
  * keeps the start order of `suites.ts`. Test processes inherit Node's options, such as `--import tsx`.
  */
 import { spawnSync } from 'node:child_process';
-import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join, relative } from 'node:path';
 import { pipeline } from 'node:stream/promises';
@@ -62,7 +62,8 @@ async function runFiles(files: readonly string[], concurrency: number): Promise<
 function select(name: string): string[] {
   if (SUITES.includes(name)) return testsOf([name]);
   const path = relative(ROOT, name);
-  const files = testsOf(SUITES).filter((file) => file === path || file.startsWith(`${path}/`));
+  if (path.endsWith('.test.ts') && existsSync(name)) return [path];
+  const files = testsOf(SUITES).filter((file) => file.startsWith(`${path}/`));
   return files.length > 0 ? files : refuse(name);
 }
 

@@ -23,6 +23,7 @@ const ALONE = 'test/{*,{system,release,model}/*}/*.test.ts';
 
 /** The slowest files start first; otherwise one of them finishes alone while the other cores idle. */
 export const START_FIRST: readonly string[] = [
+  'release/compat/{redeploy,rolling,guarantee}-upgrade',
   'system/long/cli/*',
   'system/cluster/{conformance,lambda,examples,membership,model,join-tokens,api-tokens,triggers}',
   'system/cluster/{failover,recover,arrays,clients,full-disk,sick-node}',

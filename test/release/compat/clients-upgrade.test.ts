@@ -8,7 +8,7 @@ import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
 import { eventually, HANG_MS } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { ownPort } from '../../support/own-port.ts';
-import { release } from './releases.ts';
+import { FROM_EARLY, release } from './releases.ts';
 
 const [oldest, older, previous, v02, v03] = [
   release('FSCHED_OLDEST'),
@@ -92,66 +92,74 @@ test('the CLIs of earlier releases work with an upgraded cluster', async (t) => 
 });
 
 for (const [name, program] of Object.entries({ older, previous }))
-  test(`an upgraded follower works with a master of the ${name} release, and refuses newer routes`, async () => {
-    await using cluster = await TestCluster.of(1, [], program);
-    const master = cluster.first;
-    const follower = await cluster.join();
-    await eventually('two members', async () => (await master.get('/cluster')).json.members.length === 2);
-    await follower.kill('SIGKILL');
-    follower.bundle = BUNDLE;
-    await follower.start();
-    await eventually('a forwarded request', async () => (await follower.get('/tasks')).status === 200);
-    using user = new FunctionUser(follower);
+  test(
+    `an upgraded follower works with a master of the ${name} release, and refuses newer routes`,
+    FROM_EARLY,
+    async () => {
+      await using cluster = await TestCluster.of(1, [], program);
+      const master = cluster.first;
+      const follower = await cluster.join();
+      await eventually('two members', async () => (await master.get('/cluster')).json.members.length === 2);
+      await follower.kill('SIGKILL');
+      follower.bundle = BUNDLE;
+      await follower.start();
+      await eventually('a forwarded request', async () => (await follower.get('/tasks')).status === 200);
+      using user = new FunctionUser(follower);
+      user.write(FILES);
+
+      const routesOf = async (node: typeof master): Promise<string[]> =>
+        Object.entries<object>((await node.get('/openapi.json')).json.paths).flatMap(([path, methods]) =>
+          Object.keys(methods).map((method) => `${method.toUpperCase()} ${path.replace(/\{\w+\}/g, 'x')}`),
+        );
+      const known = await routesOf(master);
+      assert.equal(await cluster.master(), master);
+      let conflicts = 0;
+      for (const route of (await routesOf(follower)).filter((each) => !known.includes(each))) {
+        const [method = '', path = ''] = route.split(' ');
+        const response = await follower.fetch(path, { method });
+        const text = await response.text();
+        assert.doesNotMatch(text, /describes this API|METHOD_NOT_ALLOWED/, route);
+        if (response.status === 409 && text.includes(master.name)) conflicts++;
+      }
+      assert.ok(conflicts > 0);
+
+      await run(program, user, 'task upload hello.sh --name hello --command sh');
+      for (const client of [previous, BUNDLE])
+        assert.match(await run(client, user, 'submit hello --batch sizes'), /^(?:[0-9a-f]{32}\n){2}/);
+      await run(program, user, 'backup through-follower');
+    },
+  );
+
+test(
+  'the cluster stays on the embedded blob store while a member runs the previous release',
+  FROM_EARLY,
+  async () => {
+    await using cluster = await TestCluster.of(1, [], previous);
+    const { first } = cluster;
+    const old = await cluster.join();
+    await eventually('two members', async () => (await first.get('/cluster')).json.members.length === 2);
+    await first.kill('SIGKILL');
+    first.bundle = BUNDLE;
+    Object.assign(process.env, {
+      AWS_ACCESS_KEY_ID: 'a',
+      AWS_SECRET_ACCESS_KEY: 'b',
+      AWS_EC2_METADATA_DISABLED: 'true',
+    });
+    await first.start([
+      '--blob-store',
+      's3://files',
+      '--blob-store-endpoint',
+      `http://127.0.0.1:${await ownPort()}`,
+    ]);
+    const status = await eventually('an obstacle', async () => {
+      const { json } = await first.get('/cluster/blob-store');
+      return json.obstacle?.includes(`${old.name} (level 3)`) && json;
+    });
+    assert.equal(status.store, 'quorum');
+    using user = new FunctionUser(old);
     user.write(FILES);
-
-    const routesOf = async (node: typeof master): Promise<string[]> =>
-      Object.entries<object>((await node.get('/openapi.json')).json.paths).flatMap(([path, methods]) =>
-        Object.keys(methods).map((method) => `${method.toUpperCase()} ${path.replace(/\{\w+\}/g, 'x')}`),
-      );
-    const known = await routesOf(master);
-    assert.equal(await cluster.master(), master);
-    let conflicts = 0;
-    for (const route of (await routesOf(follower)).filter((each) => !known.includes(each))) {
-      const [method = '', path = ''] = route.split(' ');
-      const response = await follower.fetch(path, { method });
-      const text = await response.text();
-      assert.doesNotMatch(text, /describes this API|METHOD_NOT_ALLOWED/, route);
-      if (response.status === 409 && text.includes(master.name)) conflicts++;
-    }
-    assert.ok(conflicts > 0);
-
-    await run(program, user, 'task upload hello.sh --name hello --command sh');
-    for (const client of [previous, BUNDLE])
-      assert.match(await run(client, user, 'submit hello --batch sizes'), /^(?:[0-9a-f]{32}\n){2}/);
-    await run(program, user, 'backup through-follower');
-  });
-
-test('the cluster stays on the embedded blob store while a member runs the previous release', async () => {
-  await using cluster = await TestCluster.of(1, [], previous);
-  const { first } = cluster;
-  const old = await cluster.join();
-  await eventually('two members', async () => (await first.get('/cluster')).json.members.length === 2);
-  await first.kill('SIGKILL');
-  first.bundle = BUNDLE;
-  Object.assign(process.env, {
-    AWS_ACCESS_KEY_ID: 'a',
-    AWS_SECRET_ACCESS_KEY: 'b',
-    AWS_EC2_METADATA_DISABLED: 'true',
-  });
-  await first.start([
-    '--blob-store',
-    's3://files',
-    '--blob-store-endpoint',
-    `http://127.0.0.1:${await ownPort()}`,
-  ]);
-  const status = await eventually('an obstacle', async () => {
-    const { json } = await first.get('/cluster/blob-store');
-    return json.obstacle?.includes(`${old.name} (level 3)`) && json;
-  });
-  assert.equal(status.store, 'quorum');
-  using user = new FunctionUser(old);
-  user.write(FILES);
-  await eventually('a forwarded request', async () => (await old.get('/tasks')).status === 200);
-  await run(previous, user, 'task upload hello.sh --name hello --command sh');
-  await run(previous, user, 'benchmark hello 7');
-});
+    await eventually('a forwarded request', async () => (await old.get('/tasks')).status === 200);
+    await run(previous, user, 'task upload hello.sh --name hello --command sh');
+    await run(previous, user, 'benchmark hello 7');
+  },
+);

@@ -40,7 +40,7 @@ const flags = ['--listen', listen, ...(values.snapshot ? ['--compact-after', '10
 process.env = withDummyKeys();
 using bucket = values.services ? await MockS3.start(host) : null;
 if (bucket) flags.push(...serviceFlags(bucket));
-await using node = await startAny(build(tree), join(scratch.path, 'data'), flags);
+await using node = await startAny(await build(tree), join(scratch.path, 'data'), flags);
 if (bucket) await untilInBucket(node);
 
 const PROGRAM = `case $1 in

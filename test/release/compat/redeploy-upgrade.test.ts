@@ -7,7 +7,7 @@ import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { DEPLOY_CASES, RELEASES, type Release } from './deploy-cases.ts';
-import { release, restart, resultOf } from './releases.ts';
+import { FROM_EARLY, release, restart, resultOf } from './releases.ts';
 
 const PROGRAMS = {
   b2ef38a6: release('FSCHED_PREVIOUS'),
@@ -36,14 +36,18 @@ async function deployAll(t: TestContext, user: FunctionUser, column: Release | '
 }
 
 for (const name of RELEASES)
-  test(`the deploy commands of ${name} give the same answers after the upgrade`, async (t) => {
-    await using cluster = await TestCluster.of(1, [], PROGRAMS[name]);
-    using user = new FunctionUser(cluster.first);
-    user.program = PROGRAMS[name];
-    await deployAll(t, user, name, 'before the upgrade');
-    await restart(cluster.first, BUNDLE, SUPPORTED_LEVEL);
-    await deployAll(t, user, name, 'with the released CLI');
-    user.program = BUNDLE;
-    await deployAll(t, user, name, 'with this CLI');
-    if (name === RELEASES.at(-1)) await deployAll(t, user, 'new', 'as a new function');
-  });
+  test(
+    `the deploy commands of ${name} give the same answers after the upgrade`,
+    RELEASES.slice(-2).includes(name) ? {} : FROM_EARLY,
+    async (t) => {
+      await using cluster = await TestCluster.of(1, [], PROGRAMS[name]);
+      using user = new FunctionUser(cluster.first);
+      user.program = PROGRAMS[name];
+      await deployAll(t, user, name, 'before the upgrade');
+      await restart(cluster.first, BUNDLE, SUPPORTED_LEVEL);
+      await deployAll(t, user, name, 'with the released CLI');
+      user.program = BUNDLE;
+      await deployAll(t, user, name, 'with this CLI');
+      if (name === RELEASES.at(-1)) await deployAll(t, user, 'new', 'as a new function');
+    },
+  );

@@ -6,6 +6,9 @@ import { eventually } from '../../support/eventually.ts';
 export const release = (variable: string): string =>
   process.env[variable] ?? assert.fail('run this test with: npm run test:upgrade');
 
+/** The options of a test that upgrades from a release before the last two. */
+export const FROM_EARLY = { skip: process.env.TEST_RECENT_RELEASES === '1' && 'runs without --recent' };
+
 export async function resultOf(node: DaemonProcess, name: string): Promise<string> {
   const response = await node.fetch(`/functions/${name}/invoke`, {
     method: 'POST',

@@ -8,17 +8,18 @@ import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
-import { release } from './releases.ts';
+import { FROM_EARLY, release } from './releases.ts';
 import { HANDLER, stepsOf, Traffic } from './rolling.ts';
 
 const MAX_RUNNING = 1;
 
-for (const [name, program, oldLevel] of [
-  ['b2ef38a6', release('FSCHED_PREVIOUS'), 3],
-  ['0.3.0', release('FSCHED_0_3'), 5],
+for (const [name, program, oldLevel, options] of [
+  ['b2ef38a6', release('FSCHED_PREVIOUS'), 3, FROM_EARLY],
+  ['0.3.0', release('FSCHED_0_3'), 5, {}],
 ] as const)
-  test(`three nodes of ${name} are upgraded under direct calls, and no call fails`, () =>
-    roll(program, oldLevel));
+  test(`three nodes of ${name} are upgraded under direct calls, and no call fails`, options, () =>
+    roll(program, oldLevel),
+  );
 
 async function roll(program: string, oldLevel: number): Promise<void> {
   await using cluster = await TestCluster.of(3, ['--drain-timeout', '1m'], program);

@@ -1,30 +1,36 @@
-/** `npm run test:upgrade`: builds the releases from git history and upgrades real clusters from them. */
+/**
+ * Builds the releases from git history, and upgrades real clusters from them:
+ *
+ *     npm run test:upgrade -- [--recent]
+ *
+ * `--recent` skips the upgrades from releases before the last two. Their CLIs are still tested.
+ */
 import { spawnSync } from 'node:child_process';
 import { chmod, mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { build, checkOut, ROOT } from './checkout.ts';
+import { parseArgs } from 'node:util';
+import pMap from 'p-map';
+import { expand } from '../../suites.ts';
+import { buildRelease, ROOT } from './checkout.ts';
 
+const COMMITS = {
+  FSCHED_0_3: '617ceed5',
+  FSCHED_0_2: '52570b05',
+  FSCHED_PREVIOUS: 'b2ef38a6',
+  FSCHED_OLDER: '6155459',
+  FSCHED_OLDEST: '83533c5',
+};
+
+const { recent } = parseArgs({ options: { recent: { type: 'boolean' } } }).values;
 await using scratch = await mkdtempDisposable(join(tmpdir(), 'fsched-releases-'));
 await chmod(scratch.path, 0o755);
-const env = {
-  ...process.env,
-  FSCHED_0_3: build(checkOut('617ceed5', scratch.path)),
-  FSCHED_0_2: build(checkOut('52570b05', scratch.path)),
-  FSCHED_PREVIOUS: build(checkOut('b2ef38a6', scratch.path)),
-  FSCHED_OLDER: build(checkOut('6155459', scratch.path)),
-  FSCHED_OLDEST: build(checkOut('83533c5', scratch.path)),
-};
-const tests = [
-  'test/release/compat/redeploy-upgrade.test.ts',
-  'test/release/compat/guarantee-upgrade.test.ts',
-  'test/release/compat/rolling-upgrade.test.ts',
-  'test/release/compat/revision-upgrade.test.ts',
-  'test/release/compat/image-upgrade.test.ts',
-  'test/release/compat/tenant-upgrade.test.ts',
-  'test/system/cluster/update.test.ts',
-  'test/release/compat/full-stop-upgrade.test.ts',
-  'test/release/compat/clients-upgrade.test.ts',
-];
-const args = ['--test', '--test-concurrency=2', '--test-reporter=spec', ...tests];
+const bundles = await pMap(
+  Object.entries(COMMITS),
+  async ([variable, commit]) => [variable, await buildRelease(commit, scratch.path)],
+  { concurrency: 2 },
+);
+const env = { ...process.env, ...Object.fromEntries(bundles), TEST_RECENT_RELEASES: recent ? '1' : '0' };
+const tests = [...expand('release/compat/*-upgrade'), ...(recent ? [] : expand('system/cluster/update'))];
+const args = ['test/run.ts', '--concurrency', '4', ...tests];
 process.exitCode = spawnSync(process.execPath, args, { cwd: ROOT, env, stdio: 'inherit' }).status ?? 1;
