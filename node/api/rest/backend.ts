@@ -301,7 +301,9 @@ export interface RestBackend extends Principals {
   /** The aliases of one function, or of all functions if `of` is omitted. */
   aliases(of?: QualifiedName): readonly AliasView[];
   /** Applies a change to aliases. Resolves once all reachable nodes route calls by the changed aliases. */
-  changeAliases<T>(change: (service: AliasService) => Promise<Answer<T>>): Promise<Answer<T>>;
+  changeAliases<T>(
+    change: (service: Pick<AliasService, 'put' | 'delete'>) => Promise<Answer<T>>,
+  ): Promise<Answer<T>>;
   /** Sets the concurrency limit of the task's function. Null removes the limit. */
   limitTask(id: string, maxRunning: number | null): Promise<Answer<void>>;
   /** Deletes a task. A task with unfinished runs is refused, unless `force` is set, which cancels those runs first. */
@@ -373,7 +375,9 @@ export interface RestBackend extends Principals {
   changeLogins<T>(change: (service: RegistryLoginService) => Promise<Answer<T>>): Promise<Answer<T>>;
 
   eventSources(): readonly SourceView[];
-  changeSources<T>(change: (service: SourceService) => Promise<Answer<T>>): Promise<Answer<T>>;
+  changeSources<T>(
+    change: (service: Pick<SourceService, 'put' | 'pause' | 'remove'>) => Promise<Answer<T>>,
+  ): Promise<Answer<T>>;
   triggers(): readonly TriggerView[];
   createTrigger(request: TriggerRequest): Promise<Answer<TriggerView>>;
   deleteTrigger(name: QualifiedName): Promise<Answer<TriggerView>>;

@@ -5,7 +5,7 @@ import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
  * hexadecimal, as in resctrl. Returns no header if the call reached no process, or ran on a node that does not report
  * cache allocations.
  */
-export function cacheHeader({ cache }: ExecutedCall): Readonly<Record<string, string>> {
+export function cacheHeader({ cache }: Pick<ExecutedCall, 'cache'>): Readonly<Record<string, string>> {
   if (cache === undefined) return {};
   const mask = cache.mask === null ? '' : `, mask="${cache.mask.toString(16)}"`;
   const sharers = cache.sharers === undefined ? '' : `, sharers=${cache.sharers}`;

@@ -12,7 +12,7 @@ import { drainRest } from '../http/linger.ts';
 import { isWebSocketHandshake, WEBSOCKET_KEEP_ALIVE_MS } from '../http/upgrades.ts';
 
 export interface NodeExchangeDependencies {
-  readonly bodies: RawBodies;
+  readonly bodies: Pick<RawBodies, 'read'>;
   /** Whether the connection must be closed after the response. */
   readonly mustClose: (request: IncomingMessage) => boolean;
   /** Whether the client waits for a `100 Continue` that the listener has withheld. */

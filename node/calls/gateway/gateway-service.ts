@@ -11,7 +11,7 @@ import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import { ApiError, INTERNAL_ERROR } from '../http/errors.ts';
 import type { Invocations } from '../routing/invocations.ts';
-import type { CallPath, LocalControl } from './handoff.ts';
+import type { CallPath, GatewayControl } from './handoff.ts';
 import { Lender, type LenderDependencies } from './loans/lender.ts';
 import type { ChannelMessage, ChannelReply, Forward, PassedCall, Queries, Query } from './messages.ts';
 import { obtainPass } from './peers/link-passes.ts';
@@ -39,10 +39,7 @@ export interface NodeDependencies {
 }
 
 export interface ServiceDependencies extends NodeDependencies {
-  readonly control: Pick<
-    LocalControl,
-    'authenticator' | 'lookUp' | 'retries' | 'rates' | 'shares' | 'takeShare'
-  >;
+  readonly control: GatewayControl;
   readonly isForPeers: boolean;
   readonly send: (message: ChannelReply) => void;
   /** Returns the daemon's socket of a connection, or undefined once the connection has closed. */

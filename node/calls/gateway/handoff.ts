@@ -50,10 +50,15 @@ export interface LocalControl extends Control {
   takeShare(task: Task, client: Pick<Client, 'address'>, mayClose: boolean): Cancel;
 }
 
+export type GatewayControl = Pick<
+  LocalControl,
+  'authenticator' | 'lookUp' | 'retries' | 'rates' | 'shares' | 'takeShare'
+>;
+
 /** The state of the listeners that the gateway processes share. */
 export interface CallListeners {
   readonly options: RestOptions;
-  readonly controls: Readonly<Record<ListenerName, LocalControl>>;
+  readonly controls: Readonly<Record<ListenerName, GatewayControl>>;
   readonly metrics: {
     observeRequest(method: string, route: string, status: number, seconds: number, count?: number): void;
   };

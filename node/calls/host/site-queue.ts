@@ -52,6 +52,17 @@ export interface SiteState {
   budget: Budget;
 }
 
+/** The parts of a running site that its queue uses. */
+interface Parts {
+  readonly order: Dispatch;
+  readonly processes: Pick<SiteProcesses, 'all' | 'restarts' | 'count' | 'choose'>;
+  readonly scaler: Pick<SiteScaler, 'isShortOfMemory' | 'grow' | 'noteWait' | 'forgetWaits'>;
+  readonly runner: Pick<CallRunner, 'executing' | 'run'>;
+  readonly loans: Pick<SiteLoans, 'slots' | 'waitingSinceMs' | 'grant' | 'recallFor'>;
+}
+
+type SiteView = { readonly running: Parts | null; readonly budget: Budget };
+
 interface SiteQueueDependencies {
   readonly clock: Clock;
   /** Reports that this node cannot start the function. */
@@ -60,13 +71,13 @@ interface SiteQueueDependencies {
 }
 
 export class SiteQueue {
-  readonly #site: Readonly<SiteState>;
+  readonly #site: SiteView;
   readonly #deps: SiteQueueDependencies;
   readonly #queue = new CallQueue<Waiting>();
   #readyAtMs = 0;
   #cancelScale: Cancel | null = null;
 
-  constructor(site: Readonly<SiteState>, dependencies: SiteQueueDependencies) {
+  constructor(site: SiteView, dependencies: SiteQueueDependencies) {
     this.#site = site;
     this.#deps = dependencies;
   }
@@ -193,11 +204,7 @@ export class SiteQueue {
     }
   }
 
-  async #execute(
-    { order, scaler, runner }: Running,
-    process: HandlerProcess,
-    waiting: Waiting,
-  ): Promise<void> {
+  async #execute({ order, scaler, runner }: Parts, process: HandlerProcess, waiting: Waiting): Promise<void> {
     scaler.noteWait(this.#deps.clock.monotonicMs() - Math.max(waiting.sinceMs, this.#readyAtMs));
     const result = await runner.run(waiting, process, order, this.#site.budget);
     // If the process died before it read the call, retry the call once instead of failing it.

@@ -23,10 +23,14 @@ const SHORT_OF_MEMORY_MS = 1000;
 
 const UNMEASURED: Estimate = { cpuShare: null, callMs: 0, startMs: 0, startShare: 1, memoryBytes: null };
 
+type Meter = Pick<UseMeter, 'estimate' | 'uncontended' | 'sample'>;
+
 export interface SiteScalerDependencies {
-  readonly pool: ProcessPool;
-  readonly processes: SiteProcesses;
-  readonly domains: SiteDomains;
+  readonly pool: Pick<ProcessPool, 'healthWarning' | 'makeRoom'> & {
+    meterOf(key: Pick<Dispatch, 'taskId' | 'domain'>): Meter | undefined;
+  };
+  readonly processes: Pick<SiteProcesses, 'count' | 'adopt' | 'start' | 'restarts'>;
+  readonly domains: Pick<SiteDomains, 'all' | 'latest' | 'cpus' | 'cpusLeft' | 'forStart' | 'measured'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -134,7 +138,7 @@ export class SiteScaler {
     return missing;
   }
 
-  #meter({ taskId }: Dispatch): UseMeter | undefined {
+  #meter({ taskId }: Dispatch): Meter | undefined {
     return this.#deps.pool.meterOf({ taskId, domain: this.#deps.domains.latest.id });
   }
 

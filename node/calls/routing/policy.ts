@@ -21,7 +21,9 @@ export interface Policy extends Scaling, BudgetRules {
 }
 
 export function policyOf(
-  stateStore: Pick<StateStore, 'tenants' | 'maxRunning' | 'featureLevel'>,
+  stateStore: Pick<StateStore, 'maxRunning' | 'featureLevel'> & {
+    tenants: Pick<StateStore['tenants'], 'get'>;
+  },
   task: Task,
 ): Policy {
   const scaling = task.settings?.scaling ?? DEFAULT_SCALING;

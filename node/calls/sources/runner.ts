@@ -3,6 +3,8 @@
  * gets its orders in the reply. Without a reply it keeps its orders, so an election does not stop the consumers. Two
  * consumers of one source are always safe, because the broker divides the messages between them.
  */
+
+import type { Command } from '../../../protocols/schema/command.ts';
 import type {
   BrokerCredentials,
   ConsumerOrder,
@@ -35,7 +37,10 @@ export type SpawnHost = (
 ) => HostThread;
 
 export interface RunnerDependencies extends CallDependencies {
-  readonly stateStore: Pick<StateStore, 'eventSources' | 'onApplied'>;
+  readonly stateStore: {
+    readonly eventSources: Pick<StateStore['eventSources'], 'get' | 'isEmpty'>;
+    onApplied(listener: (command: Pick<Command, 'type'>) => void): Cancel;
+  };
   /** Resolves with null if there is no master, or no reply. */
   readonly callMaster: (request: ControlRequest) => Promise<ControlResponse | null>;
   readonly spawn: SpawnHost;

@@ -2,12 +2,12 @@
 
 import { hostLabelOf, referenceOf } from '../../../../protocols/schema/alias.ts';
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
-import type { ResolvedTask } from '../../../calls/routing/types.ts';
+import type { Invoker, ResolvedTask } from '../../../calls/routing/types.ts';
 import type { RestBackend } from '../backend.ts';
 
 /** Resolves the alias. Returns null unless the host name label names an alias that has a URL. */
 export async function resolveAliasHost(
-  backend: Pick<RestBackend, 'invoker' | 'aliases'>,
+  backend: Pick<RestBackend, 'aliases'> & { readonly invoker: Pick<Invoker, 'resolve'> },
   { name: label, tenant }: QualifiedName,
 ): Promise<ResolvedTask | null> {
   // Try every split, because the function name and the alias name may themselves contain two dashes.

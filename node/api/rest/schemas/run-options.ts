@@ -49,5 +49,8 @@ export function toRecurringOptions(body: Body): { readonly options?: RunOptions 
   return Object.keys(options).length === 0 ? {} : { options };
 }
 
+/** Each option presents the value that is stored under its own key. */
+const PRESENTERS: Record<keyof RunOptions, { present(value: unknown): object }> = RUN_OPTIONS;
+
 export const presentRunOptions = (options: RunOptions): Static<TObject<typeof shownOptionFields>> =>
-  Object.assign({}, ...RUN_OPTION_KEYS.map((key) => RUN_OPTIONS[key].present(options[key] as never)));
+  Object.assign({}, ...RUN_OPTION_KEYS.map((key) => PRESENTERS[key].present(options[key])));

@@ -7,7 +7,7 @@ import type { Ask, ChannelMessage, ChannelReply, Forward, PassedCall } from '../
 
 export class DaemonChannel {
   readonly send: (message: ChannelMessage) => void;
-  readonly #pending = new Map<number, { resolve(value: never): void; reject(error: ApiError): void }>();
+  readonly #pending = new Map<number, { resolve(value: unknown): void; reject(error: ApiError): void }>();
   readonly #streams = new Map<number, RemoteCall>();
   #nextId = 0;
 
@@ -54,7 +54,7 @@ export class DaemonChannel {
     if (message.type === 'stream') return void this.#streams.get(message.part.id)?.receive(message.part);
     const pending = this.#pending.get(message.id);
     this.#pending.delete(message.id);
-    if (message.type === 'reply') pending?.resolve(message.value as never);
+    if (message.type === 'reply') pending?.resolve(message.value);
     else pending?.reject(new ApiError(message.error.code, message.error.message, message.error.headers));
   }
 }

@@ -54,7 +54,7 @@ export interface LinkOffer extends LinkPass {
 
 /** Returns null if the node offers no link now. */
 export async function obtainPass(
-  mesh: Pick<Mesh, 'call' | 'peers'>,
+  mesh: Pick<Mesh, 'call'> & { peers(): readonly Pick<PeerView, 'id' | 'remoteAddress' | 'addresses'>[] },
   node: NodeId,
   kind: LinkKind,
 ): Promise<LinkOffer | null> {
