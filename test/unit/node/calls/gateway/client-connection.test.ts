@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { Duplex } from 'node:stream';
 import { test } from 'node:test';
 import {
   ARRIVAL_MS,
@@ -10,6 +9,7 @@ import type { Notice } from '../../../../../node/calls/gateway/messages.ts';
 import { MAX_HEAD_BYTES } from '../../../../../node/calls/gateway/simple-request.ts';
 import type { Exchange } from '../../../../../node/calls/http/exchange.ts';
 import { restDefaults as options } from '../../../../../node/calls/http/options.ts';
+import { memorySocket } from '../../../../support/builders/calls.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 const GET = 'GET / HTTP/1.1\r\nHost: n\r\n\r\n';
@@ -17,23 +17,16 @@ const GET = 'GET / HTTP/1.1\r\nHost: n\r\n\r\n';
 function open() {
   const clock = new FakeClock();
   const [exchanges, notices, written]: [Exchange[], Notice[], string[]] = [[], [], []];
-  const socket = new Duplex({
-    read() {},
-    write(chunk, _encoding, done) {
-      written.push(String(chunk));
-      done();
-    },
+  const socket = memorySocket((packet, done) => {
+    written.push(packet);
+    done();
   });
-  Object.assign(socket, { destroySoon: () => socket.destroy() });
-  const connection = new ClientConnection(
-    { id: 'c', listener: 'urls', options, tls: null },
-    socket as never,
-    {
-      clock,
-      send: (notice) => notices.push(notice),
-      serve: (_entry, exchange) => exchanges.push(exchange),
-    },
-  );
+  socket.destroySoon = () => socket.destroy();
+  const connection = new ClientConnection({ id: 'c', listener: 'urls', options, tls: null }, socket, {
+    clock,
+    send: (notice) => notices.push(notice),
+    serve: (_entry, exchange) => exchanges.push(exchange),
+  });
   const pass = async (ms = 0) => {
     for (let turn = 0; turn < 3; turn++) await settled();
     clock.advance(ms);

@@ -12,6 +12,7 @@ import type { RestOptions } from '../../../../../node/calls/http/options.ts';
 import type { Invoker } from '../../../../../node/calls/routing/types.ts';
 import { TimerScope } from '../../../../../node/cluster/mesh/timer-scope.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { gatewayInvocations, NO_MESH, NO_PORTS } from '../../../../support/builders/calls-gateway.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
 import { FakeBackend } from '../../api/rest/fake-backend.ts';
@@ -68,7 +69,7 @@ export async function startNode(
         if (message.type === 'exit') kill();
         else if (gateway !== undefined) gateway.receive(message, socket?.resume());
         else if (message.type === 'settings') {
-          const parts = { send, clock, random, logger, ports: {} as never, unsentBatches: () => 0 };
+          const parts = { send, clock, random, logger, ports: NO_PORTS, unsentBatches: () => 0 };
           gateway = new Gateway(message.settings, parts);
           void gateway.start();
         }
@@ -80,11 +81,13 @@ export async function startNode(
     };
     return { exited, kill, send: post };
   };
-  const invocations = {
-    ...{ leaseMs: 30_000, resolveId: find, lend: async () => null, remotePlacement: () => null },
+  const invocations = gatewayInvocations({
+    resolveId: find,
+    lend: async () => null,
+    remotePlacement: () => null,
     recordRefusal: backend.invoker.recordRefusal,
-    invoke: ((...call) => backend.invoker.invoke(...call)) as Invoker['invoke'],
-  };
+    invoke: (...call) => backend.invoker.invoke(...call),
+  });
   const rest = await startRest(
     { ...options, functionUrls: { host: '127.0.0.1', port: 0, domain: 'fn.test' } },
     backend,
@@ -94,7 +97,12 @@ export async function startNode(
           ? undefined
           : (listeners) => {
               pool = new GatewayPool({ gateways: 1, cpus: 1, directory: '', tracing: null }, listeners, {
-                ...{ clock, random, logger, spawn, invocations: invocations as never, mesh: {} as never },
+                clock,
+                random,
+                logger,
+                spawn,
+                invocations,
+                mesh: NO_MESH,
                 featureLevel: () => 5,
                 expiryOf: () => world.expiresAtMs,
                 onChange(listener) {

@@ -4,9 +4,9 @@ import type { ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
 import { type AddressInfo, connect, Socket } from 'node:net';
 import { test } from 'node:test';
-import { NodeExchange } from '../../../../../node/calls/entries/node-exchange.ts';
 import { type HandedConnection, handOff } from '../../../../../node/calls/gateway/handoff.ts';
 import { Connections } from '../../../../../node/calls/http/connections.ts';
+import { aNodeExchange } from '../../../../support/builders/calls.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
 /** A TLS listener that admits one connection, plus those of trusted users, and hands each to a gateway. */
@@ -47,6 +47,6 @@ test("a tunnel has the client's address, and aborting its HTTP/1.0 response drop
   world.first.resumeThrough(tunnel);
   assert.deepEqual([tunnel.remoteAddress, tunnel.remotePort], ['127.0.0.1', world.first.raw.remotePort]);
   const response = { socket: tunnel, req: { httpVersion: '1.0' } } as ServerResponse;
-  new NodeExchange(response, {} as never, {} as never).breakOff();
+  aNodeExchange(response).breakOff();
   assert.equal(world.first.raw.destroyed, true);
 });

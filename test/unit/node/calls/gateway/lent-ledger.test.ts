@@ -4,11 +4,24 @@ import { test } from 'node:test';
 import { PausedTime } from '../../../../../node/base/lib/paused-time.ts';
 import { Lender } from '../../../../../node/calls/gateway/loans/lender.ts';
 import type { ToBorrower } from '../../../../../node/calls/gateway/loans/messages.ts';
+import { ServerLog } from '../../../../../node/calls/host/server-log.ts';
 import { CEILING_MS, LOAN_WAIT_MS, SiteLoans } from '../../../../../node/calls/host/site-loans.ts';
-import type { Borrower, Loan, LoanUse } from '../../../../../node/calls/host/types.ts';
+import { type Borrower, type Loan, type LoanUse, NO_BUDGET } from '../../../../../node/calls/host/types.ts';
+import type { Frame } from '../../../../../node/code/runtimes/protocol.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { A_FAULT, unexpected } from '../../../../support/builders/calls.ts';
+import { aLoan } from '../../../../support/builders/calls-gateway.ts';
+import {
+  aClassMember,
+  aServerPort,
+  aSiteDomain,
+  UnlaunchedProcess,
+} from '../../../../support/builders/calls-host.ts';
+import { dispatchOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+import { FakeResident } from '../../../../support/fake-resident.ts';
+import { silentLogger } from '../../../../support/silent-logger.ts';
 
 const cache = { class: 'shared', ways: 16, mask: null, enforcement: 'unenforced' } as const;
 const USE: LoanUse = { calls: 0, busyMs: 0, callMs: 9, logs: [], failures: [], sample: null };
@@ -17,34 +30,43 @@ const TASK = handlerTask('f');
 /** Returns functions that record their name, and the arguments that are not objects. */
 function recorder() {
   const events: string[] = [];
-  const note =
-    (name: string, result?: unknown) =>
+  const noteAndReturn =
+    <Result>(name: string, result: Result) =>
     (...values: unknown[]) => {
       events.push([name, ...values.filter((value) => typeof value !== 'object')].join(' '));
       return result;
     };
-  return { note, taken: () => events.splice(0) };
+  const note = (name: string) => noteAndReturn(name, undefined);
+  return { note, noteAndReturn, taken: () => events.splice(0) };
 }
 
 function lenderOf() {
   const { note, taken } = recorder();
   const [sent, recorded]: [ToBorrower[], unknown[]] = [[], []];
-  const world = { shares: 0, isFailing: false, onFrame(_frame: object) {} };
-  const loan = {
-    ...{ terms: { slots: 3 }, isStopped: false, close: note('close'), shrink: note('shrink') },
-    ...{ kill: note('kill'), send: note('send'), report: note('report') },
-    handOver: (_ids: string[], onFrame: typeof world.onFrame) => Object.assign(world, { onFrame }),
-  };
+  const world = { shares: 0, isFailing: false, onFrame(_frame: Frame) {} };
+  const loan = aLoan(3, {
+    close: note('close'),
+    shrink: note('shrink'),
+    kill: note('kill'),
+    send: note('send'),
+    report: note('report'),
+    handOver: (_ids, onFrame) => Object.assign(world, { onFrame }),
+  });
   const lender = new Lender({
     send: (message: ToBorrower) => sent.push(message),
     onCalls: note('calls'),
-    logger: { warn: note('warn'), error: note('error') },
-    shares: { take: () => ++world.shares && (() => world.shares--) },
+    logger: { ...silentLogger, warn: note('warn'), error: note('error') },
+    shares: {
+      take() {
+        world.shares += 1;
+        return () => world.shares--;
+      },
+    },
     invocations: {
       lend: async () => (world.isFailing ? assert.fail() : { task: TASK, loan }),
       recordLent: (...values: unknown[]) => recorded.push(...values),
     },
-  } as never);
+  });
   const borrow = async (id = 1) => {
     lender.receive({ type: 'borrow', loan: id, taskId: 'f', kind: 'pipes' });
     await settled();
@@ -58,10 +80,10 @@ test("a lender passes a gateway's messages to the loan, and holds a connection s
   await borrow();
   assert.equal(world.shares, 3);
   const group = { isError: true, cache, count: 2, latencyMs: 5, durationMs: 4 };
-  const frame = { body: Buffer.from('x') };
+  const frame: Frame = { id: 'r', kind: 'value', body: Buffer.from('x') };
   const tellAll = () => {
     lender.receive({ type: 'report', loan: 1, report: { groups: [group], use: USE } });
-    lender.receive({ type: 'fault', loan: 1, fault: {} as never });
+    lender.receive({ type: 'fault', loan: 1, fault: A_FAULT });
     lender.receive({ type: 'handover', loan: 1, callIds: [] });
     lender.receive({ type: 'write', loan: 1, bytes: frame.body });
     lender.receive({ type: 'shrunk', loan: 1, slots: 1, state: 'usable' });
@@ -101,7 +123,7 @@ test('pipes that a gateway cannot open cause one warning, and a failure to lend 
 });
 
 function siteOf(busy: number, concurrency: number) {
-  const { note, taken } = recorder();
+  const { note, noteAndReturn, taken } = recorder();
   const clock = new FakeClock();
   const world = {
     uses: 0,
@@ -112,24 +134,45 @@ function siteOf(busy: number, concurrency: number) {
     watcher() {},
   };
   const member = {
-    current: cache as object,
+    ...aClassMember({ current: cache }),
     watch: (watcher: () => void) => Object.assign(world, { watcher }) && note('unwatch'),
   };
   const priority = Object.assign(new PausedTime(clock), {
-    begin: note('priority', note('end priority')),
+    begin: noteAndReturn('priority', note('end priority')),
     follow() {},
     pausesNeighbours: false,
+    isStuckLow: false,
+    mayLower: false,
+    isComputing: unexpected,
+    watchTimeSharing: unexpected,
   });
-  const process = {
-    order: { domain: 0 },
-    uses: { call: 1 },
-    server: { address: {}, keepIdle: note('keepIdle') },
-    resident: { pid: 7, priority },
-    session: { write: note('write') },
-    ...{ acquire: () => world.uses++, release: () => world.uses--, lendPipes: () => [] },
-    ...{ addBorrower: () => note('unborrow'), addActivity: note('activity'), retire: note('retire') },
-    ...{ kill: note('kill'), takePipesBack: note('takePipesBack') },
-  };
+  const user = { user: { name: 'run', uid: 1, gid: 1 }, own: false, release: unexpected };
+  const spec = { ...dispatchOf(), cpus: [], enter: null, user, filePath: null, outputLimitBytes: 0 };
+  const listener = { onResponse: unexpected, onOutput: unexpected };
+  const resident = Object.assign(new FakeResident(spec, listener, new AbortController().signal), {
+    priority,
+  });
+  class RecordedProcess extends UnlaunchedProcess {
+    override acquire = () => world.uses++;
+    override release = () => world.uses--;
+    override lendPipes = () => [];
+    override addBorrower = () => note('unborrow');
+    override addActivity = note('activity');
+    override retire = note('retire');
+    override kill = note('kill');
+    override takePipesBack = note('takePipesBack');
+    override get server() {
+      return aServerPort({ keepIdle: note('keepIdle') });
+    }
+    override get resident() {
+      return resident;
+    }
+  }
+  const process = new RecordedProcess();
+  process.session.write = note('write');
+  const serverLog = new ServerLog(unexpected, clock);
+  serverLog.begin = () => note('end log');
+  serverLog.link = note('link');
   const runner = {
     ...{ executing: 0, samplingTerms: () => undefined, addSample: note('sample') },
     occupy(slots: number) {
@@ -143,17 +186,17 @@ function siteOf(busy: number, concurrency: number) {
       get sleepsOnWays() {
         return world.sleepsOnWays;
       },
-      at: () => ({ id: 0, member }),
-      enter: () => ({ span: { end: note('end span') }, leave: note('leave') }),
+      at: () => aSiteDomain(member),
+      enter: () => ({ span: { end: noteAndReturn('end span', cache) }, leave: note('leave') }),
     },
     processes: {
       choose: (freeSlots: number) => Object.assign(world, { freeSlots }) && process,
-      beginCall: note('beginCall'),
-      serverLogOf: () => ({ begin: () => note('end log'), link: note('link') }),
+      beginCall: noteAndReturn('beginCall', new Uint8Array()),
+      serverLogOf: () => serverLog,
     },
-  } as never);
+  });
   const grant = (beforeMs = Number.POSITIVE_INFINITY) => {
-    loans.grant({ timeLimitMs: 5 } as never, { busy, concurrency } as never, beforeMs);
+    loans.grant(dispatchOf({ timeLimitMs: 5 }), { ...NO_BUDGET, busy, concurrency }, beforeMs);
     return settled();
   };
   /** The result's `loan` is undefined while the request waits. */
@@ -254,13 +297,19 @@ test("a loan passes the gateway's reports to its site, and tells the gateway of 
   assert.deepEqual(taken(), ['activity']);
   member.current = { ...cache, ways: 2 };
   assert.deepEqual(loan.terms, { pipes: [], slots: 1, timeLimitMs: 5, cache, sampling: undefined });
-  loan.report({ ...USE, calls: 1, logs: [{}], failures: [{}], sample: {} } as never);
+  loan.report({
+    ...USE,
+    calls: 1,
+    logs: [{ requestId: 'r', stream: 'stdout', text: 'a' }],
+    failures: [{ requestId: 'r', sentAtMs: 0, endedAtMs: 1 }],
+    sample: { event: Buffer.from('1'), cpuMs: 1, cache },
+  });
   world.watcher();
   assert.deepEqual(taken(), ['activity', 'log', 'link', 'sample', 'cache', 'beginCall']);
   member.current = cache;
   world.watcher();
   loan.send(Buffer.alloc(0));
-  loan.kill({} as never);
+  loan.kill(A_FAULT);
   assert.deepEqual(taken(), ['cache', 'write', 'kill']);
 });
 

@@ -12,6 +12,8 @@ import {
 import type { ToLender } from '../../../../../node/calls/gateway/loans/messages.ts';
 import { orderPipes } from '../../../../../node/calls/gateway/loans/ordered-pipes.ts';
 import type { ProcessListener } from '../../../../../node/worker/handlers/process-port.ts';
+import { aStream, GET_ROOT, unexpected } from '../../../../support/builders/calls.ts';
+import { NO_PORTS } from '../../../../support/builders/calls-gateway.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 const cache = { class: 'shared', ways: 16, mask: null, enforcement: 'unenforced' } as const;
@@ -125,7 +127,12 @@ test('a route ends once it has no process, no call, no request for a process and
 
 test('a version stays busy through the period after its last busy one, and then gets a new route', () => {
   const [clock, sent] = [new FakeClock(), [] as ToLender[]];
-  const borrower = new Borrower({ clock, send: (message: ToLender) => sent.push(message) } as never);
+  const borrower = new Borrower({
+    clock,
+    ports: NO_PORTS,
+    unsentBatches: unexpected,
+    send: (message: ToLender) => sent.push(message),
+  });
   const borrows = (id: string, calls: number) => {
     for (let call = 0; call < calls; call++) void borrower.invoke({ id }, CALL);
     return sent.splice(0).length;
@@ -134,7 +141,7 @@ test('a version stays busy through the period after its last busy one, and then 
   clock.advance(BUSY.periodMs);
   assert.deepEqual([borrows('f', BUSY.calls - 1), borrows('f', 1)], [0, 1]);
   const asServer = () => {
-    void borrower.invoke({ id: 'f' }, { ...CALL, stream: { request: {} } as never });
+    void borrower.invoke({ id: 'f' }, { ...CALL, stream: aStream({ request: GET_ROOT }) });
     return sent.splice(0);
   };
   clock.advance(2 * BUSY.periodMs);
@@ -190,7 +197,14 @@ test('flushing the pipes delivers the output first, then each held response, and
   const pipes = orderPipes(
     (listener) => {
       own = listener;
-      return { drainOutput: () => own.onOutput('stdout', Buffer.from('output')) } as never;
+      return {
+        drainOutput: () => own.onOutput('stdout', Buffer.from('output')),
+        hasUnwritten: unexpected,
+        send: unexpected,
+        drainThrottledOutput: unexpected,
+        detach: unexpected,
+        close: unexpected,
+      };
     },
     {
       onOutput: (_stream, bytes) => seen.push(String(bytes)),

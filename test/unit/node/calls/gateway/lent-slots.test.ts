@@ -6,6 +6,8 @@ import { BorrowedServer, DEMAND_PERIODS } from '../../../../../node/calls/gatewa
 import type { LoanReport, ToLender } from '../../../../../node/calls/gateway/loans/messages.ts';
 import { CallSampler } from '../../../../../node/calls/host/sampling/call-sampler.ts';
 import type { ResponseListener } from '../../../../../node/worker/handlers/process-port.ts';
+import { A_FAULT, unexpected } from '../../../../support/builders/calls.ts';
+import { aServerConnection, aServerPort } from '../../../../support/builders/calls-host.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { RecordedStream } from '../../../../support/lending-site.ts';
 
@@ -23,10 +25,7 @@ function borrow(slots: number) {
   };
   const world = { cpuMs: 0, backlog: 0 };
   const requests: ResponseListener[] = [];
-  const connection = {
-    send: (_head: unknown, _trace: unknown, to: ResponseListener) => requests.push(to),
-    release() {},
-  };
+  const connection = aServerConnection({ send: (_head, _trace, to) => requests.push(to) });
   const server = new BorrowedServer(1, TERMS, {
     ...{ clock, onReturned() {}, onChange: () => seen.changes++, unsentBatches: () => world.backlog },
     check: async (loan: number) => loan === 0,
@@ -36,13 +35,15 @@ function borrow(slots: number) {
       if (message.type === 'report') seen.reports.push({ ...message.report, loan: message.loan });
     },
     ports: {
-      sample: () => ({ cpuMs: world.cpuMs }),
-      openServer: () => ({
-        take: () => connection,
-        keepIdle: (idle: number) => Object.assign(seen, { idle }),
-      }),
+      openPipes: unexpected,
+      sample: () => ({ cpuMs: world.cpuMs, queuedMs: 0, memoryBytes: 0, isRunnable: false }),
+      openServer: () =>
+        aServerPort({
+          take: () => connection,
+          keepIdle: (idle: number) => Object.assign(seen, { idle }),
+        }),
     },
-  } as never);
+  });
   for (let loan = 2; loan <= slots; loan++) server.add(loan, TERMS);
   /** Starts a request, and returns the function that responds to it. */
   function begin(request: object | null = {}) {
@@ -93,10 +94,9 @@ test('a recalled slot goes back as soon as any slot is free, and a second recall
 test('a server that has ended takes no request, and a slot that is lent meanwhile goes back too', async () => {
   const { server, seen, begin } = borrow(1);
   assert.equal(await begin(null)(), null);
-  const fault = { failure: 'limit' };
-  server.receive({ type: 'ended', loan: 1, end: { end: null, fault } as never });
+  server.receive({ type: 'ended', loan: 1, end: { end: null, fault: A_FAULT } });
   server.add(2, TERMS);
-  assert.deepEqual([server.slots, server.server, server.fault, server.isStopped()], [0, null, fault, true]);
+  assert.deepEqual([server.slots, server.server, server.fault, server.isStopped()], [0, null, A_FAULT, true]);
   await settled();
   assert.deepEqual(seen.returned, ['1 unusable', '2 unusable']);
   assert.equal(await begin()(), null);

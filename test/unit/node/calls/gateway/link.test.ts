@@ -5,7 +5,11 @@ import { test } from 'node:test';
 import { GatewayLink, MAX_SILENT_CHECKS } from '../../../../../node/calls/gateway/gateway-link.ts';
 import { LEASE_MS } from '../../../../../node/calls/gateway/gateway-service.ts';
 import type { FromGateway, ToGateway } from '../../../../../node/calls/gateway/messages.ts';
+import { restDefaults } from '../../../../../node/calls/http/options.ts';
+import { unexpected } from '../../../../support/builders/calls.ts';
+import { gatewayControl, gatewayInvocations, NO_MESH } from '../../../../support/builders/calls-gateway.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+import { silentLogger } from '../../../../support/silent-logger.ts';
 
 function setUp() {
   const [batches, events]: [string[], string[]] = [[], []];
@@ -13,14 +17,21 @@ function setUp() {
   let say = (_message: FromGateway): void => assert.fail();
   const clock = new FakeClock();
   const link = new GatewayLink({
-    ...{ clock, invocations: {}, controls: { api: {}, urls: {} }, onServed() {} },
-    logger: { warn: (_fields: object, text: string) => events.push(text) },
+    clock,
+    invocations: gatewayInvocations(),
+    controls: { api: gatewayControl(), urls: gatewayControl() },
+    mesh: NO_MESH,
+    featureLevel: unexpected,
+    expiryOf: unexpected,
+    onCalls: unexpected,
+    onServed() {},
+    logger: { ...silentLogger, warn: (_fields: object, text: string) => events.push(text) },
     spawn(onMessage: typeof say) {
       say = onMessage;
-      const send = (messages: ToGateway[]) => batches.push(messages.map(({ type }) => type).join());
+      const send = (messages: readonly ToGateway[]) => batches.push(messages.map(({ type }) => type).join());
       return { exited, send, kill: () => exit('killed') };
     },
-  } as never);
+  });
   function take(connection: string): Socket {
     const raw = new Socket();
     link.take(
@@ -43,7 +54,7 @@ function setUp() {
 
 test('messages share a batch, but precede a connection, and an invalidation is sent at once', async () => {
   const { link, take, batches, sent } = setUp();
-  link.configure({} as never);
+  link.configure({ options: restDefaults, tls: null, tracing: null });
   link.checkHealth();
   assert.deepEqual(batches, []);
   take('a');

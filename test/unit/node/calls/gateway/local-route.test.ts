@@ -7,13 +7,16 @@ import {
   mayQueue,
   WAIT_MS,
 } from '../../../../../node/calls/gateway/loans/local-route.ts';
+import { NO_PORTS } from '../../../../support/builders/calls-gateway.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { borrow, callOf, EXITED, RECALL } from './borrowed-fixture.ts';
 
 test('a gateway borrows only for a version that is called often', async () => {
   const [clock, asked] = [new FakeClock(), [] as string[]];
   const borrower: Borrower = new Borrower({
-    ...{ clock, ports: {} as never, unsentBatches: () => 0 },
+    clock,
+    ports: NO_PORTS,
+    unsentBatches: () => 0,
     send(message) {
       if (message.type === 'borrow') asked.push(message.taskId);
       borrower.receive({ type: 'lent', loan: message.loan, terms: null });

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { test } from 'node:test';
+import { MAX_QUEUED_CALLS } from '../../../../../node/base/lib/call-queue.ts';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { WAIT_MS } from '../../../../../node/calls/gateway/loans/local-route.ts';
 import {
@@ -15,25 +16,30 @@ import { PeerLinks, RETRY_MS, UNUSED_LINK_MS } from '../../../../../node/calls/g
 import { BUSY, PeerRouter } from '../../../../../node/calls/gateway/peers/peer-router.ts';
 import { MAX_PEER_CALLS, Placements } from '../../../../../node/calls/gateway/peers/placements.ts';
 import { NodeLoads } from '../../../../../node/calls/routing/node-loads.ts';
+import type { Policy } from '../../../../../node/calls/routing/policy.ts';
 import type { FinishedCall } from '../../../../../node/calls/routing/types.ts';
 import { divertCallLinks } from '../../../../../node/cluster/mesh/shared-port.ts';
 import { HANDSHAKE_MS } from '../../../../../protocols/call-link/index.ts';
+import type { BudgetBlock } from '../../../../../protocols/schema/budget.ts';
+import { DEFAULT_SCALING } from '../../../../../protocols/schema/function.ts';
 import {
   type Call,
   type CallResult,
+  type ExecutedCall,
   NODE_LOST,
   notStarted,
 } from '../../../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { aStream } from '../../../../support/builders/calls.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { until } from '../../api/rest/harness.ts';
-import { assignment } from '../../cluster/state/fixtures.ts';
+import { assignment, spec } from '../../cluster/state/fixtures.ts';
 
 const TASK = handlerTask('f');
 const CALL: Call = { requestId: 'r', event: Buffer.from('1') };
 const LOAD = { work: 1, cpus: 2, cpuShare: 1, idleSlots: 0 };
-const served = (durationMs = 1): CallResult => ({ type: 'value', value: Buffer.from('2'), durationMs });
+const served = (durationMs = 1): ExecutedCall => ({ type: 'value', value: Buffer.from('2'), durationMs });
 
 test('a pass admits one link, soon after it was issued, while its node is connected', () => {
   const clock = new FakeClock();
@@ -80,12 +86,12 @@ async function linked() {
   const host = new PeerHost({
     clock,
     answers: { get: (_key, ask) => ask() },
-    channel: { ask: (async () => ({ name: 'f', load: LOAD })) as never, serve: async () => served(7) },
+    channel: { ask: async () => ({ name: 'f', load: LOAD }), serve: async () => served(7) },
     borrower: {
       async invoke(_task, { stream }) {
         if (world.hang) await new Promise<void>((resolve) => world.hung.push(resolve));
         stream?.begin({ status: 200, headers: [] });
-        return world.isLent ? (served() as never) : null;
+        return world.isLent ? served() : null;
       },
     },
   });
@@ -121,7 +127,7 @@ test('a link carries calls with and without a stream, and shares its port with t
   await world.open();
   assert.partialDeepStrictEqual(await world.links.call('n', 'f', CALL), { durationMs: 1, load: LOAD });
   const heads: unknown[] = [];
-  const stream = { request: null, attach() {}, begin: (head: unknown) => heads.push(head) } as never;
+  const stream = aStream({ attach() {}, begin: (head) => heads.push(head) });
   assert.equal((await world.links.call('n', 'f', { ...CALL, stream })).type, 'not-started');
   await world.open('streamed');
   world.world.isLent = false;
@@ -253,12 +259,24 @@ function routed(nodes = ['a', 'b']) {
     counted: 0,
   };
   const [sent, recorded]: [{ node: string; finish(result: CallResult): void }[], FinishedCall[]] = [[], []];
-  const records = nodes.map((node) => ({
-    assignment: assignment({ node, ways: 3 }),
-    processes: 1,
-    state: 'active',
-  }));
-  const policy = { concurrency: 1, idleTimeoutMs: 9000 };
+  const records = nodes.map(
+    (node): BudgetBlock => ({
+      spec: spec(node),
+      generation: 1,
+      isAllocated: false,
+      assignment: assignment({ node, ways: 3 }),
+      processes: 1,
+      state: 'active',
+    }),
+  );
+  const policy: Policy = {
+    ...DEFAULT_SCALING,
+    concurrency: 1,
+    idleTimeoutMs: 9000,
+    isLimited: false,
+    isReserved: false,
+    maxQueued: MAX_QUEUED_CALLS,
+  };
   const placements = new Placements({
     onCalls: (count) => Object.assign(world, { counted: world.counted + count }),
     shares: {
@@ -266,7 +284,7 @@ function routed(nodes = ['a', 'b']) {
     },
     invocations: {
       resolveId: () => (world.isDeleted ? fail({ code: 'NOT_FOUND', message: '' }) : succeed(TASK)),
-      remotePlacement: () => (world.isPlaced ? ({ records, policy } as never) : null),
+      remotePlacement: () => (world.isPlaced ? { records, policy } : null),
       beginSending() {
         world.senders += 1;
         return () => void world.senders--;

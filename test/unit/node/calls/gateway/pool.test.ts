@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { mkdtempDisposableSync, readdirSync } from 'node:fs';
-import type { IncomingMessage } from 'node:http';
+import { IncomingMessage } from 'node:http';
 import { connect as dial, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,9 +16,18 @@ import { CALLS_BEFORE_MOVING, GatewayPool } from '../../../../../node/calls/gate
 import { Lender } from '../../../../../node/calls/gateway/loans/lender.ts';
 import type { ToBorrower, ToLender } from '../../../../../node/calls/gateway/loans/messages.ts';
 import type { FromGateway, ToGateway } from '../../../../../node/calls/gateway/messages.ts';
-import type { Borrower } from '../../../../../node/calls/host/types.ts';
+import type { Borrower, Loan } from '../../../../../node/calls/host/types.ts';
 import { ConnectionShares } from '../../../../../node/calls/http/connection-shares.ts';
 import { restDefaults } from '../../../../../node/calls/http/options.ts';
+import type { Task } from '../../../../../protocols/schema/task.ts';
+import { SHARED_CACHE } from '../../../../support/builders/calls.ts';
+import {
+  aLoan,
+  gatewayControl,
+  gatewayInvocations,
+  NO_MESH,
+  NO_USE,
+} from '../../../../support/builders/calls-gateway.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
@@ -41,7 +50,7 @@ async function setUp(gateways: number | 'auto' = 1, slots = 1, doesLoad = true, 
     {
       ...{ options: restDefaults, metrics: { observeRequest: () => void world.observed++ } },
       tls: () => (tlsDirectory ? { secureContext: { key: 'k' }, validFromMs: 0, validToMs: 0 } : null),
-      controls: { api: { shares }, urls: { shares } } as never,
+      controls: { api: gatewayControl({ shares }), urls: gatewayControl({ shares }) },
     },
     {
       ...{ clock, logger, random: { id: () => `c${++ids}`.padEnd(tlsDirectory ? 32 : 0) } },
@@ -50,15 +59,15 @@ async function setUp(gateways: number | 'auto' = 1, slots = 1, doesLoad = true, 
         return () => Object.assign(world, { change() {} });
       },
       expiryOf: () => null,
-      mesh: {} as never,
+      mesh: NO_MESH,
       featureLevel: () => world.featureLevel,
-      invocations: {
+      invocations: gatewayInvocations({
         recordLent() {},
         lend: async () => ({
           task: main,
-          loan: { terms: { slots }, report() {}, close: (state: string) => closedLoans.push(state) },
+          loan: aLoan(slots, { report() {}, close: (state) => closedLoans.push(state) }),
         }),
-      } as never,
+      }),
       spawn(say) {
         const { promise: exited, resolve } = Promise.withResolvers<string>();
         const own = { inbox: [] as ToGateway[], say, exit: () => resolve('status 1'), isKilled: false };
@@ -193,8 +202,9 @@ test('gateways get no connections until all members support direct calls', async
 test('calls on short connections start gateways, and requests that gateways serve keep them running', async () => {
   const { pool, processes, seconds } = await setUp('auto');
   const rawHeaders = ['Host', 'n', 'Connection', 'close'];
+  const head = { method: 'GET', url: '/', httpVersion: '1.1', rawHeaders };
   for (let call = 0; call < 2 * START_CALLS_PER_SECOND; call++)
-    pool.shouldMove('urls', { socket: {}, method: 'GET', url: '/', httpVersion: '1.1', rawHeaders } as never);
+    pool.shouldMove('urls', Object.assign(new IncomingMessage(new Socket()), head));
   const group = { method: 'GET', route: '/', status: 200, seconds: 0, count: 100 };
   for (let second = 0; second <= QUIET_SECONDS; second++) {
     await seconds(1);
@@ -293,7 +303,8 @@ test('gateways hear of each change of the state, and their requests and calls ar
     type: 'served',
     groups: [{ method: 'GET', route: '/', status: 200, seconds: 0, count: 1 }],
   });
-  sayOfLoan({ type: 'report', loan: 1, report: { groups: [{ count: 3 }], use: {} } as never });
+  const group = { count: 3, isError: false, cache: SHARED_CACHE, latencyMs: 1, durationMs: 1 };
+  sayOfLoan({ type: 'report', loan: 1, report: { groups: [group], use: NO_USE } });
   assert.deepEqual(
     [world.observed, pool.status.calls],
     [1, { borrowed: 3, forwarded: 0, sent: 0, received: 0 }],
@@ -326,7 +337,7 @@ test('with TLS, a tunnel reaches its connection in any gateway, until the pool s
 /** A lender whose one request for a process is still open. */
 function lending() {
   const [sent, closed]: [ToBorrower[], string[]] = [[], []];
-  const { promise, resolve } = Promise.withResolvers<never>();
+  const { promise, resolve } = Promise.withResolvers<{ task: Task; loan: Loan }>();
   const asked: Borrower[] = [];
   const lender = new Lender({
     ...{ logger, onCalls() {}, shares: { take: () => () => {} } },
@@ -341,8 +352,8 @@ function lending() {
   });
   lender.receive({ type: 'borrow', loan: 1, taskId: 'main', kind: 'pipes' });
   const grant = () => {
-    const loan = { terms: { slots: 1 }, close: (state: string) => closed.push(state) };
-    resolve({ task: handlerTask('main'), loan } as never);
+    const loan = aLoan(1, { close: (state) => closed.push(state) });
+    resolve({ task: handlerTask('main'), loan });
     return settled();
   };
   return { lender, borrower: asked[0] ?? assert.fail(), sent, closed, grant };

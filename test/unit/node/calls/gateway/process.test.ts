@@ -5,7 +5,6 @@ import { mkdtempDisposableSync, readdirSync, readFileSync, statSync, writeFileSy
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Duplex } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { connect as connectTls } from 'node:tls';
@@ -14,12 +13,15 @@ import { ClientConnection, IDLE_MS } from '../../../../../node/calls/gateway/chi
 import { Gateway } from '../../../../../node/calls/gateway/child/gateway.ts';
 import { Borrower } from '../../../../../node/calls/gateway/loans/borrower.ts';
 import type { FromGateway, GatewaySettings } from '../../../../../node/calls/gateway/messages.ts';
+import type { IssuedPass } from '../../../../../node/calls/gateway/peers/link-passes.ts';
 import { PeerHost } from '../../../../../node/calls/gateway/peers/peer-host.ts';
 import { PeerLinks } from '../../../../../node/calls/gateway/peers/peer-links.ts';
 import { PeerRouter } from '../../../../../node/calls/gateway/peers/peer-router.ts';
 import { openTunnels } from '../../../../../node/calls/gateway/tunnels.ts';
 import { restDefaults } from '../../../../../node/calls/http/options.ts';
 import { fail } from '../../../../../protocols/schema/outcome.ts';
+import { memorySocket } from '../../../../support/builders/calls.ts';
+import { NO_PORTS } from '../../../../support/builders/calls-gateway.ts';
 import { Authority, noCertificates } from '../../../../support/certificates.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
@@ -27,6 +29,7 @@ import { silentLogger as logger } from '../../../../support/silent-logger.ts';
 
 const GET = 'GET / HTTP/1.1\r\nHost: n\r\n\r\n';
 const ID = 'c'.repeat(32);
+const PASS: IssuedPass = { member: 'm', kind: 'buffered', key: Buffer.alloc(32) };
 const options = { ...restDefaults, headersTimeoutMs: 600_000 };
 const REPLIES: Record<string, unknown> = {
   lease: { validMs: 1000, featureLevel: 5 },
@@ -45,20 +48,18 @@ async function start(tls: GatewaySettings['tls'] = null) {
     const message = { type: 'reply', id, value: REPLIES[type] } as const;
     queueMicrotask(() => gateway.receive({ ...notice, message }, undefined));
   };
-  const parts = { send, clock, random, logger, ports: {} as never, unsentBatches: () => 0 };
+  const parts = { send, clock, random, logger, ports: NO_PORTS, unsentBatches: () => 0 };
   const gateway = new Gateway({ options, tls, tracing: null }, parts);
   await gateway.start();
   function accept(connection: string) {
     const written: string[] = [];
-    const socket = new Duplex({
-      read() {},
-      write(chunk, _encoding, done) {
-        written.push(String(chunk));
-        done();
-      },
+    const socket = memorySocket((packet, done) => {
+      written.push(packet);
+      done();
     });
-    Object.assign(socket, { destroySoon: () => socket.destroy(), remoteAddress: '127.0.0.1' });
-    gateway.receive({ type: 'connection', connection, listener: 'urls' }, socket as never);
+    socket.destroySoon = () => socket.destroy();
+    Object.defineProperty(socket, 'remoteAddress', { value: '127.0.0.1' });
+    gateway.receive({ type: 'connection', connection, listener: 'urls' }, socket);
     async function get(): Promise<string> {
       socket.push(GET);
       await eventually('a response', () => written.length > 0);
@@ -75,7 +76,7 @@ test('a gateway answers pings, renews its lease, and reports its requests and id
   const types = () => sent.splice(0).map(({ type }) => type);
   gateway.receive({ type: 'ping' }, undefined);
   gateway.receive({ type: 'connection', connection: 'lost', listener: 'api' }, undefined);
-  gateway.receive({ type: 'link', connection: 'lost', pass: {} as never }, undefined);
+  gateway.receive({ type: 'link', connection: 'lost', pass: PASS }, undefined);
   gateway.receive({ type: 'settings', settings: { options, tls: null, tracing: null } }, undefined);
   assert.deepEqual([types(), queries.splice(0)], [['alive', 'alive'], ['lease']]);
   const { get } = accept('c');
@@ -147,9 +148,8 @@ async function listen(onSocket: (socket: Socket) => void) {
 test('the daemon can close a call link, and learns that it has closed', async (t) => {
   const { gateway, sent } = await start();
   const serve = t.mock.method(PeerHost.prototype, 'serve');
-  const pass = { kind: 'buffered', key: Buffer.alloc(32) } as never;
   using server = await listen((socket) => {
-    gateway.receive({ type: 'link', connection: 'l', pass }, socket);
+    gateway.receive({ type: 'link', connection: 'l', pass: PASS }, socket);
     gateway.receive({ type: 'close', connection: 'l' }, undefined);
   });
   connect(server.address).on('error', () => {});

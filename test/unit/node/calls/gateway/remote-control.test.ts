@@ -4,10 +4,21 @@ import { test } from 'node:test';
 import { AnswerCache } from '../../../../../node/calls/gateway/child/answer-cache.ts';
 import { createRemoteControl } from '../../../../../node/calls/gateway/child/remote-control.ts';
 import { COALESCING } from '../../../../../node/calls/gateway/child/remote-retries.ts';
-import type { Lease } from '../../../../../node/calls/gateway/messages.ts';
-import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import type { ChannelMessage, Lease } from '../../../../../node/calls/gateway/messages.ts';
+import { restDefaults } from '../../../../../node/calls/http/options.ts';
+import type { ExecutedCall } from '../../../../../protocols/schema/invocation.ts';
+import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import {
+  A_RESPONSE,
+  aClient,
+  anExchange,
+  returning,
+  unexpected,
+} from '../../../../support/builders/calls.ts';
+import { answeredChannel } from '../../../../support/builders/calls-gateway.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
+import { silentLogger } from '../../../../support/silent-logger.ts';
 
 async function setUp() {
   const clock = new FakeClock();
@@ -15,38 +26,44 @@ async function setUp() {
   await answers.renew();
   const world = {
     reply: null as unknown,
-    borrowed: null as unknown,
-    remote: null as unknown,
-    forwarded: succeed('daemon') as unknown,
+    borrowed: null as ExecutedCall | null,
+    remote: null as ExecutedCall | null,
+    forwarded: succeed(returning('daemon')) as Answer<ExecutedCall>,
   };
-  const [asked, sent]: [unknown[], unknown[]] = [[], []];
+  const asked: unknown[] = [];
+  const sent: ChannelMessage[] = [];
+  const channel = answeredChannel(({ type, query }) => {
+    if (type === 'forward') return world.forwarded;
+    asked.push(query);
+    return world.reply;
+  }, sent);
   const control = createRemoteControl({
-    ...{ clock, answers, connectionOf: () => 'c' },
+    clock,
+    answers,
+    channel,
+    connectionOf: () => 'c',
     borrower: { invoke: async () => world.borrowed },
-    peers: { invoke: () => world.remote },
-    channel: {
-      async ask(_type: string, query: unknown) {
-        asked.push(query);
-        return world.reply;
-      },
-      send: (message: unknown) => sent.push(message),
-      forward: async () => world.forwarded,
-    },
-  } as never);
+    peers: { invoke: () => world.remote && Promise.resolve(world.remote) },
+    options: restDefaults,
+    responses: { watch: unexpected },
+    observe: unexpected,
+    random: { id: unexpected, next: unexpected },
+    logger: silentLogger,
+  });
   return { clock, world, asked, sent, control };
 }
 
 test('a call goes to a borrowed process, another node or the daemon, and without a lease only to the daemon', async () => {
   const { clock, world, control } = await setUp();
   const call = { requestId: 'r', event: Buffer.from('1') };
-  const invoke = () => control.invoke(handlerTask('f'), call, { client: {} } as never);
-  assert.deepEqual(await invoke(), succeed('daemon'));
-  world.remote = 'peer';
-  assert.deepEqual(await invoke(), succeed('peer'));
-  world.borrowed = 'process';
-  assert.deepEqual(await invoke(), succeed('process'));
+  const invoke = () => control.invoke(handlerTask('f'), call, anExchange());
+  assert.deepEqual(await invoke(), succeed(returning('daemon')));
+  world.remote = returning('peer');
+  assert.deepEqual(await invoke(), succeed(returning('peer')));
+  world.borrowed = returning('process');
+  assert.deepEqual(await invoke(), succeed(returning('process')));
   clock.advance(5000);
-  assert.deepEqual(await invoke(), succeed('daemon'));
+  assert.deepEqual(await invoke(), succeed(returning('daemon')));
 });
 
 test('a successful lookup is cached, and who a local user is for one second', async () => {
@@ -57,7 +74,7 @@ test('a successful lookup is cached, and who a local user is for one second', as
   }
   assert.equal(asked.splice(0).length, 2);
   for (const ms of [999, 1, 0]) {
-    await control.authenticator.vouchFor({ socket: {} } as never);
+    await control.authenticator.vouchFor(aClient());
     clock.advance(ms);
   }
   assert.deepEqual(asked, [{ connection: 'c' }, { connection: 'c' }]);
@@ -67,13 +84,11 @@ test('cached answers are dropped if the daemon no longer has the version, but no
   const { world, asked, control } = await setUp();
   world.reply = succeed('found');
   const lookups: number[] = [];
-  for (const code of ['QUEUE_FULL', 'NOT_FOUND', 'QUEUE_FULL']) {
+  for (const code of ['QUEUE_FULL', 'NOT_FOUND', 'QUEUE_FULL'] as const) {
     await control.lookUp('function', 'f', 'default');
     lookups.push(asked.length);
-    world.forwarded = fail({ code });
-    await control.invoke(handlerTask('f'), { requestId: 'r', event: Buffer.from('1') }, {
-      client: {},
-    } as never);
+    world.forwarded = fail({ code, message: '' });
+    await control.invoke(handlerTask('f'), { requestId: 'r', event: Buffer.from('1') }, anExchange());
   }
   assert.deepEqual(lookups, [1, 1, 2]);
 });
@@ -98,13 +113,13 @@ test('the daemon waits for a credential only if it is undecided, and after the c
 test('the daemon gets a copy of a response only if a retry may be waiting for it', async () => {
   for (const [type, ms, response] of [
     ['delivered', 19, null],
-    ['delivered', 20, 'body'],
-    ['abandoned', 0, 'body'],
+    ['delivered', 20, A_RESPONSE],
+    ['abandoned', 0, A_RESPONSE],
   ] as const) {
     const { clock, sent, control } = await setUp();
     assert.equal(await control.retries.claim({ key: 'k', waiter: null }), null);
     clock.advance(ms);
-    control.retries.settle('k', { type, response: 'body' as never });
+    control.retries.settle('k', { type, response: A_RESPONSE });
     assert.deepEqual(sent, [{ type: 'settle', key: 'k', end: { type, response } }]);
   }
 });

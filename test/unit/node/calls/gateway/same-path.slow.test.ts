@@ -331,8 +331,10 @@ test("an SDK's retry does not repeat a call that was in a gateway when it crashe
 test('a gateway serves a custom domain with its cookies, and only until the domain is removed', async () => {
   const response = { statusCode: 200, cookies: ['a=1; Domain=shop.example', 'b=1; Domain=fn.test'] };
   await using node = await startNode('gateway', async () => returns(Buffer.from(JSON.stringify(response))));
-  const view = { host: { name: 'open', tenant: 'default' }, cookieDomains: ['shop.example'] };
-  node.backend.domain = (name) => (name === 'shop.example' ? (view as never) : undefined);
+  const target = { type: 'function', name: 'open', alias: null } as const;
+  const domain = { name: 'shop.example', tenant: 'default', target, updatedAtMs: 0 };
+  const view = { domain, host: { name: 'open', tenant: 'default' }, cookieDomains: ['shop.example'] };
+  node.backend.domain = (name) => (name === 'shop.example' ? view : undefined);
   const visit = () => sendRaw(node.urlPort, request('GET /', ['Host: Shop.Example:80', CLOSE]));
   assert.match(await visit(), /^HTTP\/1.1 200 .*a=1; Domain=shop.example\r\nset-cookie: b=1\r\n/s);
   await until(() => node.forwarded() === 1);

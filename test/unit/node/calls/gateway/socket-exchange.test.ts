@@ -1,10 +1,10 @@
 /** The bytes and the life cycle of one response in a gateway. */
 import assert from 'node:assert/strict';
-import { Writable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { SocketExchange } from '../../../../../node/calls/gateway/child/socket-exchange.ts';
 import type { Header } from '../../../../../protocols/schema/call-stream.ts';
+import { aClient, memorySocket } from '../../../../support/builders/calls.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 
 const DATE: Header = ['date', 'today'];
@@ -13,16 +13,14 @@ const A = Buffer.from('a');
 
 function open({ method = 'GET', headers = {}, seconds = 5 as number | null, nowMs = 0 } = {}) {
   const seen = { packets: [] as string[], events: [] as string[] };
-  const socket = new Writable({
-    highWaterMark: 20_000,
-    writev(chunks, done) {
-      seen.packets.push(chunks.map(({ chunk }) => chunk.toString('latin1')).join(''));
-      setImmediate(done);
-    },
-  });
+  const onPacket = (packet: string, done: () => void) => {
+    seen.packets.push(packet);
+    setImmediate(done);
+  };
+  const socket = memorySocket(onPacket, { highWaterMark: 20_000 });
   Object.assign(socket, { setKeepAlive: (isOn: boolean) => seen.events.push(`probes ${isOn}`) });
   const head = { method, url: '/', httpVersion: '1.1', headers, rawHeaders: [] };
-  const exchange = new SocketExchange(head, Buffer.from('input'), { socket } as never, {
+  const exchange = new SocketExchange(head, Buffer.from('input'), aClient({ socket }), {
     keepAliveSeconds: () => seconds,
     nowMs: () => nowMs,
     releaseSocket: () => seen.events.push('released'),
