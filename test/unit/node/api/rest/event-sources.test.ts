@@ -18,7 +18,7 @@ test("a tenant's token reads and changes only the event sources of its tenant", 
   };
   backend.bound = 'acme';
   backend.eventSources = () => [viewOf('other', 'jobs'), viewOf('other', 'mail'), own];
-  backend.changeSources = (change) => change({ put: record, pause: record, remove: record } as never);
+  backend.changeSources = (change) => change({ put: record, pause: record, remove: record });
   await using rest = await startRest({}, backend, { trusts: nobodyTrusted });
   const token = backend.addToken('a'.repeat(32), 'operate');
   const call = (method: string, path: string, body?: object) =>

@@ -65,7 +65,17 @@ export async function startManaged(servesUrls = false, level = SUPPORTED_LEVEL) 
     if (request.secrets?.length) secrets.set(name, request.secrets);
     const written =
       (await write?.([request.amend?.(task) ?? task])) ?? assert.fail('an unconditional deployment');
-    return written.ok ? succeed({ task } as never) : written;
+    if (!written.ok) return written;
+    return succeed({
+      task,
+      isNew: true,
+      build: 'none',
+      commandRuns: [],
+      carryOver: null,
+      verification: 'loaded',
+      dropped: [],
+      warnings: [],
+    });
   };
   const service = new LambdaService({
     ...common,
@@ -78,9 +88,10 @@ export async function startManaged(servesUrls = false, level = SUPPORTED_LEVEL) 
     aliases: new AliasService({ ...common, load: async () => undefined }),
     deploys: { deploy, secretsOf: ({ name }) => succeed(secrets.get(name) ?? []) },
     files: {
-      upload: async (_tenant, code) => {
+      upload: async (tenant, code) => {
         for (const rival of duringUpload.splice(0)) apply(rival());
-        return succeed({ sha256: hash('sha256', await buffer(code)) } as never);
+        const bytes = await buffer(code);
+        return succeed({ tenant, sha256: hash('sha256', bytes), size: bytes.length, uploadedAtMs: 0 });
       },
     },
     tasks: {

@@ -1,7 +1,7 @@
 /** Clients that tie up resources: slow request bodies, unread responses and idle connections. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { connect, type Socket } from 'node:net';
+import { connect, Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { describe, test } from 'node:test';
 import { connect as connectByTls } from 'node:tls';
@@ -56,8 +56,7 @@ describe('a slow request body', () => {
     const clock = { ...systemClock, every, monotonicMs: () => nowMs };
     const guard = new SlowClientGuard(QUICK, { clock, onSlow: () => void aborted.push(nowMs) });
     guard.start();
-    const socket = { bytesRead: 0, bytesWritten: 0, writableLength: 0 };
-    guard.watch({ socket, complete: false, readableLength: 0 } as never, {} as never);
+    guard.watch({ socket: new Socket(), complete: false, readableLength: 0 }, { headersSent: false });
     for (nowMs of [1000, 2000, 3000, 4000]) check();
     assert.deepEqual(aborted, [4000]);
   });

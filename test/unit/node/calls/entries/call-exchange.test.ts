@@ -1,11 +1,12 @@
 /** What an exchange in the daemon does to the request and the response of Node's server. */
 import assert from 'node:assert/strict';
-import { EventEmitter } from 'node:events';
+import { IncomingMessage, ServerResponse } from 'node:http';
+import { Socket } from 'node:net';
+import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { TLSSocket } from 'node:tls';
-import { NodeExchange } from '../../../../../node/calls/entries/node-exchange.ts';
-import { FakeClock } from '../../../../support/fake-clock.ts';
+import { aNodeExchange } from '../../../../support/builders/calls.ts';
 
 const A = Buffer.from('a');
 
@@ -17,35 +18,26 @@ function open({
   isTls = false,
 } = {}) {
   const steps: string[] = [];
-  const noting = (...names: string[]) =>
-    Object.fromEntries(
-      names.map((name) => [
-        name,
-        (...values: unknown[]) => steps.push([name, ...values].join(' ').trim()) < 0,
-      ]),
-    );
-  const socket = Object.setPrototypeOf(
-    {
-      ...{ destroyed: false, writableEnded: false },
-      ...noting('setKeepAlive', 'setDefaultEncoding', 'destroySoon', 'destroy', 'resetAndDestroy'),
-      write: (chunk: Buffer) => steps.push(`raw ${chunk}`) < 0,
-    },
-    isTls ? TLSSocket.prototype : Object.prototype,
-  );
-  const req = { method: 'GET', httpVersion, headers, socket, complete: true };
-  const response = Object.assign(
-    new EventEmitter(),
-    { req, socket, destroyed: false, writableEnded: false },
-    noting('writeHead', 'writeContinue', 'flushHeaders', 'write', 'end'),
-  );
-  const exchange = new NodeExchange(response as never, {} as never, {
-    ...{
-      mustClose: () => mustClose,
-      awaitsContinue: () => awaitsContinue,
-      lingerMs: 1,
-      clock: new FakeClock(),
-    },
-    bodies: { read: async () => Buffer.from('body') } as never,
+  /** Replaces methods with ones that record their arguments and report a full buffer. */
+  function note<Target extends object>(target: Target, ...names: (keyof Target)[]): void {
+    for (const name of names)
+      Reflect.set(target, name, (...values: unknown[]) => steps.push([name, ...values].join(' ').trim()) < 0);
+  }
+  const socket = isTls ? new TLSSocket(new PassThrough()) : new Socket();
+  note(socket, 'setKeepAlive', 'setDefaultEncoding', 'destroySoon', 'destroy', 'resetAndDestroy');
+  socket.write = (chunk) => steps.push(`raw ${chunk}`) < 0;
+  const req = Object.assign(new IncomingMessage(socket), {
+    method: 'GET',
+    httpVersion,
+    headers,
+    complete: true,
+  });
+  const response = Object.assign(new ServerResponse(req), { socket });
+  note(response, 'writeHead', 'writeContinue', 'flushHeaders', 'write', 'end');
+  const exchange = aNodeExchange(response, {
+    mustClose: () => mustClose,
+    awaitsContinue: () => awaitsContinue,
+    bodies: { read: async () => Buffer.from('body') },
   });
   return { exchange, response, req, socket, taken: () => steps.splice(0).join(', ') };
 }
@@ -76,14 +68,14 @@ test('an HTTP/1.0 client learns of a broken response from a reset, and a finishe
   plain.exchange.abort();
   secure.exchange.breakOff();
   assert.deepEqual([plain.taken(), secure.taken()], ['resetAndDestroy, destroy', 'destroy']);
-  for (const [part, change] of [
-    ['response', { writableEnded: true }],
-    ['response', { socket: null }],
-    ['socket', { destroyed: true }],
-    ['socket', { writableEnded: true }],
+  for (const [part, name, value] of [
+    ['response', 'writableEnded', true],
+    ['response', 'socket', null],
+    ['socket', 'destroyed', true],
+    ['socket', 'writableEnded', true],
   ] as const) {
     const opened = open();
-    Object.assign(opened[part], change);
+    Object.defineProperty(opened[part], name, { value });
     opened.exchange.breakOff();
     assert.equal(opened.taken(), '');
   }

@@ -13,19 +13,23 @@ import {
   frame,
   permittedHeaders,
 } from '../../../../../node/calls/entries/urls/response.ts';
+import type { Client } from '../../../../../node/calls/http/client.ts';
+import type { Principal } from '../../../../../node/calls/http/principal.ts';
 import type { Cors } from '../../../../../protocols/schema/cors.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { aClient, aPrincipal } from '../../../../support/builders/calls.ts';
 import { aliasOf } from '../../../../support/builders/entities.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
 
 function requestOf(
   url: string,
   rawHeaders: string[] = [],
-  client: object = {},
-  principal: object | null = null,
+  client: Partial<Client> = {},
+  principal: Principal | null = null,
 ) {
   const headers = { host: rawHeaders[0] === 'Host' ? rawHeaders[1] : undefined };
   const head = { method: 'GET', url, httpVersion: '1.1', headers, rawHeaders };
-  return describeRequest({ head, client: { address: '192.0.2.1', ...client } } as never, principal as never);
+  return describeRequest({ head, client: aClient(client) }, principal);
 }
 
 const event = (payload: '1.0' | '2.0', request: ReturnType<typeof requestOf>, facts: object = {}) =>
@@ -124,7 +128,7 @@ test('an event of format 1.0 without a route has a catch-all resource, the last 
     '/a//b/?q=1&q=2',
     ['User-Agent', 'x', 'user-agent', 'y'],
     {},
-    { tokenId: 't', who: 'ann' },
+    aPrincipal({ tokenId: 't', who: 'ann' }),
   );
   const accountId = '000000000000';
   const identity = {
@@ -231,20 +235,28 @@ test('CORS grants a wildcard only without credentials, and a preflight only for 
 
 test('a host label finds its alias at any double dash, and in another case only if that is unambiguous', async () => {
   const references = ['a--b@c', 'f@Live', 'f@Two', 'f@TWO', 'f@closed', '@x'];
-  const backend = {
+  const backend: Parameters<typeof resolveAliasHost>[0] = {
     invoker: {
-      resolve: async (id: string) =>
-        references.includes(id)
-          ? succeed({ id, selection: { url: id === 'f@closed' ? undefined : 'public' } })
-          : fail({}),
+      async resolve(id) {
+        if (!references.includes(id)) return fail({ code: 'NOT_FOUND', message: '' });
+        const closed = { qualifier: 'any', versions: [] };
+        return succeed({
+          ...handlerTask(id),
+          selection: id === 'f@closed' ? closed : { ...closed, url: 'public' },
+        });
+      },
     },
-    aliases: ({ name }: { name: string }) =>
-      name === 'f'
-        ? ['Live', 'Two', 'TWO'].map((alias) => ({ alias: aliasOf('f', 't', { name: alias }) }))
+    aliases: (of) =>
+      of?.name === 'f'
+        ? ['Live', 'Two', 'TWO'].map((alias) => ({
+            alias: aliasOf('f', 't', { name: alias }),
+            version: 1,
+            canary: null,
+          }))
         : [],
   };
   const find = async (name: string) =>
-    (await resolveAliasHost(backend as never, { name, tenant: 'default' }))?.id ?? null;
+    (await resolveAliasHost(backend, { name, tenant: 'default' }))?.id ?? null;
   assert.deepEqual(await Promise.all(['a--b--c', 'f--live', 'f--two', 'f--closed', '--x'].map(find)), [
     ...['a--b@c', 'f@Live', null, null, null],
   ]);
@@ -257,7 +269,7 @@ test("a return value's own content type is not followed by a default one", () =>
 });
 
 test("a URL from Lambda's API is public only with a permission, and never against its function's setting", () => {
-  const permitted = [{ action: 'lambda:InvokeFunctionUrl' }];
+  const permitted = [{ id: 's', action: 'lambda:InvokeFunctionUrl' }] as const;
   for (const [authType, statements, alias, setting, expected] of [
     [null, permitted, null, 'public', undefined],
     ['AWS_IAM', permitted, null, 'public', 'token'],
@@ -266,8 +278,9 @@ test("a URL from Lambda's API is public only with a permission, and never agains
     ['NONE', permitted, null, 'token', 'token'],
     ['NONE', permitted, 'live', 'token', 'public'],
   ] as const) {
-    const resource = { tenant: 'default', alias, statements, url: authType && { label: 'f', authType } };
-    const host = configuredHost(resource as never, { settings: { url: setting } } as never);
+    const url = authType && { label: 'f', authType, createdAtMs: 0, updatedAtMs: 0 };
+    const resource = { tenant: 'default', functionName: 'f', tags: [], alias, statements, url };
+    const host = configuredHost(resource, { ...handlerTask('f'), settings: setting ? { url: setting } : {} });
     assert.equal(host?.type === 'function' ? host.access : host?.type, expected);
   }
 });
@@ -280,10 +293,9 @@ test('a function without CORS settings answers its own preflight requests', () =
     rawHeaders: [],
     headers: { origin: 'o', 'access-control-request-method': 'PUT' },
   };
+  const host = { type: 'function', access: 'public', task: null, tenant: 'default', urlId: 'f' } as const;
   assert.deepEqual(
-    [undefined, { allowOrigins: ['*'] }].map(
-      (cors) => destinationOf({ type: 'function', cors } as never, head).type,
-    ),
+    [undefined, { allowOrigins: ['*'] }].map((cors) => destinationOf({ ...host, cors }, head).type),
     ['function', 'preflight'],
   );
 });

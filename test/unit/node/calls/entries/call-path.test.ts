@@ -2,11 +2,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { apiEntry } from '../../../../../node/calls/entries/api-entries.ts';
+import { Authorizers } from '../../../../../node/calls/entries/authorizers/authorizers.ts';
 import { cacheHeader } from '../../../../../node/calls/entries/cache-header.ts';
-import type { Served } from '../../../../../node/calls/entries/control.ts';
+import type { Control, LookUp, Lookups, Served } from '../../../../../node/calls/entries/control.ts';
 import { INVOKE_ROUTE, needsRun, type Query } from '../../../../../node/calls/entries/invoke/entry.ts';
 import { watchCredentials } from '../../../../../node/calls/entries/revocation.ts';
 import { type OpenEntry, serve } from '../../../../../node/calls/entries/serve.ts';
+import type { Exchange } from '../../../../../node/calls/http/exchange.ts';
 import { checkEncoding, checkJsonType, parseJsonBody } from '../../../../../node/calls/http/json-body.ts';
 import { OpenResponses, RECHECK_MS } from '../../../../../node/calls/http/open-responses.ts';
 import { restDefaults } from '../../../../../node/calls/http/options.ts';
@@ -16,25 +18,42 @@ import {
   RateLimits,
   rateLimited,
 } from '../../../../../node/calls/http/rate-limits.ts';
-import type { Header } from '../../../../../protocols/schema/call-stream.ts';
-import type { Call } from '../../../../../protocols/schema/invocation.ts';
-import { MAX_EVENT_BYTES } from '../../../../../protocols/schema/invocation.ts';
+import {
+  type Call,
+  type ExecutedCall,
+  type FinishedCache,
+  MAX_EVENT_BYTES,
+} from '../../../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import {
+  aClient,
+  anExchange,
+  anHttpHead,
+  aPrincipal,
+  aStream,
+  unexpected,
+} from '../../../../support/builders/calls.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 const TASK = handlerTask('f');
-const CALLER = { who: 'ann', tokenId: 't', tenant: null, scope: 'submit' };
-const CLIENT = { address: '192.0.2.1', member: null };
-const VALUE = { type: 'value', value: Buffer.from('7'), durationMs: 1.5 };
+const CALLER = aPrincipal({ tokenId: 't' });
+const CLIENT = aClient({ address: '192.0.2.1' });
+const VALUE: ExecutedCall = { type: 'value', value: Buffer.from('7'), durationMs: 1.5 };
 const TRACE = `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`;
+
+/** Looks up functions with `find`. Every other lookup fails the test. */
+function lookUpWith(find: Lookups['function']): LookUp {
+  const lookups: Lookups = { function: find, host: unexpected, signingKeys: unexpected };
+  return (name, ...query) => Reflect.apply(lookups[name], undefined, query);
+}
 
 interface Request {
   readonly name?: string;
   readonly query?: Query;
   readonly headers?: object;
   readonly body?: string | Buffer;
-  readonly result?: object;
+  readonly result?: ExecutedCall;
   readonly entry?: OpenEntry;
 }
 
@@ -48,34 +67,38 @@ async function call({ name = 'f', query = {}, headers = {}, body = '1', result =
     watched: 0,
   };
   const response = { status: null as number | null, headers: {} as Record<string, string>, body: '' };
-  const exchange = {
-    client: CLIENT,
-    head: { method: 'POST', headers: { authorization: 'Bearer t', 'content-length': '1', ...headers } },
+  const exchange: Exchange = {
+    ...anExchange({ client: CLIENT }),
+    head: anHttpHead({
+      method: 'POST',
+      headers: { authorization: 'Bearer t', 'content-length': '1', ...headers },
+    }),
     get status() {
       return response.status;
     },
     readBody: async () => Buffer.from(body),
-    send: (status: number, pairs: Header[], bytes: Buffer) =>
+    send: (status, pairs, bytes) =>
       Object.assign(response, { status, headers: Object.fromEntries(pairs), body: String(bytes) }),
   };
-  const control = {
-    ...{
-      clock,
-      options: restDefaults,
-      hold() {},
-      responses: {
-        watch() {
-          seen.watched++;
-          return () => seen.watched--;
-        },
+  const control: Control = {
+    retries: { claim: unexpected, settle: unexpected },
+    authorizers: new Authorizers(),
+    clock,
+    options: restDefaults,
+    hold() {},
+    responses: {
+      watch() {
+        seen.watched++;
+        return () => seen.watched--;
       },
-      random: { id: () => 'r' },
-      logger: { error: () => seen.errors++ },
     },
-    authenticator: { bearer: async () => succeed(CALLER), vouchFor: async () => null },
-    lookUp: async (_: string, wanted: string) =>
+    random: { id: () => 'r', next: unexpected },
+    logger: { error: () => seen.errors++ },
+    authenticator: { bearer: async () => succeed(CALLER), vouchFor: async () => null, accessKey: unexpected },
+    lookUp: lookUpWith(async (wanted) =>
       wanted === 'f' ? succeed(TASK) : fail({ code: 'NOT_FOUND', message: '' }),
-    count: ({ key }: { key: string }) => seen.counted.push(key),
+    ),
+    count: ({ key }) => void seen.counted.push(key),
     observe: (_: unknown, served: Served) => seen.served.push(served),
     async invoke(_task: unknown, made: Call) {
       seen.calls.push(made);
@@ -84,7 +107,7 @@ async function call({ name = 'f', query = {}, headers = {}, body = '1', result =
     },
   };
   const open = entry ?? apiEntry(INVOKE_ROUTE, name, query, {}) ?? assert.fail();
-  await serve(open, exchange as never, control as never);
+  await serve(open, exchange, control);
   return { ...seen, ...response };
 }
 
@@ -181,7 +204,7 @@ test('a stranger is counted once, a bug is logged and refused, and a call withou
     (methods: object): OpenEntry =>
     () => ({
       ...{ route: '/', authenticate: async () => null, select: async () => TASK, respond() {} },
-      prepare: () => ({ event: Buffer.from('1'), stream: {} as never }),
+      prepare: () => ({ event: Buffer.from('1'), stream: aStream() }),
       refuse: ({ code }) => refused.push(code),
       ...methods,
     });
@@ -211,24 +234,33 @@ test('a stream is aborted if its token is gone or its node is cut off, but not b
   for (const [authorization, status, found, expected] of [
     ['Bearer valid', 200, succeed(TASK), ''],
     [signature + '0'.repeat(64), 200, succeed(TASK), ''],
-    ['Bearer valid', 200, fail({ code: 'NOT_FOUND' }), ''],
-    ['Bearer valid', 200, fail({ code: 'UNAVAILABLE' }), 'abort'],
+    ['Bearer valid', 200, fail({ code: 'NOT_FOUND', message: '' } as const), ''],
+    ['Bearer valid', 200, fail({ code: 'UNAVAILABLE', message: '' } as const), 'abort'],
     ['Bearer revoked', 200, succeed(TASK), 'abort'],
     ['Bearer revoked', null, succeed(TASK), ''],
     ['Bearer valid', 200, null, 'logged'],
   ] as const) {
     const [clock, events] = [new FakeClock(), [] as string[]];
-    const accepts = (wanted: string) => async (given: string) => ({ ok: given === wanted });
+    const unknown = fail('UNKNOWN_TOKEN' as const);
     const responses = new OpenResponses({ clock, logger: { error: () => events.push('logged') } });
     responses.start();
     watchCredentials(
-      { head: { headers: { authorization } }, status, abort: () => events.push('abort') } as never,
+      {
+        head: anHttpHead({ headers: { authorization } }),
+        client: CLIENT,
+        status,
+        abort: () => events.push('abort'),
+      },
       TASK,
       {
         responses,
-        lookUp: async () => found,
-        authenticator: { bearer: accepts('valid'), accessKey: accepts('KEY') },
-      } as never,
+        lookUp: lookUpWith(async () => found ?? Promise.reject(new Error('bug'))),
+        authenticator: {
+          bearer: async (token) => (token === 'valid' ? succeed(CALLER) : unknown),
+          accessKey: async (id) => (id === 'KEY' ? succeed({ principal: CALLER, secret: 's' }) : unknown),
+          vouchFor: unexpected,
+        },
+      },
     );
     clock.advance(RECHECK_MS);
     await settled();
@@ -237,8 +269,8 @@ test('a stream is aborted if its token is gone or its node is cut off, but not b
 });
 
 test('the cache header has a mask and sharers only if the call had them', () => {
-  const headerOf = (cache?: object) => cacheHeader({ cache } as never)['fsched-cache'];
-  const cache = { class: 'shared', ways: 4, enforcement: 'shared' };
+  const headerOf = (cache?: FinishedCache) => cacheHeader(cache ? { cache } : {})['fsched-cache'];
+  const cache = { class: 'shared', ways: 4, enforcement: 'shared' } as const;
   assert.deepEqual(
     [headerOf(), headerOf({ ...cache, mask: null }), headerOf({ ...cache, mask: 240, sharers: 2 })],
     [
@@ -283,14 +315,12 @@ test('a window grants a hundredth of its limit at a time, and starts anew after 
 });
 
 test("a member's requests count against the member, and a token's calls apart from its other requests", () => {
-  const member = { ...CLIENT, member: 'm' } as never;
-  const counters = (['call', 'other'] as const).map((kind) =>
-    callerCounter(CLIENT as never, CALLER as never, kind),
-  );
+  const member = { ...CLIENT, member: 'm' };
+  const counters = (['call', 'other'] as const).map((kind) => callerCounter(CLIENT, CALLER, kind));
   assert.deepEqual(counters, [
     { key: 'calls t', factor: 100 },
     { key: 'token t', factor: 1 },
   ]);
-  assert.deepEqual(callerCounter(member, CALLER as never, 'call'), anonymousCounter(member));
-  assert.equal(callerCounter(CLIENT as never, { ...CALLER, tokenId: null } as never, 'call'), null);
+  assert.deepEqual(callerCounter(member, CALLER, 'call'), anonymousCounter(member));
+  assert.equal(callerCounter(CLIENT, { ...CALLER, tokenId: null }, 'call'), null);
 });

@@ -83,7 +83,7 @@ test('Invoke reports $LATEST only for an unpublished version, or for a Lambda fu
   ] as const) {
     const task = { ...aTask('t'), version: 2, ...(state && { lambda: { ...MARK, state } }) };
     rest.backend.invoker.resolve = async () =>
-      succeed({ ...task, ...(qualifier && { selection: { qualifier } as never }) });
+      succeed({ ...task, ...(qualifier && { selection: { qualifier, versions: [task] } }) });
     for (const path of [INVOKE, STREAM]) {
       const reply = await rest.send('POST', path);
       assert.equal(reply.headers['x-amz-executed-version'] ?? outcomeOf(reply), expected);
@@ -126,7 +126,7 @@ test("an Event invocation becomes a run with Lambda's retry policy, even when an
   assert.equal(await submit('f', MAX_PARAMETERS_BYTES), '202');
   assert.equal(await submit('f', MAX_PARAMETERS_BYTES + 1), '413 RequestTooLarge');
   const lambda = { ...MARK, state: 'unpublished' } as const;
-  master.backend.stateStore.tasks.push({ ...aTask('t'), name: 'draft', version: 1, lambda } as never);
+  master.backend.stateStore.tasks.push({ ...aTask('t'), name: 'draft', version: 1, lambda });
   assert.deepEqual([await submit('draft', 1), await submit('draft:1', 1)], ['202', '404 ResourceNotFound']);
 });
 
@@ -147,7 +147,7 @@ test('a response stream has one event for each chunk, and ends with the outcome 
     [false, NODE_LOST, 'Runtime.ExitError'],
   ] as const) {
     invoker.invoke = async (_task, { stream = assert.fail() }) => {
-      stream.begin({} as never);
+      stream.begin({ status: 200, headers: [] });
       for (const chunk of ['a', 'b']) stream.write(Buffer.from(chunk));
       if (ends) stream.end();
       return succeed(result);

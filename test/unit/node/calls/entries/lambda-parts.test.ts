@@ -1,15 +1,18 @@
 /** The parts of Invoke that need no server: parameters, results, bodies and collected streams. */
 import assert from 'node:assert/strict';
-import { EventEmitter } from 'node:events';
+import { IncomingMessage, ServerResponse } from 'node:http';
+import { Socket } from 'node:net';
 import { test } from 'node:test';
 import { parseInvoke } from '../../../../../node/calls/entries/lambda/invoke-request.ts';
 import { presentResult } from '../../../../../node/calls/entries/lambda/invoke-result.ts';
 import { CollectedStream, EventStream } from '../../../../../node/calls/entries/lambda/response-streams.ts';
 import { RetryGuard } from '../../../../../node/calls/entries/lambda/retry-guard.ts';
-import { NodeExchange } from '../../../../../node/calls/entries/node-exchange.ts';
+import { ApiError } from '../../../../../node/calls/http/errors.ts';
 import { RawBodies } from '../../../../../node/calls/http/lambda/raw-body.ts';
 import { MAX_VALUE_BYTES } from '../../../../../protocols/schema/function.ts';
 import { LOG_TAIL_BYTES } from '../../../../../protocols/schema/invocation.ts';
+import { aNodeExchange, unexpected } from '../../../../support/builders/calls.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
 
 const MIB = 1024 ** 2;
 const RETURNED = { type: 'value', value: Buffer.from('1'), durationMs: 1.5 } as const;
@@ -66,12 +69,11 @@ test("a failed call returns Lambda's error type, and a log tail in Lambda's form
 
 test('request bodies have a size limit and count against a memory budget until the response ends', async () => {
   const bodies = new RawBodies();
-  const limit = { maxBytes: 4 * MIB, tooLarge: () => ({ code: 'TOO_LARGE' }) as never };
+  const limit = { maxBytes: 4 * MIB, tooLarge: () => new ApiError('TOO_LARGE', '') };
   const start = (headers = {}, destroyed = false) => {
-    const request = Object.assign(new EventEmitter(), { headers });
-    const response = Object.assign(new EventEmitter(), { destroyed });
-    const reply = { raw: Object.assign(response, { req: request }) } as never;
-    const outcome = bodies.read(reply, limit).then(
+    const request = Object.assign(new IncomingMessage(new Socket()), { headers });
+    const response = Object.assign(new ServerResponse(request), { destroyed });
+    const outcome = bodies.read({ raw: response }, limit).then(
       ({ length }) => length,
       ({ code }) => code,
     );
@@ -99,7 +101,7 @@ test('request bodies have a size limit and count against a memory budget until t
 test('when Invoke buffers a streamed response, it cancels the handler once, at the first byte over the size limit', () => {
   const stream = new CollectedStream();
   let cancels = 0;
-  stream.attach({ onCancel: () => void cancels++, onDrain: () => undefined } as never);
+  stream.attach({ onCancel: () => void cancels++, onDrain: () => undefined });
   assert.equal(stream.write(Buffer.alloc(MAX_VALUE_BYTES)), true);
   stream.end();
   assert.deepEqual([stream.resultOf(RETURNED).type, cancels], ['value', 0]);
@@ -114,12 +116,11 @@ test('InvokeWithResponseStream notifies the handler when the client can take mor
     [false, ['drain', 'cancel']],
     [true, ['cancel', 'drain']],
   ] as const) {
-    const raw = Object.assign(new EventEmitter(), { destroyed });
+    const raw = Object.assign(new ServerResponse(new IncomingMessage(new Socket())), { destroyed });
     const seen: string[] = [];
     const producer = { onDrain: () => seen.push('drain'), onCancel: () => seen.push('cancel') };
-    new EventStream(new NodeExchange(raw as never, {} as never, {} as never), {} as never).attach(
-      producer as never,
-    );
+    const options = { encode: unexpected, facts: FACTS, headers: {}, clock: new FakeClock() };
+    new EventStream(aNodeExchange(raw), options).attach(producer);
     for (const event of ['drain', 'close']) raw.emit(event);
     assert.deepEqual(seen, expected);
   }

@@ -1,22 +1,24 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Grant } from '../../../../../node/calls/entries/authorizers/grant.ts';
 import { requestHeadOf } from '../../../../../node/calls/entries/urls/request.ts';
+import { aClient } from '../../../../support/builders/calls.ts';
 
-function forgedHeaders(revision: number, grant: object | null) {
+function forgedHeaders(revision: number, grant: Grant | null) {
   const rawHeaders = ['Host', 'a', 'X-Amzn-Request-Context', '{}', 'x_amzn_request_context', '{}'];
   const head = { method: 'GET', url: '/', httpVersion: '1.1', headers: { host: 'a' }, rawHeaders };
-  const request = { head, client: { address: '127.0.0.1' } };
+  const request = { head, client: aClient({ address: '127.0.0.1' }) };
   const admission = { principal: null, requestId: 'id', grant };
   const { headers } = requestHeadOf(
-    request as never,
-    { deployment: { revision } } as never,
-    admission as never,
+    request,
+    { deployment: { handler: null, dependencies: null, revision } },
+    admission,
   );
   return headers.filter(([name]) => /amzn/i.test(name)).length;
 }
 
 test("a client cannot forge the Lambda Web Adapter's context, except for an old version without an authorizer", () => {
-  const grant = { type: 'jwt', claims: {}, scopes: null };
+  const grant: Grant = { type: 'jwt', claims: {}, scopes: null };
   assert.deepEqual([forgedHeaders(3, null), forgedHeaders(2, grant), forgedHeaders(2, null)], [0, 0, 2]);
 });
 
@@ -37,7 +39,7 @@ test("a server gets a request's claims about its origin only from a proxy, and n
     [true, [undefined, 'r', 'h', 'i', 'a']],
     [false, [undefined, undefined, 'a', 'id', 'a']],
   ] as const) {
-    const request = { head, client: { address: '192.0.2.1', isProxied } } as never;
+    const request = { head, client: aClient({ address: '192.0.2.1', isProxied }) };
     const routed = requestHeadOf(request, {}, { principal: null, requestId: 'id', grant: null }, '/routed');
     assert.deepEqual([routed.target, new Map(routed.headers).has('SCRIPT_NAME')], ['/routed', false]);
     const headers = new Map(

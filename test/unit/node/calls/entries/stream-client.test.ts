@@ -121,7 +121,9 @@ test('InvokeWithResponseStream sends a return value as a chunk, but nothing for 
   ] as const) {
     const { exchange, client } = recordedExchange();
     const stream = new EventStream(exchange, {
-      ...{ headers: {}, clock: new FakeClock(7), facts: { version: '1' } as never },
+      headers: {},
+      clock: new FakeClock(7),
+      facts: { requestId: 'r', version: '1', wantsLogTail: false },
       encode: (type) => Buffer.from(type),
     });
     stream.complete(result);

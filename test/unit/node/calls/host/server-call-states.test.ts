@@ -3,7 +3,14 @@ import assert from 'node:assert/strict';
 import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import { CANCEL_GRACE_MS } from '../../../../../node/calls/host/handler-stream.ts';
-import { EXIT_WAIT_MS, MAX_DISCARDED_BYTES, ServerCall } from '../../../../../node/calls/host/server-call.ts';
+import {
+  EXIT_WAIT_MS,
+  MAX_DISCARDED_BYTES,
+  ServerCall,
+  type ServerProcess,
+} from '../../../../../node/calls/host/server-call.ts';
+import { aStream, GET_ROOT, unexpected } from '../../../../support/builders/calls.ts';
+import { aServerConnection, aServerPort } from '../../../../support/builders/calls-host.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 const LIMIT_MS = 600_000;
@@ -12,31 +19,47 @@ const LIMIT_MS = 600_000;
  * Plays the steps, and returns what the call did after sending its request, followed by its result.
  * @param leavesAt the method of the stream during which the client leaves
  */
-async function play(steps: string, changes: object = {}, leavesAt = '') {
+async function play(steps: string, changes: Partial<ServerProcess> = {}, leavesAt = '') {
   const [clock, input, events] = [new FakeClock(), new PassThrough(), [] as string[]];
-  const recording = (...names: string[]) =>
-    Object.fromEntries(names.map((name) => [name, () => void events.push(name)]));
-  const connection = {
-    isRequestSent: true,
-    send() {},
-    release() {},
-    ...recording('pause', 'resume', 'pipe'),
+  const note = (name: string) => () => void events.push(name);
+  const connection = aServerConnection({ pause: note('pause'), resume: note('resume'), pipe: note('pipe') });
+  const process: ServerProcess = {
+    server: aServerPort({ take: () => connection }),
+    session: { served: 1 },
+    uses: { call: 0 },
+    usedAtMs: 0,
+    startupMs: 7,
+    fault: null,
+    end: null,
+    isStopped: () => false,
+    beginRequest: () => () => {},
+    acquire() {},
+    release: note('release'),
+    retire: note('retire'),
+    ...changes,
   };
-  const process = {
-    ...{ server: { take: () => connection }, session: { served: 1 }, uses: { call: 0 }, usedAtMs: 0 },
-    ...{ startupMs: 7, fault: null, end: null, isStopped: () => false, beginRequest: () => () => {} },
-    ...{ acquire() {}, ...recording('release', 'retire'), ...changes },
+  const mayLeave = (name: string) => () => {
+    if (name === leavesAt) call.onCancel();
+    return false;
   };
-  const leaving = ['attach', 'begin', 'write'].map((name) => [
-    name,
-    () => name === leavesAt && call.onCancel(),
-  ]);
-  const stream = { ...Object.fromEntries(leaving), ...recording('end'), openInput: () => input };
-  const context = { clock, timeLimitMs: LIMIT_MS, queuedAtMs: -1 };
+  const stream = aStream({
+    attach: mayLeave('attach'),
+    begin: mayLeave('begin'),
+    write: mayLeave('write'),
+    end: note('end'),
+    openInput: () => input,
+  });
+  const context = {
+    clock,
+    timeLimitMs: LIMIT_MS,
+    queuedAtMs: -1,
+    initOutput: new Uint8Array(),
+    onLog: unexpected,
+  };
   const call: ServerCall = new ServerCall(
-    { stream, head: { method: 'GET' } } as never,
-    process as never,
-    context as never,
+    { stream, head: GET_ROOT, traceparent: undefined },
+    process,
+    context,
   );
   const actions: Record<string, () => unknown> = {
     head: () =>
@@ -101,7 +124,7 @@ for (const [title, steps, expected, changes, leavesAt] of [
     "waits for the process's fate after a close",
     'head close break exit',
     '',
-    { isStopped: () => new Promise(() => {}) },
+    { isStopped: () => new Promise<boolean>(() => {}) },
   ],
   ['retires a server that never responds', 'late exit', `retire ${TIMED_OUT}`],
   ['keeps a server that streams past the time limit', 'head late exit', TIMED_OUT],

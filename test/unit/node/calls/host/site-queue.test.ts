@@ -2,19 +2,25 @@
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 import { MAX_QUEUED_CALLS } from '../../../../../node/base/lib/call-queue.ts';
+import { RestartPolicy } from '../../../../../node/calls/host/restart-policy.ts';
 import { NO_INSTANCE, SiteQueue } from '../../../../../node/calls/host/site-queue.ts';
 import { NO_BUDGET } from '../../../../../node/calls/host/types.ts';
 import { NO_MEMORY } from '../../../../../node/worker/handlers/admission.ts';
 import { type CallResult, notStarted } from '../../../../../protocols/schema/invocation.ts';
+import { A_CALL, A_FAULT } from '../../../../support/builders/calls.ts';
+import { UnlaunchedProcess } from '../../../../support/builders/calls-host.ts';
+import { dispatchOf } from '../../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+
+const PROCESS = new UnlaunchedProcess();
 
 function setUp({
   ready = 0,
   loading = 0,
-  free = undefined as object | undefined,
+  free = null as UnlaunchedProcess | null,
   isShortOfMemory = false,
   lent = 0,
-  restarts = { initFault: null } as object,
+  restarts = new RestartPolicy(),
 } = {}) {
   const clock = new FakeClock();
   const ends: ((result: CallResult) => void)[] = [];
@@ -22,24 +28,23 @@ function setUp({
     get executing() {
       return ends.length;
     },
-    run: () => new Promise((resolve) => ends.push(resolve)),
+    run: () => new Promise<CallResult>((resolve) => ends.push(resolve)),
   };
   const processes = {
-    all: { length: ready + loading },
+    all: Array.from({ length: ready + loading }, () => PROCESS),
     restarts,
     count: () => ({ ready, loading }),
     choose: () => free,
   };
   const scaler = { isShortOfMemory, grow: mock.fn(), noteWait: mock.fn(), forgetWaits: mock.fn() };
-  const loans = { slots: lent, grant() {}, recallFor: mock.fn() };
-  const running = { runner, processes, scaler, loans };
+  const loans = { slots: lent, waitingSinceMs: undefined, grant() {}, recallFor: mock.fn() };
+  const running = { order: dispatchOf(), runner, processes, scaler, loans };
   const listener = { onUnfit: mock.fn(), onCallEnd: mock.fn() };
   const budget = { ...NO_BUDGET, busy: 2, concurrency: 3 };
-  const queue = new SiteQueue({ running: running as never, budget }, { clock, ...listener });
+  const queue = new SiteQueue({ running, budget }, { clock, ...listener });
   const results: CallResult[] = [];
   const call = (count = 1): void => {
-    for (let made = 0; made < count; made++)
-      void queue.call({ event: Buffer.from('1') } as never).then((result) => results.push(result));
+    for (let made = 0; made < count; made++) void queue.call(A_CALL).then((result) => results.push(result));
   };
   const end = (result = notStarted('unread')): Promise<void> => {
     ends.shift()?.(result);
@@ -49,7 +54,7 @@ function setUp({
 }
 
 test('a site runs as many calls as its budget has slots, queues a bounded number, and reports each end', async () => {
-  const { queue, results, call, end, onCallEnd } = setUp({ ready: 2, free: {} });
+  const { queue, results, call, end, onCallEnd } = setUp({ ready: 2, free: PROCESS });
   call(6 + MAX_QUEUED_CALLS + 1);
   await settled();
   assert.deepEqual([queue.executing, queue.length, results.length], [6, MAX_QUEUED_CALLS, 1]);
@@ -58,14 +63,16 @@ test('a site runs as many calls as its budget has slots, queues a bounded number
 });
 
 test('a call is repeated once if its process ended without reading it', async () => {
-  const { queue, results, call, end } = setUp({ ready: 1, free: { state: 'ended' } });
+  const ended = new UnlaunchedProcess('refused');
+  await ended.gone;
+  const { queue, results, call, end } = setUp({ ready: 1, free: ended });
   call();
   await end();
   assert.deepEqual([results, queue.executing], [[], 1]);
   await end();
   assert.deepEqual([results, queue.executing], [[notStarted('unread')], 0]);
   call();
-  await end({ type: 'error' } as never);
+  await end({ type: 'error', ...A_FAULT, durationMs: 1 });
   assert.equal(queue.executing, 0);
 });
 
@@ -93,7 +100,7 @@ test('a site without memory for its first process is reported as unfit', async (
 });
 
 test('waits count from the moment that a process became ready, and scaling resumes at once', () => {
-  const { clock, queue, scaler, call } = setUp({ ready: 1, free: {} });
+  const { clock, queue, scaler, call } = setUp({ ready: 1, free: PROCESS });
   const demand = () => scaler.grow.mock.calls.at(-1)?.arguments.slice(2);
   call(8);
   clock.advance(35);
@@ -105,8 +112,8 @@ test('waits count from the moment that a process became ready, and scaling resum
 
 test('a backlog is reviewed on a timer, which is slower while only the first process loads', () => {
   for (const [site, decisions, periodMs] of [
-    [{ ready: 1, free: {} }, 1, 10],
-    [{ ready: 1, loading: 1, free: {} }, 1, 10],
+    [{ ready: 1, free: PROCESS }, 1, 10],
+    [{ ready: 1, loading: 1, free: PROCESS }, 1, 10],
     [{}, 8, 10],
     [{ loading: 1 }, 8, 250],
   ] as const) {
@@ -121,7 +128,7 @@ test('loans are recalled after a short wait, or at once if they hold every slot'
     [5, [10]],
     [6, [0, 10]],
   ] as const) {
-    const { clock, loans, call } = setUp({ ready: 2, free: {}, lent });
+    const { clock, loans, call } = setUp({ ready: 2, free: PROCESS, lent });
     clock.advance(100);
     call(7);
     clock.advance(10);
@@ -133,7 +140,7 @@ test('loans are recalled after a short wait, or at once if they hold every slot'
 });
 
 test('the scaler learns how long each call waited, whether it starts or returns to its router', async () => {
-  const { clock, queue, scaler, results, call, end } = setUp({ ready: 6, free: {} });
+  const { clock, queue, scaler, results, call, end } = setUp({ ready: 6, free: PROCESS });
   const waitedMs = () => scaler.noteWait.mock.calls.at(-1)?.arguments[0];
   clock.advance(100);
   call(8);
@@ -147,22 +154,22 @@ test('the scaler learns how long each call waited, whether it starts or returns 
 });
 
 test('calls get the error of a failed start during its backoff, unless a process exists', async () => {
-  const initFault = { kind: 'init' };
+  const initFault = { ...A_FAULT, failure: 'init' } as const;
   for (const [delayMs, loading, expected] of [
-    [1, 0, [{ type: 'error', kind: 'init', durationMs: 0 }]],
+    [1, 0, [{ type: 'error', ...initFault, durationMs: 0 }]],
     [0, 0, []],
     [1, 1, []],
   ] as const) {
-    const { results, call } = setUp({ loading, restarts: { initFault, delayMs: () => delayMs } });
+    const restarts = new RestartPolicy();
+    restarts.initFault = initFault;
+    restarts.delayMs = () => delayMs;
+    const { results, call } = setUp({ loading, restarts });
     call();
     await settled();
     assert.deepEqual(results, expected);
   }
   const { queue } = setUp();
-  const [result, output] = [
-    queue.call({ event: Buffer.from('1'), wantsLogTail: true } as never),
-    Buffer.from('x'),
-  ];
-  queue.failStart({ fault: initFault as never, output });
+  const [result, output] = [queue.call({ ...A_CALL, wantsLogTail: true }), Buffer.from('x')];
+  queue.failStart({ fault: initFault, output });
   assert.partialDeepStrictEqual(await result, { logTail: output });
 });

@@ -2,14 +2,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { processesToStart, type Situation } from '../../../../../node/calls/host/local-scaling.ts';
+import { RestartPolicy } from '../../../../../node/calls/host/restart-policy.ts';
 import { SiteScaler } from '../../../../../node/calls/host/site-scaler.ts';
-import type { Budget } from '../../../../../node/calls/host/types.ts';
+import { NO_BUDGET } from '../../../../../node/calls/host/types.ts';
+import { aSiteDomain } from '../../../../support/builders/calls-host.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
-const WAITING = { cpuShare: 0.01, callMs: 100, startMs: 100, startShare: 1 };
+const WAITING = { cpuShare: 0.01, callMs: 100, startMs: 100, startShare: 1, memoryBytes: null };
 const ORDER = dispatchOf();
-const DOMAIN = { id: 0, order: ORDER };
+const DOMAIN = aSiteDomain();
 
 test('the scaler limits new processes by queue length, process budget, CPU count and startup cost', () => {
   const base: Situation = {
@@ -60,9 +62,12 @@ function setUp(changes = {}, domains = {}) {
   };
   const estimate = { ...WAITING, cpuShare: 0.25 as number | null, callMs: 0 };
   const meter = { estimate, uncontended: estimate, sample: () => site.samples++ };
+  const restarts = new RestartPolicy();
+  restarts.delayMs = () => site.delayMs;
   const scaler = new SiteScaler({
     domains: {
       cpus: 2,
+      cpusLeft: 2,
       all: [DOMAIN],
       latest: DOMAIN,
       forStart: () => DOMAIN,
@@ -75,14 +80,19 @@ function setUp(changes = {}, domains = {}) {
     },
     processes: {
       count: () => ({ ready: site.ready, loading: site.loading }),
-      adopt: () => site.spare > 0 && Object.assign(site, { spare: site.spare - 1, ready: site.ready + 1 }),
+      adopt() {
+        if (site.spare === 0) return false;
+        site.spare -= 1;
+        site.ready += 1;
+        return true;
+      },
       start: () => site.loading++,
-      restarts: { delayMs: () => site.delayMs },
+      restarts,
     },
-  } as never);
+  });
   /** Lets the scaler add processes, and returns the numbers of ready and loading processes. */
   const grow = (queued: number, oldestMs = 100, budget = {}, order = ORDER) => {
-    scaler.grow(order, { busy: 20, concurrency: 1, ...budget } as Budget, queued, oldestMs);
+    scaler.grow(order, { ...NO_BUDGET, busy: 20, ...budget }, queued, oldestMs);
     return [site.ready, site.loading];
   };
   return { clock, site, estimate, meter, scaler, grow };
@@ -164,7 +174,7 @@ test('a function spreads to another domain one process at a time, within its bud
     [{ warning: 'short of memory' }, 9, [1, 0]],
   ] as const) {
     const { scaler, site } = setUp(changes);
-    scaler.spread(DOMAIN as never, { busy } as Budget);
+    scaler.spread(DOMAIN, { ...NO_BUDGET, busy });
     assert.deepEqual([site.ready, site.loading], expected);
   }
 });

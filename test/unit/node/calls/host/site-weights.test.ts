@@ -3,23 +3,32 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DomainLoads } from '../../../../../node/calls/host/domain-loads.ts';
 import { SiteDomains } from '../../../../../node/calls/host/site-domains.ts';
-import type { ClassRequest, Occupant } from '../../../../../node/llc/classes/types.ts';
+import type { ClassRequest, GuaranteeRoom } from '../../../../../node/llc/classes/types.ts';
+import { SHARED_CACHE } from '../../../../support/builders/calls.ts';
+import { aClassMember } from '../../../../support/builders/calls-host.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
 const DOMAINS = [0, 1, 2].map((id) => ({ id, cpus: [0, 1, 2, 3], ways: 12, wayBytes: 1 }));
+const ROOM: GuaranteeRoom = { freeWays: 12, isReady: true };
 const HALF = { cpuShare: 0.5, callMs: 100, startMs: 0 };
 
-function setUp(room: object | null = null) {
+function setUp(room: GuaranteeRoom | null = null) {
   const [clock, traffic] = [new FakeClock(), new Map<number, number>()];
   const loads = new DomainLoads({ clock, runTraffic: () => traffic });
   const classes = new Map<number, ClassRequest>();
   const allowed: (number | undefined)[] = [];
   const joinClass = (request: ClassRequest) => {
-    const update = (next: ClassRequest) => classes.set(next.domain, next);
-    update(request);
-    const beginCall = (occupant?: Occupant) => allowed.push(occupant?.mostWays);
-    return { room, update, beginCall, close: () => classes.delete(request.domain) } as never;
+    classes.set(request.domain, request);
+    return aClassMember({
+      room,
+      update: async (next) => void classes.set(next.domain, next),
+      beginCall(occupant) {
+        allowed.push(occupant?.mostWays);
+        return { end: () => SHARED_CACHE };
+      },
+      close: async () => void classes.delete(request.domain),
+    });
   };
   const partitions = { joinClass, sharedWays: (id: number) => (id === 2 ? 3 : null) };
   const open = (order = {}) =>
@@ -37,7 +46,7 @@ test("a call's pressure and sensitivity follow from its curve, its traffic and i
     [{ bandwidthBytesPerSecond: 1e9 }, null, [0.25, 0]],
     [{ bandwidthBytesPerSecond: 9e9 }, null, [1, 0]],
     [{ slowdowns: [4, 1], guaranteedWays: 2 }, null, [0.75, 90]],
-    [{ slowdowns: [4, 1], guaranteedWays: 2 }, {}, [0.75, 0]],
+    [{ slowdowns: [4, 1], guaranteedWays: 2 }, ROOM, [0.75, 0]],
   ] as const) {
     const { open, loads } = setUp(room);
     const site = open(order);
@@ -102,7 +111,7 @@ test("a site's CPUs shrink by the calls of other sites, and not by its own", () 
 });
 
 test("a process holds its part of the tenant's ways until its last call ends", () => {
-  const { open, allowed, loads } = setUp({});
+  const { open, allowed, loads } = setUp(ROOM);
   const site = open({ guaranteedWays: 4 });
   const enter = (process = {}) => site.enter(site.at(0), process);
   const process = {};

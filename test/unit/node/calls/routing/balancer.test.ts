@@ -220,8 +220,9 @@ test('the balancer remembers the calls of a node that rejoins, and charges no ca
 test("a function's policy combines its own limits with those of its tenant and the parent tenant", () => {
   const task = { ...handlerTask('f', { minInstances: 5, concurrency: 3 }), tenant: 'red.web' };
   const policyWith = (limits: object, maxRunning: number | null = null, featureLevel = 4) => {
-    const get = (name: string) => (name === 'red' ? { limits: { ...NO_LIMITS, ...limits } } : undefined);
-    const policy = policyOf({ tenants: { get }, maxRunning: () => maxRunning, featureLevel } as never, task);
+    const get = (name: string) =>
+      name === 'red' ? { name, weight: 1, createdAtMs: 0, limits: { ...NO_LIMITS, ...limits } } : undefined;
+    const policy = policyOf({ tenants: { get }, maxRunning: () => maxRunning, featureLevel }, task);
     return [
       policy.isLimited,
       policy.isReserved,

@@ -1,8 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { CallStats } from '../../../../../node/calls/routing/call-stats.ts';
 import { withUsage } from '../../../../../node/calls/routing/instance-usage.ts';
 import { answerWithHistory } from '../../../../../node/calls/routing/node-activity.ts';
 import type { ProcessReport } from '../../../../../protocols/schema/function-activity.ts';
+import { aHistory, unexpected } from '../../../../support/builders/calls.ts';
+import { aHostedProcess } from '../../../../support/builders/calls-host.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { stateWithTask } from '../../cluster/state/fixtures.ts';
 
 const reports = (count: number) =>
   Array.from({ length: count }, (_, id) => ({ id: `${id}` }) as ProcessReport);
@@ -40,27 +45,33 @@ test('reading many processes yields to the event loop, and stops in time', async
 });
 
 test("a node lists a tenant's processes oldest first, and a function's with its statistics, each with its usage", async () => {
-  const process = (memoryBytes: number, tenant: string, name: string) => ({
-    ...{ id: `${memoryBytes}`, createdAtMs: -memoryBytes, task: { tenant, name } },
-    sample: () => ({ cpuMs: 0, memoryBytes }),
-  });
+  const process = (memoryBytes: number, tenant: string, name: string) =>
+    aHostedProcess({
+      id: `${memoryBytes}`,
+      createdAtMs: -memoryBytes,
+      task: { tenant, name },
+      sample: () => ({ cpuMs: 0, memoryBytes }),
+    });
   const node = {
     stateStore: {
-      tenants: new Map(),
-      task: (id: string) => (id === 'f' ? { tenant: 'a', name: 'f' } : undefined),
+      tenants: stateWithTask().stateStore.tenants,
+      task: (id: string) => (id === 'f' ? { ...handlerTask('f'), tenant: 'a' } : undefined),
     },
-    stats: { read: () => [], byVersion: () => [], timingsOf() {}, cacheOf: () => ({}) },
-    hosted: { processes: () => [process(1, 'a', 'f'), process(2, 'b', 'f'), process(3, 'a.x', 'g')] },
-    history: { confirm: () => {}, stats: async () => ({ intervals: [] }) },
+    stats: new CallStats(),
+    hosted: {
+      stopProcess: unexpected,
+      processes: () => [process(1, 'a', 'f'), process(2, 'b', 'f'), process(3, 'a.x', 'g')],
+    },
+    history: aHistory({ confirm: () => {}, stats: async () => ({ intervals: [] }) }),
     clock: { nowMs: () => 0 },
   };
   for (const [request, expected] of [
     [{ type: 'process-list', within: 'a' }, [3, 1]],
     [{ type: 'function-stats', taskId: 'f' }, [1]],
-    [{ type: 'function-stats', taskId: 'f', range: {} }, [1]],
+    [{ type: 'function-stats', taskId: 'f', range: { sinceMs: 0, untilMs: 1, stepMs: 1 } }, [1]],
     [{ type: 'function-stats', taskId: 'deleted' }, []],
-  ]) {
-    const answer = await answerWithHistory(request as never, node as never);
+  ] as const) {
+    const answer = await answerWithHistory(request, node);
     assert.deepEqual(
       'processes' in answer && answer.processes?.map(({ memoryBytes }) => memoryBytes),
       expected,

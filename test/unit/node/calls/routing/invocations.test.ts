@@ -6,8 +6,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Invocations, LEASE_MS } from '../../../../../node/calls/routing/invocations.ts';
 import type { FinishedCall } from '../../../../../node/calls/routing/types.ts';
-import type { Call } from '../../../../../protocols/schema/invocation.ts';
+import type { Call, CallResult } from '../../../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { aHistory, aStream, unexpected } from '../../../../support/builders/calls.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
@@ -25,16 +26,19 @@ function entryNode(staleMs: number | null = 0) {
   apply({ type: 'task-create', task: f });
   const clock = new FakeClock();
   const world = { staleMs, sent: [] as Call[], stored: [] as FinishedCall[] };
-  const invoke = async (_node: string, _taskId: string, call: Call) => {
+  const invoke = async (_node: string, _taskId: string, call: Call): Promise<CallResult> => {
     world.sent.push(call);
     clock.advance(30);
     return { type: 'value', value: call.event, durationMs: 1 };
   };
   const node = new Invocations({
     ...{ stateStore, clock, logger, leader: () => null, staleMs: () => world.staleMs, sizeOf: () => null },
-    ...{ mesh: { id: 'entry', invoke }, cpus: 1, sites: { takeUses: () => [] }, random: { next: () => 0 } },
-    history: { record: (call: FinishedCall) => world.stored.push(call) },
-  } as never);
+    mesh: { id: 'entry', invoke, call: unexpected },
+    cpus: 1,
+    sites: { takeUses: () => [], open: unexpected, domainsLike: unexpected },
+    random: { next: () => 0 },
+    history: aHistory({ record: (call: FinishedCall) => world.stored.push(call) }),
+  });
   node.start();
   const place = (taskId = 'f') => {
     const instance = {
@@ -105,11 +109,11 @@ test('every call and rejection is recorded with its latency, except a call whose
   apply({ type: 'task-create', task: js });
   const first = node.invoke(
     { ...f, selection: { qualifier: 'live', versions: [f] } },
-    { ...CALL, stream: {} as never },
+    { ...CALL, stream: aStream() },
   );
   for (const taskId of ['f', 'js']) place(taskId);
   await first;
-  const stream = { beganAtMs: clock.monotonicMs() + 5 } as never;
+  const stream = aStream({ beganAtMs: clock.monotonicMs() + 5 });
   await node.invoke(js, { ...CALL, stream });
   assert.deepEqual(world.sent, [
     { ...CALL, qualifier: 'live', stream: undefined },

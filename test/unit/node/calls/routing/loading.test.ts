@@ -18,7 +18,7 @@ function setUp(live: Task) {
   const load = (taskId: string, replaces?: string) =>
     world.master.load(taskId, { replaces, signal: new AbortController().signal }, async (to, request) =>
       mute.has(to)
-        ? fail({ code: 'UNREACHABLE', message: '' } as never)
+        ? fail({ code: 'UNREACHABLE', message: '' })
         : succeed(
             await (world.nodes[[NODE_A, NODE_B].indexOf(to)] as Invocations).preload(
               request as PreloadRequest,

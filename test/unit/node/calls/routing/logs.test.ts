@@ -10,7 +10,13 @@ import {
   parseCursor,
   sumGaps,
 } from '../../../../../node/calls/routing/log-pages.ts';
-import { answerWithHistory } from '../../../../../node/calls/routing/node-activity.ts';
+import {
+  type ActivityRequest,
+  answerWithHistory,
+  type LogRequest,
+} from '../../../../../node/calls/routing/node-activity.ts';
+import type { CallHistory } from '../../../../../node/calls/routing/types.ts';
+import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
 import {
   INTERVAL_MS,
   type LogEntry,
@@ -18,7 +24,10 @@ import {
   MAX_LOG_ENTRIES,
   type NodeLog,
 } from '../../../../../protocols/schema/function-activity.ts';
+import type { ControlResponse } from '../../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { aHistory, unexpected } from '../../../../support/builders/calls.ts';
+import { aHostedProcess } from '../../../../support/builders/calls-host.ts';
 import { memberOf, peerId } from '../../../../support/builders/entities.ts';
 import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
@@ -97,19 +106,19 @@ test('merging log pages never moves the cursor back, and counts missing entries 
 });
 
 /** A cluster of the members a, b and c, of which only a responds. */
-function asking(response: object) {
+function asking(response: ControlResponse) {
   const { stateStore, apply } = stateWithTask();
   for (const name of ['a', 'b', 'c']) apply({ type: 'member-put', member: memberOf(peerId(name), { name }) });
   const requests: object[] = [];
-  const call = async (to: string, request: object, options: object) => {
-    if (to === peerId('b')) return succeed({ type: 'refused' });
-    if (to === peerId('c')) return fail({ code: 'UNREACHABLE' });
+  const call: Mesh['call'] = async (to, request, options) => {
+    if (to === peerId('b')) return succeed({ type: 'refused', code: 'UNAVAILABLE', message: '' });
+    if (to === peerId('c')) return fail({ code: 'UNREACHABLE', message: '' });
     requests.push({ ...request, ...options });
     return succeed(response);
   };
   return {
     requests,
-    activity: new ClusterActivity({ stateStore, clock: { nowMs: () => 0 }, mesh: { call } as never }),
+    activity: new ClusterActivity({ stateStore, clock: { nowMs: () => 0 }, mesh: { call } }),
   };
 }
 
@@ -167,43 +176,47 @@ test('a statistics request for a time range has a longer timeout, and groups res
 test('a node reads its disk only for logs and time ranges, and lists its oldest processes first', async () => {
   const { stateStore } = stateWithTask();
   let confirmed = 0;
-  const history = {
+  const stored = { atMs: 0, calls: 77, errors: 0, rejected: 0, coldStarts: 0, latency: [] };
+  const history = aHistory({
     confirm: () => confirmed++,
     logs: async () => ({ entries: [entry(1)] }),
-    stats: async () => ({ intervals: ['stored'] }),
-  };
-  const processes = [3, 1, 2].map((createdAtMs) => ({
-    id: `p${createdAtMs}`,
-    createdAtMs,
-    task: { ...TASK, name: createdAtMs === 1 ? 'other' : TASK.name },
-  }));
+    stats: async () => ({ intervals: [stored] }),
+  });
+  const processes = [3, 1, 2].map((createdAtMs) =>
+    aHostedProcess({
+      id: `p${createdAtMs}`,
+      createdAtMs,
+      task: { ...TASK, name: createdAtMs === 1 ? 'other' : TASK.name },
+    }),
+  );
   const deps = {
     stateStore,
     stats: new CallStats(),
-    hosted: { processes: () => processes },
+    hosted: { processes: () => processes, stopProcess: unexpected },
     clock: { nowMs: () => 0 },
   };
-  const ask = async (request: object, more: object = { history }) => {
-    const answer = await answerWithHistory(
-      { taskId: TASK.id, within: null, ...request } as never,
-      { ...deps, ...more } as never,
-    );
+  const ask = async (
+    request: ActivityRequest | LogRequest,
+    more: { history?: CallHistory } = { history },
+  ) => {
+    const answer = await answerWithHistory(request, { ...deps, ...more });
     const {
       entries,
       intervals,
       processes = [],
-    } = answer as { entries?: []; intervals?: []; processes?: { id: string }[] };
-    return `${entries?.length ?? intervals ?? ''} ${processes.map(({ id }) => id)}`.trim();
+    } = answer as { entries?: []; intervals?: { calls: number }[]; processes?: { id: string }[] };
+    return `${entries?.length ?? intervals?.map(({ calls }) => calls) ?? ''} ${processes.map(({ id }) => id)}`.trim();
   };
-  const stats = { type: 'function-stats', range: {} };
+  const recent = { type: 'function-stats', taskId: TASK.id } as const;
+  const stats = { ...recent, range: { sinceMs: 0, untilMs: 1, stepMs: 1 } };
   assert.deepEqual(
     [
-      await ask({ type: 'function-logs' }),
+      await ask({ type: 'function-logs', taskId: TASK.id, after: 0 }),
       await ask(stats),
-      await ask({ type: stats.type }),
-      await ask({ type: 'process-list' }),
+      await ask(recent),
+      await ask({ type: 'process-list', within: null }),
     ],
-    ['1', 'stored p3,p2', 'p3,p2', 'p1,p2,p3'],
+    ['1', '77 p3,p2', 'p3,p2', 'p1,p2,p3'],
   );
   assert.deepEqual(
     [await ask(stats, {}), await ask({ ...stats, taskId: 'gone' }, {}), confirmed],

@@ -2,8 +2,19 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { callFor } from '../../../../../node/calls/routing/policy.ts';
 import { Resolver } from '../../../../../node/calls/routing/resolver.ts';
+import type { Call } from '../../../../../protocols/schema/invocation.ts';
+import type { Task } from '../../../../../protocols/schema/task.ts';
+import { A_CALL, aStream } from '../../../../support/builders/calls.ts';
+import { aliasOf } from '../../../../support/builders/entities.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { TASK } from '../../cluster/state/fixtures.ts';
 
-const version = (id: string, changes = {}) => ({ id, name: 'f', deployment: { handler: {} }, ...changes });
+const version = (id: string, changes: Partial<Task> = {}) => ({
+  ...handlerTask('f'),
+  id,
+  version: 1,
+  ...changes,
+});
 const [ONE, TWO] = [version('1'), version('2')];
 
 function setUp(featureLevel = 5) {
@@ -12,7 +23,7 @@ function setUp(featureLevel = 5) {
     TWO,
     version('staged', { staged: true }),
     version('foreign', { tenant: 'b' }),
-    { id: 'plain' },
+    { ...TASK, id: 'plain' },
   ];
   const names = new Map([
     ['f', TWO],
@@ -24,10 +35,11 @@ function setUp(featureLevel = 5) {
     featureLevel,
     task: (id: string) => tasks.find((each) => each.id === id),
     taskNamed: (name: string) => names.get(name),
-    aliasNamed: (name: string) => (name === 'f@live' ? { canary: { taskId: '2', weight: 0.1 } } : undefined),
+    aliasNamed: (name: string) =>
+      name === 'f@live' ? aliasOf('f', '1', { canary: { taskId: '2', weight: 0.1 } }) : undefined,
     versionsOf: () => [ONE, TWO],
   };
-  const resolver = new Resolver({ stateStore } as never);
+  const resolver = new Resolver({ stateStore });
   const resolve = (reference: string) => {
     const found = resolver.resolve(reference, 'default');
     return found.ok ? found.value : `${found.error.code}: ${found.error.message}`;
@@ -63,11 +75,14 @@ test('a result is cached until the state changes, and a name never hides an id',
 });
 
 test('a call keeps its stream only where the cluster and the runtime can stream', () => {
-  const sent = (runtime: string, featureLevel: number, call: object) =>
-    callFor({ deployment: { handler: { runtime } } } as never, call as never, { featureLevel });
-  const call = { stream: {} };
+  const sent = (runtime: 'node' | 'python', featureLevel: number, call: Call) => {
+    const deployment = { handler: { runtime, file: 'app', name: 'handler' }, dependencies: null };
+    return callFor(version('1', { deployment }), call, { featureLevel });
+  };
+  const call = { ...A_CALL, stream: aStream() };
+  const buffered = { ...A_CALL, stream: undefined };
   assert.deepEqual(
-    [sent('node', 5, call), sent('python', 5, call), sent('node', 2, call), sent('python', 5, {})],
-    [call, { stream: undefined }, { stream: undefined }, {}],
+    [sent('node', 5, call), sent('python', 5, call), sent('node', 2, call), sent('python', 5, A_CALL)],
+    [call, buffered, buffered, A_CALL],
   );
 });

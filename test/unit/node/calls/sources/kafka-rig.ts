@@ -31,7 +31,7 @@ function fakeBroker({ mock }: TestContext) {
     assign(...partitions: number[]) {
       for (const member of broker.members) {
         member.assignments = [{ topic: 'jobs', partitions }];
-        member.emit('consumer:group:join', {} as never);
+        member.emit('consumer:group:join', {});
       }
       return settled();
     },

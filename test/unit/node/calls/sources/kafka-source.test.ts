@@ -103,7 +103,7 @@ test('an assignment is dropped if another rebalance or an error comes first', as
   await broker.revoke();
   await Promise.all([broker.assign(0), broker.revoke()]);
   const next = await asking(source);
-  broker.members[0]?.emit('consumer:heartbeat:error', { error: new Error('first') } as never);
+  broker.members[0]?.emit('consumer:heartbeat:error', { error: new Error('first') });
   broker.members[0]?.emit('error', new Error('second'));
   await broker.assign(0);
   assert.deepEqual([next, broker.fetches.length], [{ error: 'first' }, 1]);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { RecordsBatch } from '@platformatic/kafka';
 import { COMMIT_DELAY_MS, Commits } from '../../../../../node/calls/sources/kafka/commits.ts';
 import { Offsets } from '../../../../../node/calls/sources/kafka/offsets.ts';
 import { MAX_BATCH_BYTES, Partition, RETRY } from '../../../../../node/calls/sources/kafka/partition.ts';
@@ -29,12 +30,31 @@ function partitionOf(count: number, maxRetries: number | null = null, length = 1
 }
 
 test('a fetch skips earlier records and control batches, and moves past them', () => {
-  const batch = (firstOffset: bigint, attributes: number, count: number) => ({
-    ...{ firstOffset, attributes, lastOffsetDelta: 2, firstTimestamp: 100n, maxTimestamp: 200n },
-    records: Array.from({ length: count }, (_, offsetDelta) => ({ offsetDelta, timestampDelta: 7n })),
+  const batch = (firstOffset: bigint, attributes: number, count: number): RecordsBatch => ({
+    firstOffset,
+    attributes,
+    lastOffsetDelta: 2,
+    firstTimestamp: 100n,
+    maxTimestamp: 200n,
+    length: 0,
+    partitionLeaderEpoch: 0,
+    magic: 2,
+    crc: 0,
+    producerId: -1n,
+    producerEpoch: -1,
+    firstSequence: -1,
+    records: Array.from({ length: count }, (_, offsetDelta) => ({
+      offsetDelta,
+      timestampDelta: 7n,
+      length: 0,
+      attributes: 0,
+      key: null,
+      value: null,
+      headers: [],
+    })),
   });
   const { records, next } = recordsOf(
-    [batch(0n, 0, 3), batch(3n, 8, 1), batch(6n, 32, 1), batch(9n, 16, 0)] as never,
+    [batch(0n, 0, 3), batch(3n, 8, 1), batch(6n, 32, 1), batch(9n, 16, 0)],
     2n,
   );
   assert.deepEqual(
@@ -47,7 +67,7 @@ test('a fetch skips earlier records and control batches, and moves past them', (
       12n,
     ],
   );
-  assert.equal(recordsOf([batch(0n, 0, 3)] as never, 9n).next, 9n);
+  assert.equal(recordsOf([batch(0n, 0, 3)], 9n).next, 9n);
 });
 
 test("a record has Lambda's fields, and filters see its decoded value unless it is binary", () => {
@@ -163,7 +183,7 @@ test('a partition starts at its committed offset if the topic still has it, and 
     [77n, [0n, 0n, 0n, 12n, -1n]],
   ]);
   const client = {
-    listOffsets: async ({ timestamp }: { timestamp: bigint }) => new Map([['jobs', byTime.get(timestamp)]]),
+    listOffsets: async ({ timestamp = 0n }) => new Map([['jobs', byTime.get(timestamp) ?? []]]),
     listCommittedOffsets: async () => new Map([['jobs', committed]]),
   };
   for (const [start, starts, messages] of [
@@ -172,11 +192,7 @@ test('a partition starts at its committed offset if the topic still has it, and 
   ] as const) {
     const problems: string[] = [];
     const topic = settingsOf({ kafka: { ...KAFKA, start } }).kafka ?? assert.fail();
-    const offsets = new Offsets(
-      topic,
-      { createdAtMs: 77, onProblem: (text) => problems.push(text) },
-      client as never,
-    );
+    const offsets = new Offsets(topic, { createdAtMs: 77, onProblem: (text) => problems.push(text) }, client);
     assert.deepEqual([...(await offsets.startsOf([0, 1, 2, 3, 4])).values()], starts);
     assert.deepEqual(
       [await offsets.backlog(), [...(await offsets.startsOf([2])).keys()]],
@@ -190,13 +206,13 @@ test('one commit at a time has the latest offsets of the partitions that the nod
   const [clock, log, replies] = [new FakeClock(), [] as string[], [] as PromiseWithResolvers<void>[]];
   const client = {
     assignments: [{ topic: 'jobs', partitions: [0, 1] }],
-    commit({ offsets }: { offsets: { partition: number; offset: bigint }[] }) {
+    async commit({ offsets }: { offsets: { partition: number; offset: bigint }[] }) {
       log.push(offsets.map(({ partition, offset }) => `${partition}@${offset}`).join());
       return replies[replies.push(Promise.withResolvers()) - 1]?.promise;
     },
   };
   const commits = new Commits('jobs', {
-    client: client as never,
+    client,
     clock,
     onError: (error) => log.push(`${error}`),
   });
@@ -231,9 +247,9 @@ test('a committed offset at either end of its partition is kept, and a start nev
     settingsOf({ kafka: { ...KAFKA, start: 'latest' } }).kafka ?? assert.fail(),
     { createdAtMs: 77, onProblem: assert.fail },
     {
-      listOffsets: async ({ timestamp }: { timestamp: bigint }) => new Map([['jobs', byTime.get(timestamp)]]),
+      listOffsets: async ({ timestamp = 0n }) => new Map([['jobs', byTime.get(timestamp) ?? []]]),
       listCommittedOffsets: async () => new Map([['jobs', [0n, 20n, -1n]]]),
-    } as never,
+    },
   );
   assert.deepEqual([...(await offsets.startsOf([0, 1, 2])).values()], [0n, 20n, 20n]);
 });

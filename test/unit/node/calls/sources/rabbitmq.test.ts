@@ -1,34 +1,34 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Message } from 'amqplib';
+import type { ConfirmChannel, ConsumeMessage } from 'amqplib';
 import { toMessage } from '../../../../../node/calls/sources/rabbitmq/records.ts';
 import { RabbitSource } from '../../../../../node/calls/sources/rabbitmq/source.ts';
+import { anAmqpLink } from '../../../../support/builders/calls-amqp.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { aMessage, asking, settingsOf } from './fixtures.ts';
 
 const delivery = (deliveryTag: number, content = Buffer.from('{"a":1}'), properties = {}) =>
-  ({ content, fields: { deliveryTag, redelivered: true }, properties }) as Message;
+  ({ content, fields: { deliveryTag, redelivered: true }, properties }) as ConsumeMessage;
 
 function setUp(changes = {}, url = 'amqp://broker') {
   const [clock, closing, sent] = [new FakeClock(), new AbortController(), [] as string[]];
-  const consumers: ((message: Message | null) => void)[] = [];
-  const channel = {
-    checkQueue: async () => ({ messageCount: 5 }),
-    prefetch: (count: number) => sent.push(`prefetch ${count}`),
-    consume: (_queue: string, consumer: (typeof consumers)[0]) => consumers.push(consumer),
-    ack: ({ fields }: Message) => sent.push(`ack ${fields.deliveryTag}`),
-    nack: ({ fields }: Message, isAll: boolean, requeues: boolean) =>
+  const consumers: ((message: ConsumeMessage | null) => void)[] = [];
+  const channel: Partial<ConfirmChannel> = {
+    checkQueue: async (queue) => ({ queue, messageCount: 5, consumerCount: 0 }),
+    prefetch: async (count) => sent.push(`prefetch ${count}`),
+    async consume(_queue, consumer) {
+      consumers.push(consumer);
+      return { consumerTag: 'c' };
+    },
+    ack: ({ fields }) => sent.push(`ack ${fields.deliveryTag}`),
+    nack: ({ fields }, isAll, requeues) =>
       sent.push(`${requeues ? 'requeue' : 'drop'} ${isAll ? 'up to ' : ''}${fields.deliveryTag}`),
   };
   const settings = { ...settingsOf(), batchSize: 2, batchWindowMs: 500, maxConcurrency: 1, ...changes };
   const source = new RabbitSource(
     { url, queue: 'jobs' },
     { settings, credentials: {}, createdAtMs: 0, onProblem: assert.fail, clock },
-    {
-      channel,
-      closed: closing.signal,
-      close: (reason = new Error('closed')) => closing.abort(reason),
-    } as never,
+    anAmqpLink(channel, closing),
   );
   const deliver = async (...tags: (number | null)[]) => {
     for (const tag of tags) {

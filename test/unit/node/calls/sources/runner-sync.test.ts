@@ -3,7 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { FromHost, ToHost } from '../../../../../node/calls/sources/host.ts';
 import { IDLE_MS, SourceRunner, SYNC_MS } from '../../../../../node/calls/sources/runner.ts';
+import type { Command } from '../../../../../protocols/schema/command.ts';
+import type { ControlResponse } from '../../../../../protocols/schema/messages.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { aReport, aSource } from './fixtures.ts';
 
@@ -11,24 +14,27 @@ const ACCESS = { ...aSource(), credentials: {} };
 
 function setUp() {
   const [clock, log] = [new FakeClock(), [] as string[]];
-  const replies: ((reply: object) => void)[] = [];
+  const replies: ((reply: ControlResponse) => void)[] = [];
   const world = {
-    ...{ source: aSource() as object | undefined, isEmpty: false, last: null as ToHost | null },
-    ...{ apply: (_: object) => {}, tell: (_: FromHost) => {}, crash: (_: string) => {} },
+    ...{ source: aSource(), isEmpty: false, last: null as ToHost | null },
+    ...{ apply: (_: Pick<Command, 'type'>) => {}, tell: (_: FromHost) => {}, crash: (_: string) => {} },
     get: () => world.source,
   };
-  const onApplied = (apply: (command: object) => void) => {
+  const onApplied = (apply: typeof world.apply) => {
     world.apply = apply;
     return () => {};
   };
   const runner = new SourceRunner({
     ...{ clock, random: { id: () => 'r', next: () => 0 }, logger: { error: () => log.push('error') } },
-    stateStore: { eventSources: world, onApplied } as never,
-    invoker: { resolve: async () => succeed({} as never), invoke: () => Promise.reject(new Error('bug')) },
+    stateStore: { eventSources: world, onApplied },
+    invoker: {
+      resolve: async () => succeed(handlerTask('f')),
+      invoke: () => Promise.reject(new Error('bug')),
+    },
     callMaster(request) {
       assert.ok(request.type === 'source-sync');
       log.push(`${request.isLeaving ? 'leave' : 'sync'} ${request.reports.length}`);
-      return new Promise((resolve) => replies.push(resolve as never));
+      return new Promise((resolve) => replies.push(resolve));
     },
     spawn(tell, crash) {
       Object.assign(world, { tell, crash });
@@ -47,7 +53,10 @@ function setUp() {
     return log.splice(0).join();
   };
   const reply = (ids = ['jobs'], credentials: [] | null = []) =>
-    replies.shift()?.({ type: 'source-sync', orders: ids.map((id) => ({ id, revision: 1, credentials })) });
+    replies.shift()?.({
+      type: 'source-sync',
+      orders: ids.map((id) => ({ id, revision: 1, concurrency: 1, credentials })),
+    });
   return { runner, clock, world, log, after, reply, tick: () => after(clock.advance(SYNC_MS)) };
 }
 

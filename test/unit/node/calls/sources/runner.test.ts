@@ -12,7 +12,9 @@ import {
 } from '../../../../../node/calls/sources/runner.ts';
 import type { Source, SourceContext } from '../../../../../node/calls/sources/types.ts';
 import type { ConsumerReport } from '../../../../../protocols/schema/event-source.ts';
-import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import type { CallFailure, ExecutedCall } from '../../../../../protocols/schema/invocation.ts';
+import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { aMessage, aSource, settingsOf } from './fixtures.ts';
 
@@ -50,10 +52,10 @@ async function start() {
   });
   const runner = new SourceRunner({
     ...{ clock, random, logger: { error() {} } },
-    stateStore: { eventSources: { get: () => world.source }, onApplied: () => () => {} } as never,
+    stateStore: { eventSources: { get: () => world.source, isEmpty: false }, onApplied: () => () => {} },
     invoker: {
       resolve: async () =>
-        world.hasFunction ? succeed({} as never) : fail({ code: 'NOT_FOUND', message: 'gone' }),
+        world.hasFunction ? succeed(handlerTask('f')) : fail({ code: 'NOT_FOUND', message: 'gone' }),
       invoke: () => new Promise((resolve) => calls.push(() => resolve(succeed(VALUE)))),
     },
     async callMaster(request) {
@@ -133,23 +135,26 @@ test('a drain waits for the batch in progress, and a crashed thread is reported 
 });
 
 test('only a call that reached the handler counts against its messages, and a long wait is a delay', async () => {
-  const outcomeOf = async (answer: object, elapsedMs = 0) => {
+  const outcomeOf = async (answer: Answer<ExecutedCall>, elapsedMs = 0) => {
     const clock = new FakeClock();
     const invoke = async () => {
       clock.advance(elapsedMs);
-      return answer as never;
+      return answer;
     };
     const outcome = await callWithBatch(settingsOf(), Buffer.from('{}'), {
       clock,
       random,
-      invoker: { resolve: async () => succeed({} as never), invoke },
+      invoker: { resolve: async () => succeed(handlerTask('f')), invoke },
     });
     return outcome.type === 'value' ? outcome.isDelayed : outcome.type;
   };
-  const failed = (failure: string) => succeed({ type: 'error', failure, error: { type: 'E', message: 'm' } });
+  const failed = (failure: CallFailure): Answer<ExecutedCall> =>
+    succeed({ type: 'error', failure, error: { type: 'E', message: 'm', stack: '' }, durationMs: 0 });
   assert.deepEqual(
     await Promise.all(
-      [fail({ message: 'full' }), failed('init'), failed('timeout')].map((each) => outcomeOf(each)),
+      [fail({ code: 'QUEUE_FULL', message: 'full' } as const), failed('init'), failed('timeout')].map(
+        (each) => outcomeOf(each),
+      ),
     ),
     ['not-started', 'not-started', 'error'],
   );
@@ -177,9 +182,15 @@ test("a handler's error becomes one line, which keeps the end of a long tracebac
     const outcome = await callWithBatch(settingsOf(), new Uint8Array(), {
       ...{ clock: new FakeClock(), random: { id: () => 'r1', next: () => 0 } },
       invoker: {
-        resolve: async () => succeed({}),
-        invoke: async () => succeed({ type: 'error', error: { type: 'BatchError', message } }),
-      } as never,
+        resolve: async () => succeed(handlerTask('f')),
+        invoke: async () =>
+          succeed({
+            type: 'error',
+            failure: 'exception',
+            error: { type: 'BatchError', message, stack: '' },
+            durationMs: 0,
+          }),
+      },
     });
     assert.match(Object(outcome).message, expected);
   }

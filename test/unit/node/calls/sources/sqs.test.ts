@@ -51,7 +51,7 @@ async function open(count: number, fields = {}, Body = 'x') {
     clock,
     onProblem: (text: string) => world.problems.push(text),
   };
-  const source = new SqsSource(settings.sqs ?? assert.fail(), context, { send, destroy() {} } as never);
+  const source = new SqsSource(settings.sqs ?? assert.fail(), context, { send, destroy() {} });
   assert.deepEqual(await source.backlog(), { messages: count, partitions: null });
   return { clock, world, source };
 }
@@ -182,7 +182,14 @@ test("a request is signed for the queue's region, with the given key and session
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const queueUrl = `http://127.0.0.1:${(server.address() as AddressInfo).port}/1/jobs`;
   const credentials = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'key', AWS_SESSION_TOKEN: 'session' };
-  const source = connectSqs({ queueUrl, region: 'eu-north-1', unwrap: null }, { credentials } as never);
+  const context = {
+    credentials,
+    settings: settingsOf(),
+    createdAtMs: 0,
+    onProblem: assert.fail,
+    clock: new FakeClock(),
+  };
+  const source = connectSqs({ queueUrl, region: 'eu-north-1', unwrap: null }, context);
   await source.backlog().finally(() => source.close());
   assert.match(seen, /^session AWS4-HMAC-SHA256 Credential=id\/\d+\/eu-north-1\/sqs\//);
 });
