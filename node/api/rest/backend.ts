@@ -283,8 +283,6 @@ export interface RestBackend extends Principals {
   planDeployment: Functions['service']['plan'];
   /** The failed deployments of all tenants, newest first. */
   failedDeploys(): Promise<Answer<readonly FailedDeploy[]>>;
-  /** Applies a change to functions. Resolves once all reachable nodes have applied the change. */
-  changeFunctions<T>(change: (service: Functions['service']) => Promise<Answer<T>>): Promise<Answer<T>>;
   files(): readonly StoredFile[];
   uploadFile(tenant: string, content: AsyncIterable<Uint8Array>): Promise<Answer<StoredFile>>;
   deleteFile(tenant: string, sha256: string): Promise<Answer<void>>;

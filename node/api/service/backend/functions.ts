@@ -26,7 +26,6 @@ type FunctionsBackend = Pick<
   | 'planDeployment'
   | 'failedDeploys'
   | 'execCommand'
-  | 'changeFunctions'
   | 'tasks'
   | 'task'
   | 'functionNamed'
@@ -80,7 +79,6 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
     planDeployment: (request) => access.run((master) => master.functions.service.plan(request)),
     failedDeploys: () => access.run(async (master) => succeed(master.functions.service.failures.list())),
     execCommand: (request) => access.run((master) => master.functions.exec(request)),
-    changeFunctions: (change) => access.runAndPropagate((master) => change(master.functions.service)),
 
     tasks(): readonly Task[] {
       return numbered(deps.stateStore.tasks().filter((task) => !task.staged && !isSuperseded(task)));

@@ -50,7 +50,6 @@ import type { QualifiedName, Tenant } from '../../../../../protocols/schema/tena
 import { tenantOf } from '../../../../../protocols/schema/tenant.ts';
 import type { AuditEntry, Scope } from '../../../../../protocols/schema/token.ts';
 import type { ClusterView, DriftView } from '../../../../../protocols/schema/views.ts';
-import { unexpected } from '../../../../support/builders/calls.ts';
 import { apiTokenOf, joinTokenOf } from '../../../../support/builders/entities.ts';
 import { stateWithTask } from '../../cluster/state/fixtures.ts';
 import { FakeInvoker } from './fake-invoker.ts';
@@ -110,7 +109,6 @@ export class FakeBackend implements RestBackend {
     succeed({ name: 'f', replaces: null, dropped: [], warnings: [] });
   failedDeploys: RestBackend['failedDeploys'] = async () => succeed([]);
   execCommand: RestBackend['execCommand'] = async () => succeed(aRun('exec'));
-  changeFunctions: RestBackend['changeFunctions'] = unexpected;
   files: RestBackend['files'] = () => [];
   uploadFile: RestBackend['uploadFile'] = async (tenant, content) => {
     const bytes = Buffer.concat(await Array.fromAsync(content));
