@@ -3,7 +3,7 @@
  */
 
 import { posix } from 'node:path';
-import Type, { type TObject } from 'typebox';
+import Type, { type TObject, type TSchema } from 'typebox';
 import { AliasName } from '../../protocols/schema/alias.ts';
 import { type Authorizer, AuthorizerFields, toAuthorizer } from '../../protocols/schema/authorizer.ts';
 import { explain, isValid } from '../../protocols/schema/check.ts';
@@ -146,14 +146,17 @@ function readFunction(name: string, entry: unknown, shared: FunctionConfig, api:
 function readTrigger(name: string, functionName: string, entry: unknown, place: string): PlannedSource {
   const fields = checked(SourceFields, entry, place);
   for (const broker of ['sqs', 'kafka', 'rabbitmq'] as const)
-    if (fields[broker])
-      checked<TObject>(SourceFields.properties[broker] as never, fields[broker], `${place}.${broker}`);
+    if (fields[broker]) checked(SourceFields.properties[broker], fields[broker], `${place}.${broker}`);
   const settings = toSourceSettings({ name, functionName, tenant: 'default' }, fields);
   if (!settings.ok) throw new ProjectError(`${place}: ${settings.error}`);
   return { ...fields, name, function_name: functionName };
 }
 
-function checked<S extends TObject>(schema: S, value: unknown, place: string): Value<S> {
+function checked<S extends TSchema & Pick<TObject, 'properties'>>(
+  schema: S,
+  value: unknown,
+  place: string,
+): Value<S> {
   if (!isValid(schema, value)) throw new ProjectError(`${place}: ${explain(schema, value)}`);
   const known = Object.keys(schema.properties);
   const unknown = Object.keys(value as object).find((key) => !known.includes(key));

@@ -18,6 +18,8 @@ export interface Option<S extends TSchema, Request extends TProperties, Response
   compare?(stored: Value<S> | undefined, requested: Value<S> | undefined): Readonly<Record<string, boolean>>;
 }
 
+export type Comparable = Pick<Option<TSchema, TProperties, TProperties>, 'compare'>;
+
 export const option = <S extends TSchema, Request extends TProperties, Response extends TProperties>(
   declaration: Option<S, Request, Response>,
 ): Option<S, Request, Response> => declaration;
@@ -42,13 +44,16 @@ function single<Name extends string, S extends TSchema, In extends TSchema, Out 
   return {
     stored: schemas.stored,
     level,
-    request: { [name]: Type.Optional({ ...schemas.request, description }) } as never,
+    request: { [name]: Type.Optional<TSchema>({ ...schemas.request, description }) } as Record<
+      Name,
+      Type.TOptional<In>
+    >,
     parse(body, nowMs) {
       const given = (body as Partial<Record<Name, Static<In>>>)[name];
       return given === undefined ? succeed(undefined) : parse(given, nowMs);
     },
-    response: { [name]: { ...schemas.response, description } } as never,
-    present: (value) => ({ [name]: present(value) }) as never,
+    response: { [name]: { ...schemas.response, description } } as Record<Name, Out & { description: string }>,
+    present: (value) => ({ [name]: present(value) }) as Static<TObject<Record<Name, Out>>>,
   };
 }
 

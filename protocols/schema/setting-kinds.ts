@@ -116,20 +116,20 @@ type StoredFields<T extends SettingTable> = {
   -readonly [K in keyof T as T[K]['stored']['key']]: Type.TOptional<T[K]['stored']['schema']>;
 };
 
-export const writtenFields = <T extends SettingTable>(table: T): WrittenFields<T> =>
-  Object.fromEntries(Object.entries(table).map(([key, { schema }]) => [key, Type.Optional(schema)])) as never;
+export const writtenFields = <T extends SettingTable>(table: T) =>
+  Object.fromEntries(
+    Object.entries(table).map(([key, { schema }]) => [key, Type.Optional(schema)]),
+  ) as WrittenFields<T>;
 
-export const removableFields = <T extends SettingTable>(
-  table: T,
-): { -readonly [K in keyof T]: Type.TOptional<Type.TUnion<[T[K]['schema'], Type.TNull]>> } =>
+export const removableFields = <T extends SettingTable>(table: T) =>
   Object.fromEntries(
     Object.entries(table).map(([key, { schema }]) => [key, Type.Optional(nullable(schema))]),
-  ) as never;
+  ) as { -readonly [K in keyof T]: Type.TOptional<Type.TUnion<[T[K]['schema'], Type.TNull]>> };
 
-export const storedFields = <T extends SettingTable>(table: T): StoredFields<T> =>
+export const storedFields = <T extends SettingTable>(table: T) =>
   Object.fromEntries(
     Object.values(table).map(({ stored }) => [stored.key, Type.Optional(stored.schema)]),
-  ) as never;
+  ) as StoredFields<T>;
 
 type WrittenValues<T extends SettingTable> = { readonly [K in keyof T]?: Value<T[K]['schema']> };
 type StoredValues<T extends SettingTable> = {
@@ -137,18 +137,18 @@ type StoredValues<T extends SettingTable> = {
 };
 
 /** Converts the settings that `table` declares to their stored form. Other keys of `written` are ignored. */
-export const storeAll = <T extends SettingTable>(table: T, written: WrittenValues<T>): StoredValues<T> =>
+export const storeAll = <T extends SettingTable>(table: T, written: WrittenValues<T>) =>
   Object.fromEntries(
     Object.entries(table).flatMap(([key, each]) =>
       written[key] === undefined ? [] : [[each.stored.key, each.store(written[key])]],
     ),
-  ) as never;
+  ) as StoredValues<T>;
 
 /** The inverse of `storeAll`. */
-export const presentAll = <T extends SettingTable>(table: T, stored: StoredValues<T>): WrittenValues<T> =>
+export const presentAll = <T extends SettingTable>(table: T, stored: StoredValues<T>) =>
   Object.fromEntries(
     Object.entries(table).flatMap(([key, each]) => {
       const value = (stored as Readonly<Record<string, unknown>>)[each.stored.key];
       return value === undefined ? [] : [[key, each.present(value)]];
     }),
-  ) as never;
+  ) as WrittenValues<T>;

@@ -134,9 +134,11 @@ export interface Unit {
   readonly sources?: readonly PlannedSource[];
 }
 
+type Defined<T> = { [K in keyof T]?: Exclude<T[K], undefined> };
+
 /** Returns a copy of the object without its undefined fields. */
-export const defined = <T extends object>(fields: T): { [K in keyof T]?: Exclude<T[K], undefined> } =>
-  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as never;
+export const defined = <T extends object>(fields: T) =>
+  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Defined<T>;
 
 export const referenceTo = ({ name, alias }: Pick<PlannedFunction, 'name' | 'alias'>): string =>
   alias === undefined ? name : `${name}@${alias}`;

@@ -22,7 +22,8 @@ import { apiGuards, routeGuards } from './auth.ts';
 import { describeSamAuthorizer } from './authorizers.ts';
 import { IMPLICIT_APIS } from './globals.ts';
 
-const REST_CORS_KEYS = ['AllowOrigin', ...CORS_KEYS.slice(1)] as never as typeof CORS_KEYS;
+const [, ...COMMON_CORS_KEYS] = CORS_KEYS;
+const REST_CORS_KEYS = ['AllowOrigin', ...COMMON_CORS_KEYS] as const;
 
 /** An `Api` or `HttpApi` event. */
 export interface ApiEvent extends Omit<Operation, 'restrictions'> {

@@ -12,7 +12,7 @@ import type { Discovery } from './discovery.ts';
 const SEARCH_PERIOD_MS = 5_000;
 
 export interface PeerRediscoveryDependencies {
-  readonly mesh: Pick<Mesh, 'peers' | 'reach'>;
+  readonly mesh: Pick<Mesh, 'reach'> & { peers(): readonly { readonly connected: boolean }[] };
   readonly consensus: { status(): Pick<ConsensusStatus, 'leader'> };
   readonly discovery: Pick<Discovery, 'find'>;
   readonly clock: Clock;

@@ -3,7 +3,8 @@
  * separately: several for a short RPC, and hundreds when a member opens many streams.
  */
 import type { Socket } from 'node:net';
-import type { ConnectionEncrypter } from '@libp2p/interface';
+
+type Secure = (connection: never) => unknown;
 
 /** The transport does not expose its sockets, so this uses a private field of the connection. */
 function cork(connection: unknown): void {
@@ -21,9 +22,9 @@ function cork(connection: unknown): void {
 }
 
 /** Wraps the encrypter, because it receives every inbound and outbound connection before the first write. */
-export function corked<Components>(
-  make: (components: Components) => ConnectionEncrypter,
-): (components: Components) => ConnectionEncrypter {
+export function corked<Components, Encrypter extends Record<'secureInbound' | 'secureOutbound', Secure>>(
+  make: (components: Components) => Encrypter,
+): (components: Components) => Encrypter {
   return (components) => {
     const encrypter = make(components);
     for (const side of ['secureInbound', 'secureOutbound'] as const) {

@@ -31,8 +31,8 @@ export interface RootCacheOptions {
 }
 
 interface RootCacheDependencies {
-  readonly cache: EntryCache;
-  readonly sources: LayerSources;
+  readonly cache: Pick<EntryCache, 'obtain'>;
+  readonly sources: Pick<LayerSources, 'connect' | 'storedPath' | 'archivePath'>;
 }
 
 export class RootCache {

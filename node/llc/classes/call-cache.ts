@@ -13,7 +13,7 @@ import type { UnownedWays } from './unowned-ways.ts';
  * @param need the summed need of the calls in progress in the function's guaranteed class
  */
 export function cacheOf(
-  member: Member,
+  member: Pick<Member, 'request' | 'home' | 'leaving' | 'hasStrays'>,
   need: number,
   unowned: UnownedWays,
   isEmulated: boolean,

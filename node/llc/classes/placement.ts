@@ -38,7 +38,10 @@ export async function moveInto(home: Home, pids: readonly number[], parts: Place
  * Moves a function's processes and their descendants directly to the function's resctrl group. Returns false if a
  * thread is still outside the group.
  */
-export async function moveFamilies(member: Member, parts: PlacementParts): Promise<boolean> {
+export async function moveFamilies(
+  member: Pick<Member, 'home' | 'pids'>,
+  parts: PlacementParts,
+): Promise<boolean> {
   if (member.pids.size === 0) return true;
   const { fs, threadsOf, listFamilies } = parts;
   for (let pass = 0; pass < MAX_PASSES; pass++) {

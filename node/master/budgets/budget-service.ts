@@ -33,7 +33,7 @@ const STALE: ControlResponse = {
 export interface BudgetServiceDependencies
   extends Omit<AutoscalerDependencies, 'ledger'>,
     Pick<CallEvidenceDependencies, 'statusCache'>,
-    LedgerDependencies {
+    Pick<LedgerDependencies, 'propose'> {
   readonly dispatcher: Pick<Dispatcher, 'buildDispatch'>;
   /** Receives the nodes' measurements, for the placement of runs. */
   readonly onUses: (from: NodeId, uses: readonly FunctionUse[]) => void;

@@ -37,7 +37,7 @@ export interface FunctionScalerDependencies extends CandidatesDependencies {
   readonly stateStore: StateStore;
   readonly ledger: BlockLedger;
   readonly nodes: NodeConditions;
-  readonly demands: Demands;
+  readonly demands: Omit<Demands, 'lacksCapacity' | 'offerCapacity' | 'feasible'>;
   readonly planner: Pick<WayPlanner, 'guaranteedWays'>;
   /** Describes a typical call of the task, with its predicted cache ways. */
   readonly specOf: (task: Task, inputSize: number | null) => RunSpec;

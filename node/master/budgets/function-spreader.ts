@@ -17,6 +17,11 @@ export const MOVE_MS = 30_000;
 
 export const BUDGET_MOVES = 'budget moves to a less busy node';
 
+type SpreadBudget = Pick<FunctionBudget, 'task' | 'policy' | 'need' | 'places' | 'activeBlocks' | 'blockOn'>;
+type SpreaderDependencies = Omit<FunctionScalerDependencies, 'ledger'> & {
+  readonly ledger: Pick<FunctionScalerDependencies['ledger'], 'ofTask' | 'isChanging' | 'create' | 'update'>;
+};
+
 export interface BusyNode extends NodeLoad {
   readonly node: NodeId;
 }
@@ -28,13 +33,13 @@ export interface Relief {
 }
 
 export class FunctionSpreader {
-  readonly #budget: FunctionBudget;
-  readonly #deps: FunctionScalerDependencies;
+  readonly #budget: SpreadBudget;
+  readonly #deps: SpreaderDependencies;
   /** The nodes on which the function has budget because another node was busy. */
   readonly #extraNodes = new Set<NodeId>();
   #move: { readonly node: NodeId; readonly untilMs: number; processes: number } | null = null;
 
-  constructor(budget: FunctionBudget, dependencies: FunctionScalerDependencies) {
+  constructor(budget: SpreadBudget, dependencies: SpreaderDependencies) {
     this.#budget = budget;
     this.#deps = dependencies;
   }

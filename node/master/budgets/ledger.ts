@@ -15,7 +15,7 @@ import { Tally } from '../scheduler/capacity/tally.ts';
 
 export interface LedgerDependencies {
   readonly stateStore: StateStore;
-  readonly demands: Demands;
+  readonly demands: Pick<Demands, 'charged' | 'reserve' | 'reserveProcesses' | 'unreserve'>;
   readonly propose: Propose;
   readonly clock: Clock;
 }

@@ -8,7 +8,6 @@ import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
-import type { Autoscaler } from './autoscaler.ts';
 import type { FunctionScaler } from './function-scaler.ts';
 
 const POLL_MS = 50;
@@ -40,8 +39,12 @@ export interface LoadOptions {
   readonly signal: AbortSignal;
 }
 
+interface Scaler extends Pick<FunctionScaler, 'hold' | 'leave' | 'placeLike' | 'explain'> {
+  readonly budget: Pick<FunctionScaler['budget'], 'unfit' | 'usable'>;
+}
+
 export interface VersionLoaderDependencies {
-  readonly autoscaler: Pick<Autoscaler, 'scalerOf' | 'updateNodes'>;
+  readonly autoscaler: { scalerOf(taskId: string): Scaler | undefined; updateNodes(): void };
   readonly call: Mesh['call'];
   readonly clock: Clock;
 }
@@ -90,17 +93,17 @@ export async function loadVersion(
 
 /** The nodes that load one version. A node that cannot start the version, or does not respond, is not tried again. */
 class LoadNodes {
-  readonly #scaler: FunctionScaler;
+  readonly #scaler: Scaler;
   readonly #excluded = new Map<NodeId, string>();
   readonly #misses = new Map<NodeId, number>();
   #isPlaced = false;
 
-  constructor(scaler: FunctionScaler) {
+  constructor(scaler: Scaler) {
     this.#scaler = scaler;
   }
 
   /** Creates any blocks of processes that the version lacks, and returns the nodes that host the version's blocks. */
-  place(replaced: FunctionScaler | undefined): readonly NodeId[] {
+  place(replaced: Scaler | undefined): readonly NodeId[] {
     const { budget } = this.#scaler;
     for (const [node, { reason }] of budget.unfit) this.#excluded.set(node, reason);
     for (const [node, reason] of this.#excluded) this.#scaler.leave(node, reason);

@@ -26,10 +26,10 @@ import type { UpdateRequest } from './deploy-types.ts';
 
 type Named = readonly { readonly name: string }[];
 
-const withoutNulls = <T extends object>(values: T): { [K in keyof T]: Exclude<T[K], null> } =>
-  Object.fromEntries(
-    Object.entries(values).filter(([, value]) => value !== null && value !== undefined),
-  ) as never;
+const withoutNulls = <T extends object>(values: T) =>
+  Object.fromEntries(Object.entries(values).filter(([, value]) => value !== null && value !== undefined)) as {
+    [K in keyof T]: Exclude<T[K], null>;
+  };
 
 /** Whether an update requires inspecting the bundle again, to find the handler or program to start. */
 export const changesStart = (

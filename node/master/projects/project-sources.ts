@@ -7,7 +7,10 @@ import type { ProjectRequest } from './types.ts';
 type Tables = Pick<StateStore, 'eventSources' | 'triggers'>;
 
 /** Returns why the project cannot have its sources, or null. */
-export function sourceConflictOf(request: ProjectRequest, { eventSources, triggers }: Tables): string | null {
+export function sourceConflictOf(
+  request: Pick<ProjectRequest, 'tenant' | 'name' | 'eventSources'>,
+  { eventSources, triggers }: Tables,
+): string | null {
   const { eventSources: wanted = [] } = request;
   const owned = eventSources.ofProject(request);
   for (const { settings } of wanted) {

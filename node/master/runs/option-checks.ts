@@ -4,6 +4,7 @@
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { supports } from '../../../protocols/schema/features.ts';
+import type { Comparable } from '../../../protocols/schema/option-kinds.ts';
 import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import { RUN_OPTION_KEYS, RUN_OPTIONS, type RunOptions } from '../../../protocols/schema/run-options.ts';
@@ -47,11 +48,13 @@ function restoreAfter(spec: RunSpec, others: readonly string[] | undefined): Run
 /** For each REST field, whether a repeated request has the same option as the existing run. */
 export function comparedOptions(spec: RunSpec, request: RunOptions): Readonly<Record<string, boolean>> {
   const stored = restoreAfter(spec, request.after?.others);
-  const results = RUN_OPTION_KEYS.map(
-    (key) =>
-      RUN_OPTIONS[key].compare?.(stored[key] as never, request[key] as never) ?? {
+  const results = RUN_OPTION_KEYS.map((key) => {
+    const option: Comparable = RUN_OPTIONS[key];
+    return (
+      option.compare?.(stored[key], request[key]) ?? {
         [restName(key)]: isDeepStrictEqual(stored[key], request[key]),
-      },
-  );
+      }
+    );
+  });
   return Object.assign({}, ...results);
 }

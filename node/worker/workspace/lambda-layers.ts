@@ -8,7 +8,13 @@ import { PROGRAM_DIRECTORY } from '../../code/runtimes/programs.ts';
 import { usesBundle } from '../exec/executor.ts';
 import { OPT, optMounts } from '../isolation/opt-view.ts';
 import { findInterpreter } from './runtime.ts';
-import { PREPARED, type StepFactory } from './step.ts';
+import {
+  type FunctionServices,
+  PREPARED,
+  type RunContext,
+  type Step,
+  type WorkspaceServices,
+} from './step.ts';
 
 /**
  * Node's `import` ignores NODE_PATH, and before 22.15 no module hook can add to it. It does search these directories,
@@ -16,7 +22,15 @@ import { PREPARED, type StepFactory } from './step.ts';
  */
 const ABOVE_CODE = ['/var/node_modules', '/node_modules'];
 
-export const lambdaLayersStep: StepFactory = ({ order }, services) => {
+export interface LayerServices extends Pick<WorkspaceServices, 'logger'> {
+  readonly isolator: Pick<WorkspaceServices['isolator'], 'nodePaths'>;
+  readonly functions: () => Pick<FunctionServices, 'runtimes'>;
+}
+
+export const lambdaLayersStep = (
+  { order }: { readonly order: Pick<RunContext['order'], 'taskId' | 'deployment' | 'build'> },
+  services: LayerServices,
+): Step | null => {
   if (!usesBundle(order) || order.build !== undefined) return null;
   return {
     async prepare(plan) {

@@ -7,7 +7,14 @@ import { LANGUAGES } from '../../code/runtimes/registry.ts';
 import type { Interpreter, SandboxCommand } from '../../code/runtimes/types.ts';
 import { type LaunchFailure, type LaunchSpec, notStarted } from '../exec/executor.ts';
 import { reach } from '../isolation/reach.ts';
-import { type Plan, PREPARED, type Preparation, type RunContext, type WorkspaceServices } from './step.ts';
+import {
+  type FunctionServices,
+  type Plan,
+  PREPARED,
+  type Preparation,
+  type RunContext,
+  type WorkspaceServices,
+} from './step.ts';
 
 /** Adds the runtime revision to a dispatch that was made below feature level 5. */
 export function withRevision(order: LaunchSpec, { functions }: WorkspaceServices): LaunchSpec {
@@ -19,7 +26,7 @@ export function withRevision(order: LaunchSpec, { functions }: WorkspaceServices
 /** The interpreter that the function needs; null if it needs none. */
 export function findInterpreter(
   { deployment, build }: Pick<LaunchSpec, 'deployment' | 'build'>,
-  { functions }: WorkspaceServices,
+  { functions }: { readonly functions: () => Pick<FunctionServices, 'runtimes'> },
 ): Outcome<Interpreter | null, LaunchFailure> {
   const requirement = requirementOf(deployment) ?? (build && { runtime: build.runtime, versions: '' });
   if (requirement === undefined) return succeed(null);

@@ -33,7 +33,10 @@ export const ALIAS_HANDLERS = {
   },
 } satisfies Partial<Handlers>;
 
-export const hasRoomForAlias = ({ aliases }: State, key: AliasKey): boolean =>
+export const hasRoomForAlias = (
+  { aliases }: { readonly aliases: Pick<State['aliases'], 'get' | 'ofFunction'> },
+  key: AliasKey,
+): boolean =>
   aliases.get(key) !== undefined ||
   aliases.ofFunction(key.functionName, key.tenant).length < MAX_ALIASES_PER_FUNCTION;
 

@@ -49,7 +49,7 @@ export const PROJECT_HANDLERS = {
 } satisfies Partial<Handlers>;
 
 export const hasRoomForProject = (
-  { projects }: { readonly projects: Pick<State['projects'], 'all'> },
+  { projects }: { readonly projects: { all(): readonly Pick<Project, 'tenant' | 'name'>[] } },
   { tenant, name }: Pick<Project, 'tenant' | 'name'>,
 ): boolean =>
   projects.all().filter((each) => each.tenant === tenant && each.name !== name).length <

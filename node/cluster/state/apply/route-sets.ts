@@ -22,7 +22,7 @@ export const ROUTE_HANDLERS = {
 } satisfies Partial<Handlers>;
 
 export const hasRoomForRouteSet = (
-  { routeSets }: { readonly routeSets: Pick<State['routeSets'], 'all'> },
+  { routeSets }: { readonly routeSets: { all(): readonly Pick<RouteSet, 'tenant' | 'name'>[] } },
   { tenant, name }: Pick<RouteSet, 'tenant' | 'name'>,
 ): boolean =>
   routeSets.all().filter((each) => each.tenant === tenant && each.name !== name).length <

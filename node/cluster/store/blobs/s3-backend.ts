@@ -17,9 +17,14 @@ import type { Bucket } from './bucket.ts';
 import { type BlobObject, formatName, newestFirst, type ObjectName, parseName } from './object-names.ts';
 import type { BucketCounters } from './statistics.ts';
 
+export type BucketAccess = Pick<
+  Bucket,
+  'location' | 'prefix' | 'health' | 'damaged' | 'list' | 'use' | 'fetch'
+>;
+
 export interface S3BackendDependencies {
   /** Returns the bucket. This is a function because a configuration reload may change this node's endpoint. */
-  readonly bucket: () => Bucket;
+  readonly bucket: () => BucketAccess;
   readonly blobStore: Pick<BlobStore, 'locate'>;
   readonly counters: BucketCounters;
   readonly clock: Clock;
@@ -117,7 +122,7 @@ export class S3Backend implements BlobBackend {
 
   /** Returns the name of the object. */
   async #store(
-    bucket: Bucket,
+    bucket: BucketAccess,
     sha256: string,
     local: { path: string; size: number },
   ): Promise<Outcome<string, string>> {

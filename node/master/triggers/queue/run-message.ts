@@ -46,7 +46,7 @@ interface Received {
 /** Returns the message's run, or the result for an invalid message. A failure is temporary: the caller tries again. */
 export async function startRun(
   { message, id, trigger, atMs }: Received,
-  { runs }: MessageDependencies,
+  { runs }: Pick<MessageDependencies, 'runs'>,
 ): Promise<Answer<Run | MessageResult>> {
   // Reject binary ids and reply addresses, because they arrive with replacement characters. Two ids could then look
   // equal, and a reply would go to the wrong place.
@@ -84,7 +84,7 @@ const hadFailed = (run: Run, atMs: number): boolean =>
 export async function resultOf(
   message: Message,
   run: Run,
-  { watch, readOutput }: MessageDependencies,
+  { watch, readOutput }: Pick<MessageDependencies, 'watch' | 'readOutput'>,
   signal: AbortSignal,
 ): Promise<Answer<MessageResult>> {
   const finished = isTerminal(run) ? succeed(run) : await watch.finished(run.spec.id, signal);
