@@ -122,8 +122,12 @@ events.put_events(Entries=[{"Source": "shop", "DetailType": "order", "Detail": '
 
   await t.test('the parsers accept a Kafka event', { skip: NO_MAVEN }, async () => {
     await using kafka = await new Kafka().start();
-    const [key, value, name, tag] = ['key', '{"word": "é"}', 'tag', 'new'].map((text) => Buffer.from(text));
-    await kafka.send(await kafka.topic('words'), [{ key, value, headers: new Map([[name, tag]]) } as never]);
+    const record = {
+      key: Buffer.from('key'),
+      value: Buffer.from('{"word": "é"}'),
+      headers: new Map([[Buffer.from('tag'), Buffer.from('new')]]),
+    };
+    await kafka.send(await kafka.topic('words'), [record]);
     await deploy('kafka');
     await user.ok('trigger', 'add', 'kafka', 'kafka', '--kafka', kafka.broker, '--topic', 'words');
     assert.equal(

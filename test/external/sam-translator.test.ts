@@ -218,7 +218,7 @@ test("every key in SAM's schema has a verdict", () => {
       [properties?.Type?.const, ...(properties?.Type?.enum ?? [])].includes(type),
     );
     assert.ok(described, type);
-    return keysWithoutVerdict(described, SAM_RESOURCES[type] as never, schema, type);
+    return keysWithoutVerdict(described, SAM_RESOURCES[type] ?? assert.fail(type), schema, type);
   });
   assert.deepEqual([...missing, ...keysWithoutVerdict(schema, SAM_SECTIONS)], []);
 });

@@ -195,7 +195,7 @@ export function expectedOf(translated: Json) {
   const ofType = (type: RegExp): [string, Json][] =>
     Object.entries(resources).flatMap(([id, { Type, Properties }]) =>
       type.test(Type) ? [[id, Properties]] : [],
-    ) as never;
+    );
   const targetOf = (value: Json): string => {
     const [, id = ''] = /(?:"Ref":"|"Fn::GetAtt":\["|functions\/\$\{)(\w+)/.exec(JSON.stringify(value)) ?? [];
     const { Type, Properties } = resources[id];

@@ -129,13 +129,15 @@ test('an alias has its own URL with its own access setting', async () => {
 
 test('no call fails while an alias is moved and its function is updated and rolled back', async () => {
   const { address } = await api.ok('PUT', LIVE, { version: 1, url: 'public' });
-  const callers = cluster.nodes.flatMap((via: DaemonProcess) =>
-    ['web', 'web@live'].map((name) => ({ name, call: () => invoke(name, {}, via) })),
-  );
-  callers.push({
-    name: 'web@live',
-    call: () => requestUrl(address).then(({ status = 0, json }) => ({ status, json: json() }) as never),
-  });
+  const callers = [
+    ...cluster.nodes.flatMap((via: DaemonProcess) =>
+      ['web', 'web@live'].map((name) => ({ name, call: () => invoke(name, {}, via) })),
+    ),
+    {
+      name: 'web@live',
+      call: () => requestUrl(address).then(({ status = 0, json }) => ({ status, json: json() })),
+    },
+  ];
   const failures: unknown[] = [];
   /** The latest response that each caller got, and the step in which that call began. */
   const latest = callers.map(() => ({ step: -1, answer: '' }));

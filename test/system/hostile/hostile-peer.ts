@@ -56,7 +56,7 @@ export class HostilePeer implements AsyncDisposable {
       connectionManager: { reconnectRetries: 0, addressDialTimeout: HANG_MS, dialTimeout: HANG_MS },
       services: {
         identify: identify(),
-        gossip: gossipsub({ allowPublishToZeroTopicPeers: true, floodPublish: true }) as never,
+        gossip: gossipsub({ allowPublishToZeroTopicPeers: true, floodPublish: true }),
       },
     });
     return new HostilePeer(host);

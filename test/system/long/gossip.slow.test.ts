@@ -162,7 +162,7 @@ function gossiping(): Promise<Libp2p<{ gossip: GossipSub; identify: unknown }>> 
     streamMuxers: [yamux()],
     services: {
       identify: identify(),
-      gossip: gossipsub({ allowPublishToZeroTopicPeers: true, floodPublish: true }) as never,
+      gossip: gossipsub({ allowPublishToZeroTopicPeers: true, floodPublish: true }),
     },
   });
 }

@@ -44,7 +44,8 @@ test('`trigger show` has a line for each thing that is set or known, also for a 
     'created: 1970-01-01T00:00:00.001Z by root',
   ]);
   assert.match(describeSource(json(STALLED)).join(), /partition 7 at offset 8, after 9 attempts$/);
-  assert.deepEqual(lines(json({ ...UNKNOWN, source: aSource({ secrets: [{} as never] }) })), [
+  const secrets = [{ name: 'credentials', size: 1, sealed: null }];
+  assert.deepEqual(lines(json({ ...UNKNOWN, source: aSource({ secrets }) })), [
     ...[
       `source: ${SQS.queue_url}`,
       'credentials: its own',

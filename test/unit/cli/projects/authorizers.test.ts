@@ -2,9 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { guardOf } from '../../../../cli/projects/aws/authorizers.ts';
 import { describePlan, eventFieldsOf } from '../../../../cli/projects/deploy/plan-view.ts';
+import { Reading } from '../../../../cli/projects/reading/reading.ts';
+import { Section } from '../../../../cli/projects/reading/section.ts';
 import { routeKeyOf } from '../../../../protocols/schema/route-set.ts';
 import { deployed } from './fake-cluster.ts';
-import { planOf, read, refusal } from './read.ts';
+import { inputsOf, planOf, read, refusal } from './read.ts';
 
 const POOL_ARN = 'arn:aws:cognito-idp:eu-west-1:123456789012:userpool/eu-west-1_Abc';
 const POOL_URL = 'https://cognito-idp.eu-west-1.amazonaws.com/eu-west-1_Abc';
@@ -266,8 +268,10 @@ describe("SAM's authorizers", () => {
     }
   });
 
-  test('an authorizer that does not restrict the route is not read', () =>
-    assert.equal(guardOf([], { place: {} as never, read: () => assert.fail() }), undefined));
+  test('an authorizer that does not restrict the route is not read', () => {
+    const place = new Section({}, 'Auth', new Reading(inputsOf('')), (data) => data);
+    assert.equal(guardOf([], { place, read: () => assert.fail() }), undefined);
+  });
 
   test('a secret parameter is not stored in the routes', () => {
     const settings = { ...JWT, JwtConfiguration: { issuer: ISSUER, audience: [{ Ref: 'Id' }] } };

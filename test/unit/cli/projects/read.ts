@@ -10,13 +10,16 @@ interface Options extends Partial<Omit<Inputs, 'answers'>> {
   readonly answers?: Readonly<Record<string, string>>;
 }
 
-export function read(
+export const read = (text: string | Buffer, options?: Options): ProjectReading =>
+  readProject(inputsOf(text, options));
+
+export function inputsOf(
   text: string | Buffer,
   { files = {}, answers = {}, ...inputs }: Options = {},
-): ProjectReading {
+): Inputs {
   const { file = 'project.yaml' } = inputs;
   const all = new Map(Object.entries({ ...files, [file]: text }));
-  return readProject({
+  return {
     file,
     directoryName: 'shop',
     read: (path) => {
@@ -30,7 +33,7 @@ export function read(
     answers: new Map(Object.entries(answers).map(([key, value]) => [key, { value, secret: false }])),
     overridden: new Set(),
     ...inputs,
-  });
+  };
 }
 
 export function planOf(text: string | Buffer, options?: Options): Plan {

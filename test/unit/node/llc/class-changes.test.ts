@@ -3,10 +3,20 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { cacheOf } from '../../../../node/llc/classes/call-cache.ts';
 import { ClassGroups } from '../../../../node/llc/classes/class-groups.ts';
+import type { Home } from '../../../../node/llc/classes/member.ts';
 import { moveFamilies } from '../../../../node/llc/classes/placement.ts';
 import { ResctrlError } from '../../../../node/llc/resctrl/port.ts';
-import { silentLogger as logger } from '../../../support/silent-logger.ts';
-import { asking, call, guaranteed, host, observed, SENSITIVE } from './classes-rig.ts';
+import { classGroup } from '../../../support/builders/ways.ts';
+import {
+  asking,
+  call,
+  classParts,
+  guaranteed,
+  host,
+  observed,
+  SENSITIVE,
+  unownedWays,
+} from './classes-rig.ts';
 import { Rig, take } from './partitions-rig.ts';
 
 test("a new function's first call waits for its class, unless that is the shared one", async () => {
@@ -71,22 +81,19 @@ test('the room for guaranteed calls excludes only guaranteed runs and the calls 
   assert.equal((await host(rig, node)).member.room, null);
 });
 
-test('between two classes a function reports the smaller, and nothing if either is unknown', () => {
-  const group = (mask: number, state = 'intact') => ({
-    class: 'sensitive',
-    state,
-    masks: new Map([[0, mask]]),
-  });
-  const maskBetween = (from: object, home: object) => {
-    const member = { request: asking(), home, leaving: { home: from } };
-    const cache = cacheOf(member as never, 0, { root: { mask: () => 0x800 } } as never, false);
+test('between two classes a function reports the smaller, and nothing if either is unknown', async () => {
+  await using rig = new Rig();
+  const unowned = await unownedWays(rig, new Map([[0, 0x800]]));
+  const maskBetween = (from: Home, home: Home) => {
+    const member = { request: asking(), home, leaving: { home: from }, hasStrays: false };
+    const cache = cacheOf(member, 0, unowned, false);
     return cache && (cache.mask ?? 'none');
   };
   for (const [a, b, expected] of [
-    [group(0xf), group(0x30), 0x30],
-    [group(0xf), group(0x30, 'removed'), 0x800],
-    [group(0xf), group(0x30, 'tampered'), null],
-    [group(0xf), group(0), null],
+    [classGroup(0xf), classGroup(0x30), 0x30],
+    [classGroup(0xf), classGroup(0x30, 'removed'), 0x800],
+    [classGroup(0xf), classGroup(0x30, 'tampered'), null],
+    [classGroup(0xf), classGroup(0), null],
   ] as const)
     assert.deepEqual([maskBetween(a, b), maskBetween(b, a)], [expected, expected]);
 });
@@ -96,14 +103,15 @@ test('a class whose mask cannot be written is removed, and returns at once only 
     ['ENOENT', 'tampered', ['mkdir', 'rmdir', 'mkdir']],
     ['EINVAL', 'removed', ['mkdir', 'rmdir']],
   ] as const) {
+    await using rig = new Rig();
     const sent: string[] = [];
     const fs = {
-      mkdir: async () => sent.push('mkdir'),
-      rmdir: async () => sent.push('rmdir'),
+      ...observed(rig, () => {}),
+      mkdir: async () => void sent.push('mkdir'),
+      rmdir: async () => void sent.push('rmdir'),
       write: () => Promise.reject(new ResctrlError(code, 'write', null)),
     };
-    const parts = { fs, logger, topology: { caches: ['L3'] }, names: { ofClass: String } };
-    const groups = new ClassGroups(parts as never);
+    const groups = new ClassGroups(await classParts(rig, fs));
     await groups.create('sensitive');
     const group = groups.get('sensitive') ?? assert.fail();
     await groups.write(group, new Map([[0, 3]]));
@@ -117,11 +125,16 @@ test('a family counts as outside its class if it forks faster than it is moved, 
     [true, 4],
     [false, 1],
   ] as const) {
-    const [family, inside] = [[1], [] as string[]];
+    await using rig = new Rig();
+    const family = [1];
+    const inside: string[] = [];
     const parts = {
       fs: {
+        ...observed(rig, () => {}),
         read: async () => inside.join(''),
-        write: async (_path: string, text: string) => isMovable && inside.push(text),
+        async write(_path: string, text: string) {
+          if (isMovable) inside.push(text);
+        },
       },
       threadsOf: async (pid: number) => [pid],
       async listFamilies() {
@@ -129,7 +142,7 @@ test('a family counts as outside its class if it forks faster than it is moved, 
         return () => family;
       },
     };
-    const isInside = await moveFamilies({ home: null, pids: new Set([1]) } as never, parts as never);
+    const isInside = await moveFamilies({ home: null, pids: new Set([1]) }, parts);
     assert.deepEqual([isInside, family.length - 1], [false, passes]);
   }
 });

@@ -1,25 +1,14 @@
 /** Which of 12 ways the classes get. The last two are reserved. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Partition } from '../../../../node/llc/allocation/types.ts';
 import { divideGuaranteed } from '../../../../node/llc/classes/guaranteed-ways.ts';
 import { classOf, divideClasses, ownedMask, unownedSpan } from '../../../../node/llc/classes/plan.ts';
-import { UnownedWays } from '../../../../node/llc/classes/unowned-ways.ts';
-import { FLAT, SENSITIVE, STREAMING } from './classes-rig.ts';
+import { classGroup, domainState, span } from '../../../support/builders/ways.ts';
+import { FLAT, observed, SENSITIVE, STREAMING, unownedWays } from './classes-rig.ts';
+import { Rig } from './partitions-rig.ts';
 
-const span = (start: number, count: number) => ({ start, count });
-const domainOf = (changes = {}) =>
-  ({
-    id: 0,
-    ways: 12,
-    minBits: 1,
-    reserve: span(10, 2),
-    ioMask: 0,
-    foreignMask: 0,
-    partitions: [],
-    pool: null,
-    ...changes,
-  }) as never;
-const BUSY = domainOf({
+const BUSY = domainState({
   pool: span(0, 1),
   partitions: [
     { id: 'own', span: span(1, 1) },
@@ -37,17 +26,17 @@ test('a function streams if it waits for memory and two ways suffice, and is sen
 
 test('sensitive functions stay out of the ways of a streaming one only if that leaves more than the reserve', () => {
   const sensitiveIn = (count: number, ...curves: (typeof STREAMING)[]) =>
-    divideClasses(span(0, count), domainOf(), curves).sensitive;
+    divideClasses(span(0, count), domainState(), curves).sensitive;
   assert.deepEqual(
     [sensitiveIn(5, STREAMING), sensitiveIn(4, STREAMING), sensitiveIn(5, SENSITIVE)],
     [span(2, 3), span(0, 4), span(0, 5)],
   );
-  assert.deepEqual(divideClasses(span(0, 1), domainOf(), []).streaming, span(0, 1));
+  assert.deepEqual(divideClasses(span(0, 1), domainState(), []).streaming, span(0, 1));
 });
 
 test('the shared span is the longest unowned one, prefers the reserve, and is never shorter than it', () => {
   assert.deepEqual(
-    [0x3f8, 0x1f8, 0xffc, 0xffe, 0xfff].map((owned) => unownedSpan(domainOf(), 0xfff, owned)),
+    [0x3f8, 0x1f8, 0xffc, 0xffe, 0xfff].map((owned) => unownedSpan(domainState(), 0xfff, owned)),
     [span(0, 3), span(9, 3), span(0, 2), span(10, 2), span(10, 2)],
   );
 });
@@ -62,23 +51,28 @@ test('beside calls, only guaranteed runs own ways, including those that they pas
 
 test('a class without its need gets no span that is apart from the shared ways and shorter', () => {
   const spansFor = (ways: number) => [
-    ...divideGuaranteed(domainOf(), 0x60, new Map([['a', { need: 9, ways }]])).spans.values(),
+    ...divideGuaranteed(domainState(), 0x60, new Map([['a', { need: 9, ways }]])).spans.values(),
   ];
   assert.deepEqual([spansFor(4), spansFor(5)], [[], [span(0, 5)]]);
 });
 
-test('calls share what best-effort work has borrowed, unless another node uses the machine', () => {
-  const root = { mask: () => 0xf00, original: (id: number) => (id === 0 ? 0xfff : 0xff0) };
-  const unowned = new UnownedWays(
-    root as never,
-    { functions: { demandOf: () => ({ hasCalls: true }) } } as never,
+test('calls share what best-effort work has borrowed, unless another node uses the machine', async () => {
+  await using rig = new Rig();
+  const unowned = await unownedWays(
+    rig,
+    new Map([
+      [0, 0xfff],
+      [8, 0xff0],
+    ]),
   );
+  await unowned.root.fit(new Map([[domainState(), 0x0ff]]));
   const leases = [
     { domain: 0, ways: 1 },
     { domain: 0, ways: 2, isBestEffort: true },
     { domain: 1, ways: 3 },
   ].map((each) => ({ mask: null, isBestEffort: false, ...each }));
-  const ownedOf = (...spans: object[]) => domainOf({ partitions: spans.map((each) => ({ span: each })) });
+  const ownedOf = (...spans: Partition['span'][]) =>
+    domainState({ partitions: spans.map((each) => ({ id: 'run', span: each })) });
   const seen = () => [
     unowned.ownedIn(BUSY),
     unowned.ownedSpare(0, leases, ({ ways }) => span(ways, 1), span(0, 1)),
@@ -88,15 +82,15 @@ test('calls share what best-effort work has borrowed, unless another node uses t
   unowned.hasSiblingNode = true;
   assert.deepEqual(seen(), [0b111, 0b111, false, false, false]);
   assert.deepEqual(
-    [[BUSY], [BUSY, domainOf({ id: 1 })]].map((each) => unowned.isRootRestricted(each)),
+    [[BUSY], [BUSY, domainState({ id: 8 })]].map((each) => unowned.isRootRestricted(each)),
     [false, true],
   );
   assert.deepEqual(
-    [0x0f0, 0x1f0].map((mask) => unowned.exclusiveWays(0, { masks: new Map([[0, mask]]) } as never)),
+    [0x0f0, 0x1f0].map((mask) => unowned.exclusiveWays(0, classGroup(mask))),
     [4, 0],
   );
   const isShared = (isBestEffort: boolean, mask: number) =>
-    unowned.whyShared({ isBestEffort, mask, domain: 0 } as never) !== null;
+    unowned.whyShared({ isBestEffort, mask, domain: 0 }) !== null;
   assert.deepEqual([isShared(true, 0x100), isShared(true, 1), isShared(false, 0x100)], [true, false, false]);
 });
 
@@ -107,7 +101,7 @@ test('a streaming class grows only into ways that a sensitive function does not 
   });
   const gaining = curve(0.8, 12, 0.004);
   const waysBeside = (...others: (typeof STREAMING)[]) =>
-    divideClasses(span(0, 12), domainOf(), [gaining, ...others]).streaming.count;
+    divideClasses(span(0, 12), domainState(), [gaining, ...others]).streaming.count;
   assert.deepEqual(
     [waysBeside(), waysBeside(FLAT), waysBeside(curve(0, 12, 0.3)), waysBeside(curve(0, 7, 0.3))],
     [2, 2, 2, 5],
@@ -117,7 +111,7 @@ test('a streaming class grows only into ways that a sensitive function does not 
 test("a need that fits exactly is met, and no class gets fewer ways than the hardware's minimum", () => {
   const divide = (minBits: number, ...claims: [number, number][]) => {
     const keyed = new Map(claims.map(([need, ways], at) => [`${at}`, { need, ways }]));
-    const { spans, taken } = divideGuaranteed(domainOf({ minBits }), 0, keyed);
+    const { spans, taken } = divideGuaranteed(domainState({ minBits }), 0, keyed);
     return [taken, ...spans.values()];
   };
   assert.deepEqual(divide(1, [3, 3]), [0b111, span(0, 3)]);
@@ -129,30 +123,27 @@ test("a need that fits exactly is met, and no class gets fewer ways than the har
 });
 
 test('other work leaves a way before a guaranteed class gets it, and returns after the class has left', async () => {
+  await using rig = new Rig();
   const writes: string[] = [];
-  const claims = new Map<string, object>();
-  const root = {
-    fit: async (closed: Map<object, number>) =>
-      writes.push(`closed ${[...closed.values()][0]?.toString(16)}`),
-  };
-  const parts = {
-    fs: { mkdir: async () => {}, write: async (_path: string, text: string) => writes.push(text.trim()) },
-    names: { ofGuarantee: String },
-    topology: { caches: ['L3'] },
-    functions: { demandOf: () => ({ claims, curves: [] }), onMasks: () => {} },
-  };
-  const unowned = new UnownedWays(root as never, parts as never);
+  const claims = new Map<string, { need: number; ways: number }>();
+  const fs = observed(rig, async (path) => {
+    if (!path.endsWith('schemata')) return;
+    const group = path.replace(/\/?schemata$/, '');
+    writes.push(`${group === '' ? 'root' : 'class'} ${(await rig.mask(group)).toString(16)}`);
+  });
+  const unowned = await unownedWays(rig, new Map([[0, 0xfff]]), { claims }, fs);
   await unowned.classes.create('guaranteed', 'a');
   const fit = async (ways: number, owned = 0) => {
     claims.set('a', { need: ways, ways });
     await unowned.fit(
-      [domainOf()],
+      [domainState()],
       () => owned,
       async () => {},
     );
     return writes.splice(0).join(', ');
   };
-  assert.equal(await fit(4), 'closed f, L3:0=f, closed f');
-  assert.equal(await fit(2), 'L3:0=3, closed 3');
-  assert.equal(await fit(2, 0x8), 'closed 3b, L3:0=30, closed 38');
+  assert.equal(await fit(4), 'root ff0, class f');
+  assert.equal(await fit(2), 'class 3, root ffc');
+  assert.equal(await fit(2, 0x8), 'root fc0, class 30');
+  assert.equal(await fit(2), 'class 3, root ffc');
 });

@@ -1,11 +1,18 @@
 /**
  * Creates functions on the emulated machine of `partitions-rig.ts`, and looks up the resctrl groups of their threads.
  */
+
+import type { ClassGroupsParts } from '../../../../node/llc/classes/class-groups.ts';
 import { type Curve, IDLE_MS } from '../../../../node/llc/classes/plan.ts';
+import { RootGroup } from '../../../../node/llc/classes/root-group.ts';
 import type { ClassMember, ClassRequest } from '../../../../node/llc/classes/types.ts';
+import { type CallDemand, UnownedWays } from '../../../../node/llc/classes/unowned-ways.ts';
+import { GroupNames } from '../../../../node/llc/groups/group-names.ts';
 import type { PartitionManager } from '../../../../node/llc/partitions/manager.ts';
 import type { ResctrlFs } from '../../../../node/llc/resctrl/port.ts';
+import { readResctrlTopology } from '../../../../node/llc/resctrl/resctrl-topology.ts';
 import type { CallCache } from '../../../../protocols/schema/invocation.ts';
+import { silentLogger } from '../../../support/silent-logger.ts';
 import type { Rig } from './partitions-rig.ts';
 
 const curve = (waiting: number, slowdownOf: (ways: number) => number): Curve => ({
@@ -70,4 +77,26 @@ export function observed({ fs }: Rig, after: (path: string) => Promise<void> | v
     rmdir: (path) => fs.rmdir(path).then(() => after(path)),
     [Symbol.asyncDispose]: async () => {},
   };
+}
+
+export async function classParts(rig: Rig, fs: ResctrlFs = rig.fs): Promise<ClassGroupsParts> {
+  const topology = await readResctrlTopology(fs, rig.topology);
+  if (!topology.ok) throw new Error(topology.error.message);
+  return { fs, topology: topology.value, names: new GroupNames('node-a'), logger: silentLogger };
+}
+
+/** Opens the unowned ways of a mount whose root group has these masks, by domain. */
+export async function unownedWays(
+  rig: Rig,
+  rootMasks: ReadonlyMap<number, number>,
+  demand: Partial<CallDemand> = {},
+  fs: ResctrlFs = rig.fs,
+): Promise<UnownedWays> {
+  const parts = await classParts(rig, fs);
+  const root = await RootGroup.open({ ...parts, note: rig.note }, rootMasks, {
+    ours: false,
+    hasSiblingNode: false,
+  });
+  const demandOf = () => ({ hasCalls: true, claims: new Map(), curves: [], ...demand });
+  return new UnownedWays(root, { ...parts, functions: { demandOf, onMasks() {} } });
 }

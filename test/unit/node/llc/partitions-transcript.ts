@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import type { Lease } from '../../../../node/llc/partitions/types.ts';
-import { ResctrlError, type ResctrlFs } from '../../../../node/llc/resctrl/port.ts';
+import { ERRNOS, ResctrlError, type ResctrlFs } from '../../../../node/llc/resctrl/port.ts';
 import { call, host, observed } from './classes-rig.ts';
 import { Rig } from './partitions-rig.ts';
 
@@ -23,6 +23,8 @@ const shorten = (text: string): string =>
     .replace(/\s+/g, ' ')
     .trim();
 
+const errnoOf = (word: string | undefined) => ERRNOS.find((code) => code === word) ?? assert.fail(word);
+
 /** Records changes. A change that starts with a key of `faults` fails with the next of that key's error codes. */
 function recording(rig: Rig, lines: string[], faults: Map<string, string[]>): ResctrlFs {
   const fs = observed(rig, () => {});
@@ -32,7 +34,7 @@ function recording(rig: Rig, lines: string[], faults: Map<string, string[]>): Re
       const line = shorten(`${name} ${path === 'schemata' ? 'root' : path} ${text}`);
       const [, codes] = [...faults].find(([start, left]) => left.length > 0 && line.startsWith(start)) ?? [];
       try {
-        if (codes) throw new ResctrlError(codes.pop() as never, name, null);
+        if (codes) throw new ResctrlError(errnoOf(codes.pop()), name, null);
         await fs[name](path, text);
         lines.push(line);
       } catch (error) {

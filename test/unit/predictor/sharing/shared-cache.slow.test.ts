@@ -77,5 +77,6 @@ test('waitingShare returns the fraction of the time that a larger cache would sa
   near(waitingShare(known, 100, geometry), 2 / 3, 1e-9);
   near(waitingShare(known, 50, geometry), 0, 1e-9);
   assert.equal(waitingShare([], 100, geometry), 0);
-  assert.equal(waitingShare([{ ...known[0], profiler: 'wallclock' } as never], 100, geometry), 0);
+  const timed = known.map((curve) => ({ ...curve, profiler: 'wallclock' }));
+  assert.equal(waitingShare(timed, 100, geometry), 0);
 });

@@ -81,7 +81,7 @@ function count(name: Name): CountedExecution {
     accesses: ACCESSES,
     dataMisses: ACCESSES,
     scattered,
-  } as never;
+  };
 }
 
 /** The inverse of `distanceOf`. */

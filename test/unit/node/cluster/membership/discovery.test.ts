@@ -112,7 +112,10 @@ test('a member without a master searches for disconnected members until it finds
   let leader: string | null = 'a';
   const rediscovery = new PeerRediscovery({
     mesh: {
-      peers: () => [{ id: 'a', connected: true } as never, { id: 'b', connected: false } as never],
+      peers: () => [
+        { id: 'a', connected: true },
+        { id: 'b', connected: false },
+      ],
       reach: async (target) => {
         reached.push(target);
         if (target === '2') leader = 'b';

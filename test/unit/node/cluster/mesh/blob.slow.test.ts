@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import type { Clock } from '../../../../../node/base/lib/ports.ts';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
-import { IDLE_LIMIT_MS } from '../../../../../protocols/blob/index.ts';
+import { type BlobTransferStore, IDLE_LIMIT_MS } from '../../../../../protocols/blob/index.ts';
 import { Fleet } from './fleet.ts';
 
 const MEBIBYTE = 1024 * 1024;
@@ -95,7 +95,8 @@ test('a blob transfer returns a failure for a missing blob, an invalid hash or a
   ] as const) {
     assert.equal(outcome.ok ? '' : outcome.error.code, code);
   }
-  b.blobStore.put = async () => ({ ok: false, error: { code: 'DISK', message: 'no space left' } }) as never;
+  const store: BlobTransferStore = b.blobStore;
+  store.put = async () => ({ ok: false, error: { code: 'DISK', message: 'no space left' } });
   const sha256 = a.blobStore.add(randomBytes(5 * MEBIBYTE));
   const full = await a.mesh.pushBlob(b.mesh.id, sha256);
   assert.equal(full.ok ? '' : full.error.code, 'REFUSED');

@@ -2,12 +2,14 @@
 import assert from 'node:assert/strict';
 import { createServer, Socket } from 'node:net';
 import { test } from 'node:test';
-import type { ConnectionEncrypter } from '@libp2p/interface';
 import { corked } from '../../../../../node/cluster/mesh/corked.ts';
 import { eventually } from '../../../../support/eventually.ts';
 
-const PLAIN = { secureInbound: async () => null, secureOutbound: async () => null };
-const wrap = () => corked(() => ({ ...PLAIN }) as unknown as ConnectionEncrypter)(undefined);
+const PLAIN = {
+  secureInbound: async (_connection: object) => null,
+  secureOutbound: async (_connection: object) => null,
+};
+const wrap = () => corked(() => ({ ...PLAIN }))(undefined);
 
 for (const side of ['secureInbound', 'secureOutbound'] as const) {
   test(`writes in one event loop iteration are sent together and in order: ${side}`, async () => {
@@ -21,7 +23,7 @@ for (const side of ['secureInbound', 'secureOutbound'] as const) {
     const socket = new Socket();
     await new Promise<void>((resolve) => socket.connect(address.port, '127.0.0.1', resolve));
     try {
-      await wrap()[side]({ socket } as never);
+      await wrap()[side]({ socket });
       for (let frame = 0; frame < 100; frame += 1) socket.write(`${frame};`);
       assert.equal(socket.writableCorked, 1);
       await eventually('all of it', () => received.join('').endsWith('99;'));
@@ -37,5 +39,5 @@ for (const side of ['secureInbound', 'secureOutbound'] as const) {
 }
 
 test('the wrapper that batches socket writes throws an error for a connection without a socket field', () => {
-  assert.throws(() => wrap().secureInbound({} as never), /other connections/);
+  assert.throws(() => wrap().secureInbound({}), /other connections/);
 });

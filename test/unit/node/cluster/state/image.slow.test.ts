@@ -8,7 +8,7 @@ import { prng } from '../../../../model/simulation/prng.ts';
 import type { SimNode } from '../../../../model/simulation/sim-node.ts';
 import { stateWorkload } from '../../../../model/simulation/workload.ts';
 import { cases } from '../../../../support/thorough.ts';
-import { stateWithTask } from './fixtures.ts';
+import { stateWithTask, TASK } from './fixtures.ts';
 
 const NOBODY = {} as SimNode;
 
@@ -43,7 +43,7 @@ test('a snapshot holds the state at the time it was taken, however late it is re
   const { stateStore, apply } = stateWithTask();
   const before = stateStore.fingerprint();
   const chunks = stateStore.snapshot();
-  apply({ type: 'task-create', task: { ...stateStore.tasks()[0], id: 'later' } as never });
+  apply({ type: 'task-create', task: { ...TASK, id: 'later' } });
   assert.notEqual(stateStore.fingerprint(), before);
   const copy = new StateStore();
   const restoration = copy.restore();

@@ -9,15 +9,11 @@ import { assignment, spec, stateWithTask } from './fixtures.ts';
 const tenantNamed = (name: string) => ({ name, weight: 1, limits: NO_LIMITS, createdAtMs: 0 });
 
 test('a run is charged from its placement, except for time spent queued behind other runs on its worker', () => {
-  const inLane = assignment({ ways: 2, atMs: 1000, lane: 'l' as never });
-  const result = resultOf({
-    startedAtMs: 1500,
-    preparedAtMs: undefined as never,
-    executionTimeNs: 30_500_000,
-  });
+  const inLane = assignment({ ways: 2, atMs: 1000, lane: 'l' });
+  const { preparedAtMs: _, ...result } = resultOf({ startedAtMs: 1500, executionTimeNs: 30_500_000 });
   for (const [changes, expected] of [
     [{}, [1, 2000]],
-    [{ spec: spec('r', { rivalOf: 'other' as never }) }, [0, 2000]],
+    [{ spec: spec('r', { rivalOf: { runId: 'other', expectedMs: 1 } }) }, [0, 2000]],
     [{ finishedAtMs: 900 }, [1, 0]],
     [{ assignment: null }, undefined],
     [{ finishedAtMs: null }, undefined],

@@ -5,7 +5,7 @@ import { hasRoomForAlias } from '../../../../../node/cluster/state/apply/aliases
 import { hasRoomForProject } from '../../../../../node/cluster/state/apply/projects.ts';
 import { hasRoomForRouteSet } from '../../../../../node/cluster/state/apply/route-sets.ts';
 import { ArrayTable } from '../../../../../node/cluster/state/arrays.ts';
-import { MAX_ALIASES_PER_FUNCTION } from '../../../../../protocols/schema/alias.ts';
+import { type Alias, MAX_ALIASES_PER_FUNCTION } from '../../../../../protocols/schema/alias.ts';
 import type { ArraySpec } from '../../../../../protocols/schema/array.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { MAX_PROJECTS_PER_TENANT } from '../../../../../protocols/schema/project.ts';
@@ -39,16 +39,13 @@ test('projects and route sets are limited per tenant, and a tenant at the limit 
       all: () => Array.from({ length: limit }, (_, at) => ({ tenant: 'red', name: `n${at}` })),
     };
     const ask = (tenant: string, name: string) =>
-      hasRoom({ projects: table, routeSets: table } as never, { tenant, name });
+      hasRoom({ projects: table, routeSets: table }, { tenant, name });
     assert.deepEqual([ask('red', 'new'), ask('red', 'n0'), ask('blue', 'new')], [false, true, true]);
   }
-  const ask = (count: number, existing?: object) =>
-    hasRoomForAlias(
-      { aliases: { get: () => existing, ofFunction: () => Array(count) } } as never,
-      aliasOf('f', null),
-    );
+  const ask = (count: number, existing?: Alias) =>
+    hasRoomForAlias({ aliases: { get: () => existing, ofFunction: () => Array(count) } }, aliasOf('f', null));
   const most = MAX_ALIASES_PER_FUNCTION;
-  assert.deepEqual([ask(most - 1), ask(most), ask(most, {})], [true, false, true]);
+  assert.deepEqual([ask(most - 1), ask(most), ask(most, aliasOf('f', null))], [true, false, true]);
 });
 
 test('a schedule, webhook or trigger name is unique only within its tenant', () => {

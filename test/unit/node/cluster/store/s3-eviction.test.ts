@@ -4,7 +4,10 @@ import { test } from 'node:test';
 import { UNREFERENCED_MS } from '../../../../../node/cluster/store/blobs/backend.ts';
 import { BlobCache, IN_USE_MS } from '../../../../../node/cluster/store/blobs/blob-cache.ts';
 import { PendingOutputs } from '../../../../../node/cluster/store/blobs/pending-outputs.ts';
+import { DEFAULT_STORAGE } from '../../../../../protocols/schema/blob-storage.ts';
+import { runOf } from '../../../../support/builders/scheduling.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+import { silentLogger } from '../../../../support/silent-logger.ts';
 import { assignment, finish, spec, stateWithTask, TASK } from '../state/fixtures.ts';
 
 /** The blobs a to j have ten bytes each, and a is the least recently used. */
@@ -25,27 +28,39 @@ function setUp(blobCacheBytes: number) {
     onRemove() {},
   };
   const task = (sha256: string) => ({ ...TASK, sha256 });
-  const cache = new BlobCache({ blobCacheBytes }, {
-    ...{ clock, self: 'self', buckets: world, held: () => [], logger: { error: () => world.errors++ } },
-    ...{ caughtUp: () => world.isCaughtUp, isDiskShort: () => world.isDiskShort },
-    stateStore: {
-      ...{ task, tasks: () => [task('c')], blobStorage: { current: { url: 's3://b' }, sources: [] } },
-      activeRuns: () =>
-        Object.entries({ self: 'a', other: 'b' }).map(([node, taskId]) => ({
-          assignment: { node },
-          spec: { taskId },
-        })),
-    },
-    blobStore: {
-      bytes: 100,
-      list: async () => ++world.lists && blobs.toReversed(),
-      async remove(sha256: string) {
-        world.onRemove();
-        world.removed += sha256;
-        return true;
+  const current = { url: 's3://b', namespace: 'own', endpoint: null, region: null };
+  const runOn = (node: string, taskId: string) =>
+    runOf({ assignment: assignment({ node }), spec: spec(node, { taskId }) });
+  const cache = new BlobCache(
+    { blobCacheBytes },
+    {
+      clock,
+      self: 'self',
+      buckets: world,
+      held: () => [],
+      logger: { ...silentLogger, error: () => world.errors++ },
+      caughtUp: () => world.isCaughtUp,
+      isDiskShort: () => world.isDiskShort,
+      stateStore: {
+        task,
+        tasks: () => [task('c')],
+        blobStorage: { ...DEFAULT_STORAGE, current },
+        activeRuns: () => [runOn('self', 'a'), runOn('other', 'b')],
+      },
+      blobStore: {
+        bytes: 100,
+        async list() {
+          world.lists++;
+          return blobs.toReversed();
+        },
+        async remove(sha256: string) {
+          world.onRemove();
+          world.removed += sha256;
+          return true;
+        },
       },
     },
-  } as never);
+  );
   return { clock, blobs, world, cache };
 }
 

@@ -1,34 +1,53 @@
 /** When the master stores which image in the background. Each download lasts until the test fails it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Pull } from '../../../../../node/code/images/layer-sources.ts';
-import { ImageKeeper } from '../../../../../node/master/functions/image-keeper.ts';
+import {
+  ImageKeeper,
+  type ImageKeeperDependencies,
+} from '../../../../../node/master/functions/image-keeper.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import type { Task } from '../../../../../protocols/schema/task.ts';
+import { imageVariant } from '../../../../support/builders/images.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
-import { stateWithTask } from '../../cluster/state/fixtures.ts';
+import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
 const PERIOD_MS = 5000;
 
-function version(sha256: string, changes = {}) {
-  const variants = [{ architecture: 'amd64', layers: [{ sha256, diffId: sha256, size: 1 }] }];
+function version(sha256: string, changes: Partial<Task> = {}): Task {
+  const variants = [imageVariant({ layers: [{ sha256, diffId: sha256, size: 1 }] })];
   const image = { sha256, variants, source: { registry: 'registry.invalid', repository: 'r' } };
-  return { id: sha256, sha256, deployment: { image }, ...changes };
+  return {
+    ...TASK,
+    id: sha256,
+    sha256,
+    deployment: { handler: null, dependencies: null, image },
+    ...changes,
+  };
 }
 
-async function started(tasks: readonly object[]) {
+async function started(tasks: readonly Task[]) {
   const clock = new FakeClock();
   const downloads: { readonly name: string; readonly signal: AbortSignal; readonly end: () => void }[] = [];
-  const keep = ({ sha256: name }: Pull, _layer: unknown, signal: AbortSignal) =>
-    new Promise((resolve) => downloads.push({ name, signal, end: () => resolve(fail({ code: 'MISSING' })) }));
+  const keep: ImageKeeperDependencies['images']['keep'] = ({ sha256: name }, _layer, signal) =>
+    new Promise((resolve) =>
+      downloads.push({ name, signal, end: () => resolve(fail({ code: 'MISSING', message: 'm' })) }),
+    );
   const { registryLogins } = stateWithTask().stateStore;
-  const keeper = new ImageKeeper({ maxFileBytes: 1 }, {
-    stateStore: { registryLogins, featureLevel: 5, tasks: () => tasks, members: () => [] },
-    files: { reserve: () => succeed(null) },
-    images: { keep },
-    clock,
-    logger: silentLogger,
-  } as never);
+  const keeper = new ImageKeeper(
+    { maxFileBytes: 1 },
+    {
+      stateStore: { registryLogins, featureLevel: 5, tasks: () => tasks, members: () => [] },
+      files: { reserve: () => succeed(new DisposableStack()) },
+      statusCache: { get: () => undefined },
+      secretService: { open: () => assert.fail() },
+      replicate: () => assert.fail(),
+      propose: () => assert.fail(),
+      images: { keep },
+      clock,
+      logger: silentLogger,
+    },
+  );
   keeper.start();
   await clock.block(PERIOD_MS);
   const failAll = (): Promise<void> => {

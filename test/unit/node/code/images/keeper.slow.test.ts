@@ -16,7 +16,8 @@ import type { Command } from '../../../../../protocols/schema/command.ts';
 import { type Image, layerBlobs, storedLayers } from '../../../../../protocols/schema/oci-image.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
-import { noticeOf } from '../../../../support/builders/entities.ts';
+import { memberOf, noticeOf } from '../../../../support/builders/entities.ts';
+import { statusOf } from '../../../../support/builders/scheduling.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { NO_IMAGES } from '../../../../support/no-images.ts';
@@ -41,29 +42,38 @@ async function setUp({ level = 5, maxFileBytes = 2 ** 20, quota = null as number
     hasQuorum: true,
     warnings: 0,
   };
-  const limited = Object.assign(Object.create(null), {
-    ...{
-      tasks: () => stateStore.tasks(),
-      runs: () => [],
-      files: stateStore.files,
-      archive: stateStore.archive,
+  if (quota !== null) {
+    const limits = { ...NO_LIMITS, storedBytes: quota };
+    apply({ type: 'tenant-put', tenant: { name: 'default', weight: 1, limits, createdAtMs: 0 } });
+  }
+  const unused = () => assert.fail('the keeper only reserves space');
+  const files = new FileService(
+    { maxFileBytes },
+    {
+      stateStore,
+      clock,
+      blobStore: bench.blobs,
+      history: { run: unused },
+      writer: { deleteOutputs: unused },
+      statusCache: { get: unused },
+      replicate: unused,
+      propose: unused,
     },
-    tenants: { get: () => ({ limits: { storedBytes: quota } }) },
-  });
+  );
   const keeper = new ImageKeeper(
     { maxFileBytes },
     {
       stateStore: {
         ...{ registryLogins: stateStore.registryLogins, tasks: () => stateStore.tasks() },
-        members: () => cluster.architectures.map((id) => ({ id }) as never),
+        members: () => cluster.architectures.map((id) => memberOf(id)),
         get featureLevel() {
           return stateStore.featureLevel;
         },
       },
-      statusCache: { get: (id) => ({ notice: noticeOf(id, { imageArchitecture: id }) }) as never },
+      statusCache: { get: (id) => statusOf(noticeOf(id, { imageArchitecture: id })) },
       secretService: { open: () => assert.fail() },
       images: bench,
-      files: new FileService({ maxFileBytes }, { stateStore: limited } as never),
+      files,
       async replicate(blob): Promise<Answer<void>> {
         assert.ok(await bench.blobs.has(blob));
         cluster.replicated.push(blob);

@@ -6,6 +6,8 @@ import { readVariants, readVerified } from '../../../../../node/code/images/docu
 import { ImageError } from '../../../../../node/code/images/errors.ts';
 import { RegistryRetries } from '../../../../../node/code/images/registry-retries.ts';
 import { RootCache } from '../../../../../node/code/images/root-cache.ts';
+import { fail } from '../../../../../protocols/schema/outcome.ts';
+import { cacheJob, pullOfLayers } from '../../../../support/builders/images.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { failure, storeFixture, value } from './store-fixture.ts';
 
@@ -115,12 +117,19 @@ test("an image that exceeds the cache is the node's problem, and one above 10 Gi
     [10 * GIB, 6 * GIB, 'NO_SPACE'],
     [20 * GIB, 6 * GIB, 'INVALID'],
   ] as const) {
-    const job = { use: async () => ({ ok: false, error: { code: 'ABORTED', message: 'a download began' } }) };
-    const cache = { obtain: ({ fill }: { fill: (own: object) => unknown }) => fill(job) };
-    const roots = new RootCache({ cacheBytes, mountPoints: { directories: [], files: [] } }, {
-      cache,
-    } as never);
-    const pull = { variant: { layers: [{ size }, { size }] } };
-    assert.equal(failure(await roots.acquire(pull as never, new AbortController().signal)).code, expected);
+    const unused = () => assert.fail();
+    const job = cacheJob({
+      use: async () => fail({ code: 'ABORTED', message: 'a download began' }),
+      reserve: unused,
+    });
+    const roots = new RootCache(
+      { cacheBytes, mountPoints: { directories: [], files: [] } },
+      {
+        cache: { obtain: async ({ fill }) => fail(failure(await fill(job))) },
+        sources: { connect: unused, storedPath: unused, archivePath: unused },
+      },
+    );
+    const pull = pullOfLayers([size, size]);
+    assert.equal(failure(await roots.acquire(pull, new AbortController().signal)).code, expected);
   }
 });

@@ -1,34 +1,38 @@
 /** How a root is put together from cache entries. No layer is unpacked. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { CacheRecipe, EntryCache } from '../../../../../node/code/bundle/types.ts';
 import { DAMAGED } from '../../../../../node/code/images/layer-sources.ts';
 import { RootCache } from '../../../../../node/code/images/root-cache.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { cacheJob, pullOfLayers } from '../../../../support/builders/images.ts';
 import { settled } from '../../../../support/fake-clock.ts';
+import { failure } from './store-fixture.ts';
 
 const SMALL_BYTES = 4 * 1024 ** 2;
 const CACHE_BYTES = 10 * SMALL_BYTES;
 
-interface Recipe {
-  readonly key: string;
-  fill(job: object): Promise<unknown>;
-}
+const unused = () => assert.fail();
 
-function acquire(sizes: readonly number[], obtain: (recipe: Recipe) => unknown, sources = {}) {
-  const options = { cacheBytes: CACHE_BYTES, mountPoints: {} as never };
-  const layers = sizes.map((size, index) => ({ size, diffId: `${index}` }));
-  const roots = new RootCache(options, { cache: { obtain }, sources } as never);
-  return roots.acquire({ owner: 'o', variant: { layers } } as never, new AbortController().signal);
+function acquire(
+  sizes: readonly number[],
+  obtain: EntryCache['obtain'],
+  archivePath: () => Promise<string> = unused,
+) {
+  const options = { cacheBytes: CACHE_BYTES, mountPoints: { directories: [], files: [] } };
+  const sources = { connect: unused, storedPath: unused, archivePath };
+  const roots = new RootCache(options, { cache: { obtain }, sources });
+  return roots.acquire(pullOfLayers(sizes), new AbortController().signal);
 }
 
 test('only damage makes a root start again, and at most once per layer', async () => {
   for (const [outcome, expected] of [
     [fail(DAMAGED), 3],
     [fail({ ...DAMAGED }), 1],
-    [succeed({}), 1],
+    [succeed({ directory: 'root', entries: [], release() {} }), 1],
   ] as const) {
     let attempts = 0;
-    assert.equal(await acquire([1, 1], () => (++attempts > 9 ? assert.fail() : outcome)), outcome);
+    assert.equal(await acquire([1, 1], async () => (++attempts > 9 ? assert.fail() : outcome)), outcome);
     assert.equal(attempts, expected);
   }
 });
@@ -43,9 +47,11 @@ test('one small and one large layer unpack at a time, and each looks for its blo
   ] as const) {
     const started: string[] = [];
     let lookups = 0;
-    const use = ({ key, fill }: Recipe): unknown =>
-      fill({ use, reserve: () => new Promise(() => started.push(key)) });
-    void acquire(sizes, use, { archivePath: async () => `path ${++lookups}` });
+    const use = async ({ key, fill }: CacheRecipe): Promise<never> => {
+      await fill(cacheJob({ use, reserve: () => new Promise(() => started.push(key)) }));
+      assert.fail('no entry is filled without space');
+    };
+    void acquire(sizes, use, async () => `path ${++lookups}`);
     await settled();
     assert.deepEqual([started, lookups], [expected, sizes.length + expected.length]);
   }
@@ -57,9 +63,8 @@ test('layers that are already unpacked count towards the size of an image', asyn
     [CACHE_BYTES / 2, /merging/],
     [CACHE_BYTES / 2 + 1, /--bundle-cache-bytes/],
   ] as const) {
-    const root = await acquire([CACHE_BYTES - 1, 1], ({ fill }) =>
-      fill({ reserve, use: () => succeed({ bytes }) }),
-    );
+    const job = cacheJob({ reserve, use: async () => succeed({ directory: 'layer', bytes, discard() {} }) });
+    const root = await acquire([CACHE_BYTES - 1, 1], async ({ fill }) => fail(failure(await fill(job))));
     assert.match(root.ok ? '' : root.error.message, expected);
   }
 });

@@ -11,11 +11,10 @@ import {
 import { canRun } from '../../../../../node/master/scheduler/filters/platform.ts';
 import type { FunctionConfig } from '../../../../../protocols/schema/function-config.ts';
 import type { ImageVariant } from '../../../../../protocols/schema/oci-image.ts';
+import { imageVariant } from '../../../../support/builders/images.ts';
 
-const variant = (fields: Partial<ImageVariant> = {}): ImageVariant => ({
-  ...{ architecture: 'arm64', layers: [], entrypoint: ['start'], command: ['app'] },
-  ...{ environment: [], workingDirectory: '/', ports: [], ...fields },
-});
+const variant = (fields: Partial<ImageVariant> = {}): ImageVariant =>
+  imageVariant({ architecture: 'arm64', entrypoint: ['start'], command: ['app'], ...fields });
 
 test('an image that exposes a port runs as a server, unless a setting selects another mode', () => {
   const modeOf = (ports: number[], config: FunctionConfig = {}) => {
@@ -74,10 +73,10 @@ test('an image runs only on a node that has a sandbox and a matching architectur
 
 test("an image's home is its HOME, or that of its USER, as in Docker", () => {
   const passwd = 'root:x:0:0::/root:/bin/sh\napp:x:1000:1000::/home/app:/bin/sh\nodd:x:7:7::relative:\n';
-  const homeOf = (changes: object) => homeOfImage({ environment: [], ...changes } as never, passwd);
+  const homeOf = (changes: Partial<ImageVariant>) => homeOfImage(variant(changes), passwd);
   const users = [undefined, 'app', '1000:0', 'app:app', '1001', 'odd'];
   assert.deepEqual(
-    users.map((user) => homeOf({ user })),
+    users.map((user) => homeOf(user === undefined ? {} : { user })),
     ['/root', '/home/app', '/home/app', '/home/app', '/', '/'],
   );
   assert.equal(homeOf({ user: 'app', environment: ['HOME=/data'] }), '/data');

@@ -5,9 +5,11 @@ import { test } from 'node:test';
 import { layerPackages } from '../../../../../node/code/manifests/aws-sdk.ts';
 import { packageDirectories, withLayerPaths } from '../../../../../node/code/runtimes/layers.ts';
 import { detectBootstrap } from '../../../../../node/code/runtimes/provided/detect.ts';
-import { lambdaLayersStep } from '../../../../../node/worker/workspace/lambda-layers.ts';
+import { type LayerServices, lambdaLayersStep } from '../../../../../node/worker/workspace/lambda-layers.ts';
 import type { Plan } from '../../../../../node/worker/workspace/step.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
+import { dispatchOf } from '../../../../support/builders/entities.ts';
+import { silentLogger } from '../../../../support/silent-logger.ts';
 import { bundleOf, detect } from '../environments/detection.ts';
 
 test("a layer's packages for the interpreter's version come first, and those for other versions last", () => {
@@ -40,12 +42,21 @@ test("a layer's programs and libraries come after the function's", () => {
   });
 });
 
+const SERVICES: LayerServices = {
+  isolator: { nodePaths: () => [] },
+  functions: () => ({ runtimes: () => [] }),
+  logger: silentLogger,
+};
+const deploymentOf = (runtime: 'node' | 'python' | null) => ({
+  handler: runtime && { runtime, file: 'app', name: 'handler' },
+  dependencies: null,
+});
+
 test('only a real directory is mounted, because the mount of a link would follow it on the node', async (t) => {
   async function mountsOf(code: string) {
-    const request = { order: { deployment: { handler: null } } };
-    const services = { isolator: { nodePaths: () => [] } };
+    const request = { order: dispatchOf({ deployment: deploymentOf(null) }) };
     const plan = { access: { bundles: { code } } } as Plan;
-    await lambdaLayersStep(request as never, services as never)?.prepare(plan);
+    await lambdaLayersStep(request, SERVICES)?.prepare(plan);
     return plan.access.opt?.map(({ path }) => path);
   }
   assert.deepEqual(await mountsOf(directoryWith(t, { '.fsched-layers/a': '' })), ['/opt']);
@@ -59,15 +70,16 @@ test("a runtime gets the layers' directories that have packages, and Node also f
     '.fsched-layers/nodejs/node_modules/a': '',
     '.fsched-layers/python/lib/python3.9/x': '',
   });
-  async function prepared(runtime: string, executable = '/usr/bin/x') {
-    const request = { order: { deployment: { handler: { runtime } } } };
+  async function prepared(runtime: 'node' | 'python', executable = '/usr/bin/x') {
+    const request = { order: dispatchOf({ deployment: deploymentOf(runtime) }) };
     const warn = t.mock.fn();
-    const services = {
-      ...{ isolator: { nodePaths: (needed: string[]) => needed.slice(1) }, logger: { warn } },
-      functions: () => ({ runtimes: () => [{ runtime, version: '24.0.0', executable, readOnly: [] }] }),
+    const services: LayerServices = {
+      isolator: { nodePaths: (needed) => needed.slice(1) },
+      logger: { ...silentLogger, warn },
+      functions: () => ({ runtimes: () => [{ runtime, version: '24.0.0', platform: 'test', executable }] }),
     };
     const plan = { access: { bundles: { code } }, codeDirectory: '/task' } as Plan;
-    await lambdaLayersStep(request as never, services as never)?.prepare(plan);
+    await lambdaLayersStep(request, services)?.prepare(plan);
     return [plan.layers?.packages, plan.access.opt?.map(({ path }) => path), warn.mock.callCount()];
   }
   assert.deepEqual(await prepared('node'), [['/opt/nodejs/node_modules'], ['/opt', '/var/node_modules'], 0]);
@@ -77,15 +89,15 @@ test("a runtime gets the layers' directories that have packages, and Node also f
 
 test('layers are not mounted for a build, without a sandbox, or if the code has none', async (t) => {
   const layered = directoryWith(t, { '.fsched-layers/a': '' });
-  const services = { isolator: { nodePaths: () => null }, functions: () => ({ runtimes: () => [] }) };
+  const services = { ...SERVICES, isolator: { nodePaths: () => null } };
   async function prepared(code: string | undefined, changes = {}) {
     const plan = { access: { bundles: { code } }, codeDirectory: '/task' } as Plan;
-    const order = { deployment: { handler: null }, ...changes };
-    const outcome = await lambdaLayersStep({ order } as never, services as never)?.prepare(plan);
+    const order = dispatchOf({ deployment: deploymentOf(null), ...changes });
+    const outcome = await lambdaLayersStep({ order }, services)?.prepare(plan);
     return [outcome?.ok, plan.layers?.directory, plan.access.opt].filter((each) => each !== undefined);
   }
   assert.deepEqual(await prepared(layered), [true, '/task/.fsched-layers', []]);
-  assert.deepEqual(await prepared(layered, { deployment: { handler: { runtime: 'node' } } }), [false]);
+  assert.deepEqual(await prepared(layered, { deployment: deploymentOf('node') }), [false]);
   for (const code of [undefined, directoryWith(t)]) assert.deepEqual(await prepared(code), [true]);
   for (const changes of [{ build: {} }, { deployment: undefined }])
     assert.deepEqual(await prepared(layered, changes), []);

@@ -52,7 +52,7 @@ test('tokens and registry credentials need an existing tenant, and registries pe
 
 test("the number of tenants is limited, and a tenant's retention setting needs its feature level", async () => {
   const { tenants, lost, common } = setUp(1);
-  const retention = { retention: { maxRuns: 5 } as never };
+  const retention = { retention: { runs: 5 } };
   assert.equal(codeOf(await tenants.put('red', { ...PLAIN, ...retention })), 'CONFLICT');
   for (let at = 0; at < 999; at++)
     await common.propose({ type: 'tenant-put', tenant: { name: `t${at}`, ...PLAIN, createdAtMs: 7 } });

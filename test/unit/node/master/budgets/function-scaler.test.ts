@@ -2,27 +2,27 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { FunctionScaler } from '../../../../../node/master/budgets/function-scaler.ts';
-import { NodeConditions } from '../../../../../node/master/budgets/node-conditions.ts';
+import { specOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { masterRig } from './master-rig.ts';
 
 /** A scaler of its own for a function that has a block if it was called. */
 async function setUp(wasCalled: boolean, changes = {}) {
   const task = handlerTask('f');
-  const { stateStore, clock, report, world } = masterRig([task]);
+  const { clock, report, scalerDependencies } = masterRig([task]);
   await report({ f: Number(wasCalled) });
-  const nodes = new NodeConditions();
-  nodes.update(world.offers as never, stateStore.blocks.all(), 0);
-  const seen = { concurrency: 0, predictions: 0 };
-  const scaler = new FunctionScaler({ ...task, ...changes }, {
-    ...{ stateStore, clock, nodes, ledger: stateStore.blocks, domains: () => world.offers },
-    ...{ loads: { of: () => seen }, specOf: () => ({ mode: 'INOP', ways: ++seen.predictions }) },
-  } as never);
-  return { scaler, seen, clock, review: () => scaler.review({ forCpu: false, forLimit: false }) };
+  const dependencies = scalerDependencies();
+  const seen = { predictions: 0 };
+  const scaler = new FunctionScaler(
+    { ...task, ...changes },
+    { ...dependencies, specOf: () => specOf({ mode: 'INOP', ways: ++seen.predictions }) },
+  );
+  const { loads } = dependencies;
+  return { scaler, loads, seen, clock, review: () => scaler.review({ forCpu: false, forLimit: false }) };
 }
 
 test('a function is reviewed only while it has calls, blocks, a hold or an unfit node, or is staged', async () => {
-  const { scaler, seen, clock, review } = await setUp(false);
+  const { scaler, loads, clock, review } = await setUp(false);
   assert.equal(review(), false);
   {
     using _ = scaler.hold();
@@ -33,7 +33,7 @@ test('a function is reviewed only while it has calls, blocks, a hold or an unfit
   assert.equal(review(), true);
   clock.advance(5000);
   assert.equal(review(), false);
-  seen.concurrency = 1;
+  loads.report('a', { loads: [{ taskId: 'f', concurrency: 1, inputSize: null }] }, 0);
   assert.equal(review(), true);
   for (const other of [await setUp(true), await setUp(false, { staged: true })])
     assert.equal(other.review(), true);

@@ -1,32 +1,46 @@
 /** One function's decisions to spread from the busy node `a` to the idle node `b`, with a fake budget. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { policyOf } from '../../../../../node/calls/routing/policy.ts';
 import { FunctionSpreader, MOVE_MS } from '../../../../../node/master/budgets/function-spreader.ts';
-import { FakeClock } from '../../../../support/fake-clock.ts';
-import { silentLogger as logger } from '../../../../support/silent-logger.ts';
+import { specOf } from '../../../../support/builders/entities.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { blockOn } from '../../../../support/builders/scheduling.ts';
+import { masterRig } from './master-rig.ts';
 
 const at = (node: string, load: number) => ({ node, cpus: 1, load, sustainedLoad: load, standingLoad: 0 });
 
 /** @param nodes the node of each block. A block has three processes. */
 function setUp(nodes: string, processes: number, room = 99) {
-  const blocks = [...nodes].map((node, id) => ({ id, assignment: { node }, processes: 3 }));
-  const [need, changes, clock] = [{ processes, room, maximum: 99 }, [] as string[], new FakeClock()];
+  const task = handlerTask('f', { concurrency: 1 });
+  const { stateStore, clock, scalerDependencies } = masterRig([task]);
+  const blocks = [...nodes].map((node, id) => blockOn(node, { spec: specOf({ id: `${id}` }), processes: 3 }));
+  const need = { processes, room, maximum: 99, isExact: false };
+  const changes: string[] = [];
+  const held = 3 * nodes.replaceAll('a', '').length;
   const budget = {
-    ...{ task: {}, policy: { concurrency: 1 }, need: () => need, activeBlocks: () => blocks },
-    places: () => [{ ...at('b', 0), held: 3 * nodes.replaceAll('a', '').length, useful: 9 }],
-    blockOn: () => ({}),
+    task,
+    policy: policyOf(stateStore, task),
+    need: () => need,
+    activeBlocks: () => blocks,
+    places: () => [{ ...at('b', 0), held, useful: 9, isEntry: false, offers: [] }],
+    blockOn: () => blockOn('b'),
   };
-  const ledger = {
-    ofTask: () => [],
-    create: (block: { processes: number }) => changes.push(`add ${block.processes}`),
-    update: ({ id }: { id: number }) => changes.push(`drain ${id}`),
+  const commit = async (change: string) => {
+    changes.push(change);
+    return true;
   };
-  const cluster = { stateStore: { featureLevel: 4 }, nodes: { cpusByNode: new Map() } };
-  const loads = { on: (node: string) => at(node, 1) };
-  const spreader = new FunctionSpreader(
-    budget as never,
-    { ...cluster, loads, ledger, clock, logger } as never,
-  );
+  const dependencies = scalerDependencies();
+  dependencies.loads.expect('a', 6, 0);
+  const spreader = new FunctionSpreader(budget, {
+    ...dependencies,
+    ledger: {
+      ofTask: () => [],
+      isChanging: () => false,
+      create: (block) => commit(`add ${block.processes}`),
+      update: ({ spec }) => commit(`drain ${spec.id}`),
+    },
+  });
   return { spreader, budget, blocks, need, changes, clock, relieve: () => spreader.relieve(at('a', 6), 6) };
 }
 

@@ -7,15 +7,15 @@ import { masterRig } from './master-rig.ts';
 
 /** A ledger of a new master, which has inherited one block. */
 async function setUp() {
-  const { report, master, record, stateStore, clock, apply } = masterRig([handlerTask('f')]);
+  const { report, master, record, dependencies, apply } = masterRig([handlerTask('f')]);
   await report({ f: 1 });
   master().stop();
   const log = { hasQuorum: true };
   const ledger = new BlockLedger({
-    ...{ stateStore, clock, demands: { unreserve() {} } as never },
+    ...dependencies,
     async propose(command) {
       await Promise.resolve();
-      return log.hasQuorum ? succeed(apply(command)) : fail({} as never);
+      return log.hasQuorum ? succeed(apply(command)) : fail({ code: 'UNKNOWN' });
     },
   });
   ledger.start();

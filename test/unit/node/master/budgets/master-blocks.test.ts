@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { BATCH_MS } from '../../../../../node/master/budgets/call-evidence.ts';
 import { fenceOf } from '../../../../../protocols/schema/budget.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { statusOf } from '../../../../support/builders/scheduling.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { notice } from '../runs/scheduling-fixture.ts';
 import { masterRig } from './master-rig.ts';
@@ -131,7 +132,7 @@ test('an instance starts with the latest prediction after a failover, and drains
   await report({ f: 1 }, {}, 7);
   await report({});
   elect();
-  assert.partialDeepStrictEqual(await order(), { dispatch: { id: 'i1', inputSize: 7, ways: 2 } });
+  assert.partialDeepStrictEqual(await order(), { dispatch: { runId: 'i1', inputSize: 7, ways: 2 } });
   benchmark('f', 5);
   await pass(1750);
   assert.equal(record('i1').assignment.ways, 2);
@@ -139,7 +140,7 @@ test('an instance starts with the latest prediction after a failover, and drains
   assert.deepEqual([record('i1').assignment.ways, record('i1').generation], [5, 2]);
   await report({ f: 1 }, {}, 9);
   await pass(250);
-  assert.partialDeepStrictEqual(await order(), { dispatch: { id: 'i1', inputSize: 9 } });
+  assert.partialDeepStrictEqual(await order(), { dispatch: { runId: 'i1', inputSize: 9 } });
   world.orderFault = 'no key';
   assert.partialDeepStrictEqual(await order(), { type: 'refused', code: 'NO_KEY' });
   await settled();
@@ -188,7 +189,7 @@ test("a loading version gets process budgets like the old version's, but inactiv
     });
     const stopping = new AbortController();
     const loading = async () => ({ ok: true, value: { type: 'version-load', state: 'loading' } }) as const;
-    const loaded = master().load('f2', { replaces: 'f', signal: stopping.signal }, loading as never);
+    const loaded = master().load('f2', { replaces: 'f', signal: stopping.signal }, loading);
     await pass(2000);
     assert.deepEqual(blocks(), [...before, ...expected]);
     stopping.abort();
@@ -205,7 +206,7 @@ test("a loading version gets process budgets like the old version's, but inactiv
 
 test("the call times in a node's reports are committed for a benchmarked function", async () => {
   const { report, benchmark, world, clock } = masterRig([f]);
-  world.status = { notice: notice('a', 16, 4) };
+  world.status = statusOf(notice('a', 16, 4));
   benchmark('f', 2);
   const cache = { class: 'shared', ways: 16, mask: null, enforcement: 'unenforced' };
   const samples = Array(3).fill({ inputSize: 4, cpuMs: 500, cache });

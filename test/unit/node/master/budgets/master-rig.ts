@@ -2,18 +2,24 @@
  * The master's instance service with a real state store. The test acts as the nodes, and `world` controls a fake
  * scheduler.
  */
+
+import type { ReceivedStatus } from '../../../../../node/cluster/membership/node-status-cache.ts';
 import {
   BudgetService,
   type BudgetServiceDependencies,
 } from '../../../../../node/master/budgets/budget-service.ts';
-import type { Demands } from '../../../../../node/master/runs/demands.ts';
+import type { FunctionScalerDependencies } from '../../../../../node/master/budgets/function-budget.ts';
+import { BlockLedger } from '../../../../../node/master/budgets/ledger.ts';
+import { Loads } from '../../../../../node/master/budgets/loads.ts';
+import { NodeConditions } from '../../../../../node/master/budgets/node-conditions.ts';
 import { type BudgetBlock, fenceOf, type LoadReport } from '../../../../../protocols/schema/budget.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { NO_LIMITS, tenantOf } from '../../../../../protocols/schema/tenant.ts';
-import { profileOf } from '../../../../support/builders/entities.ts';
+import { dispatchOf, profileOf } from '../../../../support/builders/entities.ts';
+import { offerOf } from '../../../../support/builders/scheduling.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
 import { spec, stateWithTask } from '../../cluster/state/fixtures.ts';
@@ -24,7 +30,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
   for (const task of tasks) apply({ type: 'task-create', task });
   const clock = new FakeClock();
   const world = {
-    offers: nodes.map((node) => ({ node, domain: 0, cpus: 2, freeCpus: 2, ways: 16, takesRuns: true })),
+    offers: nodes.map((node) => offerOf(node, { takesRuns: true })),
     /** How many more CPU reservations the fake scheduler accepts. */
     free: 99,
     /** The scheduling order. It is negative if functions come before the queued runs. */
@@ -47,11 +53,11 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     /** A log of all other calls to the scheduler. */
     events: [] as string[],
     /** What every node has gossiped. */
-    status: undefined as object | undefined,
+    status: undefined as ReceivedStatus | undefined,
     commits: [] as Command[],
     beforeRuns: () => {},
   };
-  const demands = {
+  const demands: BudgetServiceDependencies['demands'] = {
     get hasQueuedRuns() {
       return world.hasQueuedRuns;
     },
@@ -64,7 +70,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
       world.events.push(`runs after ${world.held.size}`);
     },
     arrive: (tenant: string) => world.events.push(`arrive ${tenant}`),
-    charged: ({ id }: RunSpec) => world.events.push(`charged ${id}`),
+    charged: ({ id }) => world.events.push(`charged ${id}`),
     compare: (one: string, other: string) => one.localeCompare(other),
     compareWithQueue: () => world.order,
     isOverQuota: () => world.isOverQuota,
@@ -73,57 +79,83 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     blocksRuns: () => world.blocksRuns,
     sharesReachedLimit: () => world.sharesLimit,
     whyNot: () => 'no room',
-    suitable: (_spec: RunSpec, domains: unknown) => domains,
-    place({ pinnedTo }: { pinnedTo: object | null }) {
+    suitable: (_spec, domains) => domains,
+    place({ pinnedTo }) {
       if (world.free === 0) return null;
       world.free -= 1;
       return { node: 'a', domain: 0, ways: 2, ...pinnedTo };
     },
-    reserve: ({ id }: RunSpec, _where: unknown, state: string) => world.held.set(id, state),
-    reserveProcesses({ id }: RunSpec, _where: unknown, processes: number, waysEach: number) {
+    reserve: ({ id }, _where, state: string) => world.held.set(id, state),
+    reserveProcesses({ id }, _where, processes: number, waysEach: number) {
       world.held.set(id, 'processes');
       world.counted.set(id, processes * waysEach);
     },
     unreserve: (id: string) => world.held.delete(id) && world.counted.delete(id),
     wayRoom: () =>
-      world.wayLimit && {
-        limit: world.wayLimit,
-        free: world.counted.values().reduce((free, ways) => free - ways, world.wayLimit),
-      },
-  } satisfies Partial<Record<keyof Demands, unknown>>;
+      world.wayLimit === null
+        ? null
+        : {
+            limit: world.wayLimit,
+            free: world.counted.values().reduce((free, ways) => free - ways, world.wayLimit),
+          },
+  };
   let ids = 0;
-  const create = () =>
-    new BudgetService({
-      ...{ stateStore, clock, logger, demands, term: () => 1, random: { id: () => `i${++ids}` } },
-      ...{ domains: () => world.offers, awaitsBuild: () => world.build },
-      planner: { guaranteedWays: () => world.neededWays },
-      statusCache: { get: () => world.status },
-      async propose(command: Command) {
-        await Promise.resolve();
-        world.commits.push(command);
-        return succeed(apply(command));
-      },
-      specOf: (task: Task, inputSize: number | null) =>
-        spec('typical', {
-          taskId: task.id,
-          tenant: tenantOf(task),
-          inputSize: inputSize ?? 0,
-          ...world.prediction,
-        }),
-      onUses: (from: string) => world.events.push(`uses of ${from}`),
-      dispatcher: {
-        buildDispatch: (wanted: RunSpec) =>
-          world.orderFault === null ? succeed(wanted) : fail({ code: 'NO_KEY', message: world.orderFault }),
-      } satisfies Record<keyof BudgetServiceDependencies['dispatcher'], unknown>,
-    } satisfies Partial<Record<keyof BudgetServiceDependencies, unknown>> as never);
-  let master = create();
+  const dependencies: BudgetServiceDependencies = {
+    stateStore,
+    clock,
+    logger,
+    demands,
+    term: () => 1,
+    random: { next: () => 0, id: () => `i${++ids}` },
+    domains: () => world.offers,
+    awaitsBuild: () => world.build,
+    planner: { guaranteedWays: () => world.neededWays },
+    statusCache: { get: () => world.status },
+    async propose(command: Command) {
+      await Promise.resolve();
+      world.commits.push(command);
+      return succeed(apply(command));
+    },
+    specOf: (task: Task, inputSize: number | null) =>
+      spec('typical', {
+        taskId: task.id,
+        tenant: tenantOf(task),
+        inputSize: inputSize ?? 0,
+        ...world.prediction,
+      }),
+    onUses: (from: string) => world.events.push(`uses of ${from}`),
+    dispatcher: {
+      buildDispatch: ({ id, taskId, inputSize, ways }) =>
+        world.orderFault === null
+          ? succeed(dispatchOf({ runId: id, taskId, inputSize, ways }))
+          : fail({ code: 'NO_KEY', message: world.orderFault }),
+    },
+  };
+  let master = new BudgetService(dependencies);
   master.start();
   let loads: LoadReport['loads'] = [];
   const send = (more: Partial<LoadReport> = {}) =>
     master.handle('a', { type: 'instance-load', loads, usage: [], ...more });
   const record = (id: string) => stateStore.blocks.get(id) as BudgetBlock;
   return {
-    ...{ stateStore, apply, clock, world, record, master: () => master },
+    stateStore,
+    apply,
+    clock,
+    world,
+    record,
+    dependencies,
+    master: () => master,
+    /** Returns what a scaler outside the service needs. It sees the committed blocks, and no load yet. */
+    scalerDependencies(): FunctionScalerDependencies {
+      const conditions = new NodeConditions();
+      conditions.update(world.offers, stateStore.blocks.all(), 0);
+      return {
+        ...dependencies,
+        ledger: new BlockLedger(dependencies),
+        loads: new Loads(),
+        nodes: conditions,
+      };
+    },
     /**
      * Makes node `a` report these concurrent calls per task, now and periodically. Returns the capacity shortages that
      * the master reports in response.
@@ -154,7 +186,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
         type,
         ...fenceOf(record(id)),
         reason: 'broken',
-      } as never);
+      });
       await settled();
       return answer.type;
     },
@@ -180,7 +212,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
       }),
     elect() {
       master.stop();
-      master = create();
+      master = new BudgetService(dependencies);
       master.start();
     },
   };

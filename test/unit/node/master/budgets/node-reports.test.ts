@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { TICK_MS } from '../../../../../node/calls/routing/policy.ts';
 import { Loads } from '../../../../../node/master/budgets/loads.ts';
 import { NodeConditions } from '../../../../../node/master/budgets/node-conditions.ts';
+import { blockOn, offerOf } from '../../../../support/builders/scheduling.ts';
 
 test("a version's load is the sum of the latest reports, until they expire", () => {
   const loads = new Loads();
@@ -32,11 +33,17 @@ test("a version's load is the sum of the latest reports, until they expire", () 
 test('a node is silent from its first missing offer, and leaves only if it takes no calls', () => {
   const conditions = new NodeConditions();
   const offers = [
-    ...[{ node: 'well' }, { node: 'well' }, { node: 'drained', takesRuns: false }],
-    { node: 'full', takesRuns: false, lowDisk: { takesCalls: true } },
-  ].map((each) => ({ ...each, cpus: 2 }));
+    offerOf('well'),
+    offerOf('well', { domain: 1 }),
+    offerOf('drained', { takesRuns: false }),
+    offerOf('full', { takesRuns: false, lowDisk: { takesCalls: true } }),
+  ];
   const isSettledWith = (nowMs: number, ...nodes: string[]) => {
-    conditions.update(offers as never, nodes.map((node) => ({ assignment: { node } })) as never, nowMs);
+    conditions.update(
+      offers,
+      nodes.map((node) => blockOn(node)),
+      nowMs,
+    );
     return conditions.isSettled;
   };
   assert.ok(isSettledWith(0, 'well', 'full'));

@@ -13,7 +13,9 @@ import {
 import { Candidates } from '../../../../../node/master/budgets/candidates.ts';
 import { Loads } from '../../../../../node/master/budgets/loads.ts';
 import { type Situation, scaleDown } from '../../../../../node/master/budgets/scale-down.ts';
+import type { DomainOffer } from '../../../../../node/master/scheduler/capacity/offers.ts';
 import type { BudgetBlock, FunctionUse } from '../../../../../protocols/schema/budget.ts';
+import { blockOn, offerOf } from '../../../../support/builders/scheduling.ts';
 import { assignment, spec, TASK } from '../../cluster/state/fixtures.ts';
 
 const candidate = (changes: Partial<Candidate> = {}): Candidate => ({
@@ -126,19 +128,21 @@ test("a node's load is the mean of three reports plus expected work, and its sus
 });
 
 const on = (node: string, processes: number, domain = 0) =>
-  ({ assignment: assignment({ node, domain }), processes }) as BudgetBlock;
+  blockOn(node, { assignment: assignment({ node, domain }), processes });
 
-function candidatesOf(offers: object[], task = TASK, blocks: BudgetBlock[] = []) {
+function candidatesOf(offers: Partial<DomainOffer>[], task = TASK, blocks: BudgetBlock[] = []) {
   const loads = new Loads();
   const candidates = new Candidates(task, {
-    ...{ loads, domains: () => offers, demands: { suitable: (_spec: unknown, domains: unknown) => domains } },
+    loads,
+    domains: () => offers.map((each) => offerOf('a', each)),
+    demands: { suitable: (_spec, domains) => domains },
     ledger: { blocksOn: ({ domain }: { domain: number }) => (domain === 0 ? 50 : 0), ofTask: () => blocks },
-  } as never);
+  });
   return { loads, candidates, list: () => candidates.list(spec('s'), blocks, new Set('d')) };
 }
 
 test('placement rates a node by all its LLC domains, its measurements and its runs', () => {
-  const offers = ['a0', 'b0', 'c0', 'c1', 'd0'].map(([node, id]) => ({
+  const offers = ['a0', 'b0', 'c0', 'c1', 'd0'].map(([node = '', id]) => ({
     node,
     domain: Number(id),
     cpus: 4,

@@ -1,14 +1,19 @@
 /** Tests how the nodes' responses determine when the loading of a function version finishes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { loadVersion } from '../../../../../node/master/budgets/version-loader.ts';
+import {
+  loadVersion,
+  type VersionLoaderDependencies,
+} from '../../../../../node/master/budgets/version-loader.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import type { PreloadStatus } from '../../../../../protocols/schema/preload.ts';
+import { blockOn } from '../../../../support/builders/scheduling.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 const ERROR = { type: 'ImportError', message: 'm', stack: '' };
 
 /** Returns the state that a node reports at a given time, or null if the node does not respond. */
-type Script = (atMs: number) => string | null;
+type Script = (atMs: number) => PreloadStatus['state'] | null;
 
 async function load(
   scripts: Record<string, Script>,
@@ -17,28 +22,30 @@ async function load(
   const clock = new FakeClock();
   const atMs = () => clock.monotonicMs() - 1_000_000;
   const seen = { left: new Set<string>(), models: [] as unknown[], requests: [] as unknown[], holds: 0 };
-  const blocks = Object.keys(scripts).map((node) => ({ assignment: { node } }));
+  const blocks = Object.keys(scripts).map((node) => blockOn(node));
   const scaler = {
     hold: () => ({ seen: seen.holds++, [Symbol.dispose]: () => seen.holds-- }),
     budget: { unfit: new Map(), usable: () => blocks },
     leave: (node: string) => seen.left.add(node),
     placeLike: (model: unknown) => seen.models.push(model),
-    explain: () => ({ reason: 'full' }),
+    explain: () => ({ taskId: 'new', kind: 'busy', reason: 'full' }) as const,
   };
   const autoscaler = {
     scalerOf: () => (atMs() < deletedAtMs ? scaler : undefined),
     updateNodes: () => undefined,
   };
-  const call = async (node: string, request: unknown) => {
+  const call: VersionLoaderDependencies['call'] = async (node, request) => {
     seen.requests.push(request);
     const state = scripts[node]?.(atMs());
     const failure = state === 'failed' && { error: ERROR, output: Buffer.from('out') };
-    return state ? succeed({ type: 'version-load', state, ...failure }) : fail({ code: 'UNREACHABLE' });
+    return state
+      ? succeed({ type: 'version-load', state, ...failure })
+      : fail({ code: 'UNREACHABLE', message: 'm' });
   };
   const stopping = new AbortController();
   clock.after(abortAtMs, () => stopping.abort());
   const options = { replaces: replaces || undefined, signal: stopping.signal };
-  const loading = loadVersion('new', options, { autoscaler, call, clock } as never);
+  const loading = loadVersion('new', options, { autoscaler, call, clock });
   for (;;) {
     const result = await Promise.race([loading, settled()]);
     if (result) return { ...seen, blocks, result, end: `${result.type} ${atMs()}` };
@@ -47,7 +54,7 @@ async function load(
 }
 
 const from =
-  (startMs: number, state: string): Script =>
+  (startMs: number, state: PreloadStatus['state']): Script =>
   (atMs) =>
     atMs < startMs ? 'loading' : state;
 

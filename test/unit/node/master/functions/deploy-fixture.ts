@@ -12,11 +12,12 @@ import { deleteTask } from '../../../../../node/master/functions/delete-task.ts'
 import type { Deployed } from '../../../../../node/master/functions/deploy-types.ts';
 import { createFunctions } from '../../../../../node/master/functions/index.ts';
 import { TaskService } from '../../../../../node/master/functions/task-service.ts';
-import type { DomainOffer } from '../../../../../node/master/scheduler/capacity/offers.ts';
+import type { Propose } from '../../../../../node/master/propose.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { configOf } from '../../../../../protocols/schema/function-config.ts';
-import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { noticeOf, peerId } from '../../../../support/builders/entities.ts';
+import { offerOf, statusOf } from '../../../../support/builders/scheduling.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { NO_IMAGES } from '../../../../support/no-images.ts';
@@ -25,6 +26,11 @@ import { assignment, finish, stateWithTask } from '../../cluster/state/fixtures.
 
 /** The node to which every run is assigned. */
 export const WORKER = peerId('worker');
+
+interface Faults {
+  propose?: Awaited<ReturnType<Propose>>;
+  seal?: Answer<never>;
+}
 
 const hash = (text: string) => createHash('sha256').update(text).digest('hex');
 
@@ -43,21 +49,22 @@ export function setUp(t: TestContext) {
   const worker: { executing: string[] | null } = { executing: [] };
   /** A submitted run enters the run table once `committed` has resolved. */
   const admission: { committed: Promise<void> | null } = { committed: null };
+  /** Results that replace those of the log and of the secret service. */
+  const faults: Faults = {};
   let ids = 0;
   const common = {
     stateStore,
     clock,
     logger: silentLogger,
     random: { next: () => 0, id: () => `id-${++ids}` },
-    propose: async (command: Command) => succeed(apply(command)),
+    propose: async (command: Command) => faults.propose ?? succeed(apply(command)),
     statusCache: {
       get: (node: string) =>
-        ({
-          receivedAtMs: 0,
-          notice: noticeOf(node, {
+        statusOf(
+          noticeOf(node, {
             platforms: { python: platforms[node] ?? '', ...(systems[node] && { node: systems[node] }) },
           }),
-        }) as never,
+        ),
     },
     blobStore: { open: async () => null, path: () => null, ingest: () => assert.fail() },
   };
@@ -74,7 +81,7 @@ export function setUp(t: TestContext) {
   const key = new Uint8Array(32);
   apply({ type: 'cluster-key-put', id: keyIdOf(key), removals: 0 });
   const secretService: Pick<SecretService, 'seal' | 'open'> = {
-    seal: async (owner, secrets) => succeed(secrets.map((each) => seal(key, owner, each))),
+    seal: async (owner, secrets) => faults.seal ?? succeed(secrets.map((each) => seal(key, owner, each))),
     open: (owner, sealed) => succeed(sealed.map((each) => open(key, owner, each) ?? assert.fail())),
   };
   /** Creates the services as a new master would. */
@@ -91,7 +98,7 @@ export function setUp(t: TestContext) {
         secretService,
         load: async (id) =>
           loads[configOf(stateStore.task(id) ?? assert.fail()).environment?.LOAD ?? ''] ?? { type: 'loaded' },
-        domains: () => Object.keys(platforms).map((node) => ({ node }) as DomainOffer),
+        domains: () => Object.keys(platforms).map((node) => offerOf(node)),
         images: NO_IMAGES,
         imageKeeper: { pullOf: () => assert.fail(), store: () => assert.fail() },
         files: { upload: async () => fail({ code: 'UNAVAILABLE', message: 'no uploads here' }) },
@@ -186,6 +193,7 @@ export function setUp(t: TestContext) {
     systems,
     worker,
     admission,
+    faults,
     createMaster,
     store,
   };

@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { FAILURE_LIMITS, FailedDeploys } from '../../../../../node/master/functions/failed-deploys.ts';
 import { fail } from '../../../../../protocols/schema/outcome.ts';
+import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
+import { stateWithTask } from '../../cluster/state/fixtures.ts';
 import { setUp } from './deploy-fixture.ts';
 
 test('a failed deployment is recorded with its name, stage and run, until a success supersedes it', async (t) => {
@@ -29,17 +31,22 @@ test('a failed deployment is recorded with its name, stage and run, until a succ
   );
 });
 
+const TENANTS = Array.from({ length: 30 }, (_, index) => `t${index}`);
+
 function records() {
-  const tenants = new Map(Array.from({ length: 30 }, (_, index) => [`t${index}`, { createdAtMs: 1 }]));
+  const { stateStore, apply } = stateWithTask();
+  const create = (name: string, createdAtMs: number) =>
+    apply({ type: 'tenant-put', tenant: { name, weight: 1, limits: NO_LIMITS, createdAtMs } });
+  for (const name of TENANTS) create(name, 1);
   const ports = { clock: { nowMs: () => 0 }, random: { id: () => 'id' } };
-  const failures = new FailedDeploys({ ...ports, stateStore: { tenants } as never });
+  const failures = new FailedDeploys({ ...ports, stateStore });
   const add = (tenant: string, message = 'm') =>
     failures.add({ tenant, functionName: 'f', stage: 'verify', runId: null }, { message });
-  return { tenants, failures, add };
+  return { apply, create, failures, add };
 }
 
 test('failed deployments are bounded for each tenant, in total and in size', () => {
-  const { tenants, failures, add } = records();
+  const { failures, add } = records();
   add('t0', `start${'x'.repeat(400)}cause\n${'y'.repeat(20_000)}end`);
   for (let count = 0; count < 30; count++) add('t1', `${count}`);
   const listed = failures.list();
@@ -48,14 +55,15 @@ test('failed deployments are bounded for each tenant, in total and in size', () 
   assert.deepEqual([summary.length, output.length], [300, FAILURE_LIMITS.outputCharacters]);
   assert.match(summary, /^startx+…x+cause$/);
   assert.match(output, /^start.*end$/s);
-  for (const tenant of tenants.keys()) for (let count = 0; count < 20; count++) add(tenant);
+  for (const tenant of TENANTS) for (let count = 0; count < 20; count++) add(tenant);
   assert.equal(failures.list().length, FAILURE_LIMITS.total);
 });
 
 test("a tenant inherits no failures from a deleted namesake, and does not supersede another's", () => {
-  const { tenants, failures, add } = records();
+  const { apply, create, failures, add } = records();
   for (const tenant of ['default', 't0', 't1', 't2', 'unknown']) add(tenant);
-  tenants.set('t0', { createdAtMs: 2 }).set('default', { createdAtMs: 2 }).delete('t1');
+  for (const name of ['t0', 't1']) apply({ type: 'tenant-delete', name });
+  for (const name of ['t0', 'default']) create(name, 2);
   failures.supersede('t2', 'f');
   assert.deepEqual(
     failures.list().map(({ tenant, superseded }) => [tenant, superseded]),

@@ -29,10 +29,10 @@ test('a conditional deployment replaces its staged version, and tells a rival fr
   const never = () => assert.fail('nothing is to be proposed');
   assert.deepEqual(await write(never, []), fail(CHANGED));
   assert.partialDeepStrictEqual(
-    await write(async () => fail({ code: 'NOT_LEADER' }) as never),
+    await write(async () => fail({ code: 'NOT_LEADER', leader: null })),
     fail({ code: 'NO_MASTER' }),
   );
-  assert.deepEqual(await write(async () => succeed(fail({})) as never), fail(STALE_KEY));
+  assert.deepEqual(await write(async () => succeed({ ok: false, code: 'STALE' })), fail(STALE_KEY));
   assert.ok((await write(async (command) => succeed(apply(command)))).ok);
   assert.deepEqual(
     stateStore.versionsOf('f', 'default').map(({ id }) => id),

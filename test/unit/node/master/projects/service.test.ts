@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { failureToError } from '../../../../../node/calls/http/errors.ts';
-import type { Prepared } from '../../../../../node/master/functions/deploy-types.ts';
 import { RouteService } from '../../../../../node/master/functions/route-service.ts';
 import { ProjectService } from '../../../../../node/master/projects/project-service.ts';
 import type { ProjectRequest } from '../../../../../node/master/projects/types.ts';
@@ -85,8 +84,14 @@ function setUp(level = 4) {
         return succeed({
           task,
           isNew: !stateStore.task(task.id),
+          pending: { request, secrets: [], previous: undefined, profiles: null, sequence: 0 },
+          dropped: [],
+          warnings: [],
+          build: 'none',
+          commandRuns: [],
+          verification: 'skipped',
           [Symbol.asyncDispose]: dispose,
-        } as never as Prepared);
+        });
       },
       commit: async (prepared, write) => {
         const written = await write?.(prepared.flatMap(({ task, isNew }) => (isNew ? [task] : [])));

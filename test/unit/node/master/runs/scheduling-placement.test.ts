@@ -41,7 +41,7 @@ describe('memory and CPUs that a run needs', () => {
       spec(id, { ways: 1, needs: { memoryBytes: gib * GIB }, createdAtMs: clock.nowMs() });
     for (const run of [memory('r1', 5), memory('r2', 5), memory('r3', 4)]) await scheduler.admit(run);
     assert.deepEqual(states(bench, 'r1', 'r2', 'r3'), [NODE_A, 'queued', NODE_A]);
-    const waits = scheduler.waitOf(bench.stateStore.run('r2') as never);
+    const waits = scheduler.waitOf(bench.stateStore.run('r2') ?? assert.fail());
     assert.match(waits?.why ?? '', /\b5 GiB\b.*\b0 B\b/);
     apply(finish('r1'));
     await settled();
@@ -64,7 +64,7 @@ describe('memory and CPUs that a run needs', () => {
       await bench.scheduler.admit(spec(id, { ways: 1, needs: { memoryBytes: 4 * GIB } }));
     assert.deepEqual(states(bench, 'r1', 'r2', 'r3'), [NODE_B, NODE_B, 'queued']);
     await bench.scheduler.admit(spec('r4', { needs: { memoryBytes: 20 * GIB } }));
-    const waits = bench.scheduler.waitOf(bench.stateStore.run('r4') as never);
+    const waits = bench.scheduler.waitOf(bench.stateStore.run('r4') ?? assert.fail());
     assert.match(waits?.why ?? '', /no node .*\b20 GiB\b/);
   });
 

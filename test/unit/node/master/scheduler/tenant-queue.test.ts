@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { TenantQueue } from '../../../../../node/master/scheduler/queue/tenant-queue.ts';
+import { TenantQueue, type Waiting } from '../../../../../node/master/scheduler/queue/tenant-queue.ts';
+import { runOf } from '../../../../support/builders/scheduling.ts';
 
 test("a queue's pace is the mean interval of its last 64 starts, from the fourth on", () => {
   const queue = new TenantQueue('a', []);
@@ -17,7 +18,19 @@ test("a queue's pace is the mean interval of its last 64 starts, from the fourth
 test('a run that is set apart no longer hides the runs behind it, and is set apart only once', () => {
   const queue = new TenantQueue('a', []);
   const requirement = { ways: 2, demand: 'two', limited: null };
-  const waiting = (number: number) => ({ number, requirement, priority: 0, startByMs: 0 }) as never;
+  const waiting = (number: number): Waiting => ({
+    number,
+    requirement,
+    priority: 0,
+    startByMs: 0,
+    run: runOf(),
+    known: { number, waiting: null },
+    party: queue,
+    isGuaranteed: false,
+    ahead: undefined,
+    behind: undefined,
+    place: -1,
+  });
   const first = waiting(1);
   for (const each of [first, waiting(2)]) queue.add(each);
   const apart = queue.setApart(first, 'python');

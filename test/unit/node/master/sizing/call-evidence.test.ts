@@ -4,13 +4,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BATCH_MS, CallEvidence } from '../../../../../node/master/budgets/call-evidence.ts';
-import type { CallSample, FunctionUse } from '../../../../../protocols/schema/budget.ts';
+import type { CallSample } from '../../../../../protocols/schema/budget.ts';
 import {
   type CallTimes,
   MAX_CALL_SERIES,
   MAX_CALL_TIMES,
 } from '../../../../../protocols/schema/call-times.ts';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { profileOf } from '../../../../support/builders/entities.ts';
+import { statusOf } from '../../../../support/builders/scheduling.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { notice } from '../runs/scheduling-fixture.ts';
 
@@ -32,11 +34,15 @@ function collecting(featureLevel = 4) {
       featureLevel,
       profiles: (taskId: string) => (taskId === 'new' ? [] : [profileOf({ taskId, inputSize: 4 })]),
     },
-    statusCache: { get: (node: string) => (node === 'a' ? { notice: notice('a', 16, 4) } : undefined) },
-    propose: async ({ series }: { series: CallTimes[] }) => batches.push(series),
-  } as never);
+    statusCache: { get: (node: string) => (node === 'a' ? statusOf(notice('a', 16, 4)) : undefined) },
+    async propose(command) {
+      assert.ok(command.type === 'call-times');
+      batches.push([...command.series]);
+      return succeed({ ok: true });
+    },
+  });
   const add = (calls: CallSample[], { node = 'a', taskId = 'f', domain = 0 } = {}) =>
-    evidence.add(node, { taskId, domain, samples: calls } as unknown as FunctionUse);
+    evidence.add(node, { taskId, domain, samples: calls, cpus: 0, cpuShare: null, memoryBytes: null });
   const commit = (afterMs = BATCH_MS) => {
     clock.advance(afterMs);
     evidence.commit();

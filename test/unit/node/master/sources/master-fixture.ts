@@ -4,6 +4,7 @@ import { SourceCoordinator } from '../../../../../node/master/sources/coordinato
 import { type SourceRequest, SourceService } from '../../../../../node/master/sources/service.ts';
 import type { ConsumerReport } from '../../../../../protocols/schema/event-source.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { memberOf } from '../../../../support/builders/entities.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { aReport, settingsOf } from '../../calls/sources/fixtures.ts';
 import { domainState } from '../../cluster/state/domain-fixtures.ts';
@@ -61,7 +62,7 @@ export function setUp(level = 5) {
   };
   const elect = () => {
     const members = {
-      member: (id: string) => (id === world.removed ? undefined : { name: id.toUpperCase() }),
+      member: (id: string) => (id === world.removed ? undefined : memberOf(id, { name: id.toUpperCase() })),
       isDrained: (id: string) => id === world.drained,
     };
     const store = {
@@ -69,7 +70,7 @@ export function setUp(level = 5) {
       taskNamed: stateStore.taskNamed.bind(stateStore),
       ...members,
     };
-    const coordinator = new SourceCoordinator({ ...dependencies, stateStore: store as never });
+    const coordinator = new SourceCoordinator({ ...dependencies, stateStore: store });
     /** Returns the node's orders as ID:CONCURRENCY. */
     const sync = (node: string, report?: Partial<ConsumerReport>, isLeaving = false) => {
       const reply = coordinator.sync(node, {

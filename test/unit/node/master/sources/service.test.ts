@@ -86,7 +86,10 @@ test("a source is refused before its broker is tried if a trigger has its name, 
   assert.equal(await put(), 'OK', 'an existing source can still change');
   t.mock.method(stateStore.eventSources, 'ofProject', () => [aSource()]);
   const conflictOf = (count: number) =>
-    sourceConflictOf({ eventSources: Array(count).fill({ settings: another }) } as never, stateStore);
+    sourceConflictOf(
+      { tenant: 'default', name: 'shop', eventSources: Array(count).fill({ settings: another }) },
+      stateStore,
+    );
   assert.equal(conflictOf(1), null);
   assert.match(conflictOf(2) ?? '', /would exceed the limit/);
 });

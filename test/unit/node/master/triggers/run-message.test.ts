@@ -26,7 +26,7 @@ async function start(changes: Partial<Message>, answers: Answer<Run>[], atMs = 1
   const requests: SubmitRequest[] = [];
   const submit = async (request: SubmitRequest) => answers[requests.push(request) - 1] ?? assert.fail();
   const received = { message: { ...MESSAGE, ...changes }, id: 'a', trigger: TRIGGER, atMs };
-  const answer = await startRun(received, { runs: { submit } } as never);
+  const answer = await startRun(received, { runs: { submit } });
   if (!answer.ok) return { requests, outcome: `retry ${answer.error.code}` };
   if ('spec' in answer.value) return { requests, outcome: 'run' };
   const { reply, failure } = answer.value;
@@ -78,7 +78,7 @@ test('a reply has the value, the exception or the output of the run', async () =
   const replyTo = async (run: Run, stored: Buffer | null = null, message = MESSAGE) => {
     const readOutput = async (output: Output) => (reads.push(output) ? stored : null);
     const watch = { finished: async () => refused('NOT_FOUND') };
-    const answer = await resultOf(message, run, { readOutput, watch } as never, AbortSignal.abort());
+    const answer = await resultOf(message, run, { readOutput, watch }, AbortSignal.abort());
     return answer.ok ? answer.value : { reply: answer.error.code, failure: null };
   };
   const head = '{"run_id":"r","state":"succeeded","error":null,"exit_status":0';
