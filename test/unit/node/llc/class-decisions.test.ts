@@ -1,127 +1,156 @@
-/** When cache classes take the resctrl lock, and what they report, with a mount that only counts. */
+/** When cache classes take the resctrl lock, and what they report, on the emulator. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CacheClasses } from '../../../../node/llc/classes/cache-classes.ts';
 import { ClassGroups } from '../../../../node/llc/classes/class-groups.ts';
 import { DomainCalls } from '../../../../node/llc/classes/domain-calls.ts';
-import { isSameCache, Member } from '../../../../node/llc/classes/member.ts';
-import { findStrays, moveFamilies } from '../../../../node/llc/classes/placement.ts';
+import { isSameCache } from '../../../../node/llc/classes/member.ts';
 import { IDLE_MS } from '../../../../node/llc/classes/plan.ts';
 import { ResctrlError } from '../../../../node/llc/resctrl/port.ts';
-import { FakeClock, settled } from '../../../support/fake-clock.ts';
-import { silentLogger as logger } from '../../../support/silent-logger.ts';
-import { asking, guaranteed, SENSITIVE } from './classes-rig.ts';
+import { settled } from '../../../support/fake-clock.ts';
+import {
+  asking,
+  call,
+  classParts,
+  groupWith,
+  guaranteed,
+  host,
+  idle,
+  maskOf,
+  observed,
+  SENSITIVE,
+  STREAMING,
+} from './classes-rig.ts';
+import { Rig, take } from './partitions-rig.ts';
 
-const GROUP = { class: 'guaranteed', key: 'k', name: 'g', state: 'intact', masks: new Map() } as const;
-
-function setUp({ exclusive = 0, room = 10, shared = 8, runOn = 9 } = {}) {
-  const unowned = { exclusiveWays: () => exclusive, roomIn: () => room, sharedWays: () => shared };
-  let locks = 0;
-  const monitor = {
-    mount: { unowned, leases: [{ domain: runOn }, { domain: 9 }] } as object | null,
-    alone: async () => void locks++,
+/** Starts a node whose mount counts how often it is locked, and can refuse guaranteed groups. */
+async function setUp(rig: Rig) {
+  const mount = { locks: 0, isFull: false };
+  const node = await rig.node('node-a', {
+    ...observed(rig, () => {}),
+    mkdir: (path) =>
+      mount.isFull && path.includes('guaranteed')
+        ? Promise.reject(new ResctrlError('ENOSPC', 'mkdir', null))
+        : rig.fs.mkdir(path),
+    locked(work, refused) {
+      mount.locks++;
+      return rig.fs.locked(work, refused);
+    },
+  });
+  const locksOf = async (act: () => Promise<unknown>) => {
+    mount.locks = 0;
+    await act();
+    return mount.locks;
   };
-  const topology = { domains: [{ id: 0, ways: 12 }] };
-  const classes = new CacheClasses({ emulated: false }, {
-    monitor: () => monitor,
-    clock: new FakeClock(),
-    topology,
-  } as never);
-  const locksOf = (act: () => unknown) => {
-    locks = 0;
-    act();
-    return locks;
-  };
-  return { classes, monitor, locksOf };
+  return { node, mount, locksOf };
 }
 
 test('a guaranteed call rewrites masks only if its class could get more, or has less than best effort', async () => {
-  for (const [title, mount, tenants, need, expected] of [
-    ['its need fits exactly', { exclusive: 4 }, 'ab', 4, 0],
-    ['its claim grows', { exclusive: 5 }, 'a', 5, 1],
-    ['its claim grows beyond the room', { exclusive: 5, room: 5 }, 'a', 5, 0],
-    ['another class may have spare ways', {}, 'ab', 4, 1],
-    ['no other class has ways', {}, 'a', 4, 0],
-    ['it has fewer ways than are shared', { exclusive: 2 }, 'a', 4, 1],
-    ['it has as many as are shared', { exclusive: 2, shared: 2 }, 'a', 4, 0],
+  for (const [title, earlier, need, mostWays, expected] of [
+    ['its need fits exactly', { a: 4, b: 5 }, 4, 99, [0, 'guaranteed', 4]],
+    ['its claim grows', { a: 4 }, 6, 99, [1, 'guaranteed', 7]],
+    ['its claim grows beyond the room', { a: 9 }, 10, 99, [0, 'guaranteed', 10]],
+    ['another class has spare ways', { a: 6, b: 9 }, 6, 99, [1, 'guaranteed', 7]],
+    ['no other class has ways', { a: 11 }, 11, 99, [0, 'shared', 10]],
+    ['it has fewer ways than are shared', { a: 2 }, 4, 3, [1, 'shared', 12]],
+    ['it has as many as are shared', { a: 5 }, 7, 6, [0, 'shared', 6]],
   ] as const) {
-    const { classes, locksOf } = setUp(mount);
-    const call = (tenant: string, ways: number) => {
-      const occupant = { mostWays: 99 };
-      const { claim } = classes.claim(new Member(guaranteed(ways, tenant), classes), occupant);
-      claim.start(occupant);
-      claim.end(occupant);
-    };
-    for (const tenant of tenants) call(tenant, 4);
-    await settled();
-    assert.equal(
-      locksOf(() => call('a', need)),
-      expected,
-      title,
-    );
+    await using rig = new Rig();
+    const { node, mount } = await setUp(rig);
+    const { member } = await host(rig, node, guaranteed(need, 'a'));
+    for (const [tenant, ways] of Object.entries(earlier))
+      await call(await host(rig, node, guaranteed(ways, tenant)));
+    mount.locks = 0;
+    const cache = (await member.beginCall({ mostWays })).end();
+    assert.deepEqual([mount.locks, cache.class, cache.ways], expected, title);
   }
 });
 
-test('a claim that equals the need waits for no write if it is met, and asks other classes for ways if not', async () => {
-  for (const [exclusive, expected] of [
-    [4, false],
-    [0, true],
+test('a claim that equals the need waits for no write if it is met, and takes its ways back if not', async () => {
+  await using rig = new Rig();
+  const node = await rig.node('node-a', rig.fs);
+  const { member } = await host(rig, node, guaranteed(4, 'a'));
+  const small = await host(rig, node, guaranteed(2, 'b'));
+  const large = await host(rig, node, guaranteed(9, 'b'));
+  const callAtLimit = async () => {
+    const span = member.beginCall({ mostWays: 4 });
+    const cache = (await span).end();
+    return [span instanceof Promise ? 'waited' : 'at once', cache.class, cache.ways];
+  };
+  await callAtLimit();
+  const writing = call(small);
+  assert.deepEqual(await callAtLimit(), ['at once', 'guaranteed', 4]);
+  await writing;
+  await call(large);
+  assert.deepEqual(await callAtLimit(), ['waited', 'guaranteed', 4]);
+});
+
+test('the first call after a pause takes the lock only beside a run, or for a guarantee', async () => {
+  for (const [title, request, runOn, group, expected] of [
+    ['a run on another domain', asking(), 8, 'intact', [0, 0, 'shared']],
+    ['a run on its domain', asking(), 0, 'intact', [1, 0, 'shared']],
+    ['a guarantee needs its ways', guaranteed(2), 8, 'intact', [1, 0, 'guaranteed']],
+    ['its group is gone', guaranteed(2), 8, 'removed', [2, 0, 'guaranteed']],
+    ['it is in another class', { ...guaranteed(2), curve: SENSITIVE }, 8, 'refused', [2, 0, 'guaranteed']],
   ] as const) {
-    const { classes } = setUp({ exclusive });
-    const occupant = { mostWays: 4 };
-    const claim = (tenant: string) => classes.claim(new Member(guaranteed(4, tenant), classes), occupant);
-    claim('a');
-    await settled();
-    const { written: ofOther } = claim('b');
-    const { written } = claim('a');
-    assert.deepEqual([written !== null, written === ofOther], [expected, false]);
+    await using rig = new Rig();
+    const { node, mount, locksOf } = await setUp(rig);
+    await take(rig, node, { domain: runOn, exclusive: true });
+    // The sensitive class exists beforehand, because none is created soon after a refusal.
+    await host(rig, node, asking({ curve: SENSITIVE }));
+    mount.isFull = group === 'refused';
+    const one = await host(rig, node, request);
+    const other = await host(rig, node, group === 'intact' ? request : asking());
+    mount.isFull = false;
+    if (group === 'removed') {
+      await rig.fs.rmdir(await groupWith(rig, one.pid));
+      await node.maintain();
+    }
+    const first = await locksOf(() => call(one));
+    const second = await locksOf(() => call(other));
+    assert.deepEqual([first, second, (await call(one)).class], expected, title);
   }
 });
 
-test('the first call after a pause takes the lock only beside a run, or for a guarantee without a group', () => {
-  for (const [request, home, runOn, expected] of [
-    [asking(), null, 9, [0, 0]],
-    [asking(), null, 0, [1, 0]],
-    [guaranteed(2), GROUP, 9, [0, 0]],
-    [guaranteed(2), { ...GROUP, state: 'removed' }, 9, [1, 1]],
-    [guaranteed(2), { ...GROUP, class: 'sensitive' }, 9, [1, 1]],
+test('only an update that changes the class takes the lock and moves the process', async () => {
+  await using rig = new Rig();
+  const { node, locksOf } = await setUp(rig);
+  const { member, pid } = await host(rig, node);
+  for (const [request, moves] of [
+    [asking(), false],
+    [asking({ curve: SENSITIVE }), true],
+    [guaranteed(2), true],
+    [guaranteed(3), false],
+    [guaranteed(3, 'other'), true],
   ] as const) {
-    const { classes, locksOf } = setUp({ runOn });
-    const wake = () => locksOf(() => classes.wake(Object.assign(new Member(request, classes), { home })));
-    assert.deepEqual([wake(), wake()], expected);
+    const before = await groupWith(rig, pid);
+    assert.equal(await locksOf(() => member.update(request)), moves ? 1 : 0);
+    assert.equal((await groupWith(rig, pid)) !== before, moves);
   }
-});
-
-test('only an update that changes the class takes the lock', () => {
-  const { classes, locksOf } = setUp();
-  const member = new Member(asking(), classes);
-  const updates = [
-    asking(),
-    asking({ curve: SENSITIVE }),
-    guaranteed(2),
-    guaranteed(3),
-    guaranteed(3, 'other'),
-  ];
-  assert.deepEqual(
-    updates.map((each) => locksOf(() => member.update(each))),
-    [0, 1, 1, 0, 1],
-  );
 });
 
 test('without a mount, a guaranteed call starts at once as unenforced, and its function idles after it', async () => {
-  const { classes, monitor } = setUp();
-  monitor.mount = null;
-  const member = new Member(guaranteed(2), classes);
-  const span = member.beginCall();
+  await using rig = new Rig();
+  rig.fs.unmount();
+  const node = await rig.node('node-a', rig.fs);
+  const hosted = await host(rig, node, guaranteed(2));
+  await settled();
+  const span = hosted.member.beginCall();
   assert.ok(!(span instanceof Promise));
-  const isActiveAt = (periods: number) => {
-    member.age(periods * IDLE_MS);
-    return member.isActive;
+  assert.equal(hosted.member.room, null);
+
+  rig.fs.mount();
+  await node.maintain();
+  await take(rig, node, { ways: 4, yields: { wanted: 4, waiting: 0 } });
+  // The shared class covers the ways of a best-effort run until all functions are idle.
+  const sharesAfter = async (ms: number) => {
+    await idle(rig, node, ms);
+    return (await rig.mask('')) === 0xfff;
   };
-  assert.deepEqual([1, 2].map(isActiveAt), [true, true]);
-  assert.deepEqual([span.end().enforcement, member.room, isActiveAt(3)], ['unenforced', null, true]);
-  (await member.beginCall()).end();
-  assert.deepEqual([4, 4.9, 5].map(isActiveAt), [true, true, false]);
+  await idle(rig, node);
+  assert.equal(span.end().enforcement, 'unenforced');
+  assert.equal(await sharesAfter(IDLE_MS - 1), true);
+  await call(hosted);
+  assert.deepEqual([await sharesAfter(IDLE_MS - 1), await sharesAfter(1)], [true, false]);
 });
 
 test('two allocations are the same only if every field is', () => {
@@ -150,76 +179,77 @@ test('calls wait for the latest write, and a claim outlasts its call by two roun
 });
 
 test('after a shortage of CLOSIDs, only guaranteed groups are created for 30 rounds', async () => {
-  const tried: string[] = [];
-  const mkdir = async (name: string) => {
-    tried.push(name);
-    throw new ResctrlError('ENOSPC', 'mkdir', null);
-  };
-  const groups = new ClassGroups({
-    fs: { mkdir },
-    logger,
-    names: { ofClass: String, ofGuarantee: String },
-  } as never);
+  await using rig = new Rig({ machine: { closids: 3 } });
+  const groups = new ClassGroups(await classParts(rig));
+  for (const name of ['x', 'y']) await rig.fs.mkdir(name);
   await groups.create('sensitive');
+  assert.equal(await groups.releaseOne([]), false);
+  for (const name of ['x', 'y']) await rig.fs.rmdir(name);
   await groups.create('guaranteed', 'red');
+  assert.equal((await rig.groups()).length, 1);
+  await groups.remove(groups.get('red') ?? assert.fail());
   for (let round = 0; round < 29; round++) await groups.verify();
   await groups.create('sensitive');
+  assert.deepEqual(await rig.groups(), []);
   await groups.verify();
-  await groups.create('streaming');
-  assert.deepEqual(
-    [tried, groups.all, await groups.releaseOne([])],
-    [['sensitive', 'red', 'streaming'], [], false],
-  );
+  await groups.create('sensitive');
+  assert.deepEqual(await rig.groups(), [groups.get('sensitive')?.name]);
 });
 
 test('a child outside the group counts as a stray only once its parent has been there for a round', async () => {
-  const inside = new Set([1, 3]);
-  const parts = {
-    fs: {
-      read: async () => [...inside].map((pid) => `${pid}\n`).join(''),
-      write: async (_path: string, text: string) => void inside.add(Number(text)),
-    },
-    threadsOf: async (pid: number) => (pid === 4 ? [] : [pid]),
-    listFamilies: async () => (pid: number) => (pid === 1 ? [1, 2] : [pid]),
+  await using rig = new Rig();
+  const node = await rig.node('node-a', rig.fs);
+  const other = await host(rig, node, asking({ curve: SENSITIVE }));
+  const parent = await host(rig, node, asking({ curve: SENSITIVE }));
+  const child = rig.processes.fork(parent.pid);
+  await rig.fs.write('tasks', `${child}\n`);
+  const afterRound = async () => {
+    await node.maintain();
+    return [(await call(parent)).enforcement, (await call(other)).enforcement];
   };
-  const monitor = { alone: (work: (mount: object) => unknown) => work({ forget: () => {} }) };
-  const classes = new CacheClasses({ emulated: false }, { ...parts, monitor: () => monitor } as never);
-  const memberOf = (...pids: number[]) =>
-    Object.assign(new Member(asking(), classes), { home: GROUP, pids: new Set(pids) });
-  const [parent, other] = [memberOf(), memberOf(3, 4)];
-  const strays = async () => {
-    await findStrays([parent, other], parts as never);
-    return [parent.hasStrays, other.hasStrays];
-  };
-  await parent.enter(1);
-  assert.deepEqual([await strays(), [...other.pids]], [[false, false], [3]]);
-  parent.leave(99);
-  assert.deepEqual(await strays(), [true, false]);
-  assert.deepEqual([await moveFamilies(parent, parts as never), inside.has(2)], [true, true]);
+  assert.deepEqual(await afterRound(), ['shared', 'shared']);
+  parent.member.leave(other.pid);
+  assert.deepEqual(await afterRound(), ['unenforced', 'shared']);
+  assert.deepEqual(await afterRound(), ['shared', 'shared']);
+  assert.equal(await groupWith(rig, child), await groupWith(rig, parent.pid));
+
+  for (const pid of [child, parent.pid, other.pid]) rig.processes.exit(pid);
+  const { looks } = rig;
+  await node.maintain();
+  assert.equal(rig.looks, looks, 'processes that have exited need no scan');
 });
 
-test('only the curves of best-effort functions divide the shared ways', () => {
-  const calls = new DomainCalls();
-  for (const request of [asking(), asking({ curve: SENSITIVE }), { ...guaranteed(2), curve: SENSITIVE }])
-    calls.active.add(new Member(request, setUp().classes));
-  assert.deepEqual(calls.curves, [SENSITIVE]);
+test('only the curves of best-effort functions divide the shared ways', async () => {
+  for (const [request, isDivided] of [
+    [asking(), false],
+    [asking({ curve: STREAMING }), true],
+    [{ ...guaranteed(2), curve: STREAMING }, false],
+  ] as const) {
+    await using rig = new Rig();
+    const node = await rig.node('node-a', rig.fs);
+    const sensitive = await host(rig, node, asking({ curve: SENSITIVE }));
+    await call(sensitive);
+    await call(await host(rig, node, request));
+    await node.maintain();
+    assert.equal((await maskOf(rig, sensitive.pid)) !== (await rig.mask('')), isDivided);
+  }
 });
 
 test('a call loses its guarantee if its function changes class, and reports its weakest isolation', async () => {
-  const own = { class: 'guaranteed', ways: 2, mask: 3, enforcement: 'enforced' };
-  let cache = own;
-  const claim = { start() {}, end() {} };
-  const host = {
-    ...{ wake: () => null, claim: () => ({ claim, written: null }), onStart() {}, apply() {} },
-    cacheOf: () => cache,
-  };
-  const member = new Member(guaranteed(2), host as never);
-  const unclaimed = { ...own, class: 'shared', enforcement: 'shared' };
+  await using rig = new Rig();
+  const node = await rig.node('node-a', rig.fs);
+  const { member } = await host(rig, node, guaranteed(2));
   const claimed = await member.beginCall();
-  await member.update(asking());
+  const own = member.current;
+  assert.equal(own.enforcement, 'enforced');
+  const moving = member.update(asking());
+  const unclaimed = { ...own, class: 'shared', enforcement: 'shared' };
   assert.deepEqual([claimed.end(), member.current], [unclaimed, unclaimed]);
+  await moving;
   const later = await member.beginCall();
-  cache = { ...unclaimed, enforcement: 'unenforced' };
-  member.refresh();
-  assert.deepEqual(later.end(), cache);
+  rig.fs.unmount();
+  await node.maintain();
+  rig.fs.mount();
+  await node.maintain();
+  assert.deepEqual([later.end().enforcement, member.current.enforcement], ['unenforced', 'shared']);
 });

@@ -3,71 +3,16 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { IDLE_PER_REVIEW } from '../../../../../node/master/budgets/autoscaler.ts';
 import { MOVE_MS } from '../../../../../node/master/budgets/function-spreader.ts';
-import { blocksToMove, couldAbsorb, isClearlyBusier } from '../../../../../node/master/budgets/imbalance.ts';
-import { Loads } from '../../../../../node/master/budgets/loads.ts';
-import { MAX_SPREAD_PER_NODE, rebalance } from '../../../../../node/master/budgets/rebalance.ts';
+import { MAX_SPREAD_PER_NODE, REBALANCE_MS } from '../../../../../node/master/budgets/rebalance.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { offerOf } from '../../../../support/builders/scheduling.ts';
 import { cluster } from '../../calls/routing/fixture.ts';
 import { NODE_A, NODE_B } from '../runs/scheduling-fixture.ts';
 import { masterRig } from './master-rig.ts';
 
-const at = (load: number, cpus = 1) => ({ cpus, load, sustainedLoad: load });
 const useOf = (taskId: string, cpus: number) => ({
   ...{ taskId, cpus, domain: 0, cpuShare: 0.01, memoryBytes: null, samples: [], processes: 100 },
-});
-
-test('a node is clearly busier if it stays at three quarters of its CPUs, and at twice the other load', () => {
-  const pairs = [
-    [at(0.75), at(0.375)],
-    [at(0.74), at(0)],
-    [at(4), at(2.1)],
-    [{ ...at(9), sustainedLoad: 0 }, at(0)],
-  ] as const;
-  assert.deepEqual(
-    pairs.map(([one, other]) => isClearlyBusier(one, other)),
-    [true, false, false, false],
-  );
-  assert.deepEqual(
-    [couldAbsorb(at(0.25, 4), at(0.2, 2)), couldAbsorb(at(0.25, 4), at(0.25, 2))],
-    [true, false],
-  );
-});
-
-test('blocks move until the loads are even, and never if that would only move the imbalance', () => {
-  for (const [works, from, to, count] of [
-    [[1], at(1), at(0), 0],
-    [[1], at(2), at(1), 0],
-    [[1], at(2), at(0), 1],
-    [[1], at(1), at(0, 4), 1],
-    [[2, 2, 2], at(8), at(0), 2],
-    [[0.1, 0.1], at(8), at(0), 2],
-  ] as const)
-    assert.equal(blocksToMove(works, from, to), count, JSON.stringify([works, from, to]));
-});
-
-test('a round spreads the largest functions of a busy node, only as far as needed and within a limit', () => {
-  for (const [used, stuck, nodes, expected] of [
-    [[1, 2, 2, 1, 1, 1], -1, 'ab', [1, 2, 0, 3]],
-    [[1, 100], -1, 'abc', [1]],
-    [[1, 100, 0], 1, 'ab', [0]],
-    [[1, 1], -1, 'a', []],
-    [Array(200).fill(1), -1, 'ab', [...Array(MAX_SPREAD_PER_NODE).keys()]],
-  ] as const) {
-    const loads = new Loads();
-    const uses = used.map((cpus, index) => useOf(String(index), cpus));
-    for (let count = 0; count < 3; count++) loads.report('a', { loads: [], uses, work: 8 }, 0);
-    const spread: number[] = [];
-    const spreaderOf = (taskId: string) => ({
-      relieve: (_from: unknown, work: number) => {
-        if (Number(taskId) === stuck) return null;
-        spread.push(Number(taskId));
-        return { node: 'b', work: work / 2 };
-      },
-    });
-    rebalance({ cpusByNode: new Map([...nodes].map((node) => [node, 2])), loads, spreaderOf }, 0);
-    assert.deepEqual(spread, expected);
-  }
 });
 
 /** Starts `f` on node `a` with this many calls, and then adds node `b`. Each node has two CPUs. */
@@ -75,18 +20,84 @@ async function twoNodes(task: Task, calls: number, level = 4) {
   const rig = masterRig([task], { level });
   await rig.report({ f: calls }, { uses: [useOf('f', 0)] });
   rig.world.offers.push({ ...(rig.world.offers[0] ?? assert.fail()), node: 'b' });
-  /** Lets time pass while the nodes report this work, of which a tenth belongs to `f`. */
-  const work = async (ms: number, a: number, b: number) => {
+  const setCpus = (a: number, b: number) => {
+    rig.world.offers = Object.entries({ a, b }).map(([node, cpus]) =>
+      offerOf(node, { cpus, freeCpus: cpus }),
+    );
+  };
+  /** Lets time pass while the nodes report this work, of which `share` belongs to `f`. */
+  const work = async (ms: number, a: number, b: number, share = 0.1) => {
     for (let left = ms; left > 0; left -= 500) {
-      const uses = [useOf('f', 0.1), useOf('other', 0.9)];
+      const uses = [useOf('f', share), useOf('other', 1 - share)];
       await rig.report({ f: calls }, { uses, work: a });
       await rig.master().handle('b', { type: 'instance-load', loads: [], usage: [], uses, work: b });
       await rig.pass(500);
     }
     return rig.blocks();
   };
-  return { ...rig, work };
+  return { ...rig, work, setCpus };
 }
+
+test('a function spreads if its node stays at three quarters of its CPUs, and at twice the other load', async () => {
+  const task = handlerTask('f', { idleTimeoutMs: 3000 });
+  for (const [ms, a, b, nodes] of [
+    [3000, 1.5, 0.75, 2],
+    [3000, 1.48, 0, 1],
+    [3000, 8, 4.2, 1],
+    [1000, 18, 0, 1],
+  ] as const) {
+    const { work } = await twoNodes(task, 1);
+    assert.equal((await work(ms, a, b)).length, nodes, `${a} and ${b} CPUs`);
+  }
+  // It returns once all work would take less than three eighths of its first node.
+  const { work, setCpus } = await twoNodes(task, 1);
+  setCpus(4, 2);
+  await work(3000, 8, 0);
+  assert.deepEqual(await work(6000, 1, 0.5), ['f a active 4', 'f b active 2']);
+  assert.deepEqual(await work(6000, 1, 0.4), ['f a active 4', 'f b draining 2']);
+});
+
+test('blocks move until the loads are even, and never if that would only move the imbalance', async () => {
+  for (const [title, calls, share, a, b, cpusOfB, moved] of [
+    ['its one process does all the work', 1, 1, 2, 0, 2, 0],
+    ['the nodes would swap their loads', 1, 0.5, 4, 2, 2, 0],
+    ['it does half of the work', 1, 0.5, 4, 0, 2, 1],
+    ['the other node is larger', 1, 1, 2, 0, 8, 1],
+    ['half of its processes even the loads', 4, 1, 16, 0, 2, 2],
+    ['it does little of the work', 3, 0.04, 16, 0, 2, 2],
+  ] as const) {
+    const { work, setCpus } = await twoNodes(handlerTask('f', { maxInstances: calls }), calls);
+    setCpus(2, cpusOfB);
+    const blocks = await work(3000, a, b, share);
+    assert.equal(blocks.filter((block) => block.includes('draining')).length, moved, title);
+  }
+});
+
+test('a round spreads the largest functions of a busy node, only as far as needed and within a limit', async () => {
+  for (const [used, reserving, added, expected] of [
+    [[1, 2, 2, 1, 1, 1], -1, 'b', [1, 2, 0, 3]],
+    [[1, 100], -1, 'bc', [1]],
+    [[1, 100, 0], 1, 'b', [0]],
+    [[1, 1], -1, '', []],
+    [Array(200).fill(1), -1, 'b', [...Array(MAX_SPREAD_PER_NODE).keys()]],
+  ] as const) {
+    const tasks = used.map((_, index) => ({
+      ...handlerTask(`f${index}`),
+      ...(index === reserving && { needs: { cpus: 1 } }),
+    }));
+    const { report, pass, world, stateStore } = masterRig(tasks);
+    const calls = Object.fromEntries(tasks.map(({ id }) => [id, 1]));
+    const uses = used.map((cpus, index) => useOf(`f${index}`, cpus));
+    for (let count = 0; count < 3; count++) await report(calls, { uses, work: 8 });
+    for (const node of added) world.offers.push(offerOf(node));
+    await pass(REBALANCE_MS);
+    const spread = stateStore.blocks.all().filter(({ assignment }) => assignment.node !== 'a');
+    assert.deepEqual(
+      spread.map(({ spec }) => spec.taskId),
+      expected.map((index) => `f${index}`),
+    );
+  }
+});
 
 test("a quiet function gets a second node while other work keeps its own busy, and returns once that's over", async () => {
   const { work, world } = await twoNodes(handlerTask('f', { idleTimeoutMs: 3000 }), 1);

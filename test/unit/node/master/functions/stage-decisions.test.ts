@@ -1,118 +1,164 @@
 /** The decisions of builds and releases by themselves, including each step that can fail. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { RunWatch } from '../../../../../node/api/service/run-watch.ts';
 import { runsOn, systemOf } from '../../../../../node/base/lib/system-platform.ts';
+import { systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { unconfirmedUntilMs } from '../../../../../node/cluster/state/releases.ts';
-import { findProduct, retainProduct } from '../../../../../node/master/functions/build-products.ts';
-import { buildCode } from '../../../../../node/master/functions/deploy-code-build.ts';
+import { findProduct, hashOf, retainProduct } from '../../../../../node/master/functions/build-products.ts';
+import { CommandService } from '../../../../../node/master/functions/command-service.ts';
 import { inspectSource } from '../../../../../node/master/functions/inspect-source.ts';
 import { MAX_PROCFILE_BYTES, withProcfile } from '../../../../../node/master/functions/procfile.ts';
 import { ReleaseService } from '../../../../../node/master/functions/release-service.ts';
 import { unusedBuilds } from '../../../../../node/master/functions/unused-builds.ts';
+import type { Command } from '../../../../../protocols/schema/command.ts';
 import { MAX_GRACE_MS } from '../../../../../protocols/schema/function.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
-import { FakeClock } from '../../../../support/fake-clock.ts';
+import type { Run } from '../../../../../protocols/schema/run.ts';
+import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
+import { memberOf, peerId, resultOf, specOf } from '../../../../support/builders/entities.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { imageVariant } from '../../../../support/builders/images.ts';
+import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+import { assignment, finish, stateWithTask } from '../../cluster/state/fixtures.ts';
+import { setUpStages } from './stages-fixture.ts';
 
-const SPEC = { id: 'r', purpose: 'release', timeLimitMs: 90_000 };
-const RUN = {
-  spec: SPEC,
-  state: 'lost',
-  assignment: { node: 'n', atMs: 1 },
-  result: null,
-  error: null,
-  startedAtMs: 2,
-  finishedAtMs: 3,
-};
+type Ending = 'succeeded' | 'failed' | 'timed_out' | 'lost' | 'cancelled';
 
-test('only an assigned release command that ended without a report may still be executing', () => {
-  const until = (changes: object) => unconfirmedUntilMs({ ...RUN, ...changes } as never);
-  assert.deepEqual(
-    [{}, { state: 'cancelled', startedAtMs: null }, { startedAtMs: null, finishedAtMs: null }].map(until),
-    [2, 3, 1].map((sinceMs) => sinceMs + 90_000 + MAX_GRACE_MS),
-  );
-  assert.deepEqual(
-    [{ state: 'failed' }, { assignment: null }, { result: {} }, { spec: {} }].map(until),
-    [0, 0, 0, 0],
-  );
-});
+const TIME_LIMIT_MS = 90_000;
+const NODE = peerId('north');
+const refused = (message: string) => fail({ code: 'UNAVAILABLE', message } as const);
 
-/** A service whose commands end as `ending` says, unless a step has a result in `steps`. */
-function setUp(ending: object, steps: Record<string, unknown> = {}) {
+/** A release service over a real state store. Its commands go to a node that does not respond to questions. */
+function setUp(failingStep?: 'find' | 'submit' | 'finished') {
+  const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
-  const runs: { spec: { argv: string[] } }[] = [];
-  const reported: (string | null)[] = [];
-  const members = new Map([['n', { id: 'n', name: 'north' }]]);
-  const submit = async (_task: unknown, spec: { argv: string[] }) => {
-    const startedAtMs = clock.nowMs() - MAX_GRACE_MS;
-    runs.push({ ...RUN, spec: { ...SPEC, ...spec }, ...{ startedAtMs }, ...ending });
-    return steps.submit ?? succeed(runs.at(-1));
-  };
+  const task = handlerTask('f');
+  apply({ type: 'feature-level', level: 5, members: [] });
+  apply({ type: 'member-put', member: memberOf(NODE, { name: 'north' }) });
+  apply({ type: 'task-create', task });
+  const ports = { stateStore, clock, random: systemRandom };
+  const watch = new RunWatch(ports);
+  const commands = new CommandService({
+    ...ports,
+    statusCache: { get: () => undefined },
+    history: { withKeys: async () => new Map() },
+    async admit(spec) {
+      if (failingStep === 'submit') return refused('submit');
+      apply({ type: 'run-create', spec, assignment: assignment({ node: NODE, atMs: clock.nowMs() }) });
+      return succeed(stateStore.run(spec.id) ?? assert.fail());
+    },
+  });
+  if (failingStep === 'find') commands.find = async () => refused('find');
   const service = new ReleaseService(
-    { buildTimeLimitMs: 90_000 } as never,
+    { buildTimeLimitMs: TIME_LIMIT_MS },
     {
-      ...{
-        clock,
-        random: { id: () => 'id' },
-        isExecuting: async () => null,
-        finished: async () => steps.finished,
-      },
-      stateStore: { runs: () => runs, member: (id: string) => members.get(id) },
-      commands: { find: async () => steps.find ?? succeed(undefined), submit },
-    } as never,
+      ...ports,
+      commands,
+      isExecuting: async () => null,
+      blobStore: { open: async () => null },
+      finished: async (id, signal) =>
+        failingStep === 'finished' ? refused('finished') : watch.finished(id, signal),
+    },
   );
-  const release = async (command = 'migrate', deployment = {}) => {
-    const onRun = (id: string | null) => void reported.push(id);
-    const answer = await service.release({ name: 'f', deployment } as never, {
-      command,
-      jobId: undefined,
-      onRun,
-    });
+  const reported: (string | null)[] = [];
+  const onRun = (id: string | null) => void reported.push(id);
+
+  /** If the command gets a run, that ends after a second in the given state. */
+  async function release(ending?: Ending, command = 'migrate', version = task) {
+    const pending = service.release(version, { command, jobId: undefined, onRun });
+    await settled();
+    const [run] = stateStore.activeRuns();
+    if (run && ending) end(run.spec.id, ending);
+    const answer = await pending;
     return answer.ok ? 'released' : answer.error.message;
-  };
-  return { service, release, runs, reported, members };
+  }
+
+  function end(runId: string, state: Ending) {
+    apply({ type: 'run-start', runId, attempt: 1, term: 1, atMs: clock.nowMs() });
+    clock.advance(1000);
+    const atMs = clock.nowMs();
+    if (state === 'lost') apply({ type: 'run-requeue', runId, attempt: 1, reason: 'silent', atMs });
+    else if (state === 'cancelled') apply({ type: 'run-cancel', runId, atMs });
+    else apply({ ...finish(runId), state, error: state === 'failed' ? 'exit 3' : null, atMs });
+  }
+  return { service, release, reported, apply, clock, runs: () => [...stateStore.runs()] };
 }
+
+test('only a release command that ended without a report blocks the next one, until its time is up', async () => {
+  for (const ending of ['lost', 'cancelled'] as const) {
+    const { release, clock } = setUp();
+    const untilMs = clock.nowMs() + TIME_LIMIT_MS + MAX_GRACE_MS;
+    await release(ending);
+    clock.advance(untilMs - 1 - clock.nowMs());
+    assert.match(await release('succeeded'), /may still be running/);
+    clock.advance(1);
+    assert.equal(await release('succeeded'), 'released');
+  }
+  const { release, runs } = setUp();
+  await release('failed');
+  assert.match(await release('lost'), /may have run in part/);
+
+  const lost = runs().find(({ state }) => state === 'lost') ?? assert.fail();
+  const until = (changes: Partial<Run>) => unconfirmedUntilMs({ ...lost, ...changes });
+  assert.equal(
+    until({ startedAtMs: null }),
+    until({}) + 1000,
+    'an unreported start may be as late as the end',
+  );
+  assert.equal(until({ startedAtMs: null, finishedAtMs: null }), until({}));
+  for (const changes of [
+    { state: 'failed' },
+    { assignment: null },
+    { result: resultOf() },
+    { spec: specOf() },
+  ] as const)
+    assert.equal(until(changes), 0);
+});
 
 test('a failed release says how its command ended', async () => {
   for (const [ending, expected] of [
-    [{ state: 'timed_out' }, /--build-time-limit-ms \(90 s\)/],
-    [{ state: 'lost' }, /may have run in part/],
-    [{ state: 'failed', error: 'exit 3' }, /unchanged: exit 3/],
-    [{ state: 'cancelled' }, /unchanged: cancelled/],
+    ['timed_out', /--build-time-limit-ms \(90 s\)/],
+    ['lost', /may have run in part/],
+    ['failed', /unchanged: exit 3/],
+    ['cancelled', /unchanged: cancelled/],
   ] as const) {
-    const { release, reported } = setUp(ending);
-    assert.match(await release(), expected);
-    assert.deepEqual(reported, [null, 'r']);
+    const { release, reported, runs } = setUp();
+    assert.match(await release(ending), expected);
+    assert.deepEqual(reported, [null, runs()[0]?.spec.id]);
   }
 });
 
 test('a failure of any step is passed on, and a stopped master submits nothing', async () => {
-  for (const step of ['find', 'submit', 'finished'])
-    assert.equal(await setUp({ state: 'running' }, { [step]: fail({ message: step }) }).release(), step);
-  const { service, release, runs } = setUp({ state: 'running' }, { finished: fail({ message: 'gone' }) });
-  assert.deepEqual([await release(), await release(), runs.length], ['gone', 'gone', 1]);
+  for (const step of ['find', 'submit', 'finished'] as const) assert.equal(await setUp(step).release(), step);
+  const { service, release, runs } = setUp('finished');
+  assert.deepEqual([await release(), await release(), runs().length], ['finished', 'finished', 1]);
   service.stop();
   assert.match(await release(), /the master changed/);
-  runs.length = 0;
-  assert.match(await release(), /the master changed/);
-  assert.deepEqual(runs, []);
+  const idle = setUp();
+  idle.service.stop();
+  assert.match(await idle.release(), /the master changed/);
+  assert.deepEqual(idle.runs(), []);
 });
 
 test('a release behind a silent node says how long to wait, and starts once that node is removed', async () => {
-  const { release, runs, members } = setUp({});
-  await release();
-  assert.match(await release(), /on north.* wait 2 min$/);
-  members.clear();
-  await release();
-  assert.equal(runs.length, 2);
+  const { release, apply, clock } = setUp();
+  await release('lost');
+  clock.advance(MAX_GRACE_MS);
+  assert.match(await release('succeeded'), /on north.* wait 2 min$/);
+  apply({ type: 'member-remove', id: NODE, atMs: clock.nowMs() });
+  assert.equal(await release('succeeded'), 'released');
 });
 
 test('only plain words in an image run without a shell', async () => {
-  const { release, runs } = setUp({ state: 'succeeded' });
-  await release('app  migrate', { image: {} });
-  await release('app $X', { image: {} });
-  await release('app migrate');
+  const { release, runs } = setUp();
+  const image = { sha256: 'a'.repeat(64), variants: [imageVariant()] };
+  const inImage = { ...handlerTask('f'), deployment: { handler: null, dependencies: null, image } };
+  await release('succeeded', 'app  migrate', inImage);
+  await release('succeeded', 'app $X', inImage);
+  await release('succeeded', 'app migrate');
   assert.deepEqual(
-    runs.map(({ spec }) => spec.argv),
+    runs().map(({ spec }) => spec.argv),
     [
       ['app', 'migrate'],
       ['/bin/sh', '-c', 'app $X'],
@@ -133,35 +179,30 @@ test('the largest Procfile is read, and its warnings stay short', () => {
 });
 
 test("a product replaces only its function's earlier one of that stage, and a tenant finds its own newest", async () => {
-  const file = (sha256: string, uploadedAtMs: number, product = {}, tenant = 'a') => ({
-    ...{ sha256, size: 1, tenant, uploadedAtMs },
-    product: { functionName: 'f', stage: 'code', key: 'k', ...product },
-  });
-  const files = [
-    file('old', 1),
-    file('new', 3),
-    file('g', 2, { functionName: 'g' }),
-    file('lock', 4, { stage: 'lock', key: 'l' }),
-    file('b', 5, {}, 'b'),
-  ];
-  for (const [featureLevel, expected] of [
-    [4, []],
-    [5, ['file-put', 'old']],
-  ] as const) {
-    const proposed: string[] = [];
-    const propose = ({ type, sha256 }: { type: string; sha256?: string }) => proposed.push(sha256 ?? type);
-    const store = {
-      stateStore: { featureLevel, files: { all: () => files } },
-      propose,
-      clock: new FakeClock(),
-    } as never;
-    const [owner, blob] = [
-      { name: 'f', tenant: 'a' },
-      { sha256: 'new', size: 1 },
-    ];
-    await retainProduct(store, owner, { stage: 'code', key: 'k' }, blob);
-    assert.deepEqual([proposed, findProduct(store, owner, 'k')], [expected, blob]);
-  }
+  const { stateStore, apply } = stateWithTask();
+  const store = {
+    stateStore,
+    clock: new FakeClock(),
+    propose: async (command: Command) => succeed(apply(command)),
+  };
+  const blobOf = (digit: number) => ({ sha256: `${digit}`.repeat(64), size: 1 });
+  const retain = (digit: number, name: string, stage: string, tenant = 'default') => {
+    store.clock.advance(1);
+    return retainProduct(store, { name, tenant }, { stage, key: hashOf(stage) }, blobOf(digit));
+  };
+  const stored = () => stateStore.files.all().map(({ sha256 }) => Number(sha256[0]));
+  apply({ type: 'feature-level', level: 4, members: [] });
+  await retain(1, 'f', 'code');
+  assert.deepEqual(stored(), []);
+  apply({ type: 'feature-level', level: 5, members: [] });
+  apply({ type: 'tenant-put', tenant: { name: 'other', weight: 1, limits: NO_LIMITS, createdAtMs: 0 } });
+  await retain(1, 'f', 'code');
+  await retain(2, 'g', 'code');
+  await retain(3, 'f', 'code');
+  await retain(4, 'f', 'lock');
+  await retain(5, 'f', 'code', 'other');
+  assert.deepEqual(stored(), [2, 3, 4, 5]);
+  assert.deepEqual(findProduct(store, { name: 'f' }, hashOf('code')), blobOf(3));
 });
 
 test('a build is advised for each project that nothing builds', async () => {
@@ -194,7 +235,7 @@ test('built code runs on its own system, and on a glibc of the same architecture
 
 function inspect(files: Readonly<Record<string, string>>, config: object = {}) {
   const read = async (path: string) => (files[path] === undefined ? null : Buffer.from(files[path]));
-  const options = { revision: 3 } as never;
+  const options = { revision: 3 };
   return inspectSource({ paths: Object.keys(files), read }, 'f.zip', { build: 'make', ...config }, options);
 }
 
@@ -254,21 +295,24 @@ test('a Procfile is said to replace a web application only if it has a web comma
   assert.match(JSON.stringify(read('web: a')), /"serve":"a".*--handler index.default/);
 });
 
-test('no build starts without a node, sealed secrets and a committed task', async () => {
-  const draft = { pendingBuild: { runtime: 'node' }, task: { deployment: {} }, declared: null, secrets: [] };
+test('no build starts without a node, sealed secrets and a committed task', async (t) => {
+  const leaving = setUpStages(t);
+  leaving.stateStore.onApplied((command) => {
+    if (command.type === 'run-create' && command.spec.build?.stage === 'install') delete leaving.platforms.a;
+  });
+  const outline = await leaving.deploy({ 'requirements.txt': 'flask' }, { build: 'make' });
+  assert.deepEqual(outline, ['UNAVAILABLE', 'resolve', 'install']);
+  assert.match(leaving.said(), /no node with python accepts runs, so the code/);
+
   for (const [fault, expected] of [
-    [{ nodes: () => [] }, /no node with node accepts runs/],
-    [{ secretService: { seal: () => fail({ message: 'no key' }) } }, /no key/],
-    [{ propose: () => fail({ code: 'BUSY' }) }, /waiting for a quorum/],
-    [{ propose: () => succeed({ ok: false }) }, /key/],
+    [{ seal: refused('no key') }, /no key/],
+    [{ propose: fail({ code: 'BUSY' } as const) }, /waiting for a quorum/],
+    [{ propose: succeed({ ok: false, code: 'STALE' } as const) }, /key/],
   ] as const) {
-    const deps = {
-      nodes: () => [{ platforms: { node: 'node-24-x86_64-musl' } }],
-      builds: { findCode() {}, buildCode: assert.fail },
-      secretService: { seal: () => succeed([]) },
-      ...fault,
-    };
-    const options = { secretKey: null } as never;
-    assert.match(JSON.stringify(await buildCode(draft as never, options, deps as never)), expected);
+    const { deploy, said, runs, faults } = setUpStages(t);
+    Object.assign(faults, fault satisfies typeof faults);
+    await deploy({ Makefile: '' }, { build: 'make' });
+    assert.match(said(), expected);
+    assert.deepEqual(runs, []);
   }
 });
