@@ -5,12 +5,12 @@
  */
 
 import { text } from 'node:stream/consumers';
+import pLimit from 'p-limit';
 import type { BucketLocation } from '../../../../protocols/schema/blob-storage.ts';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { backOff, withJitter } from '../../../base/lib/back-off.ts';
 import { pause } from '../../../base/lib/pause.ts';
 import type { Clock, Logger, Random } from '../../../base/lib/ports.ts';
-import { Semaphore } from '../../../base/lib/semaphore.ts';
 import type { FetchResult } from './backend.ts';
 import type { BlobStore } from './blob-store.ts';
 import { BucketHealth, describeFailure } from './bucket-health.ts';
@@ -52,7 +52,7 @@ export class Bucket {
   readonly damaged = new Set<string>();
   readonly #deps: BucketDependencies;
   readonly #name: string;
-  readonly #downloads = new Semaphore(MAX_DOWNLOADS);
+  readonly #downloads = pLimit(MAX_DOWNLOADS);
   #store: Promise<ObjectStore> | null = null;
   #checking: Promise<void> | null = null;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
@@ -151,7 +151,7 @@ export class Bucket {
   async fetch(sha256: string): Promise<FetchResult> {
     await this.#recheck();
     // Fail before queueing, because the downloads that an outage interrupted may hang for a minute.
-    if (!this.health.outage) return this.#downloads.take(() => this.#fetch(sha256));
+    if (!this.health.outage) return this.#downloads(() => this.#fetch(sha256));
     this.#deps.counters.count('get', 'failed');
     return 'unavailable';
   }

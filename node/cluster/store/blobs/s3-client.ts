@@ -14,8 +14,8 @@ import {
   S3Client,
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
+import pLimit from 'p-limit';
 import pMap from 'p-map';
-import { Semaphore } from '../../../base/lib/semaphore.ts';
 import type { ObjectStore, ObjectStoreAddress, StoredObject, UnfinishedUpload } from './object-store.ts';
 
 /** Larger files are uploaded in parts of this size. */
@@ -74,7 +74,7 @@ class S3ObjectStore implements ObjectStore {
   readonly #client: S3Client;
   readonly #bucket: string;
   readonly #closed = new AbortController();
-  readonly #buffers = new Semaphore(PARTS_IN_MEMORY);
+  readonly #buffers = pLimit(PARTS_IN_MEMORY);
 
   constructor(client: S3Client, bucket: string) {
     this.#client = client;
@@ -163,7 +163,7 @@ class S3ObjectStore implements ObjectStore {
 
   /** Reads a part into memory, because the SDK cannot retry a request whose body is a stream. */
   #withPart<T>(file: FileHandle, offset: number, length: number, send: (part: Buffer) => Promise<T>) {
-    return this.#buffers.take(async () => {
+    return this.#buffers(async () => {
       const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(length), 0, length, offset);
       if (bytesRead !== length) throw new Error('the local file was truncated');
       return send(buffer);

@@ -1,14 +1,15 @@
+/** The S3 store relies on this behaviour of p-limit. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { Semaphore } from '../../../../../node/base/lib/semaphore.ts';
+import pLimit from 'p-limit';
 
 test('a semaphore starts waiting tasks in order, when a task succeeds or fails', async () => {
-  const semaphore = new Semaphore(2);
+  const semaphore = pLimit(2);
   const started: string[] = [];
   const add = (name: string) => {
     const end = Promise.withResolvers<string>();
-    const result = semaphore.take(() => {
+    const result = semaphore(() => {
       started.push(name);
       return end.promise;
     });
