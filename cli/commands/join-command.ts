@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import type { TokenRequest, Worker } from '../../client/index.ts';
+import { shellLine } from '../../node/base/lib/shell-quote.ts';
 import {
   DEFAULT_MESH_PORT,
   formatHostPort,
@@ -101,9 +102,5 @@ function commandOf(token: string, through: readonly string[]): string {
     ? ['--data-dir', './node', '--listen', '127.0.0.1:0', '--rest', '127.0.0.1:0']
     : ['--listen', `${wildcard}:${DEFAULT_MESH_PORT}`];
   const start = [...place, ...through.flatMap((target) => ['--join', target]), '--token-file', 'join-token'];
-  return `(umask 077 && printf '%s\\n' ${quote(token)} > join-token) && fsched start ${start.map(quote).join(' ')}`;
+  return `(umask 077 && printf '%s\\n' ${shellLine([token])} > join-token) && fsched start ${shellLine(start)}`;
 }
-
-/** Quotes a word for a POSIX shell. */
-const quote = (word: string): string =>
-  /^[\w./:@%+=,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;

@@ -1,4 +1,6 @@
 /** Renders one endpoint as a section of a page. */
+
+import { singleQuoted } from '../../node/base/lib/shell-quote.ts';
 import { STATUS_OF } from '../../node/calls/http/errors.ts';
 import type { Answer, Media, OpenApiDocument, Operation } from './document.ts';
 import { fieldsOf, plain, tableOf, typeLink, wordsOf } from './fields.ts';
@@ -11,9 +13,6 @@ export interface Endpoint {
 
 const exampleOf = ({ example, examples }: Media): unknown =>
   example ?? Object.values(examples ?? {})[0]?.value;
-
-/** Quotes text for a shell. */
-const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
 function curlOf({ method, path, operation }: Endpoint): string {
   const { parameters = [], requestBody, responses } = operation;
@@ -32,7 +31,7 @@ function curlOf({ method, path, operation }: Endpoint): string {
     ...(answers.includes('application/octet-stream') ? ['-o FILE'] : []),
     url,
     ...(type === 'multipart/form-data' ? ['-F file=@squares.py'] : []),
-    ...(type === 'application/json' && media ? [`-d ${quoted(JSON.stringify(exampleOf(media)))}`] : []),
+    ...(type === 'application/json' && media ? [`-d ${singleQuoted(JSON.stringify(exampleOf(media)))}`] : []),
   ].join(' ');
 }
 

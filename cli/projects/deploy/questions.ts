@@ -1,6 +1,7 @@
 /** Obtains the values that a project file cannot resolve, from flags or by prompting at the terminal. */
 import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
+import { singleQuoted } from '../../../node/base/lib/shell-quote.ts';
 import { readSmallFile } from '../../../node/base/os/small-file.ts';
 import { printable } from '../../../protocols/schema/text.ts';
 import { CliError, EXIT } from '../../exit-codes.ts';
@@ -54,6 +55,6 @@ export async function prompt({ key, about, secret }: Question): Promise<Answer> 
 
 export function flagFor({ key, about, secret }: Question): string {
   const pair = `${key}=${secret ? 'FILE' : 'VALUE'}`;
-  const quoted = /^[\w.:/=-]+$/.test(pair) ? pair : `'${pair.replaceAll("'", "'\\''")}'`;
+  const quoted = /^[\w.:/=-]+$/.test(pair) ? pair : singleQuoted(pair);
   return `${secret ? '--secret-param' : '--param'} ${quoted}  (${about})`;
 }

@@ -9,6 +9,7 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { printable } from '../../../protocols/schema/text.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
+import { shellLine } from '../../base/lib/shell-quote.ts';
 import { asUnavailable } from '../../cluster/store/history/lookup.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
@@ -41,11 +42,7 @@ interface CommandOrder extends Pick<RunSpec, 'timeLimitMs'> {
 
 /** Formats an argument vector as a shell command of bounded length, for listings and the audit trail. */
 export const describeCommand = (argv: readonly string[]): string =>
-  printable(
-    argv
-      .map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`))
-      .join(' '),
-  )
+  printable(shellLine(argv))
     .slice(0, MAX_COMMAND_BYTES / 4)
     .toWellFormed();
 

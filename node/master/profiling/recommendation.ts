@@ -6,6 +6,7 @@ import { isSimulated, seesCache } from '../../../predictor/types.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { plural } from '../../base/lib/format.ts';
+import { singleQuoted } from '../../base/lib/shell-quote.ts';
 import { profilesFor } from '../functions/input-size.ts';
 import type { WayPlan } from '../sizing/way-planner.ts';
 import { curveFinding, measuredFinding, percent, type Verdict, verdictOf } from './findings.ts';
@@ -134,5 +135,4 @@ function protectionOf(
 const isHandler = ({ deployment }: Pick<Task, 'deployment'>): boolean => deployment?.handler != null;
 
 /** Quotes a name, because the command is meant to be pasted into a shell and another user may have chosen the name. */
-const quoted = (name: string): string =>
-  /^\w[\w.-]*$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
+const quoted = (name: string): string => (/^\w[\w.-]*$/.test(name) ? name : singleQuoted(name));

@@ -3,6 +3,7 @@
  * project. It only refers to the code and the installed packages, so that all versions share those. Pure.
  */
 import { dirname, join } from 'node:path';
+import { singleQuoted } from '../../../base/lib/shell-quote.ts';
 import { type OwnProject, scriptsOf } from '../../manifests/python/own-project.ts';
 import { normalizeName } from '../../manifests/python/specifiers.ts';
 import type { Installation } from '../types.ts';
@@ -119,7 +120,7 @@ export function virtualEnvironmentOf(contents: Contents): Map<string, Entry> {
 include-system-site-packages = ${hasNodePackages && !isNested}
 version = ${installed.version}
 `;
-  const activate = `export VIRTUAL_ENV='${directory.replaceAll("'", `'\\''`)}'\nexport PATH="$VIRTUAL_ENV/bin:$PATH"\n`;
+  const activate = `export VIRTUAL_ENV=${singleQuoted(directory)}\nexport PATH="$VIRTUAL_ENV/bin:$PATH"\n`;
   // Of two entries with one path, the later one counts.
   return new Map<string, Entry>([
     ...[...scriptsOf(project)].map(
