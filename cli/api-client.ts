@@ -8,6 +8,7 @@ import type { RequestOptions as HttpsRequestOptions } from 'node:https';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
+import { orNull } from '../node/base/lib/or-null.ts';
 import { readSmallFileSync } from '../node/base/os/small-file.ts';
 import { CLI_ACCEPT } from '../node/calls/http/http-headers.ts';
 import { explainProxyError } from '../node/calls/http/proxy-errors.ts';
@@ -332,12 +333,7 @@ function readCertificates(path: string): string {
 const TOKEN_HINT = '; fsched reads its token from --api-token-file, FSCHED_API_TOKEN or FSCHED_DATA_DIR';
 
 function toFailure(status: number, body: string, url: string): CliError {
-  let parsed: unknown = null;
-  try {
-    parsed = JSON.parse(body);
-  } catch {
-    // The body is not an API error. That case is handled below.
-  }
+  const parsed: unknown = orNull(() => JSON.parse(body));
   const { message, code, function_name: functionName } = (parsed ?? {}) as Record<string, unknown>;
   const ofProxy = typeof code === 'string' ? null : explainProxyError(status, url);
   if (ofProxy !== null) return new CliError(status === 413 ? EXIT.REFUSED : EXIT.UNREACHABLE, ofProxy);

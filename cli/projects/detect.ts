@@ -1,6 +1,7 @@
 /** Decides whether the argument of `deploy` is a project. Every deploy runs this check, so it imports no parser. */
 import { readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { orNull } from '../../node/base/lib/or-null.ts';
 import { readJson } from '../../protocols/input/text.ts';
 import { CONFIG_FILE } from '../../protocols/schema/function-config.ts';
 import { templateIn } from './output-directory.ts';
@@ -25,13 +26,7 @@ export function projectFileOf(path: string, hasCommand = false): string | null {
   return hasFunctions(file) ? file : templateIn(path);
 }
 
-function isDirectory(path: string): boolean {
-  try {
-    return statSync(path).isDirectory();
-  } catch {
-    return false;
-  }
-}
+const isDirectory = (path: string): boolean => orNull(() => statSync(path).isDirectory()) ?? false;
 
 /**
  * Whether the file has a `functions` key. Returns false for an unreadable file. The path is then deployed as a single

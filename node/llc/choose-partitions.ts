@@ -4,6 +4,7 @@
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
+import { succeeds } from '../base/lib/or-null.ts';
 import type { Clock, Logger } from '../base/lib/ports.ts';
 import type { PoolLimits } from './allocation/types.ts';
 import { fileMaskStore } from './classes/root-group.ts';
@@ -105,11 +106,7 @@ export async function choosePartitions(
   return mode === 'resctrl' ? fail(why) : count(why);
 }
 
-const isWritable = (path: string): Promise<boolean> =>
-  access(path, constants.W_OK).then(
-    () => true,
-    () => false,
-  );
+const isWritable = (path: string): Promise<boolean> => succeeds(access(path, constants.W_OK));
 
 /**
  * Memory bandwidth allocation (MBA) as on typical Intel servers. MBA is emulated only on request, because it reduces

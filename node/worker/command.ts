@@ -6,6 +6,7 @@ import { parse } from 'shell-quote';
 import { MAX_COMMAND_BYTES } from '../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { hasControlCharacters } from '../../protocols/schema/text.ts';
+import { succeeds } from '../base/lib/or-null.ts';
 
 export interface CommandFailure {
   readonly code: 'BAD_COMMAND' | 'NOT_FOUND' | 'NOT_EXECUTABLE';
@@ -136,8 +137,5 @@ async function isFile(path: string): Promise<boolean> {
 }
 
 async function isExecutable(path: string): Promise<boolean> {
-  return access(path, constants.X_OK).then(
-    () => true,
-    () => false,
-  );
+  return succeeds(access(path, constants.X_OK));
 }

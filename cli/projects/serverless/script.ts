@@ -1,6 +1,7 @@
 /** Recognizes `serverless.ts` and its kin, which only the framework can run. Every deploy imports this file. */
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { orNull } from '../../../node/base/lib/or-null.ts';
 import { CONFIG_FILE } from '../../../protocols/schema/function-config.ts';
 import { CliError, EXIT } from '../../exit-codes.ts';
 
@@ -48,10 +49,4 @@ export function serviceDirectoryWarning(path: string): string | undefined {
 }
 
 /** An unreadable file counts as empty. It is then deployed as a function, and that deployment reports the error. */
-function textOf(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
-}
+const textOf = (path: string): string => orNull(() => readFileSync(path, 'utf8')) ?? '';

@@ -1,6 +1,7 @@
 /** The dashboard's files, as built by `cli/bin/build.mjs`. They are few and small, so they are kept in memory. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { orNull } from '../../base/lib/or-null.ts';
 
 const isSource = import.meta.url.endsWith('.ts');
 const SHIPPED = fileURLToPath(new URL(isSource ? '../../../dist/ui/' : './ui/', import.meta.url));
@@ -21,13 +22,7 @@ export interface DashboardFile {
 /** Returns the files by name. The map is empty if the dashboard was not built. */
 export function readDashboard(folder = SHIPPED): ReadonlyMap<string, DashboardFile> {
   const files = new Map<string, DashboardFile>();
-  let names: readonly string[] = [];
-  try {
-    names = readdirSync(folder);
-  } catch {
-    return files;
-  }
-  for (const name of names) {
+  for (const name of orNull(() => readdirSync(folder)) ?? []) {
     const type = TYPES[name.slice(name.lastIndexOf('.') + 1)];
     // Temporary files of a build in progress have another extension and are skipped.
     if (type !== undefined) files.set(name, { content: readFileSync(folder + name), type });

@@ -4,6 +4,7 @@
  */
 
 import { createFschedClient, type Refusal } from '../../../client/index.ts';
+import { orNull } from '../../base/lib/or-null.ts';
 import { explainProxyError } from '../../calls/http/proxy-errors.ts';
 import { plainText } from './plain-text.ts';
 
@@ -28,15 +29,7 @@ export class ApiFailure extends Error {
  * sites cannot read it, and no foreign script runs here (see the policy in `rest/routes/dashboard.ts`).
  */
 const KEY = 'fsched-token';
-let token = readToken();
-
-function readToken(): string | null {
-  try {
-    return sessionStorage.getItem(KEY);
-  } catch {
-    return null;
-  }
-}
+let token = orNull(() => sessionStorage.getItem(KEY));
 
 /** Stores the token, or clears it if `value` is null. */
 export function useToken(value: string | null): void {

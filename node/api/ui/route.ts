@@ -1,18 +1,13 @@
 /** Hash routing, such as `#/runs/ID`. Every view has a URL, and the server needs no route for any of them. */
 import { signal } from '@preact/signals';
+import { orNull } from '../../base/lib/or-null.ts';
 
 const readRoute = (): readonly string[] =>
   location.hash
     .replace(/^#\/?/, '')
     .split('/')
     .filter((part) => part !== '')
-    .map((part) => {
-      try {
-        return decodeURIComponent(part);
-      } catch {
-        return part;
-      }
-    });
+    .map((part) => orNull(() => decodeURIComponent(part)) ?? part);
 
 /** The path segments. An empty list selects the first view. */
 export const route = signal(readRoute());

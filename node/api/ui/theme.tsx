@@ -1,16 +1,11 @@
 /** The dark or light theme. It follows the system until the user chooses one. */
 import { signal } from '@preact/signals';
+import { orNull } from '../../base/lib/or-null.ts';
 
 const KEY = 'fsched-theme';
 const wantsDark = matchMedia('(prefers-color-scheme: dark)');
 
-function remembered(): string | null {
-  try {
-    return localStorage.getItem(KEY);
-  } catch {
-    return null;
-  }
-}
+const remembered = (): string | null => orNull(() => localStorage.getItem(KEY));
 
 const isDark = (said: string | null): boolean => (said === null ? wantsDark.matches : said === 'dark');
 

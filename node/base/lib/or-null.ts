@@ -6,3 +6,10 @@ export function orNull<T>(read: () => T): T | null {
     return null;
   }
 }
+
+/** Whether the promise resolves. */
+export const succeeds = (attempt: Promise<unknown>): Promise<boolean> =>
+  attempt.then(
+    () => true,
+    () => false,
+  );

@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { open, rm, stat, unlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { succeeds } from '../lib/or-null.ts';
 import type { Logger } from '../lib/ports.ts';
 import type { DiskStatus } from './disk-reserve.ts';
 import type { ReadSpace } from './disk-space.ts';
@@ -52,10 +53,7 @@ export class Ballast {
    */
   async release(): Promise<boolean> {
     await this.#making;
-    const gone = await unlink(this.#path).then(
-      () => true,
-      () => false,
-    );
+    const gone = await succeeds(unlink(this.#path));
     this.#exists = false;
     if (gone)
       this.#deps.logger.warn({ path: this.#path }, 'ballast file removed to free disk space for the log');

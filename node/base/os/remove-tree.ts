@@ -5,6 +5,7 @@
  */
 import { constants, fstatSync, type Stats } from 'node:fs';
 import { chmod, type FileHandle, lstat, open, opendir, rmdir, unlink } from 'node:fs/promises';
+import { succeeds } from '../lib/or-null.ts';
 import { actAs } from './act-as.ts';
 
 /**
@@ -33,11 +34,7 @@ export async function removeTree(path: string): Promise<void> {
   await rmdir(path).catch(nullIfGone);
 }
 
-const removeIfEmpty = (path: string): Promise<boolean> =>
-  rmdir(path).then(
-    () => true,
-    () => false,
-  );
+const removeIfEmpty = (path: string): Promise<boolean> => succeeds(rmdir(path));
 
 /** Empties a directory within the budget, entering only directories that `uid` owns. Returns whether it succeeded. */
 async function removeFew(path: string, uid: number, budget: { left: number }): Promise<boolean> {

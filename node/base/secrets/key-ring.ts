@@ -7,6 +7,7 @@ import Type from 'typebox';
 import { check } from '../../../protocols/schema/check.ts';
 import { KEY_BYTES, type KeyId } from '../../../protocols/schema/secret.ts';
 import { Mutex } from '../lib/mutex.ts';
+import { orNull } from '../lib/or-null.ts';
 import { writeDurably } from '../os/durable-file.ts';
 import { keyIdOf } from './sealing.ts';
 
@@ -91,12 +92,8 @@ export class KeyRing {
 }
 
 function parse(file: string, text: string): Keys {
-  let found: unknown = null;
-  try {
-    found = JSON.parse(text);
-  } catch {
-    // The check below rejects the file. The parse error is dropped, because its message would contain parts of keys.
-  }
+  // The check below rejects the file. The parse error is dropped, because its message would contain parts of keys.
+  const found: unknown = orNull(() => JSON.parse(text));
   const known = check(KeyFile, found);
   if (!known.ok) {
     throw new KeyRingError(

@@ -4,6 +4,7 @@ import type { Libp2p } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import type { KnownPeer } from '../../../protocols/schema/member.ts';
+import { orNull } from '../../base/lib/or-null.ts';
 import type { DialRules } from '../../base/net/dial-rules.ts';
 import type { NodeId } from '../consensus/types.ts';
 import { dialable } from './dialable.ts';
@@ -62,9 +63,5 @@ export async function dialMember(
 /** Appends the peer id, so that a different peer at that address is rejected. Returns [] for an invalid address. */
 function withPeerId(address: string, id: NodeId): Multiaddr[] {
   const own = `/p2p/${id}`;
-  try {
-    return [multiaddr(address.endsWith(own) ? address : `${address}${own}`)];
-  } catch {
-    return [];
-  }
+  return orNull(() => [multiaddr(address.endsWith(own) ? address : `${address}${own}`)]) ?? [];
 }

@@ -4,7 +4,7 @@ import { chmod, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { SandboxLacks } from '../../../protocols/schema/capacity.ts';
-import { orNull } from '../../base/lib/or-null.ts';
+import { orNull, succeeds } from '../../base/lib/or-null.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { formatUidRange } from '../../base/os/uid-range.ts';
 import { resolveProgram } from '../../worker/command.ts';
@@ -14,7 +14,7 @@ import { IsolationError, type IsolationOptions, UNLIMITED } from '../../worker/i
 import { explainUserNamespaces } from '../../worker/isolation/user-namespaces.ts';
 import type { LauncherClient } from '../../worker/launcher/launcher-client.ts';
 import type { NodeConfig } from '../config/config.ts';
-import { type Finding, finding, succeeds } from './finding.ts';
+import { type Finding, finding } from './finding.ts';
 
 /** A logger that discards everything, because the doctor reports problems as findings. */
 export const SILENT: Logger = {

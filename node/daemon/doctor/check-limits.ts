@@ -3,13 +3,14 @@ import { constants, existsSync } from 'node:fs';
 import { access, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
+import { succeeds } from '../../base/lib/or-null.ts';
 import { findOwnCgroup } from '../../base/os/own-cgroup.ts';
 import { readCgroupMembers } from '../../worker/isolation/cgroup-members.ts';
 import { NO_CGROUP_V2 } from '../../worker/isolation/cgroup-tree.ts';
 import { statusWithCgroups, statusWithoutCgroups } from '../../worker/isolation/limit-status.ts';
 import { sharesMechanism } from '../../worker/isolation/priority/node-priority.ts';
 import type { NodeConfig } from '../config/config.ts';
-import { type Finding, finding, succeeds } from './finding.ts';
+import { type Finding, finding } from './finding.ts';
 import { nodeIn } from './listeners.ts';
 
 /**

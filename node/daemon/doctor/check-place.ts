@@ -3,6 +3,7 @@ import { constants } from 'node:fs';
 import { access, open, realpath, rm, stat } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
+import { succeeds } from '../../base/lib/or-null.ts';
 import {
   DEFAULT_MESH_PORT,
   formatHostPort,
@@ -16,7 +17,7 @@ import { mebibytes, readSpace } from '../../base/os/disk-space.ts';
 import { isOnNoExecMount } from '../../base/os/no-exec.ts';
 import { explainUnreachable, localHosts, locationsOf } from '../../cluster/membership/reachability.ts';
 import type { NodeConfig } from '../config/config.ts';
-import { type Finding, finding, succeeds } from './finding.ts';
+import { type Finding, finding } from './finding.ts';
 import { holderOf, listenersOf, nodeIn } from './listeners.ts';
 
 const OTHERS = 0o077;

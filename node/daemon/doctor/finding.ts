@@ -12,10 +12,3 @@ export const finding = (what: string, state: Finding['state'], message: string):
   state,
   message,
 });
-
-/** Whether the promise resolves. */
-export const succeeds = (attempt: Promise<unknown>): Promise<boolean> =>
-  attempt.then(
-    () => true,
-    () => false,
-  );

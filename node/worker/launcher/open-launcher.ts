@@ -4,6 +4,7 @@ import { access, constants, mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { succeeds } from '../../base/lib/or-null.ts';
 import type { Logger } from '../../base/lib/ports.ts';
 import { compileLauncher, HEADERS, SOURCES } from './compile.ts';
 import { LauncherClient } from './launcher-client.ts';
@@ -64,11 +65,7 @@ function explain(error: unknown, compiler: string): string {
   return second || first;
 }
 
-const isExecutable = (path: string): Promise<boolean> =>
-  access(path, constants.X_OK).then(
-    () => true,
-    () => false,
-  );
+const isExecutable = (path: string): Promise<boolean> => succeeds(access(path, constants.X_OK));
 
 /** Hashes the launcher's sources. The digest is part of the binary's name, so changed sources are compiled again. */
 async function digestOfSources(): Promise<string> {

@@ -10,6 +10,7 @@ import {
   SecretName,
   variableOf,
 } from '../../../../protocols/schema/secret.ts';
+import { orNull } from '../../../base/lib/or-null.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
 
 /** The maximum size of the secrets as JSON, allowing for base64 and white space. */
@@ -57,12 +58,8 @@ export function toSecrets(field: Readonly<Record<string, string>> | undefined): 
 
 /** Parses the JSON text of the form field. */
 export function parseSecrets(text: string): Secret[] {
-  let field: unknown = null;
-  try {
-    field = JSON.parse(text.trim());
-  } catch {
-    // Invalid JSON is rejected below. The parser's own message would quote part of the secrets.
-  }
+  // Invalid JSON is rejected below. The parser's own message would quote part of the secrets.
+  const field: unknown = orNull(() => JSON.parse(text.trim()));
   if (isValid(SecretsField, field)) return toSecrets(field);
   throw new ApiError(
     'BAD_REQUEST',

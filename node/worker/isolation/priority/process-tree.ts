@@ -1,6 +1,7 @@
 /** The scheduler's view of processes and their descendants (proc_pid_stat(5), sched-stats.rst). */
 import { readdirSync } from 'node:fs';
 import { setImmediate as yieldToLoop } from 'node:timers/promises';
+import { orNull } from '../../../base/lib/or-null.ts';
 import { readProcFile, readSmallFile } from '../../../base/os/procfs.ts';
 import type { CpuSample } from './types.ts';
 
@@ -36,13 +37,7 @@ function readStat(path: string): (field: number) => string | undefined {
   return (field) => fields[field - 3];
 }
 
-function listThreads(pid: number): string[] {
-  try {
-    return readdirSync(`/proc/${pid}/task`);
-  } catch {
-    return [];
-  }
-}
+const listThreads = (pid: number): string[] => orNull(() => readdirSync(`/proc/${pid}/task`)) ?? [];
 
 /** Reads one thread per step, so that the caller decides for how long the event loop is blocked. */
 export function* walkThreads(root: TreeRoot): Generator<Thread> {
