@@ -175,7 +175,7 @@ export const flagOf = <T>(
 /** Converts the flags to request fields. */
 export const needsOf = ({ memory, cpus }: NeedsFlags): Pick<Submission, 'memory_bytes' | 'cpus'> => ({
   memory_bytes: flagOf('--memory', memory, sizeBytes),
-  cpus: flagOf('--cpus', cpus, cpuCount),
+  cpus: flagOf('--cpus', cpus, decimalNumber),
 });
 
 /** The flags that control when and where a run executes. */
@@ -247,7 +247,7 @@ const exitOrTimeout = (value: string): number | 'timeout' =>
 const deadline = (flag: string, value: string): number | string =>
   /^\d{4}-/.test(value) ? value : durationSeconds(flag, value);
 
-function cpuCount(name: string, value: string): number {
+export function decimalNumber(name: string, value: string): number {
   const parsed = readNumber(value);
   if (parsed.ok) return parsed.value;
   throw usage(name, `expected a number such as 2 or 0.5, not ${JSON.stringify(value)}`);

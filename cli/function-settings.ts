@@ -1,12 +1,11 @@
 /** The flags and the display of function settings, both derived from the `SETTINGS` table. */
 import { type Command, Option } from 'commander';
 import type { DeployRequest, Task } from '../client/index.ts';
-import { readNumber } from '../protocols/input/number.ts';
 import { expected, explain, isValid } from '../protocols/schema/check.ts';
 import { SETTINGS, type SettingKey } from '../protocols/schema/function-config.ts';
 import { type FlagKind, type FunctionSetting, flagNameOf } from '../protocols/schema/setting-kinds.ts';
 import { VARIABLE_RULE, Variable } from '../protocols/schema/task.ts';
-import { collect, durationSeconds, sizeBytes, wholeNumber } from './api-command.ts';
+import { collect, decimalNumber, durationSeconds, sizeBytes, wholeNumber } from './api-command.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { formatBytes } from './format.ts';
 import { runPath } from './run-files.ts';
@@ -75,11 +74,7 @@ const READERS: Partial<Record<FlagKind, (flag: string, text: string, setting: Fu
     size: sizeBytes,
     duration: (flag, text, { schema }) =>
       /^0(m?s)?$/.test(text) && isValid(schema, 0) ? 0 : durationSeconds(flag, text),
-    number(flag, text) {
-      const parsed = readNumber(text);
-      if (parsed.ok) return parsed.value;
-      throw usage(flag, `expected a number such as 2 or 0.5, not ${JSON.stringify(text)}`);
-    },
+    number: decimalNumber,
     factor(flag, text, { schema }) {
       if (/^\d+(\.\d+)?$/.test(text) && isValid(schema, Number(text))) return Number(text);
       throw usage(flag, `expected ${expected(schema)}, not ${JSON.stringify(text)}`);

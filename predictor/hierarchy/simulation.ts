@@ -1,12 +1,11 @@
 /** The simulated time of a program on any cache hierarchy, from its reuse distances. Pure. */
 import type { Distances, Reuse } from '../../protocols/schema/simulation.ts';
+import { sum } from '../../protocols/schema/statistics.ts';
 import { CYCLES_PER_SECOND, type CycleEstimate, LINE_BYTES } from '../cachegrind.ts';
 import { distanceOf, MAX_DEPTH, simulatedWayCounts } from '../onepass/counts.ts';
 import type { CacheGeometry, MeasuredCurve } from '../types.ts';
 import { cyclesOf, STREAMED_MISS_CYCLES, scatteredCycles } from './miss-cost.ts';
 import { BIN_BYTES, binOf, MissOdds, weighted } from './miss-odds.ts';
-
-const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
 export function totalReuse(processes: readonly Reuse[]): Reuse {
   const total = (all: readonly Distances[]): Distances => ({

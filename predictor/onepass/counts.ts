@@ -5,6 +5,7 @@ import { isValid } from '../../protocols/schema/check.ts';
 import { listOf, oneOf, type Value, whole } from '../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { Distances } from '../../protocols/schema/simulation.ts';
+import { sum } from '../../protocols/schema/statistics.ts';
 import { LINE_BYTES } from '../cachegrind.ts';
 import type { CacheGeometry } from '../types.ts';
 
@@ -145,5 +146,3 @@ export function poissonTail(least: number, mean: number): number {
   }
   return Math.max(0, 1 - below);
 }
-
-const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0);

@@ -1,6 +1,7 @@
 /** Summarizes a program's cache needs from one execution, for display. Pure. */
 
 import type { ProcessCensus } from '../../protocols/schema/run.ts';
+import { mean } from '../../protocols/schema/statistics.ts';
 import { censusOf, LINE_BYTES } from '../cachegrind.ts';
 import { Simulation, totalReuse } from '../hierarchy/simulation.ts';
 import type { CacheGeometry } from '../types.ts';
@@ -133,8 +134,6 @@ export function growthOf(
     known.map(({ inputSize }) => Math.log(inputSize)),
     known.map(({ value }) => Math.log(value)),
   ];
-  const mean = (values: readonly number[]): number =>
-    values.reduce((sum, each) => sum + each, 0) / values.length;
   const [middle, height] = [mean(x), mean(y)];
   const spread = x.reduce((sum, each) => sum + (each - middle) ** 2, 0);
   if (!(spread > 0)) return null;

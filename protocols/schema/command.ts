@@ -26,6 +26,7 @@ import {
   TaskId,
   Term,
   type Value,
+  variant,
   whole,
 } from './fields.ts';
 import { StoredFile } from './files.ts';
@@ -46,17 +47,14 @@ import { ApiToken, AuditEntry, JoinToken, TokenId } from './token.ts';
 import { TRIGGER_COMMANDS } from './trigger.ts';
 import { Webhook, WebhookId } from './webhook.ts';
 
-const command = <const T extends string, const P extends Type.TProperties>(type: T, properties: P) =>
-  Type.Object({ type: Type.Literal(type), ...properties });
-
 export const Command = Type.Union([
   /** Adds the cluster's first member, or updates the name or addresses of an existing member. */
-  command('member-put', { member: Member }),
+  variant('member-put', { member: Member }),
   /**
    * Admits a node that proved it has a join token, and counts a use of the token. Fails if the token is not valid at
    * `atMs`.
    */
-  command('member-admit', {
+  variant('member-admit', {
     member: Member,
     tokenId: TokenId,
     atMs: moment(),
@@ -71,7 +69,7 @@ export const Command = Type.Union([
    * level would not rise, or if a member that is not in `members` was admitted first. A stale command has no effect on
    * any node, including nodes that cannot decode it.
    */
-  command('feature-level', {
+  variant('feature-level', {
     level: FeatureLevel,
     members: listOf(NodeId, MAX_MEMBERS),
     /**
@@ -81,37 +79,37 @@ export const Command = Type.Union([
     earlyUntilMs: Type.Optional(moment()),
   }),
   /** Removes a member. Also revokes the join token that the member used, so that the node cannot rejoin by itself. */
-  command('member-remove', { id: NodeId, atMs: moment() }),
+  variant('member-remove', { id: NodeId, atMs: moment() }),
   /**
    * A drained member gets no new runs and does not lead. Older builds reject this command as malformed, so an older
    * master still places runs on drained members.
    */
-  command('member-drain', { id: NodeId, drained: Type.Boolean(), atMs: moment() }),
+  variant('member-drain', { id: NodeId, drained: Type.Boolean(), atMs: moment() }),
   /**
    * Records a new master for the event stream, and changes no state. Older builds reject this command as malformed,
    * which also changes no state.
    */
-  command('master-begin', { id: NodeId, term: Term, atMs: moment() }),
+  variant('master-begin', { id: NodeId, term: Term, atMs: moment() }),
   /** Both token commands also revoke the token `replaces`, so that a token can be rotated in one step. */
-  command('join-token-put', { token: JoinToken, replaces: nullable(TokenId) }),
-  command('api-token-put', { token: ApiToken, replaces: nullable(TokenId) }),
+  variant('join-token-put', { token: JoinToken, replaces: nullable(TokenId) }),
+  variant('api-token-put', { token: ApiToken, replaces: nullable(TokenId) }),
   /** Revokes a join token or an API token. */
-  command('token-revoke', { id: TokenId, atMs: moment() }),
-  command('audit', { entry: AuditEntry }),
+  variant('token-revoke', { id: TokenId, atMs: moment() }),
+  variant('audit', { entry: AuditEntry }),
   /** Creates or updates a tenant. With `reusedTenantNames`, creation first removes all that the name held. */
-  command('tenant-put', { tenant: Tenant }),
+  variant('tenant-put', { tenant: Tenant }),
   /** Deletes a tenant. Fails with `IN_USE` while the tenant has sub-tenants, tasks or runs. */
-  command('tenant-delete', { name: TenantName }),
+  variant('tenant-delete', { name: TenantName }),
   /**
    * Records that a majority has the new cluster key on disk. `removals` is the count of member removals when the key
    * was created. Fails with `STALE` if a member has been removed since.
    */
-  command('cluster-key-put', { id: KeyId, removals: whole() }),
+  variant('cluster-key-put', { id: KeyId, removals: whole() }),
   /**
    * Creates a task. Like `run-create`, it fails with `STALE` if the secrets are not encrypted with the current cluster
    * key. `replacesStaged` needs the feature `verifiedDeploys`.
    */
-  command('task-create', {
+  variant('task-create', {
     task: Task,
     replacesStaged: Type.Optional(Type.Literal(true)),
     ifNewest: IfNewest,
@@ -121,36 +119,36 @@ export const Command = Type.Union([
    * alias. Older builds reject this command as malformed, and retain the task until they are upgraded and replay their
    * log.
    */
-  command('task-delete', {
+  variant('task-delete', {
     taskId: TaskId,
     /** If set, later versions of the function are not renumbered. Absent in logs of older releases. */
     keepsVersions: Type.Optional(Type.Literal(true)),
     atMs: Type.Optional(moment()),
   }),
   /** Replaces the task's secrets with the same values, sealed under the current cluster key. */
-  command('task-secrets', { taskId: TaskId, secrets: SealedSecrets }),
+  variant('task-secrets', { taskId: TaskId, secrets: SealedSecrets }),
   /** Sets the concurrency limit for all versions of the task's function. Null removes the limit. */
-  command('task-limit', { taskId: TaskId, maxRunning: nullable(MaxRunning) }),
+  variant('task-limit', { taskId: TaskId, maxRunning: nullable(MaxRunning) }),
   /**
    * Records a task's dependencies as installed for another platform. This command and the next four need the feature
    * `functions`.
    */
-  command('task-environment', { taskId: TaskId, environment: BuiltEnvironment }),
-  command('file-put', { file: StoredFile }),
-  command('file-delete', { tenant: TenantName, sha256: Sha256 }),
-  command('files-expire', { uploadedBeforeMs: moment() }),
-  command('run-files-delete', { runId: RunId }),
+  variant('task-environment', { taskId: TaskId, environment: BuiltEnvironment }),
+  variant('file-put', { file: StoredFile }),
+  variant('file-delete', { tenant: TenantName, sha256: Sha256 }),
+  variant('files-expire', { uploadedBeforeMs: moment() }),
+  variant('run-files-delete', { runId: RunId }),
   /** Records that the layers of these variants of a task's image are in the blob store. Needs `storedImages`. */
-  command('task-image-stored', { taskId: TaskId, architectures: Architectures }),
-  command('profile-put', { profile: Profile }),
+  variant('task-image-stored', { taskId: TaskId, architectures: Architectures }),
+  variant('profile-put', { profile: Profile }),
   /**
    * Creates a run. Creating a speculative attempt fails with `STALE` if the original run is no longer placed on a
    * node, or already has a speculative attempt.
    */
-  command('run-create', { spec: RunSpec, assignment: nullable(Assignment) }),
-  command('run-assign', { runId: RunId, assignment: Assignment }),
-  command('run-start', { runId: RunId, term: Term, attempt: Attempt, atMs: moment() }),
-  command('run-finish', {
+  variant('run-create', { spec: RunSpec, assignment: nullable(Assignment) }),
+  variant('run-assign', { runId: RunId, assignment: Assignment }),
+  variant('run-start', { runId: RunId, term: Term, attempt: Attempt, atMs: moment() }),
+  variant('run-finish', {
     runId: RunId,
     term: Term,
     attempt: Attempt,
@@ -167,7 +165,7 @@ export const Command = Type.Union([
    * Requeues a run whose attempt was refused or lost its node, or marks it `lost` if it has no attempts left.
    * `excused` means that the node shut down gracefully and the attempt does not count. Older builds ignore that field.
    */
-  command('run-requeue', {
+  variant('run-requeue', {
     runId: RunId,
     attempt: Attempt,
     reason: sentence(),
@@ -178,14 +176,14 @@ export const Command = Type.Union([
     /** The node died soon after the run started on it. */
     died: Type.Optional(Type.Literal(true)),
   }),
-  command('run-cancel', { runId: RunId, atMs: moment() }),
+  variant('run-cancel', { runId: RunId, atMs: moment() }),
   /** Records the partial result of a cancelled run. Fails with `STALE` if the run already has a result. */
-  command('run-result', { runId: RunId, term: Term, attempt: Attempt, result: RunResult }),
+  variant('run-result', { runId: RunId, term: Term, attempt: Attempt, result: RunResult }),
   /**
    * Ends a queued run that can no longer start. Fails with `STALE` if the run has been placed. Runs that can expire
    * are created only once every member supports this command.
    */
-  command('run-expire', {
+  variant('run-expire', {
     runId: RunId,
     reason: sentence(),
     state: oneOf(['timed_out', 'cancelled']),
@@ -196,44 +194,44 @@ export const Command = Type.Union([
    * Older builds reject this command as malformed and retain the runs, so upgrade all nodes before shortening the
    * retention.
    */
-  command('runs-forget', { endedBeforeMs: moment(), keep: whole() }),
+  variant('runs-forget', { endedBeforeMs: moment(), keep: whole() }),
   /**
    * Applies one change to the run archive. Fails with `STALE` if a run or archive segment changed after the master
    * read it. This command and the next two need the feature `runHistory`.
    */
-  command('runs-archive', ArchiveChange.properties),
+  variant('runs-archive', ArchiveChange.properties),
   /** Brings a copy of an archived run into memory, for runs that depend on it. */
-  command('run-pin', { run: KeptRun }),
-  command('runs-unpin', { runIds: listOf(RunId, MAX_SEGMENT_RUNS) }),
+  variant('run-pin', { run: KeptRun }),
+  variant('runs-unpin', { runIds: listOf(RunId, MAX_SEGMENT_RUNS) }),
   /**
    * Fails with `EXISTS` if the name is taken. Older builds reject the schedule commands as malformed, so every member
    * must support them. A `run-create` with an occurrence's idempotency key also marks that occurrence of the schedule
    * as handled (settled).
    */
-  command('schedule-put', { schedule: Schedule }),
+  variant('schedule-put', { schedule: Schedule }),
   /** `paused: false` resumes the schedule, and drops the occurrences before `atMs`. */
-  command('schedule-pause', { id: ScheduleId, paused: Type.Boolean(), atMs: moment() }),
+  variant('schedule-pause', { id: ScheduleId, paused: Type.Boolean(), atMs: moment() }),
   /**
    * Marks a schedule's occurrence as handled (settled) without creating a run. Fails with `STALE` if it is already
    * settled.
    */
-  command('schedule-skip', { id: ScheduleId, dueAtMs: moment(), reason: sentence() }),
-  command('schedule-delete', { id: ScheduleId }),
+  variant('schedule-skip', { id: ScheduleId, dueAtMs: moment(), reason: sentence() }),
+  variant('schedule-delete', { id: ScheduleId }),
   /** Fails with `EXISTS` if the name is taken, and with `STALE` if the secret is not sealed under the current key. */
-  command('webhook-put', { webhook: Webhook }),
+  variant('webhook-put', { webhook: Webhook }),
   /** Replaces the webhook's secrets with the same values, sealed under the current cluster key. */
-  command('webhook-secrets', { id: WebhookId, secrets: SealedSecrets }),
+  variant('webhook-secrets', { id: WebhookId, secrets: SealedSecrets }),
   /** Records that the run's event was delivered or, with `failure`, that delivery was abandoned. */
-  command('webhook-settle', { id: WebhookId, runId: RunId, atMs: moment(), failure: nullable(sentence()) }),
-  command('webhook-delete', { id: WebhookId }),
+  variant('webhook-settle', { id: WebhookId, runId: RunId, atMs: moment(), failure: nullable(sentence()) }),
+  variant('webhook-delete', { id: WebhookId }),
   /**
    * Makes the model the current version, with the next version number. Fails with `STALE` unless the model was trained
    * from the version that is current now.
    */
-  command('model-put', { model: NewModel }),
-  command('model-drop', { model: DroppedModel }),
+  variant('model-put', { model: NewModel }),
+  variant('model-drop', { model: DroppedModel }),
   /** Selects any known model version. Version 0 is the bundled model. */
-  command('model-select', { version: whole(), atMs: Type.Optional(moment()) }),
+  variant('model-select', { version: whole(), atMs: Type.Optional(moment()) }),
   ...ARRAY_COMMANDS,
   ...TRIGGER_COMMANDS,
   ...ROUTE_COMMANDS,
@@ -248,13 +246,13 @@ export const Command = Type.Union([
    * Creates or updates a budget block. Fails with `STALE` unless `instance` has the next generation number. This
    * command and the next two need the feature `instances`.
    */
-  command('instance-put', { instance: BudgetBlock, atMs: moment() }),
-  command('instance-remove', { ...BlockFence.properties, atMs: moment() }),
+  variant('instance-put', { instance: BudgetBlock, atMs: moment() }),
+  variant('instance-remove', { ...BlockFence.properties, atMs: moment() }),
   /**
    * Records the usage of direct calls. Also charges tenants for the cache ways of all allocated blocks up to
    * `atMs`.
    */
-  command('call-usage', { usage: LoadReport.properties.usage, atMs: moment() }),
-  command('call-times', { series: listOf(CallTimes, MAX_CALL_SERIES) }),
+  variant('call-usage', { usage: LoadReport.properties.usage, atMs: moment() }),
+  variant('call-times', { series: listOf(CallTimes, MAX_CALL_SERIES) }),
 ]);
 export type Command = Value<typeof Command>;

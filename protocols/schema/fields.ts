@@ -229,3 +229,7 @@ export const Addresses = listOf(name(512), MAX_ADDRESSES, {
 });
 /** The addresses that a node advertises. The length limit allows for the longest DNS name. */
 export const AdvertisedAddresses = listOf(name(300), MAX_ADVERTISED_ADDRESSES);
+
+/** One variant of a union that is discriminated by `type`. */
+export const variant = <const T extends string, const P extends Type.TProperties>(type: T, properties: P) =>
+  Type.Object({ type: Type.Literal(type), ...properties });

@@ -26,6 +26,7 @@ import {
   TaskId,
   Term,
   type Value,
+  variant,
   whole,
 } from './fields.ts';
 import {
@@ -46,11 +47,8 @@ import { TokenId } from './token.ts';
 /** The most attempts on one node that can be running or waiting to be reported. */
 const MAX_HELD = 16_384;
 
-const message = <const T extends string, const P extends Type.TProperties>(type: T, properties: P) =>
-  Type.Object({ type: Type.Literal(type), ...properties });
-
 /** A refusal. `message` is limited so that the receiver can embed it in its own error message. */
-const Refused = message('refused', { code: name(64), message: sentence({ maxLength: 16_384 }) });
+const Refused = variant('refused', { code: name(64), message: sentence({ maxLength: 16_384 }) });
 
 export const NONCE_BYTES = 32;
 const KEY_BYTES = 32;
@@ -58,7 +56,7 @@ const SIGNATURE_BYTES = 64;
 const nonce = bytes(NONCE_BYTES, NONCE_BYTES);
 
 /** The subject of a proof: the holder of a join token, or of a peer id's private key. */
-export const Bearer = Type.Union([message('token', { id: TokenId }), message('peer', { id: NodeId })]);
+export const Bearer = Type.Union([variant('token', { id: TokenId }), variant('peer', { id: NodeId })]);
 export type Bearer = Value<typeof Bearer>;
 
 /**
@@ -94,64 +92,64 @@ const ofTenant = { within: nullable(TenantName) };
 
 export const ControlRequest = Type.Union([
   /** To the master: the sending member's address or name has changed. */
-  message('admit', { member: NewMember }),
+  variant('admit', { member: NewMember }),
   /** To the master: admit this new node. The sender forwards the new node's proof that it has a join token. */
-  message('admit-joiner', { ...applicant, proof: ShownProof }),
+  variant('admit-joiner', { ...applicant, proof: ShownProof }),
   /** To the master: an attempt has started. */
-  message('started', StartedNotice.properties),
+  variant('started', StartedNotice.properties),
   /** To the master: an attempt has finished. */
-  message('report', { report: AttemptReport }),
+  variant('report', { report: AttemptReport }),
   /**
    * To the master: the sender ended an attempt because it is shutting down. An older master cannot decode this, and
    * instead treats the attempt like an attempt on a lost node.
    */
-  message('given-back', Fence.properties),
+  variant('given-back', Fence.properties),
   /** To a worker. `dispatch.term` is the term in which the run was assigned, possibly by an earlier master. */
-  message('dispatch', { dispatch: Dispatch, ...order }),
+  variant('dispatch', { dispatch: Dispatch, ...order }),
   /** To a worker: end this attempt, which was assigned in `term`, or any earlier attempt of its run. */
-  message('cancel', { runId: RunId, attempt: Attempt, term: Type.Optional(Term), ...order }),
+  variant('cancel', { runId: RunId, attempt: Attempt, term: Type.Optional(Term), ...order }),
   /**
    * From the master to members that can become master: store this cluster key. The key is used once a majority has it
    * on disk.
    */
-  message('cluster-key-keep', { term: Term, key: ClusterKey }),
+  variant('cluster-key-keep', { term: Term, key: ClusterKey }),
   /** Requests a cluster key. Both the sender and the receiver must be able to become master. */
-  message('cluster-key-ask', { id: KeyId }),
+  variant('cluster-key-ask', { id: KeyId }),
   /** Requests one chunk of the receiver's snapshot at the log index `index`. Null selects the latest snapshot. */
-  message('image', { index: nullable(whole()), chunk: whole({ maximum: MAX_CHUNKS }) }),
+  variant('image', { index: nullable(whole()), chunk: whole({ maximum: MAX_CHUNKS }) }),
   /** To a worker: list the attempts that are running or not yet reported. */
-  message('held', order),
+  variant('held', order),
   /** To a worker: return the output of a running attempt, from `offset` on. */
-  message('output', { runId: RunId, attempt: Attempt, stream: OutputStream, offset: whole(), ...order }),
+  variant('output', { runId: RunId, attempt: Attempt, stream: OutputStream, offset: whole(), ...order }),
   /** From the master to any member: change the log level. Older versions cannot decode this. */
-  message('log-level', { level: LogLevel, ...order }),
+  variant('log-level', { level: LogLevel, ...order }),
   /**
    * To a daemon that is refused because an older daemon already uses the same peer key: the addresses of the older
    * daemon. The message is sent only to peers that report their start time, because older versions cannot decode it.
    */
-  message('twin', { addresses: Addresses }),
+  variant('twin', { addresses: Addresses }),
   /**
    * To the master, from a node that routes direct calls. This and the following requests need the feature `instances`.
    */
-  message('instance-load', LoadReport.properties),
+  variant('instance-load', LoadReport.properties),
   /** To the master, from a block's node: requests the block's secrets, limits and ways. */
-  message('instance-order', BlockFence.properties),
+  variant('instance-order', BlockFence.properties),
   /** To the master: the block has released its CPU and cache ways or, if it was draining, has stopped. */
-  message('instance-released', BlockFence.properties),
+  variant('instance-released', BlockFence.properties),
   /** To the master: the sending node cannot start the block's process. */
-  message('instance-unfit', { ...BlockFence.properties, reason: sentence() }),
+  variant('instance-unfit', { ...BlockFence.properties, reason: sentence() }),
   /**
    * From the master: preload a version. The receiver responds once the load has a result, or after one second at most.
    * Needs the feature `verifiedDeploys`.
    */
-  message('version-load', PreloadRequest.properties),
+  variant('version-load', PreloadRequest.properties),
   /** To any member: return the log entries that the member has retained for the task's function. */
-  message('function-logs', { taskId: TaskId, ...LogSelection.properties }),
+  variant('function-logs', { taskId: TaskId, ...LogSelection.properties }),
   /**
    * To any member: return call statistics. `only` lists the task ids of the versions to include. If it is absent, all
    * versions of the task's function are included.
    */
-  message('function-stats', {
+  variant('function-stats', {
     taskId: TaskId,
     only: Type.Optional(listOf(TaskId, 2)),
     range: Type.Optional(StatsRange),
@@ -160,16 +158,16 @@ export const ControlRequest = Type.Union([
    * To any member: return a summary of its direct calls. Nodes of feature level 3 reset the stream for this and the
    * next two requests.
    */
-  message('call-overview', ofTenant),
-  message('process-list', ofTenant),
+  variant('call-overview', ofTenant),
+  variant('process-list', ofTenant),
   /** From the master: stop a process. The response is a `process-list` with the killed process, if there was one. */
-  message('process-stop', { id: ProcessId, ...ofTenant }),
+  variant('process-stop', { id: ProcessId, ...ofTenant }),
   /** To any member: respond once this log entry is applied. */
-  message('await-applied', { index: whole() }),
+  variant('await-applied', { index: whole() }),
   /** To any member: admit one call link from a gateway of the sender. */
-  message('call-link', { kind: LinkKind }),
+  variant('call-link', { kind: LinkKind }),
   /** To the master: the sender's consumers of event sources. Needs the feature `eventSources`. */
-  message('source-sync', {
+  variant('source-sync', {
     reports: listOf(ConsumerReport, 2 * MAX_EVENT_SOURCES),
     isLeaving: Type.Boolean(),
   }),
@@ -177,30 +175,30 @@ export const ControlRequest = Type.Union([
 export type ControlRequest = Value<typeof ControlRequest>;
 
 export const ControlResponse = Type.Union([
-  message('ok', {}),
-  message('not-master', { master: nullable(NodeId) }),
+  variant('ok', {}),
+  variant('not-master', { master: nullable(NodeId) }),
   /** An expected refusal. The module that handles the request defines the possible codes. */
   Refused,
-  message('cluster-key', { key: ClusterKey }),
-  message('call-link', LinkPass.properties),
-  message('source-sync', { orders: listOf(ConsumerOrder, 2 * MAX_EVENT_SOURCES) }),
+  variant('cluster-key', { key: ClusterKey }),
+  variant('call-link', LinkPass.properties),
+  variant('source-sync', { orders: listOf(ConsumerOrder, 2 * MAX_EVENT_SOURCES) }),
   /** `at` is the snapshot's log position, from `encodeCheckpoint`. `bytes` is the total size of all chunks. */
-  message('image', {
+  variant('image', {
     at: bytes(MAX_CHECKPOINT_BYTES),
     chunks: whole({ maximum: MAX_CHUNKS }),
     bytes: whole(),
     chunk: bytes(MAX_CHUNK_BYTES),
   }),
   /** `upMs` is the daemon's uptime. Older versions omit it. */
-  message('held', { attempts: listOf(HeldAttempt, MAX_HELD), upMs: Type.Optional(whole()) }),
-  message('output', { bytes: bytes(MAX_OUTPUT_BYTES), ended: Type.Boolean() }),
-  message('instance-load', { shortages: listOf(Shortage, MAX_REPORTED) }),
-  message('instance-order', { dispatch: Dispatch }),
-  message('version-load', PreloadStatus.properties),
-  message('function-logs', NodeLog.properties),
-  message('function-stats', NodeStats.properties),
-  message('call-overview', NodeOverview.properties),
-  message('process-list', { processes: listOf(ProcessReport, MAX_LISTED_PROCESSES) }),
+  variant('held', { attempts: listOf(HeldAttempt, MAX_HELD), upMs: Type.Optional(whole()) }),
+  variant('output', { bytes: bytes(MAX_OUTPUT_BYTES), ended: Type.Boolean() }),
+  variant('instance-load', { shortages: listOf(Shortage, MAX_REPORTED) }),
+  variant('instance-order', { dispatch: Dispatch }),
+  variant('version-load', PreloadStatus.properties),
+  variant('function-logs', NodeLog.properties),
+  variant('function-stats', NodeStats.properties),
+  variant('call-overview', NodeOverview.properties),
+  variant('process-list', { processes: listOf(ProcessReport, MAX_LISTED_PROCESSES) }),
 ]);
 export type ControlResponse = Value<typeof ControlResponse>;
 
@@ -209,15 +207,15 @@ const cluster = { clusterId: ClusterId, members: listOf(KnownPeer, MAX_MEMBERS) 
 /** The request that follows a successful proof of the token. */
 export const JoinRequest = Type.Union([
   /** The dialler asks to join the responder's cluster. */
-  message('join', applicant),
+  variant('join', applicant),
   /** The dialler, a master, asks the responder to leave its own empty cluster and join the dialler's. */
-  message('invite', cluster),
+  variant('invite', cluster),
 ]);
 export type JoinRequest = Value<typeof JoinRequest>;
 
 export const JoinResponse = Type.Union([
-  message('admitted', cluster),
-  message('accepted', applicant),
+  variant('admitted', cluster),
+  variant('accepted', applicant),
   Refused,
 ]);
 export type JoinResponse = Value<typeof JoinResponse>;
@@ -226,17 +224,17 @@ export type JoinResponse = Value<typeof JoinResponse>;
 const size = whole({ maximum: 1024 ** 4 });
 
 export const BlobRequest = Type.Union([
-  message('push', { sha256: Sha256, size }),
-  message('fetch', { sha256: Sha256 }),
+  variant('push', { sha256: Sha256, size }),
+  variant('fetch', { sha256: Sha256 }),
 ]);
 export type BlobRequest = Value<typeof BlobRequest>;
 
 export const BlobReply = Type.Union([
   /** For a push: send the bytes now. For a fetch: `size` bytes follow. */
-  message('proceed', { size }),
+  variant('proceed', { size }),
   /** For a push: the blob is on the receiver's disk. */
-  message('stored', {}),
-  message('failure', { code: oneOf(['MISSING', 'MISMATCH', 'DISK', 'REFUSED']), message: sentence() }),
+  variant('stored', {}),
+  variant('failure', { code: oneOf(['MISSING', 'MISMATCH', 'DISK', 'REFUSED']), message: sentence() }),
 ]);
 export type BlobReply = Value<typeof BlobReply>;
 
@@ -277,6 +275,6 @@ export const ProofRefusal = oneOf([
 export type ProofRefusal = Value<typeof ProofRefusal>;
 export const ProofVerdict = Type.Union([
   /** The dialler's proof was valid, and `proof` is the responder's own proof. */
-  message('proof', { proof }),
-  message('refusal', { code: ProofRefusal }),
+  variant('proof', { proof }),
+  variant('refusal', { code: ProofRefusal }),
 ]);

@@ -1,8 +1,12 @@
-/** The mean, and robust statistics that a few outliers do not distort. */
+/** Sums, the mean, and robust statistics that a few outliers do not distort. */
+
+export const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
+
+export const sumOf = <T>(items: readonly T[], amount: (item: T) => number): number =>
+  items.reduce((total, item) => total + amount(item), 0);
 
 /** Returns the arithmetic mean, or NaN for an empty list. */
-export const mean = (values: readonly number[]): number =>
-  values.reduce((sum, value) => sum + value, 0) / values.length;
+export const mean = (values: readonly number[]): number => sum(values) / values.length;
 
 /** Returns the median, or NaN for an empty list. */
 export function median(values: readonly number[]): number {

@@ -2,10 +2,10 @@
 
 import type { Segment } from '../../../protocols/schema/archive.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
+import { sumOf } from '../../../protocols/schema/statistics.ts';
 import { isWithin } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
-import { sumOf } from '../../cluster/store/history/segment.ts';
 import type { RunFilter } from '../rest/backend.ts';
 import { matchesFilter, type Page, pageOfRuns } from './run-page.ts';
 import { taskMatcher, textMatcher } from './run-search.ts';

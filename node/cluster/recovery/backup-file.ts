@@ -26,6 +26,7 @@ import {
   Sha256,
   Term,
   type Value,
+  variant,
   whole,
 } from '../../../protocols/schema/fields.ts';
 import { decode, encode } from '../../../protocols/wire/codec.ts';
@@ -61,12 +62,10 @@ const Head = Type.Object({
 });
 export type BackupHead = Omit<Value<typeof Head>, 'outlinedTerm'>;
 
-const part = <const T extends string, const P extends Type.TProperties>(type: T, properties: P) =>
-  Type.Object({ type: Type.Literal(type), ...properties });
 const Part = Type.Union([
-  part('tables', { size: whole({ maximum: MAX_CHUNK_BYTES }) }),
-  part('file', { sha256: Sha256, size: whole(), isSnapshot: Type.Optional(Type.Literal(true)) }),
-  part('end', { check: whole({ maximum: 0xffff_ffff }) }),
+  variant('tables', { size: whole({ maximum: MAX_CHUNK_BYTES }) }),
+  variant('file', { sha256: Sha256, size: whole(), isSnapshot: Type.Optional(Type.Literal(true)) }),
+  variant('end', { check: whole({ maximum: 0xffff_ffff }) }),
 ]);
 
 export interface BackupFile {

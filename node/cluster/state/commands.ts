@@ -4,6 +4,7 @@
  */
 import { check } from '../../../protocols/schema/check.ts';
 import { Command } from '../../../protocols/schema/command.ts';
+import { isRecord } from '../../../protocols/schema/event-filter.ts';
 import { decode, decodeAny, encode } from '../../../protocols/wire/codec.ts';
 import { WireError } from '../../../protocols/wire/error.ts';
 
@@ -59,6 +60,3 @@ export function fromFormat1(command: unknown): unknown {
 }
 
 const OLD_MEMBER = { apiToken: null, mayVote: true, joinedBy: null } as const;
-
-const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);

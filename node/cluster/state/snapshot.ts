@@ -25,6 +25,7 @@ import {
   RunId,
   TaskId,
   type Value,
+  variant,
   whole,
 } from '../../../protocols/schema/fields.ts';
 import { StoredFile } from '../../../protocols/schema/files.ts';
@@ -54,24 +55,21 @@ const LISTED_ENTRY_BYTES = 64;
 /** The maximum number of run ids in one row. */
 export const IDS_PER_ROW = 1_000;
 
-const row = <const T extends string, const P extends Type.TProperties>(type: T, properties: P) =>
-  Type.Object({ type: Type.Literal(type), ...properties });
-
 export const Row = Type.Union([
-  row('versions', { versions: TableVersions }),
+  variant('versions', { versions: TableVersions }),
   /** The cluster's feature level. This row is absent at feature level 1, whose nodes cannot read it. */
-  row('feature-level', { level: FeatureLevel, foundedLevel: Type.Optional(FeatureLevel) }),
-  row('member', { member: Member }),
+  variant('feature-level', { level: FeatureLevel, foundedLevel: Type.Optional(FeatureLevel) }),
+  variant('member', { member: Member }),
   /** A member that takes no new runs. */
-  row('drained', { id: NodeId }),
+  variant('drained', { id: NodeId }),
   /** Tasks and runs are both written oldest first. */
-  row('task', { task: Task }),
-  row('profile', { profile: Profile }),
-  row('run', { run: KeptRun }),
+  variant('task', { task: Task }),
+  variant('profile', { profile: Profile }),
+  variant('run', { run: KeptRun }),
   /** The ids of finished runs in the order in which they finished, which is also their eviction order. */
-  row('finished', { ids: listOf(RunId, IDS_PER_ROW) }),
+  variant('finished', { ids: listOf(RunId, IDS_PER_ROW) }),
   /** The series with the most recent run comes last. */
-  row('run-times', {
+  variant('run-times', {
     taskId: TaskId,
     command: Command,
     inputSize: InputSize,
@@ -81,43 +79,43 @@ export const Row = Type.Union([
     warm: Type.Optional(Type.Literal(true)),
     calls: Type.Optional(Type.Literal(true)),
   }),
-  row('models', {
+  variant('models', {
     current: whole(),
     last: whole(),
     versions: listOf(ModelVersion, 1_024),
     dropped: listOf(DroppedModel, 1_024),
   }),
   /** `number` is the token's sequence number among the join tokens. */
-  row('join-token', { token: JoinToken, number: whole() }),
-  row('api-token', { token: ApiToken }),
-  row('tokens', { made: whole(), founding: nullable(TokenId) }),
+  variant('join-token', { token: JoinToken, number: whole() }),
+  variant('api-token', { token: ApiToken }),
+  variant('tokens', { made: whole(), founding: nullable(TokenId) }),
   /** A removed member, which needs a new token to rejoin. */
-  row('removal', { id: NodeId, atMs: moment(), tokens: whole() }),
-  row('tenant', { tenant: Tenant }),
-  row('tenant-account', { account: TenantAccount }),
-  row('segment', { segment: Segment }),
-  row('expired-runs', { tenant: TenantName, ids: HashList }),
-  row('pinned-run', { run: KeptRun }),
-  row('audit', { entry: AuditEntry }),
-  row('file', { file: StoredFile }),
-  row('schedule', { state: ScheduleState }),
-  row('trigger', { trigger: Trigger }),
-  row('event-source', { source: EventSource }),
-  row('alias', { alias: Alias }),
-  row('route-set', { routeSet: RouteSet }),
-  row('domain', { domain: Domain }),
-  row('domain-grant', { grant: DomainGrant }),
-  row('registry-login', { login: RegistryLogin }),
-  row('lambda-resource', { resource: LambdaResource }),
-  row('project', { project: Project }),
-  row('blob-storage', { storage: BlobStorage }),
-  row('webhook', { state: WebhookState }),
+  variant('removal', { id: NodeId, atMs: moment(), tokens: whole() }),
+  variant('tenant', { tenant: Tenant }),
+  variant('tenant-account', { account: TenantAccount }),
+  variant('segment', { segment: Segment }),
+  variant('expired-runs', { tenant: TenantName, ids: HashList }),
+  variant('pinned-run', { run: KeptRun }),
+  variant('audit', { entry: AuditEntry }),
+  variant('file', { file: StoredFile }),
+  variant('schedule', { state: ScheduleState }),
+  variant('trigger', { trigger: Trigger }),
+  variant('event-source', { source: EventSource }),
+  variant('alias', { alias: Alias }),
+  variant('route-set', { routeSet: RouteSet }),
+  variant('domain', { domain: Domain }),
+  variant('domain-grant', { grant: DomainGrant }),
+  variant('registry-login', { login: RegistryLogin }),
+  variant('lambda-resource', { resource: LambdaResource }),
+  variant('project', { project: Project }),
+  variant('blob-storage', { storage: BlobStorage }),
+  variant('webhook', { state: WebhookState }),
   /** Further pending events of a webhook. Absent at feature level 1. */
-  row('webhook-events', { id: WebhookId, pending: WebhookState.properties.pending }),
-  row('array', { header: ArrayHeader, states: ItemBytes, rounds: ItemBytes }),
-  row('array-chunk', { arrayId: ArrayId, chunk: ArrayChunk }),
-  row('instance', { instance: BlockRecord }),
-  row('cluster-key', { current: nullable(KeyId), removals: whole(), covered: whole() }),
+  variant('webhook-events', { id: WebhookId, pending: WebhookState.properties.pending }),
+  variant('array', { header: ArrayHeader, states: ItemBytes, rounds: ItemBytes }),
+  variant('array-chunk', { arrayId: ArrayId, chunk: ArrayChunk }),
+  variant('instance', { instance: BlockRecord }),
+  variant('cluster-key', { current: nullable(KeyId), removals: whole(), covered: whole() }),
 ]);
 export type Row = Value<typeof Row>;
 export type RowOf<T extends Row['type']> = Extract<Row, { readonly type: T }>;

@@ -1,10 +1,11 @@
 /** Chooses the finished runs for the next archive segment. Pure. */
 import { MAX_SEGMENT_RUNS, runCount, type Segment } from '../../../protocols/schema/archive.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
+import { sumOf } from '../../../protocols/schema/statistics.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { unconfirmedUntilMs } from '../../cluster/state/releases.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { memoryBytes, sumOf } from '../../cluster/store/history/segment.ts';
+import { memoryBytes } from '../../cluster/store/history/segment.ts';
 
 /** The size limit of an archive segment. It bounds the time for which parsing a segment blocks the event loop. */
 const MAX_SEGMENT_BYTES = 2 * 1024 ** 2;

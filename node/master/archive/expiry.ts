@@ -6,10 +6,11 @@ import {
   type Segment,
 } from '../../../protocols/schema/archive.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
+import { sumOf } from '../../../protocols/schema/statistics.ts';
 import { lineageOf, type TenantRetention } from '../../../protocols/schema/tenant.ts';
 import { hashOf, unpackHashes } from '../../cluster/state/hash-list.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { hashIds, retainedBytes, sumOf } from '../../cluster/store/history/segment.ts';
+import { hashIds, retainedBytes } from '../../cluster/store/history/segment.ts';
 import type { RetentionOptions } from '../runs/retention.ts';
 import type { Edit } from './writer.ts';
 

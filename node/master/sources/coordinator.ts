@@ -5,6 +5,7 @@
 import type { ConsumerOrder, ConsumerReport, EventSource } from '../../../protocols/schema/event-source.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
+import { sumOf } from '../../../protocols/schema/statistics.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { resolveFunction } from '../names.ts';
@@ -134,10 +135,7 @@ export class SourceCoordinator {
     if (!placement?.nodes.includes(node)) return null;
     const held = ({ reports, granted }: Node): number =>
       Math.max(reports.get(id)?.concurrency ?? 0, granted.get(id) ?? 0);
-    const heldByOthers = this.#live().reduce(
-      (sum, [other, each]) => sum + (other === node ? 0 : held(each)),
-      0,
-    );
+    const heldByOthers = sumOf(this.#live(), ([other, each]) => (other === node ? 0 : held(each)));
     const share = concurrencyOf(node, placement, settings.maxConcurrency, heldByOthers);
     // A new master has not heard from every consumer yet.
     const own = this.#isNew && this.#inherited.has(id) ? this.#nodes.get(node)?.reports.get(id) : undefined;

@@ -2,6 +2,8 @@
  * Enforces memory limits by sampling, on nodes without cgroups. Resource limits cannot do this: RLIMIT_DATA and
  * RLIMIT_AS count untouched memory such as thread stacks, and apply to each process separately.
  */
+
+import { sum } from '../../../protocols/schema/statistics.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { readProcess } from '../../base/os/procfs.ts';
 import { findMembers } from '../quota/run-usage.ts';
@@ -33,8 +35,6 @@ const MAX_INTERVAL_MS = 5000;
  * number of programs, and so does the interval if they all have subreapers.
  */
 const SCAN_INTERVAL_MS = { least: 2000, perProgram: 100 };
-
-const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
 export class MemoryWatch {
   readonly #clock: Clock;

@@ -1,5 +1,6 @@
 /** Requests that read arrays: list, status, items and results. */
 import type { FastifyRequest } from 'fastify';
+import { sumOf } from '../../../../protocols/schema/statistics.ts';
 import { pause } from '../../../base/lib/pause.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
@@ -57,10 +58,7 @@ function outputBytes({ run, stdout, stderr, value }: RunView): number {
       'UNAVAILABLE',
       `no reachable node has the output of run ${run.spec.id}; try again later`,
     );
-  return [stdout, stderr, value, run.result?.exception?.stack].reduce(
-    (sum, part) => sum + (part?.length ?? 0),
-    0,
-  );
+  return sumOf([stdout, stderr, value, run.result?.exception?.stack], (part) => part?.length ?? 0);
 }
 
 export function arrayReadRoutes(app: App, { backend, clock, stopping }: RouteContext): void {

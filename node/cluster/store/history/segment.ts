@@ -4,6 +4,7 @@ import { gunzip, gzip } from 'node:zlib';
 import type { Segment } from '../../../../protocols/schema/archive.ts';
 import type { BlobRef } from '../../../../protocols/schema/files.ts';
 import { outputFiles, type Run } from '../../../../protocols/schema/run.ts';
+import { sumOf } from '../../../../protocols/schema/statistics.ts';
 import { logAndValueBlobs, runBlobs } from '../../state/blobs.ts';
 import { hashOf, packHashes } from '../../state/hash-list.ts';
 import { recordBytes } from '../../state/record-size.ts';
@@ -11,9 +12,6 @@ import { recordBytes } from '../../state/record-size.ts';
 const FORMAT = 1;
 /** The bytes counted for the fields that every run record has. */
 const BASE_RECORD_BYTES = 1024;
-
-export const sumOf = <T>(items: readonly T[], amount: (item: T) => number): number =>
-  items.reduce((sum, item) => sum + amount(item), 0);
 
 export const memoryBytes = (run: Run): number =>
   BASE_RECORD_BYTES + recordBytes(run) + run.spec.command.length + (run.error?.length ?? 0);

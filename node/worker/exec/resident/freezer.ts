@@ -3,6 +3,7 @@
  * SIGSTOP.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { sum } from '../../../../protocols/schema/statistics.ts';
 import { backOff } from '../../../base/lib/back-off.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 import { pause } from '../../../base/lib/pause.ts';
@@ -38,7 +39,6 @@ interface FreezerDependencies {
   readonly clock: Clock;
 }
 
-const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 const cpuNs = (usages: readonly ReturnType<typeof readCpuUsage>[]): number =>
   sum(usages.map((usage) => (usage ? usage.userNs + usage.systemNs : 0)));
 

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import type { Condition, Interference } from '../../../../protocols/schema/interference.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
-import { median } from '../../../../protocols/schema/statistics.ts';
+import { median, sum } from '../../../../protocols/schema/statistics.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 import { pause } from '../../../base/lib/pause.ts';
 import type { Clock, Random } from '../../../base/lib/ports.ts';
@@ -157,8 +157,6 @@ export class Trials implements Pick<Instrument, 'reading'> {
     return { steps: sum(all.map(({ steps }) => steps)), cpuMs: sum(all.map(({ cpuMs }) => cpuMs)) };
   }
 }
-
-const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
 /** Returns the user, nice and system time of the CPUs (proc_stat(5)). */
 function readBusyMs(cpus: readonly number[]): number {
