@@ -5,9 +5,8 @@
  */
 
 import type { Duplex, Readable } from 'node:stream';
-import type { WayChoice } from '../../../predictor/choose-ways.ts';
 import type { PredictedInterference } from '../../../predictor/interference.ts';
-import type { CacheGeometry, MeasuredCurve, Prediction, PredictorInfo } from '../../../predictor/types.ts';
+import type { MeasuredCurve, PredictorInfo } from '../../../predictor/types.ts';
 import type { BlobStorage } from '../../../protocols/schema/blob-storage.ts';
 import type { DomainGrant } from '../../../protocols/schema/domain.ts';
 import type { ClusterEvent, EventFilter, EventId } from '../../../protocols/schema/event.ts';
@@ -59,6 +58,7 @@ import type {
 import type { WaitReason } from '../../master/runs/scheduling-loop.ts';
 import type { SlowdownEstimate } from '../../master/sizing/slowdown-estimate.ts';
 import type { TrainingView } from '../../master/sizing/trainer.ts';
+import type { WayPlan } from '../../master/sizing/way-planner.ts';
 import type { SourceService, SourceView } from '../../master/sources/service.ts';
 import type { TriggerRequest, TriggerView } from '../../master/triggers/queue/service.ts';
 import type { ScheduleView } from '../../master/triggers/schedule-service.ts';
@@ -149,21 +149,10 @@ export interface PredictorView {
 }
 
 /** How many cache ways a run would get now, and why. */
-export interface Explanation {
+export interface Explanation extends Omit<WayPlan, 'evidence' | 'sensitive' | 'yields'> {
   readonly task: Task;
   readonly inputSize: number;
-  readonly mode: Mode;
-  readonly ways: number;
-  readonly choice: WayChoice | null;
-  readonly why: string;
-  readonly maxSlowdown: number;
-  readonly generosity: number;
-  readonly geometry: CacheGeometry;
-  /** Whether runs are actually confined to their cache ways, on the cache that this explanation refers to. */
-  readonly isEnforced: boolean;
   readonly curves: readonly MeasuredCurve[];
-  readonly prediction: Prediction;
-  readonly model: PredictorInfo;
   readonly drift: DriftView | null;
   readonly interference: PredictedInterference;
   readonly recommendation: Recommendation;

@@ -43,10 +43,6 @@ export class Replica {
     this.#ports = ports;
   }
 
-  get writing(): boolean {
-    return this.#inFlight !== null;
-  }
-
   /** Applies the entries that are already known to be committed. Call once, before any input. */
   begin(): void {
     this.#execute(this.#core.begin());

@@ -1,15 +1,11 @@
 /** The status fields whose changes notify listeners, and the status of a node that is not running. */
 import { EMPTY_CONFIGURATION } from './configuration.ts';
-import type { Configuration, ConsensusStatus, NodeId, Role } from './types.ts';
+import type { ConsensusStatus, NodeId } from './types.ts';
 
-export interface StatusHead {
-  readonly role: Role;
-  readonly term: number;
-  readonly leader: NodeId | null;
-  readonly ready: boolean;
-  readonly configuration: Configuration;
-  readonly vouched: readonly NodeId[];
-}
+export type StatusHead = Pick<
+  ConsensusStatus,
+  'role' | 'term' | 'leader' | 'ready' | 'configuration' | 'vouched'
+>;
 
 /** Compares two statuses. Configurations are immutable, so they are compared by identity. */
 export const sameHead = (a: StatusHead, b: StatusHead): boolean =>
