@@ -7,24 +7,15 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import { parseOccurrenceKey, type Schedule, type ScheduleState } from '../../../protocols/schema/schedule.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { RowOf } from './snapshot.ts';
-import type { Table } from './table.ts';
+import { Records, type Table } from './table.ts';
 
 type Step<T extends Command['type']> = Extract<Command, { type: T }>;
 
-export class ScheduleTable implements Table {
+export class ScheduleTable extends Records<ScheduleState> implements Table {
   readonly rowTypes = ['schedule'] as const;
-  /** By id, oldest first. */
-  readonly #states = new Map<string, ScheduleState>();
 
-  get isEmpty(): boolean {
-    return this.#states.size === 0;
-  }
-  /** Oldest first. */
-  all(): readonly ScheduleState[] {
-    return [...this.#states.values()];
-  }
   get(id: string): ScheduleState | undefined {
-    return this.#states.get(id);
+    return this.byKey.get(id);
   }
   named(name: string, tenant: string): ScheduleState | undefined {
     return this.all().find(({ schedule }) => schedule.name === name && tenantOf(schedule) === tenant);
@@ -36,8 +27,8 @@ export class ScheduleTable implements Table {
     const existing = schedule.tenantScoped
       ? this.named(schedule.name, tenantOf(schedule))
       : this.all().find((state) => state.schedule.name === schedule.name);
-    if (this.#states.has(schedule.id) || existing) return false;
-    this.#states.set(schedule.id, {
+    if (this.byKey.has(schedule.id) || existing) return false;
+    this.byKey.set(schedule.id, {
       schedule,
       paused: false,
       settledAtMs: schedule.createdAtMs,
@@ -49,34 +40,34 @@ export class ScheduleTable implements Table {
 
   /** Pauses or resumes a schedule. Returns false for an unknown id. */
   pause({ id, paused, atMs }: Step<'schedule-pause'>): boolean {
-    const state = this.#states.get(id);
+    const state = this.byKey.get(id);
     if (!state) return false;
     // Resuming skips the times that passed during the pause. A schedule that was not paused keeps its due times.
     const settledAtMs = state.paused && !paused ? Math.max(state.settledAtMs, atMs) : state.settledAtMs;
-    this.#states.set(id, { ...state, paused, settledAtMs });
+    this.byKey.set(id, { ...state, paused, settledAtMs });
     return true;
   }
 
   /** Settles the due time that a new run's idempotency key names, if any. Keys chosen by clients are ignored. */
   recordRun(key: string, runId: string): void {
     const due = parseOccurrenceKey(key);
-    const state = due && this.#states.get(due.scheduleId);
+    const state = due && this.byKey.get(due.scheduleId);
     if (!state) return;
     const { dueAtMs } = due;
     const settledAtMs = Math.max(state.settledAtMs, dueAtMs);
-    this.#states.set(due.scheduleId, { ...state, settledAtMs, lastRun: { runId, dueAtMs } });
+    this.byKey.set(due.scheduleId, { ...state, settledAtMs, lastRun: { runId, dueAtMs } });
   }
 
   /** Records a due time as skipped. Returns false if that time is already settled. */
   skip({ id, dueAtMs, reason }: Step<'schedule-skip'>): boolean {
-    const state = this.#states.get(id);
+    const state = this.byKey.get(id);
     if (!state || dueAtMs <= state.settledAtMs) return false;
-    this.#states.set(id, { ...state, settledAtMs: dueAtMs, lastSkipped: { dueAtMs, reason } });
+    this.byKey.set(id, { ...state, settledAtMs: dueAtMs, lastSkipped: { dueAtMs, reason } });
     return true;
   }
 
   delete(id: string): boolean {
-    return this.#states.delete(id);
+    return this.byKey.delete(id);
   }
 
   rows(): RowOf<'schedule'>[] {
@@ -84,11 +75,7 @@ export class ScheduleTable implements Table {
   }
 
   restore({ state }: RowOf<'schedule'>): void {
-    this.#states.set(state.schedule.id, state);
-  }
-
-  clear(): void {
-    this.#states.clear();
+    this.byKey.set(state.schedule.id, state);
   }
 
   toJSON(): unknown {
