@@ -9,13 +9,11 @@ import {
   type Tenant,
   tenantOf,
 } from '../../../protocols/schema/tenant.ts';
-import type { Clock } from '../../base/lib/ports.ts';
-import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { dayOf, incarnationOf } from '../../cluster/state/tenants.ts';
-import { requireFeature } from '../cluster/feature-level.ts';
+import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
 import { storedBytes } from '../files/storage-quota.ts';
-import { type Propose, unavailable } from '../propose.ts';
+import { unavailable } from '../propose.ts';
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
 
 /** A tenant and its usage, including that of its sub-tenants. */
@@ -35,12 +33,8 @@ export interface TenantView {
 /** The tenant limit bounds the work of the scheduler, which compares all tenants whenever capacity becomes free. */
 const MAX_TENANTS = 1_000;
 
-export interface TenantServiceDependencies {
-  readonly stateStore: StateStore;
-  readonly statusCache: Pick<NodeStatusCache, 'get'>;
+export interface TenantServiceDependencies extends ServiceDependencies {
   readonly scheduler: Pick<SchedulingLoop, 'usageOf'>;
-  readonly propose: Propose;
-  readonly clock: Clock;
 }
 
 export class TenantService {

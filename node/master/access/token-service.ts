@@ -5,14 +5,12 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { ApiToken, JoinToken, TokenId, TokenState } from '../../../protocols/schema/token.ts';
-import type { Clock, Random } from '../../base/lib/ports.ts';
+import type { Random } from '../../base/lib/ports.ts';
 import { newToken } from '../../base/os/new-token.ts';
-import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
-import type { StateStore } from '../../cluster/state/state-store.ts';
 import { faultOf } from '../../cluster/state/tokens.ts';
 import type { TokenFault } from '../../cluster/state/types.ts';
-import { requireFeature } from '../cluster/feature-level.ts';
-import { type Propose, unavailable } from '../propose.ts';
+import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
+import { unavailable } from '../propose.ts';
 import type { TokenRequest } from '../requests.ts';
 import { isTenant, unknownTenant } from './tenant-service.ts';
 
@@ -39,11 +37,7 @@ const STATES: Readonly<Record<TokenFault, TokenState>> = {
   UNKNOWN_TOKEN: 'revoked',
 };
 
-export interface TokenServiceDependencies {
-  readonly stateStore: StateStore;
-  readonly statusCache: Pick<NodeStatusCache, 'get'>;
-  readonly propose: Propose;
-  readonly clock: Clock;
+export interface TokenServiceDependencies extends ServiceDependencies {
   readonly random: Random;
 }
 

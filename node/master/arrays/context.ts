@@ -1,24 +1,19 @@
 /** The dependencies and helpers that the array intake, service and controller share. */
 import type { ArraySpec } from '../../../protocols/schema/array.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
-import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
+import type { Logger, Random } from '../../base/lib/ports.ts';
 import type { ArrayView } from '../../cluster/state/array-view.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
-import type { Propose } from '../propose.ts';
+import type { ServiceDependencies } from '../cluster/feature-level.ts';
 import type { SubmitRequest } from '../requests.ts';
 import type { RunService } from '../runs/run-service.ts';
 import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
 
-export interface ArrayDependencies {
-  readonly stateStore: StateStore;
-  readonly statusCache: Pick<NodeStatusCache, 'get'>;
+export interface ArrayDependencies extends ServiceDependencies {
   readonly runs: Pick<RunService, 'submit' | 'validate'>;
   readonly scheduler: Pick<SchedulingLoop, 'queueRoom'>;
   readonly secretService: Pick<SecretService, 'seal' | 'open'>;
-  readonly propose: Propose;
-  readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
 }

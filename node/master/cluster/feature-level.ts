@@ -25,6 +25,13 @@ export interface ClusterState {
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
 }
 
+/** What every service that changes the replicated state needs. */
+export interface ServiceDependencies extends ClusterState {
+  readonly stateStore: StateStore;
+  readonly propose: Propose;
+  readonly clock: Clock;
+}
+
 /** Returns the conditions of a command, or none while some members would ignore them. */
 export const conditions = <T extends object>(
   { featureLevel }: Pick<StateStore, 'featureLevel'>,

@@ -3,14 +3,12 @@ import type { IngestFailure, WritableBlobStore } from '../../../protocols/blob/i
 import { type BlobRef, type StoredFile, UPLOAD_RETENTION_MS } from '../../../protocols/schema/files.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { isWithin, lineageOf } from '../../../protocols/schema/tenant.ts';
-import type { Cancel, Clock } from '../../base/lib/ports.ts';
-import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
-import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import { isTenant, unknownTenant, watchDeletion } from '../access/tenant-service.ts';
 import type { ArchiveWriter } from '../archive/writer.ts';
-import { requireFeature } from '../cluster/feature-level.ts';
-import { type Propose, unavailable } from '../propose.ts';
+import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
+import { unavailable } from '../propose.ts';
 import { overQuota } from './storage-quota.ts';
 
 const EXPIRY_PERIOD_MS = 600_000;
@@ -21,15 +19,11 @@ export interface FileServiceOptions {
   readonly maxFileBytes: number;
 }
 
-export interface FileServiceDependencies {
-  readonly stateStore: StateStore;
+export interface FileServiceDependencies extends ServiceDependencies {
   readonly history: Pick<RunHistory, 'run'>;
   readonly writer: Pick<ArchiveWriter, 'deleteOutputs'>;
-  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly blobStore: WritableBlobStore;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
-  readonly propose: Propose;
-  readonly clock: Clock;
 }
 
 interface Reservation {

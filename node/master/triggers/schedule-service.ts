@@ -11,13 +11,12 @@ import {
 } from '../../../protocols/schema/schedule.ts';
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { isRate, parseCron } from '../../base/lib/cron.ts';
-import type { Clock, Random } from '../../base/lib/ports.ts';
-import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
+import type { Random } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { requireFeature } from '../cluster/feature-level.ts';
+import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
 import { prepareCall } from '../functions/function-call.ts';
 import { resolveFunction, resolveSchedule, unknownName } from '../names.ts';
-import { type Propose, unavailable } from '../propose.ts';
+import { unavailable } from '../propose.ts';
 import type { ScheduleRequest } from '../requests.ts';
 import { requireOptions } from '../runs/option-checks.ts';
 import type { CronRunner } from './cron-runner.ts';
@@ -38,12 +37,8 @@ export interface ScheduleView extends ScheduleState {
   readonly trouble: string | null;
 }
 
-export interface ScheduleServiceDependencies {
-  readonly stateStore: StateStore;
-  readonly statusCache: Pick<NodeStatusCache, 'get'>;
+export interface ScheduleServiceDependencies extends ServiceDependencies {
   readonly cronRunner: Pick<CronRunner, 'lastErrorOf'>;
-  readonly propose: Propose;
-  readonly clock: Clock;
   readonly random: Random;
 }
 

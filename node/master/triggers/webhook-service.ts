@@ -3,14 +3,13 @@
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { WebhookState } from '../../../protocols/schema/webhook.ts';
-import type { Clock, Random } from '../../base/lib/ports.ts';
-import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
+import type { Random } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
 import { isTenant, unknownTenant } from '../access/tenant-service.ts';
-import { requireFeature } from '../cluster/feature-level.ts';
+import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
 import { resolveFunction, resolveWebhook } from '../names.ts';
-import { type Propose, unavailable } from '../propose.ts';
+import { unavailable } from '../propose.ts';
 import type { WebhookRequest } from '../requests.ts';
 import type { WebhookSender } from './webhook-sender.ts';
 
@@ -22,13 +21,9 @@ export interface WebhookView extends WebhookState {
   readonly trouble: string | null;
 }
 
-export interface WebhookServiceDependencies {
-  readonly stateStore: StateStore;
-  readonly statusCache: Pick<NodeStatusCache, 'get'>;
+export interface WebhookServiceDependencies extends ServiceDependencies {
   readonly webhookSender: Pick<WebhookSender, 'lastErrorOf'>;
   readonly secretService: Pick<SecretService, 'seal'>;
-  readonly propose: Propose;
-  readonly clock: Clock;
   readonly random: Random;
 }
 
