@@ -29,6 +29,8 @@ interface Options {
   readonly events?: readonly (string | null)[];
   /** Whether the frames travel through the pipes of a resident process. @default true for several events */
   readonly isResident?: boolean;
+  /** How many calls a resident process receives at once. @default 1 */
+  readonly concurrency?: number;
   readonly name?: string;
   readonly dependencies?: Files;
   readonly environment?: Readonly<Record<string, string>>;
@@ -50,8 +52,8 @@ function write(directory: string, files: Files): string {
 
 const DEADLINE_MS = Date.now() + 600_000;
 
-/** Sends each call after the response to the previous one, and ends the input after the last or at `retire`. */
-function converse(child: ChildProcess, calls: Call[]): HandlerResponse[] {
+/** Sends `concurrency` calls and then one for each response. Ends the input after the last or at `retire`. */
+function converse(child: ChildProcess, calls: Call[], concurrency: number): HandlerResponse[] {
   const input = (child.stdio.at(CALLS_DESCRIPTOR) as Duplex).on('error', () => {}).resume();
   const responses: HandlerResponse[] = [];
   const session = new Session({
@@ -80,7 +82,7 @@ function converse(child: ChildProcess, calls: Call[]): HandlerResponse[] {
   };
   session.connect({ send: (frame) => input.write(frame), drainOutput() {}, unreadBytes: () => 0 });
   child.stdio.at(RESPONSES_DESCRIPTOR)?.on('data', (bytes) => session.onResponse(bytes));
-  submitNext();
+  for (let sent = 0; sent < concurrency; sent++) submitNext();
   return responses;
 }
 
@@ -90,6 +92,7 @@ export async function run(
   {
     events = [null],
     isResident = events.length > 1,
+    concurrency = 1,
     name = 'handler',
     dependencies,
     environment,
@@ -133,7 +136,7 @@ export async function run(
       traceparent: index ? undefined : 'trace',
       variables: index ? undefined : callVariables,
     }));
-    const responses: (HandlerResponse | null)[] = isResident ? converse(child, calls) : [];
+    const responses: (HandlerResponse | null)[] = isResident ? converse(child, calls, concurrency) : [];
     child.stdin?.on('error', () => {}).end(Buffer.concat(calls.map((call) => encodeCall(call, DEADLINE_MS))));
     const [stdout, stderr, [status]] = await Promise.all([
       text(child.stdout as Readable),
