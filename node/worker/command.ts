@@ -58,7 +58,7 @@ export async function resolveProgram(
       searchPath.split(delimiter).flatMap((entry) => (isAbsolute(entry) ? [join(entry, program)] : []));
   const found = await Promise.all(candidates.map((path) => isFile(path)));
   const files = candidates.filter((_, index) => found[index]);
-  for (const file of files) if (await isExecutable(file)) return succeed(file);
+  for (const file of files) if (await succeeds(access(file, constants.X_OK))) return succeed(file);
   const present = files[0];
   if (present !== undefined) {
     const message = `"${program}" (${present}) is not executable; run "chmod +x" on it, or name its interpreter`;
@@ -134,8 +134,4 @@ async function isFile(path: string): Promise<boolean> {
     (found) => found.isFile(),
     () => false,
   );
-}
-
-async function isExecutable(path: string): Promise<boolean> {
-  return succeeds(access(path, constants.X_OK));
 }

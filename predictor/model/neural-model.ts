@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SHIPPED_VERSION } from '../../protocols/schema/model.ts';
-import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
+import { fail, messageOf, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { ModelHost } from '../model-host.ts';
 import type {
   CacheGeometry,
@@ -123,6 +123,6 @@ function decode(version: number, weights: Uint8Array): Outcome<Loaded, string> {
       predictor,
     });
   } catch (error) {
-    return fail(error instanceof Error ? error.message : String(error));
+    return fail(messageOf(error));
   }
 }

@@ -3,7 +3,7 @@
  * the daemon trains.
  */
 import { parentPort, workerData } from 'node:worker_threads';
-import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
+import { fail, messageOf, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { TrainingResult } from '../types.ts';
 import { shippedFamilies } from './shipped.ts';
 import { openBackend } from './tensor-backend.ts';
@@ -21,5 +21,5 @@ async function train({ weights, request }: TrainingOrder): Promise<Outcome<Train
 try {
   parentPort?.postMessage(await train(workerData as TrainingOrder));
 } catch (error) {
-  parentPort?.postMessage(fail(error instanceof Error ? error.message : String(error)));
+  parentPort?.postMessage(fail(messageOf(error)));
 }

@@ -8,6 +8,8 @@ export type Outcome<T, E> =
 export const succeed = <T>(value: T): { readonly ok: true; readonly value: T } => ({ ok: true, value });
 export const fail = <E>(error: E): { readonly ok: false; readonly error: E } => ({ ok: false, error });
 
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+
 /** The API's error codes and their HTTP statuses. `docs/errors.md` gives the remedies. */
 export const FAILURE_STATUS = {
   BAD_REQUEST: 400,

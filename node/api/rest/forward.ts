@@ -4,8 +4,7 @@
  * client sees a single response.
  */
 
-import type { Duplex, Readable } from 'node:stream';
-import { Readable as ReadableStream } from 'node:stream';
+import { type Duplex, type Readable, Readable as ReadableStream } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
 import { type Client, proxiedAddress } from '../../calls/http/client.ts';

@@ -1,6 +1,6 @@
 /** Join token files. Any node that has a token can become a member. The founding node generates the first token. */
 import { randomBytes } from 'node:crypto';
-import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { tokenProblem } from '../../../protocols/schema/token.ts';
 import { writeDurably } from '../../base/os/durable-file.ts';
 import { readSmallFile } from '../../base/os/small-file.ts';
@@ -28,7 +28,7 @@ export async function loadToken(file: string, create: boolean): Promise<Outcome<
           }
         : {
             code: 'UNREADABLE',
-            message: `the join token ${file} can't be read: ${cause instanceof Error ? cause.message : String(cause)}`,
+            message: `the join token ${file} can't be read: ${messageOf(cause)}`,
           },
     );
   }

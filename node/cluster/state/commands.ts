@@ -15,10 +15,11 @@ import { WireError } from '../../../protocols/wire/error.ts';
 const FORMAT = 2;
 
 /** @throws WireError MALFORMED if the command violates its schema, so that it never reaches the log */
-export function encodeCommand(command: Command): Uint8Array {
-  const body = encode(Command, command);
+export const encodeCommand = (command: Command): Uint8Array => withFormat(FORMAT, encode(Command, command));
+
+export function withFormat(format: number, body: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(1 + body.length);
-  bytes[0] = FORMAT;
+  bytes[0] = format;
   bytes.set(body, 1);
   return bytes;
 }

@@ -7,23 +7,18 @@ import {
   suffixesOf,
 } from '../../../protocols/schema/domain.ts';
 import type { RowOf } from './snapshot.ts';
-import type { Table } from './table.ts';
+import { Records, type Table } from './table.ts';
 
 type DomainRow = RowOf<'domain' | 'domain-grant'>;
 
-export class DomainTable implements Table {
+export class DomainTable extends Records<Domain> implements Table {
   readonly rowTypes = ['domain', 'domain-grant'] as const;
-  readonly #domains = new Map<string, Domain>();
   readonly #grants = new Map<string, DomainGrant>();
   /** For each name, the tenants with a grant at or below it. Built on first use after a grant changes. */
   #tenantsBelow: Map<string, Set<string>> | null = null;
 
-  /** Oldest first. */
-  all(): readonly Domain[] {
-    return [...this.#domains.values()];
-  }
   named(name: string): Domain | undefined {
-    return this.#domains.get(name);
+    return this.byKey.get(name);
   }
   /** Oldest first. */
   grants(): readonly DomainGrant[] {
@@ -60,10 +55,10 @@ export class DomainTable implements Table {
   }
 
   put(domain: Domain): void {
-    this.#domains.set(domain.name, domain);
+    this.byKey.set(domain.name, domain);
   }
   delete(name: string): void {
-    this.#domains.delete(name);
+    this.byKey.delete(name);
   }
   putGrant(grant: DomainGrant): void {
     this.#grants.set(grant.pattern, grant);
@@ -91,7 +86,7 @@ export class DomainTable implements Table {
     if (row.type === 'domain') this.put(row.domain);
     else this.putGrant(row.grant);
   }
-  clear(): void {
+  override clear(): void {
     this.deleteWhere(() => true);
   }
 

@@ -45,6 +45,7 @@ import { Trigger } from '../../../protocols/schema/trigger.ts';
 import { WebhookId, WebhookState } from '../../../protocols/schema/webhook.ts';
 import { decode, encode } from '../../../protocols/wire/codec.ts';
 import { bytesOf, specBytes } from './array-view.ts';
+import { withFormat } from './commands.ts';
 import { recordBytes } from './record-size.ts';
 
 const FORMAT = 1;
@@ -147,13 +148,7 @@ export class ImageError extends Error {
   override readonly name = 'ImageError';
 }
 
-function encodeChunk(rows: readonly Row[]): Uint8Array {
-  const body = encode(Rows, rows);
-  const chunk = new Uint8Array(1 + body.length);
-  chunk[0] = FORMAT;
-  chunk.set(body, 1);
-  return chunk;
-}
+const encodeChunk = (rows: readonly Row[]): Uint8Array => withFormat(FORMAT, encode(Rows, rows));
 
 /** Estimates a row's size from the parts that can be large. */
 function weightOf(each: Row): number {

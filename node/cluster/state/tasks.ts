@@ -6,12 +6,11 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { dependencyBlobs } from './blobs.ts';
 import type { RowOf } from './snapshot.ts';
-import type { Table } from './table.ts';
+import { Records, type Table } from './table.ts';
 import { type FunctionKey, keyOfFunction, numbered, parseVersion } from './task-versions.ts';
 
-export class TaskTable implements Table {
+export class TaskTable extends Records<Task> implements Table {
   readonly rowTypes = ['task'] as const;
-  readonly #tasks = new Map<string, Task>();
   readonly #newest = new Map<FunctionKey, Task>();
   /**
    * When the last task below feature level 4 was created. This is not replicated state: a node knows it only if it has
@@ -19,22 +18,13 @@ export class TaskTable implements Table {
    */
   earlyUntilMs: number | undefined;
 
-  get isEmpty(): boolean {
-    return this.#tasks.size === 0;
-  }
-
-  /** Oldest first. */
-  all(): readonly Task[] {
-    return [...this.#tasks.values()];
-  }
-
   get(id: string): Task | undefined {
-    return this.#tasks.get(id);
+    return this.byKey.get(id);
   }
 
   /** Notes that the cluster reaches feature level 4. A staged task is left out, because it is stored again later. */
   markEarly(): void {
-    for (const { staged, createdAtMs } of this.#tasks.values())
+    for (const { staged, createdAtMs } of this.byKey.values())
       if (!staged) this.earlyUntilMs = Math.max(this.earlyUntilMs ?? 0, createdAtMs);
   }
 
@@ -47,7 +37,7 @@ export class TaskTable implements Table {
     const wanted = newest === undefined ? parseVersion(name) : null;
     if (wanted === null || !this.#newest.has(keyOfFunction({ name: wanted.name, tenant }))) return newest;
     const id = this.versionsOf(wanted.name, tenant).find(({ version }) => version === wanted.version)?.id;
-    return id === undefined ? undefined : this.#tasks.get(id);
+    return id === undefined ? undefined : this.byKey.get(id);
   }
 
   versionsOf(name: string, tenant: string): ReturnType<typeof numbered> {
@@ -60,22 +50,22 @@ export class TaskTable implements Table {
 
   /** Adds a task. It replaces any staged task (a version that is still being deployed) with the same id. */
   add(task: Task): void {
-    const staged = this.#tasks.get(task.id);
+    const staged = this.byKey.get(task.id);
     if (staged?.staged) this.delete(staged);
-    this.#tasks.set(task.id, task);
+    this.byKey.set(task.id, task);
     if (!isSuperseded(task)) this.#newest.set(keyOfFunction(task), task);
   }
 
   /** Updates a task without making it the newest version. */
   replace(task: Task): void {
     const key = keyOfFunction(task);
-    if (this.#newest.get(key) === this.#tasks.get(task.id)) this.#newest.set(key, task);
-    this.#tasks.set(task.id, task);
+    if (this.#newest.get(key) === this.byKey.get(task.id)) this.#newest.set(key, task);
+    this.byKey.set(task.id, task);
   }
 
   delete(task: Task): void {
     const key = keyOfFunction(task);
-    this.#tasks.delete(task.id);
+    this.byKey.delete(task.id);
     if (this.#newest.get(key) !== task) return;
     const older = this.all().findLast((other) => keyOfFunction(other) === key && !isSuperseded(other));
     if (older) this.#newest.set(key, older);
@@ -94,8 +84,8 @@ export class TaskTable implements Table {
     return [...this.all(), ...this.all().flatMap(dependencyBlobs)];
   }
 
-  clear(): void {
-    this.#tasks.clear();
+  override clear(): void {
+    this.byKey.clear();
     this.#newest.clear();
     this.earlyUntilMs = undefined;
   }

@@ -118,10 +118,6 @@ export async function removeGroup(fs: ResctrlFs, group: string): Promise<void> {
   await nullIf(['ENOENT', 'ENODEV'], fs.rmdir(group));
 }
 
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
-
 /** Whether the error means that a group, or the whole mount, is missing. */
 export function isAbsent(error: unknown): boolean {
   return error instanceof ResctrlError && ['ENOENT', 'ENODEV', 'ENOTDIR', 'EIO'].includes(error.code);

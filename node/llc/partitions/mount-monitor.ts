@@ -4,7 +4,8 @@
  * previous operation left it. Accounting for leases that are not enforced is synchronous and needs no lock.
  */
 
-import { isAbsent, messageOf } from '../groups/survey.ts';
+import { messageOf } from '../../../protocols/schema/outcome.ts';
+import { isAbsent } from '../groups/survey.ts';
 import { readIfThere } from '../resctrl/port.ts';
 import { readResctrlTopology } from '../resctrl/resctrl-topology.ts';
 import type { Topology } from '../types.ts';

@@ -3,6 +3,8 @@
  * `lease-changes.ts`, `lease-threads.ts`, `rebalance.ts` and `foreign-changes.ts`. Each updates the allocator's state,
  * the leases and the kernel together, under the filesystem lock. Errors caused by an unmount propagate unchanged.
  */
+
+import { messageOf } from '../../../protocols/schema/outcome.ts';
 import type { Logger } from '../../base/lib/ports.ts';
 import { nominalSpan } from '../allocation/domain.ts';
 import { type Span, sameSpan, spanMask } from '../allocation/spans.ts';
@@ -13,7 +15,7 @@ import type { BestEffortClass } from '../classes/plan.ts';
 import { RootGroup, type RootMaskStore } from '../classes/root-group.ts';
 import { type Functions, UnownedWays } from '../classes/unowned-ways.ts';
 import type { GroupNames } from '../groups/group-names.ts';
-import { isAbsent, messageOf, openState, removeGroup, type Survey, survey } from '../groups/survey.ts';
+import { isAbsent, openState, removeGroup, type Survey, survey } from '../groups/survey.ts';
 import { type ListFamilies, readTasks, type ThreadsOf } from '../groups/tasks.ts';
 import { intersect, unite } from '../masks.ts';
 import { ResctrlError, type ResctrlFs } from '../resctrl/port.ts';

@@ -1,9 +1,9 @@
 /** Executes one program: prepares its workspace, starts it through the driver, collects its results and cleans up. */
 import { isValid } from '../../../protocols/schema/check.ts';
 import { FileName } from '../../../protocols/schema/fields.ts';
-import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { isFull } from '../../base/os/disk-space.ts';
-import { messageOf, type RunRequest, type WorkspaceServices } from '../workspace/step.ts';
+import type { RunRequest, WorkspaceServices } from '../workspace/step.ts';
 import { Workspace } from '../workspace/workspace.ts';
 import type { Driver, ProcessExit } from './driver.ts';
 import {

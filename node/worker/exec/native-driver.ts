@@ -2,7 +2,7 @@
 import { constants } from 'node:os';
 import { basename } from 'node:path';
 import { getSystemErrorMessage } from 'node:util';
-import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { isOnNoExecMount } from '../../base/os/no-exec.ts';
 import type { ProgramExit, StartFailure } from '../launcher/frames.ts';
 import type { LauncherClient, NativeProgram } from '../launcher/launcher-client.ts';
@@ -144,7 +144,7 @@ export async function enterPartition(
     await enter(pid);
     return null;
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     return notStarted(`the program could not be put into its partition: ${reason}`);
   }
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import pMap from 'p-map';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
-import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { Mutex } from '../../base/lib/mutex.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { type TtlCache, ttlCache } from '../../base/lib/ttl-cache.ts';
@@ -284,7 +284,7 @@ export class ProcessExecutor implements Executor {
       const allocated = await isolator.allocateUser(workDirectoryOf(isolator.root, runId, attempt));
       return allocated === null ? fail(NO_USERS) : succeed(allocated);
     } catch (error) {
-      return fail(`no user id is available: ${error instanceof Error ? error.message : String(error)}`);
+      return fail(`no user id is available: ${messageOf(error)}`);
     }
   }
 

@@ -4,14 +4,13 @@
  */
 import type { Dispatch, OutputStream } from '../../../protocols/schema/attempt.ts';
 import { DEFAULT_GRACE_MS, isServer } from '../../../protocols/schema/function.ts';
-import type { Outcome } from '../../../protocols/schema/outcome.ts';
+import { messageOf, type Outcome } from '../../../protocols/schema/outcome.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { Frame } from '../../code/runtimes/protocol.ts';
 import { type Executor, type LaunchFailure, notStarted, type ProcessEnd } from '../exec/executor.ts';
 import type { ManagedOrder } from '../isolation/priority/managed-process.ts';
 import type { UidLease } from '../isolation/types.ts';
-import { messageOf } from '../workspace/step.ts';
 import { explainAbort, type Fault } from './faults.ts';
 import type { LoadGate } from './load-gate.ts';
 import type { PipeReference, ResidentProcess, ServerPort } from './process-port.ts';

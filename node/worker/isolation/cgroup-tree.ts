@@ -5,7 +5,7 @@
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { orNull } from '../../base/lib/or-null.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
@@ -188,7 +188,7 @@ function explain(error: unknown, own: string): string {
   if (code === 'EBUSY') {
     return `the cgroup of the node (${own}) holds other processes: start it as a service with Delegate=yes`;
   }
-  return `cgroups can't be created in ${own}: ${error instanceof Error ? error.message : String(error)}`;
+  return `cgroups can't be created in ${own}: ${messageOf(error)}`;
 }
 
 function codeOf(error: unknown): string | undefined {

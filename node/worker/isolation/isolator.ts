@@ -29,8 +29,7 @@ import type { RunCgroup } from './run-cgroup.ts';
 import type { Identity } from './run-user.ts';
 import type { RunUsers } from './run-users.ts';
 import type { Sandbox, SandboxView } from './sandbox.ts';
-import type { IsolationOptions, RunAccess, RunUser, UidLease } from './types.ts';
-import { UNLIMITED } from './types.ts';
+import { type IsolationOptions, type RunAccess, type RunUser, type UidLease, UNLIMITED } from './types.ts';
 
 export interface IsolationParts {
   /** The native launcher. If it is null, a chain of util-linux tools isolates programs. */

@@ -4,7 +4,7 @@ import { randomInt } from 'node:crypto';
 import { chmod, lstat, mkdir, realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
-import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
+import { fail, messageOf, type Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { formatUidRange } from '../../base/os/uid-range.ts';
 import { resolveProgram } from '../command.ts';
@@ -113,7 +113,7 @@ async function tryInGroup(isolator: Isolator, trial: Trial): Promise<Outcome<voi
     group = isolator.createGroup('probe');
     return await probeIsolation(isolator, trial, group?.procsFile);
   } catch (error) {
-    return fail(error instanceof Error ? error.message : String(error));
+    return fail(messageOf(error));
   } finally {
     await group?.remove();
   }

@@ -21,7 +21,7 @@ import {
 import { cachegrindCache, priceCounts } from '../../../predictor/hierarchy/fallback.ts';
 import { findOnePass, type OnePassTool, verbatim } from '../../../predictor/onepass/tool.ts';
 import { isValid } from '../../../protocols/schema/check.ts';
-import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { Measurement } from '../../../protocols/schema/run.ts';
 import type { Measure } from '../../../protocols/schema/task.ts';
 import { printable } from '../../../protocols/schema/text.ts';
@@ -155,7 +155,7 @@ class CachegrindInstrument implements Instrument {
       const log = names.find((each) => each.endsWith('.log'));
       if (log !== undefined) this.#error = lastMessageOf((await readEnds(join(inside, log)))?.tail ?? '');
     } catch (error) {
-      this.#error = error instanceof Error ? error.message : String(error);
+      this.#error = messageOf(error);
     }
   }
 

@@ -18,7 +18,7 @@ import {
 import { type OnePassTool, onePassArgs, verbatim } from '../../../predictor/onepass/tool.ts';
 import { isValid } from '../../../protocols/schema/check.ts';
 import { MAX_WAYS } from '../../../protocols/schema/fields.ts';
-import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { Measurement } from '../../../protocols/schema/run.ts';
 import type { Measure } from '../../../protocols/schema/task.ts';
 import { countsFileOf, type Owner } from '../workspace/work-directory.ts';
@@ -88,7 +88,7 @@ export class OnePassInstrument implements Instrument {
       await using file = await open(path);
       this.#counts = await readCounts(file.readLines());
     } catch (error) {
-      this.#counts = fail(error instanceof Error ? error.message : String(error));
+      this.#counts = fail(messageOf(error));
     }
     await rm(path, { force: true });
   }

@@ -2,11 +2,12 @@
 import { join, relative } from 'node:path';
 import { isValid } from '../../../protocols/schema/check.ts';
 import { MAX_RUN_FILES, type RunFile, RunPath } from '../../../protocols/schema/files.ts';
+import { messageOf } from '../../../protocols/schema/outcome.ts';
 import { printable } from '../../../protocols/schema/text.ts';
 import { formatBytes } from '../../base/lib/format.ts';
 import type { Collected } from '../exec/executor.ts';
 import { makeParents } from './directories.ts';
-import { messageOf, type RunContext, type StepFactory, type WorkspaceServices } from './step.ts';
+import type { RunContext, StepFactory, WorkspaceServices } from './step.ts';
 import { UntrustedEntry } from './untrusted-entry.ts';
 
 /** Limits the directories visited, because the file limit alone does not bound a tree with few files. */

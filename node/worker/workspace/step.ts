@@ -131,8 +131,6 @@ export interface Step {
 /** Returns null if the run does not need the step. */
 export type StepFactory = (run: RunContext, services: WorkspaceServices) => Step | null;
 
-export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
-
 /** @throws ENOSPC if the disk is down to the node's reserve */
 export function checkSpace({ shortage }: WorkspaceServices): void {
   const reason = shortage();

@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildsDependencies } from '../../../protocols/schema/function.ts';
-import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { revisionOf } from '../../../protocols/schema/runtime-revision.ts';
 import { variableOf } from '../../../protocols/schema/secret.ts';
 import type { ProcessSpec } from '../exec/driver.ts';
@@ -26,7 +26,6 @@ import { programStep } from './program.ts';
 import { withRevision } from './runtime.ts';
 import { placeSecrets, removeSecrets } from './secret-files.ts';
 import {
-  messageOf,
   type Plan,
   PREPARED,
   type RunContext,

@@ -7,7 +7,7 @@ import { buffer } from 'node:stream/consumers';
 import type { ModelHost } from '../../../../predictor/model-host.ts';
 import type { BlobTransferStore } from '../../../../protocols/blob/index.ts';
 import { type ModelVersion, SHIPPED_VERSION } from '../../../../protocols/schema/model.ts';
-import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
+import { fail, messageOf, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { type BackOffRange, backOff } from '../../../base/lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../../base/lib/ports.ts';
 import type { StateStore } from '../../../cluster/state/state-store.ts';
@@ -123,7 +123,7 @@ export class ModelSync {
       return loaded;
     } catch (error) {
       logger.error({ err: error, version }, 'model could not be loaded');
-      return fail(error instanceof Error ? error.message : String(error));
+      return fail(messageOf(error));
     }
   }
 

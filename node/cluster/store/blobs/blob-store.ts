@@ -9,7 +9,7 @@ import type {
 } from '../../../../protocols/blob/index.ts';
 import { MAX_OUTPUT_BYTES } from '../../../../protocols/schema/fields.ts';
 import type { BlobRef } from '../../../../protocols/schema/files.ts';
-import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
+import { fail, messageOf, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { KeyedMutex } from '../../../base/lib/mutex.ts';
 import type { Clock, Logger, Random } from '../../../base/lib/ports.ts';
 import { isFull } from '../../../base/os/disk-space.ts';
@@ -240,7 +240,7 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
     } catch (error) {
       await rm(temporary, { force: true }).catch(() => undefined);
       if (error instanceof BlobWriteError) return fail({ code: error.code, message: error.message });
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       this.#logger.error({ err: error }, 'blob could not be stored');
       const message = isFull(error)
         ? 'the disk of this node is full; nothing was stored, free some space and try again'

@@ -2,8 +2,7 @@
 
 import type { NodeId } from '../../../cluster/consensus/types.ts';
 import { isAlone } from '../../../cluster/state/allocated-ways.ts';
-import type { DomainOffer } from '../capacity/offers.ts';
-import { fitsNow, keyOf, rangeOn } from '../capacity/offers.ts';
+import { type DomainOffer, fitsNow, keyOf, rangeOn } from '../capacity/offers.ts';
 import { type Demand, isBestEffort } from '../demand.ts';
 import type { Accepts, Filter } from '../types.ts';
 

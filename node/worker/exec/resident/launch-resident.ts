@@ -2,14 +2,14 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isServer } from '../../../../protocols/schema/function.ts';
-import { type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
+import { messageOf, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { readProcess } from '../../../base/os/procfs.ts';
 import { SOCKET_NAME } from '../../../code/runtimes/http/runtime.ts';
 import type { ProcessListener, ResidentProcess } from '../../handlers/process-port.ts';
 import { readTreeMemory } from '../../isolation/memory-usage.ts';
 import { findMembers } from '../../quota/run-usage.ts';
 import { storeValue } from '../../workspace/handler.ts';
-import { messageOf, type WorkspaceServices } from '../../workspace/step.ts';
+import type { WorkspaceServices } from '../../workspace/step.ts';
 import { workDirectoryOf } from '../../workspace/work-directory.ts';
 import type { Driver } from '../driver.ts';
 import { execute } from '../execute.ts';

@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import { basename } from 'node:path';
 import type { Readable } from 'node:stream';
-import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
+import { fail, messageOf, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { readProcess } from '../../../base/os/procfs.ts';
 import { startProcess } from '../../../base/os/start-process.ts';
 import type { RunCgroup } from '../../isolation/run-cgroup.ts';
@@ -134,7 +134,7 @@ async function enter(
     return kill.aborted ? fail(KILLED) : null;
   } catch (error) {
     if (kill.aborted) return fail(KILLED);
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     return notStarted(`the program could not be put into its partition or cgroup: ${reason}`);
   }
 }

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { GroupNames } from '../../../../node/llc/groups/group-names.ts';
-import { isAbsent, messageOf, survey, unlessVanished } from '../../../../node/llc/groups/survey.ts';
+import { isAbsent, survey, unlessVanished } from '../../../../node/llc/groups/survey.ts';
 import { ResctrlError, type ResctrlFs } from '../../../../node/llc/resctrl/port.ts';
 import type { ResctrlTopology } from '../../../../node/llc/resctrl/resctrl-topology.ts';
+import { messageOf } from '../../../../protocols/schema/outcome.ts';
 
 const TOPOLOGY = {
   ways: 8,
