@@ -19,8 +19,8 @@ interface ActiveCall {
  * or an interval's callback retains the context of the call that created it, even while serving another call.
  */
 function isOneShotTimer(): boolean {
-  const { hasRef, _onImmediate, _onTimeout, _repeat } = Object(executionAsyncResource());
-  return hasRef !== undefined && Boolean(_onImmediate ?? _onTimeout) && !_repeat;
+  const timer = Object(executionAsyncResource());
+  return 'hasRef' in timer && ('_onImmediate' in timer || (Boolean(timer._onTimeout) && !timer._repeat));
 }
 
 export class Server {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { numbered, run } from './harness.ts';
 
-const FAILS_OTHER_CALLS = { setTimeout: false, setInterval: true };
+const FAILS_OTHER_CALLS = { setTimeout: false, setImmediate: false, setInterval: true };
 
 for (const [timer, failsOthers] of Object.entries(FAILS_OTHER_CALLS))
   test(`an uncaught error in ${timer} ${failsOthers ? 'fails' : 'spares'} a concurrent call`, async () => {
