@@ -133,7 +133,6 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   bucket: {
     sources: [
-      'node/base/lib/semaphore.ts',
       'node/cluster/store/blobs/{blob-cache,bucket-health,bucket,buckets,object-names,pending-outputs}.ts',
       'node/cluster/store/blobs/s3-backend.ts',
     ],
@@ -239,7 +238,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'cli/projects/packaging/*.ts',
       'cli/projects/reading/!(patterns).ts',
       'node/cluster/state/apply/projects.ts',
-      'node/cluster/state/projects.ts',
+      'node/cluster/state/{projects,table}.ts',
       'node/master/projects/*.ts',
     ],
     moreTests: ['cli/projects/layers.slow', 'node/cluster/state/projects'],

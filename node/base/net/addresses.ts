@@ -1,7 +1,9 @@
 /** Parses and classifies the addresses that users write: listen addresses, dial targets and loopback hosts. */
+
 import { BlockList, isIP } from 'node:net';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { orNull } from '../lib/or-null.ts';
 
 export const DEFAULT_MESH_PORT = 8300;
 
@@ -63,11 +65,7 @@ export function networkOf(address: string): string {
 /** Parses a multiaddr, or returns null if it is invalid. The library is slow to load, so it is imported on demand. */
 async function parseMultiaddr(text: string): Promise<Multiaddr | null> {
   const { multiaddr } = await import('@multiformats/multiaddr');
-  try {
-    return multiaddr(text);
-  } catch {
-    return null;
-  }
+  return orNull(() => multiaddr(text));
 }
 
 const TCP_ADDRESS = /^(?:\/ip6zone\/[\w.-]+)?\/(ip4|ip6|dns|dns4|dns6)\/([^/]+)\/tcp\/([0-9]{1,5})$/;

@@ -7,7 +7,9 @@
  * number that its tenant and its function already hold (dynamic thresholds: Choudhury and Hahne, 1998). One function
  * alone can take two thirds of the pool, and competing functions converge on equal shares as their requests end.
  */
+
 import type { FastifyReply } from 'fastify';
+import { sumOf } from '../../../protocols/schema/statistics.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
@@ -63,10 +65,7 @@ class Pool {
   }
 
   admits(accounts: readonly Account[]): boolean {
-    const mustStayFree = accounts.reduce(
-      (sum, [key, weight]) => sum + weight * (this.#held.get(key) ?? 0),
-      0,
-    );
+    const mustStayFree = sumOf(accounts, ([key, weight]) => weight * (this.#held.get(key) ?? 0));
     return this.#size - this.used > mustStayFree;
   }
 

@@ -3,6 +3,7 @@
 import { type BudgetBlock, isGuarantee, processesOf } from '../../../protocols/schema/budget.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { CallResult, ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import { sumOf } from '../../../protocols/schema/statistics.ts';
 import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
 import { takesCalls } from '../host/budget.ts';
 import { cpuMsOf, delayMs } from './call-delay.ts';
@@ -84,10 +85,7 @@ export class Balancer {
       .map((node, index) => {
         const own = byNode.get(node) ?? [];
         const blocks = own.filter((each) => !isGuarantee(each) && each.state !== 'draining');
-        const processes = blocks.reduce(
-          (sum, each) => sum + (takesCalls(each, policy) ? processesOf(each) : 0),
-          0,
-        );
+        const processes = sumOf(blocks, (each) => (takesCalls(each, policy) ? processesOf(each) : 0));
         const ways = own.some(({ isAllocated }) => isAllocated) ? 0 : (own.at(-1)?.assignment.ways ?? 0);
         const preloaded = blocks.filter((each) => each.processes === undefined).length;
         // A function without a recent call through this node is most likely warm where it started.
@@ -117,10 +115,7 @@ export class Balancer {
 
   /** The number of call slots that the master counts as capacity, but that this router cannot use. */
   get unusableSlots(): number {
-    return this.#targets.reduce(
-      (sum, { slots, refusals }) => sum + (refusals >= UNUSABLE_AFTER ? slots : 0),
-      0,
-    );
+    return sumOf(this.#targets, ({ slots, refusals }) => (refusals >= UNUSABLE_AFTER ? slots : 0));
   }
 
   /** The number of cache ways that are charged to the tenant for each call on this node. */

@@ -13,6 +13,7 @@
  * outline (`released-backup.ts`). No node may run on the outline, so the head of such a backup states the largest
  * possible term. If an older release restores the backup, the term overflows and the node rejects the resulting log.
  */
+
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import Type, { type TSchema } from 'typebox';
@@ -29,6 +30,7 @@ import {
   variant,
   whole,
 } from '../../../protocols/schema/fields.ts';
+import { sumOf } from '../../../protocols/schema/statistics.ts';
 import { decode, encode } from '../../../protocols/wire/codec.ts';
 import { WireError } from '../../../protocols/wire/error.ts';
 import { StateStore } from '../state/state-store.ts';
@@ -215,9 +217,8 @@ export async function verifyBackup(
 
 export function summaryOf({ head, stateStore, files, fileBytes }: Backup): BackupSummary {
   const tasks = stateStore.tasks();
-  const missingRuns = stateStore.archive.segments.reduce(
-    (sum, each) => sum + (files.has(each.sha256) ? 0 : runCount(each)),
-    0,
+  const missingRuns = sumOf(stateStore.archive.segments, (each) =>
+    files.has(each.sha256) ? 0 : runCount(each),
   );
   return {
     ...head,

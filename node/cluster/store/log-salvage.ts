@@ -3,8 +3,10 @@
  * It is therefore safe only for founding a new cluster (`fsched recover`), or for a node that abstains until the other
  * members have replicated the rest to it (`consensus/lost-log.ts`).
  */
+
 import { rm } from 'node:fs/promises';
 import { Level } from 'level';
+import { orNull } from '../../base/lib/or-null.ts';
 import { MalformedError } from '../consensus/byte-buffer.ts';
 import { ORIGIN } from '../consensus/configuration.ts';
 import { LogStoreError, type Snapshot } from '../consensus/log-store.ts';
@@ -172,11 +174,7 @@ async function read<T>(
   missing: T,
 ): Promise<T | null> {
   const record = await database.get(key);
-  try {
-    return record === undefined ? missing : decode(record);
-  } catch {
-    return null;
-  }
+  return orNull(() => (record === undefined ? missing : decode(record)));
 }
 
 function newest(known: readonly (Pick<Progress, 'hardState'> | null)[], lastIndex: number): HardState {

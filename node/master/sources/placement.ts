@@ -1,6 +1,8 @@
 /** Decides which nodes consume an event source, and how many calls each may have. Pure. */
+
 import type { ConsumerReport, SourceSettings } from '../../../protocols/schema/event-source.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
+import { sumOf } from '../../../protocols/schema/statistics.ts';
 
 /** Bounds a node's memory for a source without a maximum concurrency. */
 export const NODE_CONCURRENCY = 64;
@@ -43,10 +45,7 @@ export function place(
   if (nodes.length === 0) return placedOn(spare === undefined ? [] : [spare], nowMs);
   if (nodes.length > Math.max(1, most)) return placedOn(nodes.slice(0, Math.max(1, most)), nowMs);
   // A backlog counts if it is more than the consumers take in a second, and not caused by a failing record.
-  const taken = reports.reduce(
-    (sum, report) => sum + (report?.messagesPerSecond ?? 0) + settings.batchSize,
-    0,
-  );
+  const taken = sumOf(reports, (report) => (report?.messagesPerSecond ?? 0) + settings.batchSize);
   const isBusy = (backlog?.messages ?? 0) > taken && reports.every((report) => !report?.blocked.length);
   const busyAtMs = isBusy ? nowMs : previous.busyAtMs;
   const isLost = reports.every((report) => report?.state === 'disconnected');
