@@ -76,7 +76,7 @@ type Word = ReturnType<typeof parse>[number] | { readonly variable: string };
 function parseWords(command: string): readonly Word[] {
   try {
     // Variables become objects, so that they are rejected and not expanded to nothing. A lone "$" stays literal.
-    return parse(command, (name) => (name === '' ? '$' : { variable: name }) as never);
+    return parse<Word>(command, (name) => (name === '' ? '$' : { variable: name }));
   } catch {
     return [{ variable: '{' }];
   }
