@@ -2,6 +2,7 @@
  * Decides where a function gets its next block, and how large the block is. A block allows a function a number of
  * processes on one node. Pure.
  */
+import { sum } from '../../../protocols/schema/statistics.ts';
 import { isClearlyBusier, type NodeLoad } from './imbalance.ts';
 
 /** The minimum processes per block. With two, a function can take one extra call without waiting for the master. */
@@ -46,8 +47,6 @@ export const budgetFor = ({ processes, isExact }: Pick<Need, 'processes' | 'isEx
 /** Returns the size of a block that should have `wanted` processes. It is 0 if the function is at its maximum. */
 export const blockSize = ({ room, maximum, isExact }: Need, wanted: number): number =>
   Math.max(0, Math.min(room, isExact ? 1 : Math.max(MIN_BLOCK, wanted), Math.ceil(maximum / MIN_PARTS)));
-
-const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
 /** Returns the items with the lowest cost. */
 export function lowest<T>(items: readonly T[], costOf: (item: T) => number): T[] {

@@ -1,8 +1,10 @@
 /** `npm run research -- eval`: compares the accuracy of the prediction methods. */
+
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
 import { setImmediate } from 'node:timers/promises';
+import { messageOf } from '../../../protocols/schema/outcome.ts';
 import type { CurveSet } from '../../curves/types.ts';
 import { placedByAddress } from './by-address.ts';
 import { onMachine } from './by-machine.ts';
@@ -93,8 +95,6 @@ function onInterrupt(first: () => void): void {
   }
 }
 
-const sentence = (error: unknown): string => (error instanceof Error ? error.message : String(error));
-
 async function main(): Promise<number> {
   const interrupt = new AbortController();
   onInterrupt(() => interrupt.abort(new Error('interrupted')));
@@ -102,13 +102,13 @@ async function main(): Promise<number> {
   try {
     input = await readInput();
   } catch (error) {
-    process.stderr.write(`${sentence(error)}\n`);
+    process.stderr.write(`${messageOf(error)}\n`);
     return EXIT.USAGE;
   }
   try {
     return input === null ? 0 : await run(input, interrupt.signal);
   } catch (error) {
-    process.stderr.write(`${sentence(error)}\n`);
+    process.stderr.write(`${messageOf(error)}\n`);
     return interrupt.signal.aborted ? EXIT.INTERRUPTED : EXIT.FAILED;
   }
 }

@@ -1,7 +1,9 @@
 /** `npm run bench -- policy`: compares how well policies divide a cache that is too small for all of its functions. */
+
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
+import { messageOf } from '../../../protocols/schema/outcome.ts';
 import { loadCounts, loadCurves } from '../eval/load.ts';
 import { benchmarkPolicies } from './benchmark.ts';
 import { parseOptions, USAGE } from './options.ts';
@@ -10,8 +12,6 @@ import { formatRows } from './table.ts';
 
 const SHIPPED = join(import.meta.dirname, '../../data/curves.csv');
 const EXIT = { FAILED: 1, USAGE: 2 } as const;
-
-const sentence = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 const isTerminal = process.stderr.isTTY === true;
 let lastStage = '';
@@ -28,7 +28,7 @@ async function main(): Promise<number> {
   try {
     options = parseOptions(process.argv.slice(2));
   } catch (error) {
-    process.stderr.write(`${sentence(error)}\n`);
+    process.stderr.write(`${messageOf(error)}\n`);
     return EXIT.USAGE;
   }
   if (options === 'help') {
@@ -39,7 +39,7 @@ async function main(): Promise<number> {
   try {
     const curves = await loadCurves(data ?? SHIPPED);
     const counts = await loadCounts(data ?? SHIPPED).catch((error: unknown) => {
-      process.stderr.write(`${sentence(error)}: streaming functions are identified by their times\n`);
+      process.stderr.write(`${messageOf(error)}: streaming functions are identified by their times\n`);
       return [];
     });
     const train = data === null ? null : await loadCurves(SHIPPED);
@@ -49,7 +49,7 @@ async function main(): Promise<number> {
     if (svg !== null) await writeFile(svg, policiesSvg(rows));
     return 0;
   } catch (error) {
-    process.stderr.write(`${sentence(error)}\n`);
+    process.stderr.write(`${messageOf(error)}\n`);
     return EXIT.FAILED;
   }
 }

@@ -3,6 +3,7 @@
  * pressure. A domain's cost is the harm that its current runs would do to the demand, plus the harm that the demand
  * would do to them.
  */
+import { STREAMING_BYTES_PER_SECOND } from '../../../../predictor/interference.ts';
 import type { CacheGeometry } from '../../../../predictor/types.ts';
 import { type DomainOffer, keyOf } from '../capacity/offers.ts';
 import { Tally } from '../capacity/tally.ts';
@@ -18,8 +19,6 @@ interface Traits {
   readonly pressure: number;
 }
 
-/** Bytes per second that one streaming core moves. */
-const STREAMING = 4e9;
 /** A run with a slowdown limit weighs as much as this many best-effort runs. */
 const GUARANTEE_WEIGHT = 4;
 
@@ -72,7 +71,9 @@ function traitsOf(demand: Demand, cache: CacheGeometry, { expected, profiles }: 
   const slowdown = Math.max(1, known?.predictedCurve.slowdown[0] ?? 1);
   const measured = neededBandwidth(profiles?.(demand.taskId) ?? [], demand, cache.wayBytes);
   const pressure =
-    measured === null ? ((known?.waiting ?? 0) + slowdown - 1) / slowdown : measured / STREAMING;
+    measured === null
+      ? ((known?.waiting ?? 0) + slowdown - 1) / slowdown
+      : measured / STREAMING_BYTES_PER_SECOND;
   return {
     sensitivity: Math.round(1000 * (slowdown - 1) * (isBestEffort(demand) ? 1 : GUARANTEE_WEIGHT)),
     pressure: Math.round(1000 * Math.min(1, Math.max(0, pressure))),
