@@ -13,7 +13,8 @@ export const PRODUCT_FOLDERS: readonly string[] = ['cli', 'client', 'node', 'pre
 export const PRODUCT = `{${PRODUCT_FOLDERS}}/**/*.{ts,tsx,mjs}`;
 
 /** The formatter gives every import one of these forms, and a parser would take ten times as long. */
-const IMPORT = /(?:^(?:import|export) (type )?[^;'=]*?\bfrom |^import |\bimport\(\s*)'([^']+)'/gm;
+const IMPORT =
+  /(?:^(?:import|export) (type )?[^;'={]*?(?:\{[^}]*\} )?\bfrom |^import |\bimport\(\s*)['`]([^'`$]+)['`]/gm;
 
 export const importsOf = (file: string, text: string): Import[] =>
   Array.from(text.matchAll(IMPORT), ([, type, name = '']) => ({

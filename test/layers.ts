@@ -4,7 +4,7 @@ import { importsOf, PRODUCT, readSources } from './import-graph.ts';
 
 /** The folders of each directory, from top to bottom. A folder may import only those after it. */
 export const ORDER: Readonly<Record<string, readonly string[]>> = {
-  '': ['test', 'cli', 'node', 'predictor', 'protocols', 'client'],
+  '': ['test', 'site', 'packaging', 'cli', 'node', 'predictor', 'protocols', 'client'],
   'node/': ['daemon', 'api', 'master', 'calls', 'worker', 'code', 'cluster', 'llc', 'base'],
   'node/api/': ['ui', 'service', 'rest'],
   'node/calls/': ['sources', 'gateway', 'entries', 'http', 'logs', 'routing', 'host'],
@@ -40,7 +40,7 @@ export const RESTRICTIONS: readonly Restriction[] = [
   { in: ['client/**'], forbid: [BUILT_IN, 'package.json'], because: 'the client also runs in browsers' },
   {
     in: ['protocols/schema/**'],
-    forbid: ['{protocols,client}/**', '!protocols/schema/**'],
+    forbid: ['{protocols,client}/**', 'package.json', '!protocols/schema/**'],
     because: 'schemas import nothing else',
   },
   { in: ['predictor/**'], forbid: [MESH_PROTOCOLS], because: 'the predictor knows nothing of the mesh' },
@@ -51,7 +51,7 @@ export const RESTRICTIONS: readonly Restriction[] = [
   },
   {
     in: ['node/daemon/config/**'],
-    forbid: ['node/{api,master,worker,cluster}/**'],
+    forbid: ['node/{api,master,calls/host,worker,cluster}/**'],
     because: 'settings are read before anything else exists',
   },
   {
@@ -107,7 +107,7 @@ export const RESTRICTIONS: readonly Restriction[] = [
     forbid: [
       IO,
       'node/{base/os/adapters,cluster/mesh/libp2p*}.ts',
-      '{node/{worker,cluster/store},predictor}/**',
+      '{node/{calls/host,worker,cluster/store},predictor}/**',
     ],
     because: 'a pure core reaches the outside through ports',
   },

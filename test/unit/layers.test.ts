@@ -52,6 +52,21 @@ test('an import may point down, but not up or against a restriction', () => {
     ['node/master/scheduler/a.ts', 'node:crypto', false],
     ['node/master/scheduler/a.ts', 'node/master/names.ts', false],
     ['node/master/scheduler/a.ts', 'node/llc/masks.ts', true],
+    ['client/a.ts', 'site/b.ts', false],
+    ['client/a.ts', 'node:fs', false],
+    ['cli/a.ts', 'node/api/rest/schemas/b.ts', false],
+    ['protocols/schema/a.ts', 'protocols/wire/b.ts', false],
+    ['node/daemon/doctor/a.ts', 'node/daemon/b.ts', false],
+    ['node/daemon/config/a.ts', 'node/calls/host/b.ts', false],
+    ['node/api/rest/a.ts', 'node/cluster/state/b.ts', false],
+    ['node/api/ui/a.ts', 'node:fs', false],
+    ['node/api/ui/shared/a.ts', 'node/api/ui/b.ts', false],
+    ['node/master/runs/submission.ts', 'node/calls/host/b.ts', false],
+    ['node/calls/http/a.ts', 'node/cluster/state/b.ts', false],
+    ['node/cluster/mesh/a.ts', 'node/llc/b.ts', false],
+    ['node/cluster/mesh/a.ts', 'node/cluster/state/b.ts', false],
+    ['node/base/os/a.ts', 'predictor/b.ts', false],
+    ['node/base/lib/a.ts', 'node:fs', false],
   ] as const)
     assert.equal(whyForbidden(file, target) === null, isAllowed, `${file} -> ${target}`);
 });
@@ -64,9 +79,11 @@ test('imports are found in every form', () => {
     "import 'd';",
     "const e = await import(\n  'node:e'\n);",
     "export const text = `from 'f'`;",
+    "import {\n  g, // It's a comment; x = 1.\n} from 'g';",
+    'await import(`h`);',
   ];
   assert.deepEqual(
     importsOf('x/y/z.ts', lines.join('\n')).map(({ target, isTypeOnly }) => `${target} ${isTypeOnly}`),
-    ['x/a.ts true', 'x/y/b.ts false', 'c false', 'd false', 'node:e false'],
+    ['x/a.ts true', 'x/y/b.ts false', 'c false', 'd false', 'node:e false', 'g false', 'h false'],
   );
 });
