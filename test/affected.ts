@@ -16,10 +16,12 @@ const isProduct = (file: string): boolean =>
   PRODUCT_FOLDERS.includes(file.split('/')[0] ?? '') && !file.endsWith('.md');
 /** Threads and child processes are started by name. Those of the sandbox get another extension when they are built. */
 const PROGRAM = /^(.+-(?:worker|program|host)\.)ts$/;
+/** Every test depends on these files without importing them. */
+const GLOBAL = ['package-lock.json', 'test/run.ts', 'test/support/test-module.ts'];
 
 /** Returns the changed files, and the modules that load or name one of them, directly or not. */
 export function affectedBy(changed: readonly string[], sources: ReadonlyMap<string, string>): Set<string> {
-  if (changed.includes('package-lock.json')) return new Set(sources.keys());
+  if (changed.some((file) => GLOBAL.includes(file))) return new Set(sources.keys());
   const files = [...sources.keys()];
   const imports = [...sources].flatMap(([file, text]) =>
     importsOf(file, text).map((each) => ({ file, ...each })),
@@ -29,6 +31,8 @@ export function affectedBy(changed: readonly string[], sources: ReadonlyMap<stri
     ({ target }) => target,
   );
   const naming = (name: string): string[] => files.filter((file) => sources.get(file)?.includes(name));
+  const quoting = (path: string): string[] =>
+    changed.includes(path) ? [...naming(`'${path}'`), ...naming(`'./${path}'`)] : [];
   const nearest = (path: string): string[] => {
     const beside = files.filter((file) => dirname(file) === dirname(path));
     return beside.length > 0 || path === '.' ? beside : nearest(dirname(path));
@@ -37,7 +41,7 @@ export function affectedBy(changed: readonly string[], sources: ReadonlyMap<stri
     const name = basename(path);
     const program = PROGRAM.exec(name)?.[1];
     if (program !== undefined) return naming(program);
-    if (isModule(path)) return path.endsWith('.mjs') ? naming(name) : [];
+    if (isModule(path)) return path.endsWith('.mjs') ? naming(name) : quoting(path);
     if (path.endsWith('.md')) return [...naming(path), ...naming('*.md')].filter((file) => !isProduct(file));
     // Data and programs in other languages are often read by directory.
     const folder = path.split('/').slice(-3, -1).join('/');

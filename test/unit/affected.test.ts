@@ -40,3 +40,19 @@ for (const [title, changed, expected] of [
       expected.map((name) => `test/${name}.test.ts`),
     );
   });
+
+test("a change of the runner's loader selects everything", () => {
+  assert.deepEqual(affectedBy(['test/support/test-module.ts'], SOURCES), new Set(SOURCES.keys()));
+});
+
+for (const [changed, name] of [
+  ['test/d/probe.mjs', 'probe.mjs'],
+  ['examples/d/rows.csv', 'rows.csv'],
+  ['examples/d/rows.csv', 'examples/d/'],
+  ['test/d/main.ts', 'test/d/main.ts'],
+  ['test/d/hook.ts', './test/d/hook.ts'],
+] as const)
+  test(`a change of ${changed} selects a test that names ${name}`, () => {
+    const sources = new Map([['test/e/reader.test.ts', `open('${name}');`]]);
+    assert.ok(affectedBy([changed], sources).has('test/e/reader.test.ts'));
+  });
