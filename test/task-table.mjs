@@ -73,12 +73,14 @@ export const TASKS = {
   },
 };
 
+export const isHelp = (word) => word === '--help' || word === '-h';
+
 /** Returns Node's arguments, or null if the words select no task. */
 export function chooseTask(kind, words) {
   const { names, fallback } = TASKS[kind];
   const [first, ...rest] = words;
   if (Object.hasOwn(names, first)) return [...names[first][0].split(' '), ...rest];
-  const command = first === '--help' ? undefined : fallback?.(words);
+  const command = isHelp(first) ? undefined : fallback?.(words);
   return command === undefined ? null : [...command.split(' '), ...words];
 }
 

@@ -5,12 +5,12 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { constants } from 'node:os';
 import { findCarriedNode, packageRoot } from '../cli/bin/launch.mjs';
-import { chooseTask, describeTasks, TASKS } from './task-table.mjs';
+import { chooseTask, describeTasks, isHelp, TASKS } from './task-table.mjs';
 
 const [kind, ...words] = process.argv.slice(2);
 const task = chooseTask(kind, words);
 if (task === null) {
-  const isAsked = words.length === 0 || words[0] === '--help';
+  const isAsked = words.length === 0 || isHelp(words[0]);
   if (isAsked) console.log(describeTasks(kind));
   else console.error(`unknown name "${words[0]}"\n\n${describeTasks(kind)}`);
   process.exit(isAsked ? 0 : 2);

@@ -20,6 +20,7 @@ test('every task runs an existing file, and gets its options', () => {
       assert.equal(words.at(-1), 'a b');
     }
   assert.equal(chooseTask('test', []).at(-1), 'quick');
+  assert.equal(chooseTask('test', ['-h']), null);
   assert.deepEqual(chooseTask('test', ['test/unit']), ['test/run.ts', 'test/unit']);
   assert.deepEqual(
     chooseTask('simulate', ['--seed', '1']),
