@@ -43,3 +43,9 @@ test('the first rule that matches a file decides its suite', () => {
   ] as const)
     assert.ok(testsOf([suite]).includes(`test/${name}.test.ts`), name);
 });
+
+test('only the given files run, and the slow ones start first', () => {
+  const fast = 'test/unit/suites.test.ts';
+  const slow = 'test/system/cluster/conformance.test.ts';
+  assert.deepEqual([...processesOf([fast, slow]).values()], [[slow], [fast]]);
+});

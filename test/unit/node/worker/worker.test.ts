@@ -8,6 +8,20 @@ import { FAKE_ISOLATION, USAGE } from './fakes.ts';
 import { WorkerBench } from './worker-bench.ts';
 
 describe('Worker', () => {
+  test('an attachment starts after the executor, and has stopped before the executor stops', async () => {
+    const { worker, executor } = new WorkerBench();
+    worker.attach(() => ({
+      start: () => void executor.calls.push('start attachment'),
+      async stop() {
+        await settled();
+        executor.calls.push('stop attachment');
+      },
+    }));
+    await worker.start();
+    await worker.stop();
+    assert.deepEqual(executor.calls, ['start', 'start attachment', 'stop attachment', 'stop']);
+  });
+
   test('a leaving worker finishes its attempts, accepts no new ones, and hands back any that remain', async () => {
     await using bench = await WorkerBench.create();
     await bench.dispatch();
