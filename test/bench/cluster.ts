@@ -1,7 +1,7 @@
 /**
  * Measures the overhead of real daemons on this machine:
  *
- *     npm run bench -- cluster
+ *     npm run bench -- cluster [--idle SECONDS]
  *
  * The benchmark reports the start-up time, idle memory, and the latency of a trivial run against a bare spawn of the
  * same program. The gauntlet measures recovery time.

@@ -1,7 +1,7 @@
 /**
  * Measures the CPU time of choosing and placing the next run, while runs finish one by one and the queue stays full:
  *
- *     npm run bench -- placement [--domains 10,1000,10000 --queued 100000 --tenants 16 --json FILE]
+ *     npm run bench -- placement [--domains 10,1000,10000 --queued 100000 --tenants 16 --seed N --json FILE]
  *
  * The queue, fair shares, limits, plugins and index are production code. The log, node health and explanations are not
  * part of the measurement.

@@ -1,6 +1,6 @@
 /**
- * Checks the resctrl behaviour that the daemon relies on. Every test run checks the emulator, and `node --import tsx
- * test/external/resctrl/main.ts` checks a real mount. The tests use their own groups and undo their changes.
+ * Checks the resctrl behaviour that the daemon relies on. Every test run checks the emulator, and
+ * `npm test -- resctrl` checks a real mount. The tests use their own groups and undo their changes.
  */
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';

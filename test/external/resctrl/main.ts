@@ -1,7 +1,7 @@
 /**
  * Runs the conformance tests against this machine's resctrl, as root:
  *
- *     node --import tsx test/external/resctrl/main.ts [MOUNT POINT]
+ *     npm test -- resctrl [MOUNT POINT]
  *
  * The tests hold the resctrl lock and use their own groups (`fsched-conformance-*`). If no other program has groups,
  * one test briefly narrows the root group. Everything is restored afterwards, even after an interrupt.

@@ -1,4 +1,4 @@
-/** `crash.test.ts` starts and kills this process: a worker in the given directory, with a program that outlives it. */
+/** `crash.slow.test.ts` starts and kills this process: a worker in the given directory, whose program outlives it. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemClock, systemRandom } from '../../../../node/base/os/adapters.ts';

@@ -1,6 +1,6 @@
 /**
- * `launch.test.ts` starts this script with descriptors that must not leak. It prints what four concurrent programs
- * have open.
+ * `launch.slow.test.ts` starts this script with descriptors that must not leak. It prints what four concurrent
+ * programs have open.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,5 +1,5 @@
 /**
- * `exhausted.test.ts` starts this script with a low descriptor limit. It uses up all descriptors, performs one
+ * `exhausted.slow.test.ts` starts this script with a low descriptor limit. It uses up all descriptors, performs one
  * operation and prints the result. An unhandled rejection ends it, as it would end a daemon.
  */
 import { closeSync, openSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * `latch.test.ts` starts this process and kills it while a program waits in the start latch, the shell that delays its
- * start.
+ * `latch.slow.test.ts` starts this process and kills it while a program waits in the start latch, the shell that
+ * delays its start.
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -8,7 +8,7 @@ import { NEEDS_ROOT, NO_SANDBOX, rangeOf } from './machine.ts';
 const python = { command: '/usr/bin/python3' };
 /** These paths keep everything that the sandbox exposes out of /tmp, where programs usually write. */
 const system = { searchPath: '/usr/bin:/bin', base: '/var/tmp' };
-/** `without-mount-template.test.ts` repeats these tests with a launcher that cannot enter its mount template. */
+/** `without-mount-template.slow.test.ts` repeats these tests with a launcher that cannot enter its mount template. */
 const HAS_MOUNT_TEMPLATE = process.env.TEST_LAUNCHER === undefined;
 
 const users: [string, IsolationOptions['runAs']][] =
