@@ -1,7 +1,9 @@
 /** Evaluates cron and rate expressions. */
+
 import { Cron } from 'croner';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Schedule } from '../../../protocols/schema/schedule.ts';
+import { orNull } from './or-null.ts';
 
 /** The times at which an expression fires in its time zone, in milliseconds since the Unix epoch. */
 export interface CronExpression {
@@ -57,10 +59,5 @@ export function parseCron({
 }
 
 function isTimeZone(timeZone: string): boolean {
-  try {
-    new Intl.DateTimeFormat('en', { timeZone });
-    return true;
-  } catch {
-    return false;
-  }
+  return orNull(() => new Intl.DateTimeFormat('en', { timeZone })) !== null;
 }

@@ -1,9 +1,11 @@
 /** The directory of one function: its logs, its statistics, and a file that identifies their owner. */
+
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import Type from 'typebox';
 import { isValid } from '../../../protocols/schema/check.ts';
 import { moment, type Value } from '../../../protocols/schema/fields.ts';
+import { orNull } from '../../base/lib/or-null.ts';
 import { writeDurably } from '../../base/os/durable-file.ts';
 import { Series } from './series.ts';
 
@@ -17,12 +19,8 @@ const Owner = Type.Object({
 });
 
 function parseOwner(text: string): Value<typeof Owner> | null {
-  try {
-    const owner: unknown = JSON.parse(text);
-    return isValid(Owner, owner) ? owner : null;
-  } catch {
-    return null;
-  }
+  const owner: unknown = orNull(() => JSON.parse(text));
+  return isValid(Owner, owner) ? owner : null;
 }
 
 export class FunctionFiles {

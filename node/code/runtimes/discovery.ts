@@ -4,7 +4,7 @@ import { access, constants, readdir, readFile } from 'node:fs/promises';
 import { homedir, machine } from 'node:os';
 import { delimiter, isAbsolute, join } from 'node:path';
 import { promisify } from 'node:util';
-import { orNull } from '../../base/lib/or-null.ts';
+import { orNull, succeeds } from '../../base/lib/or-null.ts';
 import { USUAL_PATH } from '../../base/os/search-path.ts';
 import type { SearchPlaces } from './types.ts';
 
@@ -56,15 +56,8 @@ export async function listVersions(directory: string | null, pattern: RegExp): P
 }
 
 export async function executablesAmong(paths: readonly string[]): Promise<string[]> {
-  const found = await Promise.all(
-    paths.map((path) =>
-      access(path, constants.X_OK).then(
-        () => [path],
-        () => [],
-      ),
-    ),
-  );
-  return found.flat();
+  const found = await Promise.all(paths.map((path) => succeeds(access(path, constants.X_OK))));
+  return paths.filter((_, index) => found[index]);
 }
 
 /** Returns this machine's architecture and C library, formatted as the suffix of a platform name. */
