@@ -7,9 +7,9 @@
  */
 import { spawnSync } from 'node:child_process';
 import { basename, dirname } from 'node:path';
-import { parseArgs } from 'node:util';
 import { importsOf, PRODUCT, PRODUCT_FOLDERS, readSources } from './import-graph.ts';
 import { ROOT, testsOf } from './suites.ts';
+import { readArguments, refuse } from './support/arguments.ts';
 
 const isModule = (file: string): boolean => /\.(tsx?|mjs)$/.test(file);
 const isProduct = (file: string): boolean =>
@@ -58,14 +58,13 @@ export function affectedBy(changed: readonly string[], sources: ReadonlyMap<stri
 function listFiles(...words: string[]): string[] {
   const { status, stdout, stderr } = spawnSync('git', words, { cwd: ROOT, encoding: 'utf8' });
   if (status === 0) return stdout.split('\0').filter(Boolean);
-  console.error(`git cannot list the changes: ${stderr}`);
-  return process.exit(2);
+  return refuse(`git cannot list the changes: ${stderr}`);
 }
 
 if (import.meta.main) {
-  const { values, positionals } = parseArgs({
-    allowPositionals: true,
-    options: { system: { type: 'boolean' }, list: { type: 'boolean' } },
+  const { values, positionals } = readArguments('npm test -- affected [COMMIT] [--system] [--list]', {
+    system: { type: 'boolean' },
+    list: { type: 'boolean' },
   });
   const changed = [
     ...listFiles(

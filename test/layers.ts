@@ -76,7 +76,7 @@ export const RESTRICTIONS: readonly Restriction[] = [
     in: ['node/master/scheduler/**'],
     forbid: [
       BUILT_IN,
-      'node/**',
+      '{node,protocols/invoke}/**',
       '!node/{master/scheduler,cluster/state,llc/allocation,base/lib}/**',
       '!node/{cluster/{consensus/{types,configuration},membership/pace},llc/{masks,profiler-traits}}.ts',
     ],

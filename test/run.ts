@@ -9,8 +9,8 @@ import { delimiter, dirname, join, relative } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
-import { parseArgs } from 'node:util';
 import { processesOf, ROOT, SUITES, testsOf } from './suites.ts';
+import { readArguments, refuse } from './support/arguments.ts';
 
 const SLOWEST_SHOWN = 10;
 
@@ -64,26 +64,24 @@ function select(name: string): string[] {
   const path = relative(ROOT, name);
   if (path.endsWith('.test.ts') && existsSync(name)) return [path];
   const files = testsOf(SUITES).filter((file) => file.startsWith(`${path}/`));
-  return files.length > 0 ? files : refuse(name);
+  return files.length > 0
+    ? files
+    : refuse(
+        `"${name}" is neither a suite (${SUITES.join(', ')}) nor a path with tests of one; see npm test -- --help`,
+      );
 }
 
-function refuse(name: string): never {
-  process.stderr.write(
-    `Expected the suites ${SUITES.join(', ')}, or paths with tests; got "${name}". See also npm test -- --help.\n`,
-  );
-  process.exit(2);
-}
-
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
+const { values, positionals } = readArguments(
+  'npm test -- [--list] [--thorough] [--concurrency N] [SUITE|PATH]...',
+  {
     list: { type: 'boolean' },
     thorough: { type: 'boolean' },
     // Tests often wait for timeouts and disks, so it takes several files to keep a core busy.
     concurrency: { type: 'string', default: '7' },
   },
-});
-if (positionals.length === 0) refuse('');
+);
+if (!/^[1-9]\d*$/.test(values.concurrency)) refuse('--concurrency must be a positive whole number');
+if (positionals.length === 0) positionals.push('quick');
 if (values.thorough) process.env.TEST_THOROUGH = '1';
 const files = [...new Set(positionals.flatMap(select))].sort();
 if (values.list) for (const file of files) process.stdout.write(`${file}\n`);

@@ -3,8 +3,12 @@
 export const TASKS = {
   test: {
     needsBuild: true,
-    fallback: ([first]) => (first === undefined ? 'test/run.ts --concurrency 3 quick' : 'test/run.ts'),
+    fallback: ([first]) => (first === undefined ? TASKS.test.names.quick[0] : 'test/run.ts'),
     names: {
+      quick: [
+        'test/run.ts --concurrency 3 quick',
+        'the default; a NAME may also be a suite, a directory or a file',
+      ],
       affected: ['test/affected.ts', 'the tests that the changes since a commit affect; default HEAD'],
       long: ['test/run.ts slow daemons tools', 'slow unit tests, real daemons and the CLI'],
       thorough: [
