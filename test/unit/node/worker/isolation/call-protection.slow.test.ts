@@ -180,3 +180,45 @@ test('the most sensitive of several calls decides who is paused', () => {
   start('call', 1, SENSITIVE);
   assert.equal(other.isPaused, true);
 });
+
+test('a new call that waits frees its neighbours at once, also after a long call that waited', async () => {
+  const { start, pass } = modelNode();
+  const other = start('call', 1);
+  const call = start('call', 0, SENSITIVE);
+  await pass(2000);
+  call.end();
+  await pass(100);
+  call.process.begin('call');
+  await pass(10);
+  assert.equal(other.isPaused, false);
+});
+
+test('a neighbour with rare calls counts as a whole CPU only if each call computes for long', async () => {
+  for (const [callMs, expected] of [
+    [10, 0.5],
+    [30, 1],
+  ] as const) {
+    const { start, pass } = modelNode();
+    start('call', 0, SENSITIVE);
+    const other = start(null, 0);
+    await pass(20);
+    for (let calls = 0; calls < 20; calls++) {
+      const end = other.process.begin('call');
+      other.demand = 1;
+      await pass(callMs);
+      other.demand = 0;
+      end();
+      await pass(250 - callMs);
+    }
+    assertNear(other.process.busyCpus, expected);
+  }
+});
+
+test('without weights, a process that has served an urgent call is not taken for a lowered one', () => {
+  const { start } = modelNode({ canRaise: false });
+  const both = [start('call', 1, SENSITIVE), start('best-effort', 1)];
+  assert.deepEqual(
+    both.map(({ process }) => process.isStuckLow),
+    [false, true],
+  );
+});
