@@ -22,7 +22,10 @@ server.on('upgrade', ({ headers }, socket) => {
   const key = headers['sec-websocket-key'] + '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
   const accept = require('crypto').createHash('sha1').update(key).digest('base64');
   socket.write('HTTP/1.1 101 OK\\r\\nConnection: Upgrade\\r\\nUpgrade: websocket\\r\\nSec-WebSocket-Accept: ' + accept + '\\r\\n\\r\\n');
-  socket.on('error', () => {}).on('end', () => socket.end()).on('data', (frame) => {
+  socket.on('error', () => {}).on('end', () => socket.end()).on('readable', () => {
+    // A proxy may split the client's frame, which has eight bytes.
+    const frame = socket.read(8);
+    if (frame === null) return;
     const payload = frame.subarray(6).map((byte, at) => byte ^ frame[2 + (at % 4)]);
     socket.write(Buffer.concat([Buffer.from([0x81, payload.length]), payload]));
   });
@@ -67,7 +70,7 @@ testOnLoopback(
       sent.on('response', ({ statusCode }) => sent.destroy(new Error(`status ${statusCode}`)));
       const [, socket] = await once(sent, 'upgrade');
       socket.write(Buffer.from([0x81, 0x82, 0, 0, 0, 0, ...Buffer.from('hi')]));
-      const [frame] = await once(socket, 'data');
+      const frame = await eventually<Buffer>('a whole frame', () => socket.read(4));
       socket.destroy();
       return frame.subarray(2).toString();
     };
