@@ -2,19 +2,14 @@
  * The slots of one web server's process that the daemon has lent to this gateway. Each slot is a loan, but the slots
  * are interchangeable: a recalled slot goes back as soon as any slot is free, so a long request pins only one.
  */
-import {
-  type Call,
-  type CallResult,
-  type ExecutedCall,
-  notStarted,
-} from '../../../../protocols/schema/invocation.ts';
+import { type Call, type CallResult, notStarted } from '../../../../protocols/schema/invocation.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import type { Fault } from '../../../worker/handlers/faults.ts';
 import type { ServerAddress, ServerPort } from '../../../worker/handlers/process-port.ts';
 import type { CallContext } from '../../host/direct-call.ts';
 import { ServerCall, type ServerProcess } from '../../host/server-call.ts';
 import type { LoanTerms } from '../../host/types.ts';
-import { Borrowed, type BorrowedDependencies } from './borrowed.ts';
+import { Borrowed, type BorrowedDependencies, type FailedCall } from './borrowed.ts';
 import type { LoanEvent } from './messages.ts';
 
 /** The gateway keeps as many slots as it has needed at once in this many report periods. */
@@ -98,10 +93,13 @@ export class BorrowedServer extends Borrowed implements ServerProcess {
     return new ServerCall(request, this, context).start();
   }
 
-  protected override onError(requestId: string, result: Extract<ExecutedCall, { type: 'error' }>): void {
-    const endedAtMs = this.deps.clock.nowMs();
-    this.tally.addFailure({ requestId, sentAtMs: Math.floor(endedAtMs - result.durationMs) - 1, endedAtMs });
-    super.onError(requestId, result);
+  protected override onError(requestId: string, result: FailedCall, queuedAtMs: number): void {
+    const { clock } = this.deps;
+    // This process can be descheduled at any point since the response. In this order, that only widens the interval.
+    const endedAtMs = clock.nowMs();
+    const sentAtMs = Math.floor(endedAtMs - (clock.monotonicMs() - queuedAtMs)) - 1;
+    this.tally.addFailure({ requestId, sentAtMs, endedAtMs });
+    super.onError(requestId, result, queuedAtMs);
   }
 
   protected override review(): void {

@@ -32,6 +32,8 @@ export const MAX_LOG_CHARS = 1024 ** 2;
 const MAX_UNSENT_BATCHES = 16;
 const NO_OUTPUT = new Uint8Array();
 
+export type FailedCall = Extract<ExecutedCall, { type: 'error' }>;
+
 export interface GatewayParts {
   readonly ports: LoanPorts;
   readonly send: (message: ToLender) => void;
@@ -127,7 +129,7 @@ export abstract class Borrowed {
     const result = await this.start(call, context);
     const executed =
       result.type === 'not-started' ? null : Object.assign(result, { cache: leastSince(period) });
-    if (executed?.type === 'error') this.onError(call.requestId, executed);
+    if (executed?.type === 'error') this.onError(call.requestId, executed, queuedAtMs);
     let endedAtMs = this.usedAtMs;
     if (executed !== null && measurement !== null) {
       const cpuMs = measurement.stop();
@@ -177,7 +179,7 @@ export abstract class Borrowed {
     this.#cache = this.#cache.next;
   }
 
-  protected onError(requestId: string, { error }: Extract<ExecutedCall, { type: 'error' }>): void {
+  protected onError(requestId: string, { error }: FailedCall, _queuedAtMs: number): void {
     this.onLog(errorChunk(requestId, error));
   }
 

@@ -123,3 +123,15 @@ test("a 500 through a gateway is linked to the server's output, and its latency 
     [7],
   );
 });
+
+test('a 500 is linked to the output before it, even if the gateway is descheduled after the response', async () => {
+  using rig = await lendingSite();
+  const call = rig.gateway().call('a');
+  const { response } = await rig.arrived(0);
+  rig.print('before\n');
+  call.stream.end = () => queueMicrotask(() => rig.clock.advance(10));
+  response.writeHead(500).end();
+  await until(() => call.outcome === 'Server.Status500');
+  await rig.clock.pass(REPORT_MS + LATE_OUTPUT_MS);
+  assert.ok(rig.logOf('a').endsWith(`${HEADINGS.shared}before\n`), rig.logOf('a'));
+});
