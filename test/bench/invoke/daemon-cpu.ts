@@ -5,7 +5,8 @@ import { gatewaysOf } from '../../support/gateways.ts';
 const runMs = (pid: number, thread: number | string): number =>
   Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1').split(' ')[0]) / 1e6;
 
-const processMs = (pid: number): number =>
+/** The CPU time of all threads of a process. */
+export const processMs = (pid: number): number =>
   readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + runMs(pid, thread), 0);
 
 export interface DaemonCpu {

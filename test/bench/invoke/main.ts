@@ -2,8 +2,11 @@
  * Compares fsched's direct and durable invocations with similar systems. Needs wrk and nginx, and installs Granian and
  * workerd into the user's cache.
  *
- *     npm run bench -- invoke [warm] [hop] [cold] [large] [durable] [soak] [--calls 1000000] [--baseline CHECKOUT]
+ *     npm run bench -- invoke [warm] [many] [hop] [cold] [large] [durable] [soak] [--calls 1000000] [--baseline CHECKOUT]
  *     npm run bench -- invoke --rows python-url,python      # only these rows of `warm`
+ *     npm run bench -- invoke many --rows uniform-30        # or zipf-300
+ *
+ * `warm` and `many` measure each rate for `--seconds 2` in each of `--rounds 3`.
  */
 
 import assert from 'node:assert/strict';
@@ -13,6 +16,7 @@ import { findProgram } from '../peers/tools.ts';
 import { cold, hop, soak } from './direct.ts';
 import { benchDurable } from './durable.ts';
 import { large } from './large.ts';
+import { many } from './many.ts';
 import { warm } from './warm.ts';
 
 const { values, positionals } = parseArgs({
@@ -21,10 +25,21 @@ const { values, positionals } = parseArgs({
     calls: { type: 'string', default: '1000000' },
     baseline: { type: 'string' },
     rows: { type: 'string' },
+    rounds: { type: 'string' },
+    seconds: { type: 'string' },
   },
 });
+
+function countOf(flag: 'rounds' | 'seconds'): number | undefined {
+  const text = values[flag];
+  assert.match(text ?? '1', /^[1-9]\d*$/, `--${flag} must be a whole number of at least 1`);
+  return text === undefined ? undefined : Number(text);
+}
+
+const durations = { rounds: countOf('rounds'), seconds: countOf('seconds') };
 const parts: Record<string, () => Promise<unknown>> = {
-  warm: () => warm(values.rows?.split(','), values.baseline),
+  warm: () => warm(values.rows?.split(','), values.baseline, durations),
+  many: () => many(values.rows?.split(','), values.baseline, durations),
   hop,
   cold,
   large,

@@ -1,7 +1,19 @@
+-- The variable HOSTS, if it is set, lists pairs of a Host header and its share of the calls.
+local function spread(hosts)
+  local deck = {}
+  for host, share in hosts:gmatch("(%S+) (%S+)") do
+    wrk.headers["Host"] = host
+    local text = wrk.format()
+    for _ = 1, math.ceil(share * 100000) do deck[#deck + 1] = text end
+  end
+  request = function() return deck[math.random(#deck)] end
+end
+
 -- The arguments are the body and, for calls that each need an invocation id, the prefix of those ids.
 function init(args)
   wrk.method = "POST"
   wrk.body = args[1]
+  if os.getenv("HOSTS") then return spread(os.getenv("HOSTS")) end
   if args[2] == nil then return end
   wrk.headers["amz-sdk-invocation-id"] = args[2] .. "-COUNT"
   local before, after = wrk.format():match("(.*)COUNT(.*)")

@@ -13,7 +13,7 @@ import { deploy, endpointOf, SERVER } from './systems.ts';
  * The default rate limit is 20,000 calls a second per token. The benchmark raises the limit instead of turning it off,
  * so that the cost of counting calls is still measured.
  */
-const FLAGS = [...AS_SHIPPED, '--rate-limit', '1000', '--function-urls', '127.0.0.1:0'];
+export const FLAGS = [...AS_SHIPPED, '--rate-limit', '1000', '--function-urls', '127.0.0.1:0'];
 
 type Kind = 'usual' | 'no gateways' | 'emulated cache' | 'tracing' | 'TLS' | 'two nodes';
 

@@ -16,7 +16,7 @@ import { startNginx } from '../../support/nginx.ts';
 import { CACHE, isProgram, runStep } from '../peers/tools.ts';
 import { type Endpoint, EVENT, headersOf } from './wrk.ts';
 
-const HANDLERS = {
+export const HANDLERS = {
   'double.py': 'def handler(event):\n    return {"n": 2 * event["n"]}\n',
   'double.mjs': 'export const handler = async ({ n }) => ({ n: 2 * n });\n',
   // At a URL, the event describes an HTTP request.

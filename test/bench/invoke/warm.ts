@@ -1,7 +1,7 @@
 /** Measures calls to functions that are already loaded, through every entry. Calls have a token unless a row says so. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { compare, type System } from './compare.ts';
+import { compare, type Durations, type System } from './compare.ts';
 import { type Setup, Setups } from './setups.ts';
 import { callOnce, startGranian, startProxiedServer, startWorkerd } from './systems.ts';
 import { EVENT } from './wrk.ts';
@@ -71,17 +71,21 @@ const NAMES = [...Object.keys(ROWS), ...Object.keys(PEERS)];
  * @param names the rows to measure. A ratio needs the row's peer too.
  * @param baseline a built checkout of another version, which is measured beside each row
  */
-export async function warm(names: readonly string[] = NAMES, baseline?: string): Promise<void> {
+export async function warm(
+  names: readonly string[] = NAMES,
+  baseline?: string,
+  durations?: Durations,
+): Promise<void> {
   for (const name of names) assert.ok(NAMES.includes(name), `${name} is not one of ${NAMES.join(', ')}`);
   const rows = names.filter((name) => name in ROWS);
   for (const [setup, own] of Map.groupBy(rows, (name) => ROWS[name]?.setup ?? 'usual')) {
     const peers = names.filter((name) => own.some((row) => ROWS[row]?.peer === name));
     console.log(`\nsetup: ${setup}`);
-    await measure([...own, ...peers], baseline);
+    await measure([...own, ...peers], baseline, durations);
   }
 }
 
-async function measure(names: readonly string[], baseline?: string): Promise<void> {
+async function measure(names: readonly string[], baseline?: string, durations?: Durations): Promise<void> {
   await using stack = new AsyncDisposableStack();
   const [ours, theirs] = [new Setups(stack), baseline && new Setups(stack, join(baseline, 'dist/fsched.js'))];
   const systems: Record<string, System> = {};
@@ -97,5 +101,5 @@ async function measure(names: readonly string[], baseline?: string): Promise<voi
     const { result } = await (await ours.of('usual')).user.json('invoke', '--durable', 'python', EVENT);
     console.log(`sandbox: ${result.isolation.sandbox}; cache ways: ${result.enforcement}`);
   }
-  await compare(systems);
+  await compare(systems, durations);
 }

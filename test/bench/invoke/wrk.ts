@@ -13,6 +13,8 @@ export interface Endpoint {
   readonly token?: string;
   /** The Host header, if it differs from the host in `url`. */
   readonly host?: string;
+  /** Spreads the calls of `wrk` at random over these Host headers. Their shares add up to 1. */
+  readonly hosts?: readonly (readonly [host: string, share: number])[];
   /** The certificate authority of an HTTPS endpoint. */
   readonly ca?: string;
   /** Makes the calls those of an AWS SDK: they are signed, and each has its own invocation id. */
@@ -45,7 +47,8 @@ export async function wrk(endpoint: Endpoint, connections: number, seconds: numb
   ]);
   const script = ['-s', join(import.meta.dirname, 'post.lua'), endpoint.url, '--', EVENT];
   const idPrefix = endpoint.signer ? [randomUUID()] : [];
-  const { stdout } = await promisify(execFile)('wrk', [...load, ...headers, ...script, ...idPrefix]);
+  const env = { ...process.env, HOSTS: endpoint.hosts?.flat().join(' ') };
+  const { stdout } = await promisify(execFile)('wrk', [...load, ...headers, ...script, ...idPrefix], { env });
   return JSON.parse(stdout.slice(stdout.lastIndexOf('{'))) as Record<
     'calls' | 'perSecond' | 'failed' | 'p50Ms' | 'p99Ms' | 'maxMs',
     number

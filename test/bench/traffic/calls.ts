@@ -49,8 +49,11 @@ function parseCache(header: string | null): ReportedCache | null {
   };
 }
 
+/** A node, or a server that stands in for one. */
+export type Entry = Pick<DaemonProcess, 'rest' | 'apiToken'>;
+
 /** Uses node:http, because `fetch` takes much more of the CPUs that the load generator shares with the nodes. */
-function post(node: DaemonProcess, path: string, event: object): Promise<IncomingMessage> {
+function post(node: Entry, path: string, event: object): Promise<IncomingMessage> {
   const headers = { 'content-type': 'application/json', authorization: `Bearer ${node.apiToken}` };
   return new Promise((resolve, reject) => {
     const sent = request(node.rest + path, { method: 'POST', headers, timeout: GIVE_UP_MS }, resolve);
@@ -60,7 +63,7 @@ function post(node: DaemonProcess, path: string, event: object): Promise<Incomin
 }
 
 export async function call(
-  node: DaemonProcess,
+  node: Entry,
   name: string,
   event: object,
   { durable = false, dueMs = performance.now() } = {},
@@ -81,24 +84,24 @@ export async function call(
   }
 }
 
-export type Send = (node: DaemonProcess, arrival: Arrival, dueMs: number) => Promise<Outcome>;
+export type Send<Node = DaemonProcess> = (node: Node, arrival: Arrival, dueMs: number) => Promise<Outcome>;
 
 /**
  * Sends calls in an open loop: they go to the nodes in turn, and never wait for earlier calls. Latency counts from
  * when a call was due, so a late load generator cannot hide a delay. Returns the outcomes in the order of `arrivals`,
  * which must be sorted by time.
  */
-export async function replay(
-  nodes: readonly DaemonProcess[],
+export async function replay<Node extends Entry>(
+  nodes: readonly Node[],
   arrivals: readonly Arrival[],
-  send: Send = (node, { name, event }, dueMs) => call(node, name, event, { dueMs }),
+  send: Send<Node> = (node, { name, event }, dueMs) => call(node, name, event, { dueMs }),
 ): Promise<Outcome[]> {
   const startMs = performance.now();
   const outcomes: Promise<Outcome>[] = [];
   for (const [index, arrival] of arrivals.entries()) {
     const dueMs = startMs + arrival.atMs;
     while (performance.now() < dueMs) await sleep(Math.max(0, dueMs - performance.now()));
-    outcomes.push(send(nodes[index % nodes.length] as DaemonProcess, arrival, dueMs));
+    outcomes.push(send(nodes[index % nodes.length] as Node, arrival, dueMs));
   }
   return Promise.all(outcomes);
 }

@@ -14,6 +14,7 @@ import { cpus } from 'node:os';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { BUNDLE } from '../../support/daemon-process.ts';
+import { light } from './light.ts';
 import { logging } from './logging.ts';
 import { mix } from './mix.ts';
 import { busy, guarantee, quiet } from './partitions.ts';
@@ -37,6 +38,8 @@ const SCENARIOS: Record<string, Scenario> = {
   quota,
   guarantee,
   mix,
+  'light-20': light(20),
+  'light-500': light(500),
   'spread-two-nodes': twoNodes,
   'spread-join': joining,
   'logging-python': logging('print.py'),

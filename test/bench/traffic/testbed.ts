@@ -56,13 +56,25 @@ export async function deploy(
   config: object = {},
 ): Promise<string> {
   const body = await readFile(join(import.meta.dirname, 'handlers', file));
-  const headers = { 'content-type': 'application/octet-stream' };
+  return deploySource(node, body, { file_name: file, name, ...config });
+}
+
+/** Like `deploy`, for any source text and tenant. */
+export async function deploySource(
+  node: DaemonProcess,
+  body: NonNullable<RequestInit['body']>,
+  config: { readonly name: string; readonly file_name: string; readonly url?: string },
+  tenant?: string,
+): Promise<string> {
+  const scope = tenant === undefined ? {} : { 'fsched-tenant': tenant };
+  const headers = { 'content-type': 'application/octet-stream', ...scope };
   const { sha256 } = (await node.request('/files', { method: 'POST', headers, body })).json;
-  const request = { sha256, file_name: file, name, ...config };
-  const unverified = await node.post('/functions', { ...request, verify: false });
+  const request = { sha256, ...config };
+  const unverified = await node.post('/functions', { ...request, verify: false }, scope);
   // An older checkout does not verify deployments, and rejects the field `verify`.
-  const { status, json } = unverified.status === 400 ? await node.post('/functions', request) : unverified;
-  assert.ok(status < 300, `deploying ${name}: ${JSON.stringify(json)}`);
+  const { status, json } =
+    unverified.status === 400 ? await node.post('/functions', request, scope) : unverified;
+  assert.ok(status < 300, `deploying ${config.name}: ${JSON.stringify(json)}`);
   return json.task_id;
 }
 

@@ -1,7 +1,10 @@
 /** Reads CPU and memory use from procfs, and the length of a node's log. */
+import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { orNull } from '../../../node/base/lib/or-null.ts';
 import { listProcesses } from '../../../node/base/os/procfs.ts';
 import type { DaemonProcess } from '../../support/daemon-process.ts';
+import { processMs } from '../invoke/daemon-cpu.ts';
 
 /** USER_HZ is 100 on every architecture that fsched supports. */
 const TICK_MS = 10;
@@ -12,6 +15,12 @@ export async function readIdleMs(cpus: readonly number[]): Promise<number> {
   return rows
     .filter(([name]) => cpus.some((cpu) => name === `cpu${cpu}`))
     .reduce((sum, [, , , , idle, ioWait]) => sum + (Number(idle) + Number(ioWait)) * TICK_MS, 0);
+}
+
+/** The CPU time of a daemon and of its children, which are its launcher and its gateways. */
+export function readDaemonMs(pid: number): number {
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').match(/\d+/g) ?? [];
+  return children.reduce((sum, child) => sum + (orNull(() => processMs(Number(child))) ?? 0), processMs(pid));
 }
 
 /** Returns the total proportional set size (PSS), which counts each shared page once. Exited processes count as 0. */
