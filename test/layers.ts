@@ -7,7 +7,7 @@ export const ORDER: Readonly<Record<string, readonly string[]>> = {
   '': ['test', 'site', 'packaging', 'cli', 'node', 'predictor', 'protocols', 'client'],
   'node/': ['daemon', 'api', 'master', 'calls', 'worker', 'code', 'cluster', 'llc', 'base'],
   'node/api/': ['ui', 'service', 'rest'],
-  'node/calls/': ['sources', 'gateway', 'entries', 'http', 'logs', 'routing', 'host'],
+  'node/calls/': ['sources', 'gateway', 'entries', 'http', 'logs', 'routing', 'host', 'queue'],
   'node/code/': ['images', 'environments', 'runtimes', 'manifests', 'bundle'],
   'node/cluster/': ['recovery', 'membership', 'store', 'mesh', 'state', 'consensus'],
   'node/llc/': ['partitions', 'classes', 'groups', 'emulator', 'resctrl', 'allocation'],

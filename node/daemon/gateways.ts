@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os';
 import { GatewayPool } from '../calls/gateway/gateway-pool.ts';
 import type { CallListeners } from '../calls/gateway/handoff.ts';
 import { spawnGateway } from '../calls/gateway/spawn-gateway.ts';
+import { peerTimeoutMs } from '../calls/routing/node-links.ts';
 import { type ClusterParts, otlpResource } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { InvocationParts } from './invocations.ts';
@@ -21,7 +22,13 @@ export function gatewayFactory(
   const { gateways, otlpEndpoint: endpoint } = config;
   if (gateways === 0) return undefined;
   const tracing = endpoint === null ? null : { endpoint, resource: otlpResource(config.name, mesh.id) };
-  const options = { gateways, tracing, cpus: availableParallelism(), directory: config.dataDir };
+  const options = {
+    gateways,
+    tracing,
+    cpus: availableParallelism(),
+    directory: config.dataDir,
+    peerTimeoutMs: peerTimeoutMs(config.electionTimeoutMs),
+  };
   return (listeners) =>
     new GatewayPool(options, listeners, {
       ...{ ...ports, mesh, invocations, spawn: spawnGateway, logger: log('gateway') },

@@ -4,6 +4,7 @@ import { FunctionHistory } from '../calls/logs/history.ts';
 import type { OtlpLogs } from '../calls/logs/otlp-logs.ts';
 import { QUEUE_BYTES } from '../calls/logs/writer.ts';
 import { Invocations } from '../calls/routing/invocations.ts';
+import { peerTimeoutMs } from '../calls/routing/node-links.ts';
 import { sampleSize } from '../master/functions/input-size.ts';
 import { type ClusterParts, otlpResource } from './cluster.ts';
 import type { Context } from './context.ts';
@@ -41,6 +42,7 @@ export async function openInvocations(
     ...traces,
     leader: () => consensus.status().leader,
     staleMs,
+    peerTimeoutMs: peerTimeoutMs(config.electionTimeoutMs),
     history,
     sites,
     cpus: parts.topology.domains.reduce((sum, { cpus }) => sum + cpus.length, 0),

@@ -119,7 +119,7 @@ export class Master {
   readonly #deps: MasterDependencies;
   readonly #propose: Propose;
   readonly #reportHandler: ReportHandler;
-  readonly #budgets: BudgetService;
+  readonly budgets: BudgetService;
   readonly #reconciler: Reconciler;
   readonly #traces: RunTraces | null;
   readonly #autopilot: Autopilot;
@@ -200,7 +200,7 @@ export class Master {
     this.tasks = new TaskService(options, { ...dependencies, blobStore, replicate, propose, secretService });
     this.domains = new DomainService({ ...dependencies, propose });
     this.routes = new RouteService({ ...dependencies, propose });
-    const load = (taskId: string, how: LoadOptions) => this.#budgets.load(taskId, how, call);
+    const load = (taskId: string, how: LoadOptions) => this.budgets.load(taskId, how, call);
     this.aliases = new AliasService({ ...dependencies, propose, load });
     this.planner = new WayPlanner({
       ...dependencies,
@@ -259,7 +259,7 @@ export class Master {
       ...dependencies,
       ...{ propose, replicate, mayMove, outputs },
     });
-    this.#budgets = new BudgetService({
+    this.budgets = new BudgetService({
       ...dependencies,
       ...{ propose, dispatcher, term },
       demands: this.scheduler.demands,
@@ -299,7 +299,7 @@ export class Master {
     this.#levelRaiser.start();
     this.#announce();
     void this.#putFoundingToken();
-    this.#budgets.start();
+    this.budgets.start();
     this.scheduler.start();
     this.#reconciler.start();
     this.#speculation.start();
@@ -341,7 +341,7 @@ export class Master {
     this.#speculation.stop();
     this.#reconciler.stop();
     this.scheduler.stop();
-    this.#budgets.stop();
+    this.budgets.stop();
     this.#levelRaiser.stop();
     this.#traces?.stop();
   }
@@ -374,7 +374,8 @@ export class Master {
       case 'instance-order':
       case 'instance-released':
       case 'instance-unfit':
-        return this.#budgets.handle(from, request);
+      case 'instance-condition':
+        return this.budgets.handle(from, request);
       case 'source-sync':
         return this.sources.coordinator.sync(from, request);
       case 'given-back':
@@ -441,7 +442,7 @@ export class Master {
     if (force) await this.arrays.cancelAllOf(id);
     const cancel = (run: string) => this.cancel(run);
     const deleted = await deleteTask({ id, force }, { ...this.#deps, propose: this.#propose, cancel });
-    if (deleted.ok && force) this.#budgets.endCalls(id);
+    if (deleted.ok && force) this.budgets.endCalls(id);
     return deleted;
   }
 

@@ -1,5 +1,5 @@
 import type { Stream } from '@libp2p/interface';
-import { type Call, type CallResult, NODE_LOST, notStarted } from '../schema/invocation.ts';
+import { type Call, type CallResult, NODE_LOST, NODE_UNREACHABLE } from '../schema/invocation.ts';
 import { encode, readMessage } from '../wire/codec.ts';
 import { asWireError } from '../wire/error.ts';
 import { StreamReader } from '../wire/reader.ts';
@@ -21,7 +21,7 @@ export class InvokeClient {
   }
 
   async call(taskId: string, call: Call): Promise<CallResult> {
-    if (this.#stream.status !== 'open') return notStarted('the connection to its node is closed');
+    if (this.#stream.status !== 'open') return NODE_UNREACHABLE;
     const id = this.#nextId++;
     this.#send(encode(InvokeRequest, { id, taskId, call }));
     return new Promise((resolve) => this.#pending.set(id, resolve));

@@ -10,7 +10,9 @@ import {
   DomainId,
   InputSize,
   listOf,
+  MAX_MEMBERS,
   moment,
+  NodeId,
   nullable,
   oneOf,
   RunId,
@@ -88,6 +90,8 @@ export const FunctionLoad = Type.Object({
   concurrency: whole({ maximum: 1e7 }),
   /** The input size of one sampled call's event, or null if the size is unknown. */
   inputSize: nullable(InputSize),
+  /** The nodes with blocks of the function that the reporting node reaches neither directly nor through a relay. */
+  unreachable: Type.Optional(listOf(NodeId, MAX_MEMBERS)),
 });
 export type FunctionLoad = Value<typeof FunctionLoad>;
 
@@ -153,3 +157,10 @@ export const Shortage = Type.Object({
   reason: sentence(),
 });
 export type Shortage = Value<typeof Shortage>;
+
+/** How a function version fares on one node. `reason` is empty for `loaded`. */
+export const SiteCondition = Type.Object({
+  state: oneOf(['loaded', 'load-failed', 'calls-failed']),
+  reason: Type.String({ maxLength: 1024 }),
+});
+export type SiteCondition = Value<typeof SiteCondition>;

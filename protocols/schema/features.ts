@@ -62,6 +62,7 @@ export const FEATURES = {
   reusedTenantNames: { level: 6, title: 'new tenants with the name of a deleted tenant that left data' },
   interference: { level: 6, title: 'benchmarks beside neighbours' },
   runtimeFallbacks: { level: 6, title: 'functions of runtime revision 4' },
+  ejections: { level: 6, title: 'ejections of nodes on which a function fails' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 

@@ -9,10 +9,12 @@ import {
   amount,
   bytes,
   MAX_WAYS,
+  NodeId,
   name,
   nullable,
   oneOf,
   sentence,
+  TimeLimitMs,
   type Value,
   WayMask,
   whole,
@@ -31,6 +33,8 @@ export const Call = Type.Object({
   /** The alias or version that the caller named, for the invoked ARN. */
   qualifier: Type.Optional(Qualifier),
   wantsLogTail: Type.Optional(Type.Boolean()),
+  /** Asks the receiver to pass the call on to this node. An older release treats the call as its own instead. */
+  relay: Type.Optional(Type.Object({ node: NodeId, timeLimitMs: TimeLimitMs })),
 });
 /** A direct call. `stream` is never encoded: between nodes, a call with a stream uses the protocol in ../stream/. */
 export type Call = Value<typeof Call> & { readonly stream?: CallStream | undefined };
@@ -124,11 +128,18 @@ export const CallResult = Type.Union([
 ]);
 export type CallResult = Value<typeof CallResult>;
 export type ExecutedCall = Exclude<CallResult, { type: 'not-started' }>;
+export type FailedCall = Extract<CallResult, { type: 'error' }>;
+export type NotStarted = Extract<CallResult, { type: 'not-started' }>;
 
-export const notStarted = (message: string): CallResult => ({ type: 'not-started', message });
+export const notStarted = (message: string): NotStarted => ({ type: 'not-started', message });
+
+export const NO_INSTANCE = notStarted('no instance of the function is ready');
+export const NODE_UNREACHABLE = notStarted('the node of its instance is unreachable');
+export const isUnreachable = (result: CallResult): boolean =>
+  result.type === 'not-started' && result.message === NODE_UNREACHABLE.message;
 
 /** The result of a call whose node stopped responding. The call may have executed. */
-export const NODE_LOST: ExecutedCall = {
+export const NODE_LOST: FailedCall = {
   type: 'error',
   failure: 'crash',
   error: {
@@ -139,3 +150,9 @@ export const NODE_LOST: ExecutedCall = {
   },
   durationMs: 0,
 };
+
+/** Completes a sentence about the function, for a caller who may not see its exception. */
+export const describeFailure = ({ failure, error }: FailedCall, requestId: string): string =>
+  failure === NODE_LOST.failure && error.type === NODE_LOST.error.type
+    ? `gave no response, because its node was lost; request ${requestId} may have executed and was not repeated`
+    : `failed (${failure}); look for request ${requestId} in its logs`;

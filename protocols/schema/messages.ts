@@ -2,7 +2,7 @@
 
 import Type from 'typebox';
 import { AttemptReport, Dispatch, Fence, HeldAttempt, OutputStream, StartedNotice } from './attempt.ts';
-import { BlockFence, LoadReport, MAX_REPORTED, Shortage } from './budget.ts';
+import { BlockFence, LoadReport, MAX_REPORTED, Shortage, SiteCondition } from './budget.ts';
 import { LinkKind, LinkPass } from './call-link.ts';
 import { NodeOverview } from './call-overview.ts';
 import { ConsumerOrder, ConsumerReport, MAX_EVENT_SOURCES } from './event-source.ts';
@@ -138,6 +138,8 @@ export const ControlRequest = Type.Union([
   variant('instance-released', BlockFence.properties),
   /** To the master: the sending node cannot start the block's process. */
   variant('instance-unfit', { ...BlockFence.properties, reason: sentence() }),
+  /** To the master, which responds with `ok` if it has ejected the sender for this version. Needs the feature `ejections`. */
+  variant('instance-condition', { taskId: TaskId, ...SiteCondition.properties }),
   /**
    * From the master: preload a version. The receiver responds once the load has a result, or after one second at most.
    * Needs the feature `verifiedDeploys`.

@@ -6,7 +6,7 @@ import type { Readable } from 'node:stream';
 import type { Stream } from '@libp2p/interface';
 import { batchWriter, MAX_FRAME_BYTES, type Soon } from '../invoke/index.ts';
 import type { CallStream, ResponseHead, StreamProducer } from '../schema/call-stream.ts';
-import { type Call, type CallResult, NODE_LOST, notStarted } from '../schema/invocation.ts';
+import { type Call, type CallResult, NODE_LOST, NODE_UNREACHABLE } from '../schema/invocation.ts';
 import { encode, readMessage } from '../wire/codec.ts';
 import { asWireError } from '../wire/error.ts';
 import { StreamReader } from '../wire/reader.ts';
@@ -32,7 +32,7 @@ export class StreamClient {
 
   async call(taskId: string, { stream, ...call }: Call): Promise<CallResult> {
     if (stream === undefined) throw new Error('a call without a stream belongs on the invoke protocol');
-    if (this.#stream.status !== 'open') return notStarted('the connection to its node is closed');
+    if (this.#stream.status !== 'open') return NODE_UNREACHABLE;
     const id = this.#nextId++;
     this.#send({ id, type: 'call', taskId, call, request: stream.request });
     return new Promise((resolve) =>

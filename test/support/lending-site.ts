@@ -9,13 +9,13 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
-import { Borrower, BUSY } from '../../node/calls/gateway/loans/borrower.ts';
+import { Borrower } from '../../node/calls/gateway/loans/borrower.ts';
 import { Lender } from '../../node/calls/gateway/loans/lender.ts';
 import { DomainLoads } from '../../node/calls/host/domain-loads.ts';
 import { FunctionSite } from '../../node/calls/host/function-site.ts';
 import { CallSampler } from '../../node/calls/host/sampling/call-sampler.ts';
 import type { LogChunk, Borrower as SiteBorrower } from '../../node/calls/host/types.ts';
-import type { FinishedCall } from '../../node/calls/routing/types.ts';
+import type { CallGroup } from '../../node/calls/routing/types.ts';
 import { unenforcedMember } from '../../node/llc/classes/unenforced.ts';
 import { CoRunnerTracker } from '../../node/worker/co-runners.ts';
 import type { Executor } from '../../node/worker/exec/executor.ts';
@@ -147,10 +147,16 @@ export async function lendingSite({
     },
   });
 
-  const [logs, recorded, shares] = [[] as LogChunk[], [] as FinishedCall[], { taken: 0 }];
+  const [logs, recorded, shares] = [[] as LogChunk[], [] as CallGroup[], { taken: 0 }];
   let ids = 0;
   const site = new FunctionSite(
-    { onLog: (chunk) => logs.push(chunk), onUnfit() {}, onShrunk() {}, sizeOf: (event) => event.length },
+    {
+      onLog: (chunk) => logs.push(chunk),
+      onUnfit() {},
+      onShrunk() {},
+      onCondition: async () => false,
+      sizeOf: (event) => event.length,
+    },
     [0],
     {
       ...{
@@ -197,7 +203,7 @@ export async function lendingSite({
     const lender: Lender = new Lender({
       ...{ logger, onCalls() {}, send: (message) => queueMicrotask(() => borrower.receive(message)) },
       shares: {
-        take() {
+        takeSpare() {
           shares.taken += 1;
           return () => void shares.taken--;
         },
@@ -223,8 +229,12 @@ export async function lendingSite({
         },
       },
     });
-    // The function counts as busy for the first two periods, and then for as long as it gets enough calls.
-    for (let call = 1; call < BUSY.calls; call++) void borrower.invoke(task, {} as Call);
+    // A gateway borrows from a function's second call on.
+    void borrower.invoke(task, {
+      requestId: '',
+      event: Buffer.of(),
+      stream: new RecordedStream(runtime === 'http' ? {} : null, clock),
+    });
     return { lender, call: caller((call) => borrower.invoke(task, call)) };
   }
 

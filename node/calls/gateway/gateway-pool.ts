@@ -25,7 +25,7 @@ const RESTART: BackOffRange = { firstMs: TICK_MS, longestMs: 32 * TICK_MS };
 /** After this many ticks without a gateway failure, the restart delay is reset. */
 const STABLE_TICKS = 60;
 
-export interface GatewayPoolOptions extends Pick<GatewaySettings, 'tracing'> {
+export interface GatewayPoolOptions extends Pick<GatewaySettings, 'tracing' | 'peerTimeoutMs'> {
   readonly gateways: number | 'auto';
   readonly cpus: number;
   /** A directory that only the daemon can read. */
@@ -157,7 +157,8 @@ export class GatewayPool implements CallGateways {
   #settings(): GatewaySettings {
     const [pair, tunnels] = [this.#listeners.tls(), this.#tunnels];
     const tls = pair && tunnels && { secureContext: pair.secureContext, tunnelPath: tunnels.path };
-    return { options: this.#listeners.options, tls, tracing: this.#options.tracing };
+    const { tracing, peerTimeoutMs } = this.#options;
+    return { options: this.#listeners.options, tls, tracing, peerTimeoutMs };
   }
 
   #tick(): void {

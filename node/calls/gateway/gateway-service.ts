@@ -64,7 +64,7 @@ export class GatewayService {
     this.#lender = new Lender({
       ...dependencies,
       // The entry node holds the connections of calls from other nodes.
-      shares: isForPeers ? { take: () => () => {} } : control.shares,
+      shares: isForPeers ? { takeSpare: () => () => {} } : control.shares,
       invocations: isForPeers ? invocations.forPeers : invocations,
       send: (message) => send({ type: 'loan', message }),
       onCalls: (count) => onCalls(isForPeers ? 'received' : 'borrowed', count),

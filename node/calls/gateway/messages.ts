@@ -16,6 +16,7 @@ import type { RestOptions } from '../http/options.ts';
 import type { Principal } from '../http/principal.ts';
 import type { Credits, RateCounter } from '../http/rate-limits.ts';
 import type { TlsPair } from '../http/tls.ts';
+import type { NodeLinksOptions } from '../routing/node-links.ts';
 import type { Refusal } from '../routing/types.ts';
 import type { ListenerName } from './handoff.ts';
 import type { ToBorrower, ToLender } from './loans/messages.ts';
@@ -23,7 +24,7 @@ import type { IssuedPass, LinkOffer } from './peers/link-passes.ts';
 import type { Hosted } from './peers/peer-host.ts';
 import type { PeerReport, Placement } from './peers/placements.ts';
 
-export interface GatewaySettings {
+export interface GatewaySettings extends NodeLinksOptions {
   readonly options: RestOptions;
   /** The TLS settings, or null for plain HTTP. */
   readonly tls: {

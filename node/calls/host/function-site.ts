@@ -16,6 +16,7 @@ import { isInterchangeable, type ProcessPool, scalingOf } from '../../worker/han
 import { CallRunner } from './call-runner.ts';
 import type { CallSampler } from './sampling/call-sampler.ts';
 import { type SiteDomain, SiteDomains, type SiteDomainsDependencies } from './site-domains.ts';
+import { SiteHealth } from './site-health.ts';
 import { SiteLoans } from './site-loans.ts';
 import { LOADING, preloadStep } from './site-preload.ts';
 import { SiteProcesses, type StartFailure } from './site-processes.ts';
@@ -56,6 +57,7 @@ export class FunctionSite implements Site {
   readonly #domainIds: readonly number[] | undefined;
   readonly #state: SiteState = { running: null, budget: NO_BUDGET };
   readonly #queue: SiteQueue;
+  readonly #health: SiteHealth;
   #needsPreload = false;
   #isShrinking = false;
   #closed: Promise<void> | null = null;
@@ -69,7 +71,9 @@ export class FunctionSite implements Site {
     this.#listener = listener;
     this.#domainIds = domainIds;
     this.#deps = dependencies;
+    this.#health = new SiteHealth({ report: listener.onCondition, clock: dependencies.clock });
     this.#queue = new SiteQueue(this.#state, {
+      health: this.#health,
       clock: dependencies.clock,
       onUnfit: (problem) => listener.onUnfit(problem),
       onCallEnd: () => this.#noteShrunk(),
@@ -251,17 +255,19 @@ export class FunctionSite implements Site {
       this.#queue.pump();
       this.#noteShrunk();
     };
-    const loans = new SiteLoans({ domains, processes, runner, onLog, onReturn, clock });
+    const loans = new SiteLoans({ domains, processes, runner, health: this.#health, onLog, onReturn, clock });
     return { order, domains, processes, scaler, runner, loans };
   }
 
   #onChange(event: 'ready' | 'lost' | 'crashed' | StartFailure): void {
     if (this.#state.running === null || this.#closed !== null) return;
     const { processes } = this.#state.running;
-    if (event === 'ready') this.#queue.noteReady();
-    else if (event === 'crashed') this.#needsPreload ||= processes.restarts.isEager;
+    if (event === 'ready') {
+      this.#queue.noteReady();
+      this.#health.noteLoaded();
+    } else if (event === 'crashed') this.#needsPreload ||= processes.restarts.isEager;
     else if (typeof event === 'object' && !processes.all.some(({ takesWork }) => takesWork))
-      this.#queue.failStart(event);
+      void this.#queue.failStart(event);
     this.#queue.pump();
     this.#loadMinimum();
     this.#noteShrunk();

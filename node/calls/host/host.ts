@@ -3,20 +3,19 @@
  * a lost message, a restart or a change of master never leaves an orphaned process.
  */
 
-import { type BudgetBlock, fenceOf } from '../../../protocols/schema/budget.ts';
-import { type Call, type CallResult, notStarted } from '../../../protocols/schema/invocation.ts';
+import { type BudgetBlock, fenceOf, type SiteCondition } from '../../../protocols/schema/budget.ts';
+import { type Call, type CallResult, NO_INSTANCE, notStarted } from '../../../protocols/schema/invocation.ts';
 import type { PreloadRequest, PreloadStatus } from '../../../protocols/schema/preload.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { BudgetRules } from './budget.ts';
 import { errorChunk } from './call-log.ts';
 import { PlacedSite, type PlacedSiteDependencies } from './placed-site.ts';
 import { combine } from './site-preload.ts';
-import { NO_INSTANCE } from './site-queue.ts';
 import type { Borrower, HostedProcess, HostedProcesses, Loan, LogChunk, Sites } from './types.ts';
 
 type LogWriter = (chunk: LogChunk) => void;
 
-export interface HostDependencies extends Omit<PlacedSiteDependencies, 'onLog' | 'sizeOf'> {
+export interface HostDependencies extends Omit<PlacedSiteDependencies, 'onLog' | 'sizeOf' | 'onCondition'> {
   readonly sites: Pick<Sites, 'open' | 'domainsLike'>;
   /**
    * Returns the blocks of this node, or an empty list while the node's copy of the state is too old to
@@ -29,6 +28,8 @@ export interface HostDependencies extends Omit<PlacedSiteDependencies, 'onLog' |
   ) =>
     | { readonly task: Task; readonly rules: BudgetRules; readonly revision: readonly unknown[] }
     | undefined;
+  /** Resolves with whether the master has ejected this node for the version. */
+  readonly reportCondition: (taskId: string, condition: SiteCondition) => Promise<boolean>;
   readonly logWriterFor: (task: Task) => LogWriter;
   readonly sizeOf: (task: Task, event: Uint8Array) => number | null;
 }
@@ -130,6 +131,13 @@ export class FunctionHost implements HostedProcesses {
     return [...this.#functions.values()].flatMap(({ sites }) => [...sites.values()]);
   }
 
+  async #report({ task, log }: HostedFunction, condition: SiteCondition): Promise<boolean> {
+    const isEjected = await this.#deps.reportCondition(task.id, condition);
+    const text = `[calls go to other nodes for now: ${condition.reason}]\n`;
+    if (isEjected) log({ requestId: null, stream: 'stderr', text });
+    return isEjected;
+  }
+
   #followFunction(taskId: string, records: readonly BudgetBlock[]): void {
     const { describe, callMaster, logWriterFor, sizeOf } = this.#deps;
     const known = describe(taskId);
@@ -154,6 +162,7 @@ export class FunctionHost implements HostedProcesses {
           new PlacedSite(domainsOf(first), {
             ...this.#deps,
             onLog: hosted.log,
+            onCondition: (condition) => this.#report(hosted, condition),
             sizeOf: (event) => sizeOf(hosted.task, event),
           }),
         );

@@ -3,12 +3,11 @@
  * from the master, sets the budget, and tells the master which records the site has released.
  */
 import { type BudgetBlock, fenceOf, isGuarantee } from '../../../protocols/schema/budget.ts';
-import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
+import { type Call, type CallResult, NO_INSTANCE } from '../../../protocols/schema/invocation.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { type BudgetRules, budgetOf, returnable } from './budget.ts';
-import { NO_INSTANCE } from './site-queue.ts';
 import { NO_BUDGET, type Site, type SiteListener, type Sites } from './types.ts';
 
 /**
@@ -20,7 +19,7 @@ const ORDER_LIFETIME_MS = 10_000;
 /** Resolves with null if there is no master, or if it cannot be reached. */
 export type CallMaster = (request: ControlRequest) => Promise<ControlResponse | null>;
 
-export interface PlacedSiteDependencies extends Pick<SiteListener, 'onLog' | 'sizeOf'> {
+export interface PlacedSiteDependencies extends Pick<SiteListener, 'onLog' | 'sizeOf' | 'onCondition'> {
   readonly sites: Pick<Sites, 'open'>;
   readonly callMaster: CallMaster;
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -55,6 +54,7 @@ export class PlacedSite {
     this.site = dependencies.sites.open(
       {
         onLog: dependencies.onLog,
+        onCondition: dependencies.onCondition,
         sizeOf: dependencies.sizeOf,
         onUnfit: (reason) => {
           for (const block of this.#blocks())

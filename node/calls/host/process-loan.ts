@@ -13,8 +13,17 @@ import type { HandlerProcess, ProcessBorrower } from '../../worker/handlers/hand
 import type { CallRunner } from './call-runner.ts';
 import type { ServerLog } from './server-log.ts';
 import type { SiteDomains } from './site-domains.ts';
+import type { SiteHealth } from './site-health.ts';
 import type { SiteProcesses } from './site-processes.ts';
-import type { Borrower, Loan, LoanAccess, LoanTerms, LoanUse, LogChunk } from './types.ts';
+import {
+  type Borrower,
+  LOAN_IDLE_MS,
+  type Loan,
+  type LoanAccess,
+  type LoanTerms,
+  type LoanUse,
+  type LogChunk,
+} from './types.ts';
 
 /** Each message wakes the gateway, so only one in this many reports is answered with the use of the process. */
 const REPORTS_PER_USE = 8;
@@ -23,6 +32,7 @@ export interface LoanDependencies {
   readonly domains: Pick<SiteDomains, 'at' | 'enter' | 'sleepsOnWays'>;
   readonly processes: Pick<SiteProcesses, 'beginCall' | 'serverLogOf'>;
   readonly runner: Pick<CallRunner, 'occupy' | 'samplingTerms' | 'addSample'>;
+  readonly health: Pick<SiteHealth, 'record'>;
   readonly onLog: (chunk: LogChunk) => void;
   /** Called when a borrower has given slots back. */
   readonly onReturn: () => void;
@@ -39,13 +49,16 @@ interface LoanOptions {
 export interface LoanEvents {
   /** Called when the loan has been recalled or has ended. */
   onClosing(loan: ProcessLoan): void;
-  onReport(): void;
+  /** @param calls the mean number of the borrower's calls in the process */
+  onReport(loan: ProcessLoan, calls: number): void;
 }
 
 export class ProcessLoan implements Loan, ProcessBorrower {
   /** Resolves when the function's cache class is ready for the borrower's calls. */
   readonly ready: Promise<void>;
   slots: number;
+  /** Counts the loan as this share of a call in its domain's load. */
+  readonly weigh: (share: number) => void;
   readonly #options: LoanOptions;
   readonly #deps: LoanDependencies & LoanEvents;
   readonly #member: ClassMember;
@@ -76,7 +89,8 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     priority?.follow(order);
     const endPriority = priority?.begin('call');
     const unwatch = priority?.watchPauses((isPaused) => borrower.onPause(isPaused));
-    const { span, leave } = domains.enter(domain, process);
+    const { span, leave, weigh } = domains.enter(domain, process);
+    this.weigh = weigh;
     this.#cleanups.push(process.addBorrower(this), leave, () => {
       endLog?.(null);
       unwatch?.();
@@ -96,7 +110,13 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     const { process, access, order, concurrency } = this.#options;
     const cache = this.#cache ?? this.#member.current;
     const sampling = this.#deps.runner.samplingTerms(process, order, concurrency);
-    return { ...access, slots: this.slots, timeLimitMs: order.timeLimitMs, cache, sampling };
+    const { timeLimitMs, maxSlowdown, guaranteedWays } = order;
+    const idleMs = LOAN_IDLE_MS[(maxSlowdown ?? guaranteedWays) === undefined ? 'bestEffort' : 'guaranteed'];
+    return { ...access, slots: this.slots, timeLimitMs, idleMs, cache, sampling };
+  }
+
+  get process(): HandlerProcess {
+    return this.#options.process;
   }
 
   get isStopped(): boolean {
@@ -120,14 +140,15 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     this.#options.borrower.onCache(current);
   }
 
-  report({ logs, failures, sample, ...activity }: LoanUse): void {
+  report({ logs, failures, sample, periodMs, failedCalls, ...activity }: LoanUse): void {
     const { process, borrower } = this.#options;
-    const { processes, runner, onLog, onReport } = this.#deps;
+    const { processes, runner, health, onLog, onReport } = this.#deps;
     process.addActivity(activity);
     for (const chunk of logs) onLog(chunk);
     for (const failure of failures) this.#serverLog?.link(failure);
     if (sample !== null) runner.addSample(sample);
-    onReport();
+    health.record(activity.calls, failedCalls, activity.callMs / Math.max(1, activity.calls));
+    onReport(this, activity.callMs / Math.max(1, periodMs));
     if (process.resident?.priority?.pausesNeighbours) this.onRecall();
     if (++this.#reports % REPORTS_PER_USE === 0) borrower.onUse(process.uses.call);
     if (activity.calls > 0) processes.beginCall(process);
@@ -142,7 +163,7 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     this.#options.process.session.write(frame);
   }
 
-  shrink(slots: number, state: 'usable' | 'unusable'): void {
+  shrink(slots: number, state: 'usable' | 'unusable', unusedMs = 0): void {
     const { process } = this.#options;
     const vacate = this.#vacate;
     this.#vacate = slots === 0 ? () => undefined : this.#deps.runner.occupy(slots, process.order.domain);
@@ -150,7 +171,7 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     vacate();
     if (state === 'unusable') process.retire();
     for (; this.#uses < slots; this.#uses++) process.acquire('call');
-    for (; this.#uses > slots; this.#uses--) process.release('call');
+    for (; this.#uses > slots; this.#uses--) process.release('call', unusedMs);
     this.#deps.onReturn();
   }
 
@@ -158,12 +179,12 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     this.#options.process.kill(fault);
   }
 
-  close(state: 'usable' | 'unusable'): void {
+  close(state: 'usable' | 'unusable', unusedMs = 0): void {
     const { process, access } = this.#options;
     this.#deps.onClosing(this);
     for (const cleanup of this.#cleanups) cleanup();
     if (state === 'unusable') process.retire();
     if ('pipes' in access) process.takePipesBack(null);
-    this.shrink(0, state);
+    this.shrink(0, state, unusedMs);
   }
 }

@@ -25,6 +25,8 @@ export interface SiteDomainsDependencies {
 
 /** A call on a domain. The caller ends the span, and then calls `leave` once. */
 export interface Stay {
+  /** Counts the stay as this share of a call from now on. Do not call this after `leave`. */
+  readonly weigh: (share: number) => void;
   readonly span: CallSpan | Promise<CallSpan>;
   readonly leave: Cancel;
 }
@@ -184,9 +186,14 @@ export class SiteDomains {
    */
   enter(domain: SiteDomain, process: object, isLoading = false): Stay {
     const { guaranteedWays, slowdowns, maxSlowdown } = this.#order;
-    const leave = this.#count(domain, isLoading ? { ...this.#profile, cpus: 1 } : this.#profile);
+    let uncount = this.#count(domain, isLoading ? { ...this.#profile, cpus: 1 } : this.#profile);
+    const leave = (): void => uncount();
+    const weigh = (share: number): void => {
+      uncount();
+      uncount = this.#count(domain, { ...this.#profile, cpus: share * this.#profile.cpus, callMs: 0 });
+    };
     if (!isLoading) this.latest = domain;
-    if (guaranteedWays === undefined) return { span: domain.member.beginCall(), leave };
+    if (guaranteedWays === undefined) return { span: domain.member.beginCall(), leave, weigh };
     const occupant = this.#occupants.get(process) ?? {
       mostWays: this.#allowed(guaranteedWays),
       extraWays: this.#deps.loads.isSaturated(domain.id)
@@ -198,6 +205,7 @@ export class SiteDomains {
     occupant.calls += 1;
     return {
       span: domain.member.beginCall(occupant),
+      weigh,
       leave: () => {
         leave();
         if (--occupant.calls === 0) this.#occupants.delete(process);

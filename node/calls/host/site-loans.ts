@@ -126,9 +126,11 @@ export class SiteLoans {
     const loan = new ProcessLoan(options, {
       ...this.#deps,
       onClosing: (closing) => this.#open.delete(closing),
-      // A cache class announces only changes for the worse, so improvements are found here.
-      onReport: () => {
+      onReport: ({ process }, calls) => {
         if (this.#deps.domains.sleepsOnWays) this.recallAll();
+        const own = [...this.#open].filter((each) => each.process === process);
+        for (const each of own) each.weigh(Math.min(1, calls / own.length));
+        // A cache class announces only changes for the worse, so improvements are found here.
         for (const each of this.#open) each.reviewCache();
       },
     });

@@ -3,13 +3,20 @@
  * up while calls wait, and returns calls that have waited too long.
  */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
-import { type Call, type CallResult, notStarted } from '../../../protocols/schema/invocation.ts';
-import { CallQueue, type QueuedCall } from '../../base/lib/call-queue.ts';
+import {
+  type Call,
+  type CallResult,
+  NO_INSTANCE,
+  type NotStarted,
+  notStarted,
+} from '../../../protocols/schema/invocation.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { NO_MEMORY } from '../../worker/handlers/admission.ts';
 import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
+import { CallQueue, type QueuedCall, type Target } from '../queue/call-queue.ts';
 import type { CallRunner } from './call-runner.ts';
 import type { SiteDomains } from './site-domains.ts';
+import type { SiteHealth } from './site-health.ts';
 import type { SiteLoans } from './site-loans.ts';
 import type { SiteProcesses, StartFailure } from './site-processes.ts';
 import type { SiteScaler } from './site-scaler.ts';
@@ -24,14 +31,7 @@ const MAX_WAIT_MS = 1000;
 const SCALE_MS = 10;
 const FIRST_LOAD_SCALE_MS = 250;
 
-export const NO_INSTANCE = notStarted('no instance of the function is ready');
-const BUSY = 'all instances of the function are busy';
-
-interface Waiting extends QueuedCall {
-  /** Set if the call was queued again because its process ended without reading it. */
-  readonly isRepeated?: true;
-  readonly resolve: (result: CallResult) => void;
-}
+const BUSY = notStarted('all instances of the function are busy');
 
 /**
  * The state that exists once the site has received its dispatch, the master's description of how to start the
@@ -67,19 +67,29 @@ interface SiteQueueDependencies {
   readonly clock: Clock;
   /** Reports that this node cannot start the function. */
   readonly onUnfit: (problem: string) => void;
+  readonly health: Pick<SiteHealth, 'record' | 'isEjectedFor'>;
   readonly onCallEnd: () => void;
 }
 
 export class SiteQueue {
   readonly #site: SiteView;
   readonly #deps: SiteQueueDependencies;
-  readonly #queue = new CallQueue<Waiting>();
+  readonly #queue: CallQueue<NotStarted>;
   #readyAtMs = 0;
   #cancelScale: Cancel | null = null;
 
   constructor(site: SiteView, dependencies: SiteQueueDependencies) {
     this.#site = site;
     this.#deps = dependencies;
+    this.#queue = new CallQueue({
+      acquire: () => this.#acquire(),
+      onEnd: () => {
+        this.pump();
+        dependencies.onCallEnd();
+      },
+      refusalFor: () => BUSY,
+      clock: dependencies.clock,
+    });
   }
 
   get executing(): number {
@@ -91,11 +101,9 @@ export class SiteQueue {
   }
 
   call(call: Call): Promise<CallResult> {
-    return new Promise((resolve) => {
-      const waiting = { call, sinceMs: this.#deps.clock.monotonicMs(), resolve };
-      if (this.#queue.offer(waiting)) this.pump();
-      else resolve(notStarted(BUSY));
-    });
+    const result = this.#queue.submit(call);
+    this.pump();
+    return result;
   }
 
   /** Restarts the measurement of waits, because a new process has become ready. */
@@ -111,40 +119,29 @@ export class SiteQueue {
     this.#cancelScale = null;
   }
 
-  /** Ends all queued calls, because no process could start. */
-  failStart(failure: StartFailure): void {
-    if ('problem' in failure) this.#deps.onUnfit(failure.problem);
-    for (const { call, resolve } of this.#queue.takeAll())
-      resolve(
-        'problem' in failure
-          ? notStarted(failure.problem)
-          : {
-              type: 'error',
-              ...failure.fault,
-              durationMs: 0,
-              ...(call.wantsLogTail && { logTail: failure.output }),
-            },
-      );
+  /** Ends all queued calls, because no process could start. They get the function's error only if it fails elsewhere too. */
+  async failStart(failure: StartFailure): Promise<void> {
+    if ('problem' in failure) {
+      this.#deps.onUnfit(failure.problem);
+      return this.#queue.refuse(() => notStarted(failure.problem));
+    }
+    const { fault, output } = failure;
+    const isEjected = await this.#deps.health.isEjectedFor(fault);
+    if (this.#site.running?.processes.restarts.initFault === null) return;
+    this.#queue.refuse(({ call }) =>
+      isEjected
+        ? notStarted(`its handler failed to load on one node (${fault.error.type})`)
+        : { type: 'error', ...fault, durationMs: 0, ...(call.wantsLogTail && { logTail: output }) },
+    );
   }
 
   /** Starts as many queued calls and loans as the budget allows, and scales up for the others. */
   pump(): void {
-    const { busy, concurrency } = this.#site.budget;
-    if (busy === 0) for (const { resolve } of this.#queue.takeAll()) resolve(NO_INSTANCE);
+    if (this.#site.budget.busy === 0) this.#queue.refuse(() => NO_INSTANCE);
     const running = this.#site.running;
-    while (running !== null) {
-      running.loans.grant(
-        running.order,
-        this.#site.budget,
-        this.#queue.first?.sinceMs ?? Number.POSITIVE_INFINITY,
-      );
-      if (this.#queue.length === 0 || this.executing >= busy * concurrency) break;
-      const process = running.processes.choose(concurrency);
-      const waiting = process && this.#queue.take();
-      if (!waiting) break;
-      void this.#execute(running, process, waiting);
-    }
-    const waitingSinceMs = this.#queue.first?.sinceMs;
+    this.#queue.dispatch();
+    if (this.#queue.length === 0) this.#grantLoans();
+    const waitingSinceMs = this.#queue.sinceMs;
     if ((waitingSinceMs ?? running?.loans.waitingSinceMs) === undefined) return;
     if (running !== null && waitingSinceMs !== undefined) {
       const waitedMs = this.#deps.clock.monotonicMs() - waitingSinceMs;
@@ -155,10 +152,24 @@ export class SiteQueue {
     if (this.#cancelScale === null || this.executing === 0) this.#scale();
   }
 
+  /** Serves the requests for loans that are older than all queued calls. */
+  #grantLoans(): void {
+    const { running, budget } = this.#site;
+    running?.loans.grant(running.order, budget, this.#queue.sinceMs ?? Number.POSITIVE_INFINITY);
+  }
+
+  #acquire(): Target<NotStarted> | null {
+    const { running, budget } = this.#site;
+    this.#grantLoans();
+    if (running === null || this.executing >= budget.busy * budget.concurrency) return null;
+    const process = running.processes.choose(budget.concurrency);
+    return process && { execute: (queued) => this.#execute(running, process, queued) };
+  }
+
   #scale(): void {
     const { clock } = this.#deps;
     const nowMs = clock.monotonicMs();
-    const sinceMs = this.#queue.first?.sinceMs ?? this.#site.running?.loans.waitingSinceMs;
+    const sinceMs = this.#queue.sinceMs ?? this.#site.running?.loans.waitingSinceMs;
     this.cancelScaling();
     if (sinceMs === undefined) return;
     // While only the first process loads there is nothing to decide, and hundreds of sites may be in that state.
@@ -172,7 +183,7 @@ export class SiteQueue {
       const { initFault } = processes.restarts;
       const hasNone = processes.all.length === 0;
       if (hasNone && initFault !== null && processes.restarts.delayMs(nowMs) > 0)
-        this.failStart({ fault: initFault, output: new Uint8Array() });
+        void this.failStart({ fault: initFault, output: new Uint8Array() });
       else
         scaler.grow(
           order,
@@ -188,30 +199,26 @@ export class SiteQueue {
     const { ready = 0, loading = 0 } = this.#site.running?.processes.count() ?? {};
     const isStuck =
       this.#site.running?.processes.all.length === 0 && this.#site.running.scaler.isShortOfMemory;
-    if (isStuck) this.failStart({ problem: NO_MEMORY });
-    const result: CallResult =
+    if (isStuck) void this.failStart({ problem: NO_MEMORY });
+    const result: NotStarted =
       ready + loading + this.executing === 0
         ? NO_INSTANCE
-        : {
-            type: 'not-started',
-            message: BUSY,
-            waitedFor: ready + this.executing === 0 ? 'start' : 'process',
-          };
-    for (const { resolve, sinceMs } of this.#queue.takeAll((each) => nowMs - each.sinceMs >= MAX_WAIT_MS)) {
+        : { ...BUSY, waitedFor: ready + this.executing === 0 ? 'start' : 'process' };
+    this.#queue.refuse(({ sinceMs }) => {
+      if (nowMs - sinceMs < MAX_WAIT_MS) return null;
       // The call comes back as a new one, so its wait must count now.
       this.#site.running?.scaler.noteWait(nowMs - Math.max(sinceMs, this.#readyAtMs));
-      resolve(result);
-    }
+      return result;
+    });
   }
 
-  async #execute({ order, scaler, runner }: Parts, process: HandlerProcess, waiting: Waiting): Promise<void> {
-    scaler.noteWait(this.#deps.clock.monotonicMs() - Math.max(waiting.sinceMs, this.#readyAtMs));
-    const result = await runner.run(waiting, process, order, this.#site.budget);
+  async #execute(parts: Parts, process: HandlerProcess, queued: QueuedCall): Promise<CallResult | null> {
+    const { order, scaler, runner } = parts;
+    scaler.noteWait(this.#deps.clock.monotonicMs() - Math.max(queued.sinceMs, this.#readyAtMs));
+    const result = await runner.run(queued, process, order, this.#site.budget);
+    if (result.type !== 'not-started')
+      this.#deps.health.record(1, Number(result.type === 'error'), result.durationMs);
     // If the process died before it read the call, retry the call once instead of failing it.
-    if (result.type === 'not-started' && process.state === 'ended' && !waiting.isRepeated)
-      this.#queue.putBack({ ...waiting, isRepeated: true });
-    else waiting.resolve(result);
-    this.pump();
-    this.#deps.onCallEnd();
+    return result.type === 'not-started' && process.state === 'ended' && queued.returns === 0 ? null : result;
   }
 }

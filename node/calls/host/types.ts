@@ -1,6 +1,6 @@
 /** The interfaces through which direct calls reach the handler processes of a node. */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
-import type { FunctionUse } from '../../../protocols/schema/budget.ts';
+import type { FunctionUse, SiteCondition } from '../../../protocols/schema/budget.ts';
 import type { LogEntry } from '../../../protocols/schema/function-activity.ts';
 import type { Call, CallCache, CallResult, FinishedCache } from '../../../protocols/schema/invocation.ts';
 import type { PreloadStatus } from '../../../protocols/schema/preload.ts';
@@ -49,17 +49,26 @@ export interface Borrower extends ProcessBorrower {
   onUse(uses: number): void;
 }
 
+/**
+ * How long a borrower keeps a process without a call. A loan holds a guaranteed function's ways and priority, so that
+ * one ends at once.
+ */
+export const LOAN_IDLE_MS = { bestEffort: 1000, guaranteed: 50 };
+
 /** What a gateway needs in order to call a process itself. */
 export type LoanTerms = LoanAccess & {
   /** How many calls the borrower may send at the same time. */
   readonly slots: number;
   readonly timeLimitMs: number;
+  readonly idleMs: number;
   readonly cache: FinishedCache;
   readonly sampling?: SamplingTerms | undefined;
 };
 
 /** The activity and logs of a lent process since the borrower's previous report. */
 export interface LoanUse extends Activity {
+  readonly periodMs: number;
+  readonly failedCalls: number;
   readonly logs: readonly LogChunk[];
   readonly failures: readonly FailedRequest[];
   readonly sample: MeasuredCall | null;
@@ -81,8 +90,11 @@ export interface Loan {
   /** After `handOver`, frees all but this many slots. */
   shrink(slots: number, state: 'usable' | 'unusable'): void;
   kill(fault: Fault): void;
-  /** Ends the loan. Call this once, after the borrower has closed the pipes. An `unusable` process is retired. */
-  close(state: 'usable' | 'unusable'): void;
+  /**
+   * Ends the loan. Call this once, after the borrower has closed the pipes. An `unusable` process is retired.
+   * @param unusedMs the time since the borrower's last call
+   */
+  close(state: 'usable' | 'unusable', unusedMs?: number): void;
 }
 
 /** The resources that the master allows one function version to use at one site. */
@@ -172,6 +184,8 @@ export interface SiteListener {
   onLog(chunk: LogChunk): void;
   /** Called when a problem of this node keeps processes from starting. */
   onUnfit(reason: string): void;
+  /** Reports how the function fares here. Resolves with whether the master has ejected this node. */
+  onCondition(condition: SiteCondition): Promise<boolean>;
   /** Called when the site's `excess` may have decreased. */
   onShrunk(): void;
   /** The input size of an event; null if it is unknown. */

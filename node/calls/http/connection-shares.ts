@@ -64,6 +64,10 @@ class Pool {
     this.#size = Math.ceil(connections * POOL_SHARE);
   }
 
+  get isHalfUsed(): boolean {
+    return 2 * this.used >= this.#size;
+  }
+
   admits(accounts: readonly Account[]): boolean {
     const mustStayFree = sumOf(accounts, ([key, weight]) => weight * (this.#held.get(key) ?? 0));
     return this.#size - this.used > mustStayFree;
@@ -115,6 +119,11 @@ export class ConnectionShares {
     };
     count(1);
     return () => count(-1);
+  }
+
+  /** Like `take`, for a call that a gateway may get later. Such slots never crowd out requests that have arrived. */
+  takeSpare(holder: Holder): Cancel | null {
+    return this.#listener.isHalfUsed ? null : this.take(holder, '');
   }
 
   /**

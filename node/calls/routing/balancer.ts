@@ -2,7 +2,7 @@
 
 import { type BudgetBlock, isGuarantee, processesOf } from '../../../protocols/schema/budget.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
-import type { CallResult, ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import { type CallResult, type ExecutedCall, isUnreachable } from '../../../protocols/schema/invocation.ts';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
 import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
 import { takesCalls } from '../host/budget.ts';
@@ -23,9 +23,13 @@ const RETRY: BackOffRange = { firstMs: 1, longestMs: 250 };
 const UNUSABLE_AFTER = 7;
 /** A gateway gives up its processes only if another node saves more than the relay through the daemon costs. */
 const RELAY_MS = 2;
+/** In an overload, a node is sent this multiple of the calls that it can work on. Its own queue is strictly FIFO. */
+const OVERLOAD_MARGIN = 1.25;
 
-export interface Target {
+/** A node with blocks of the function. */
+export interface Host {
   readonly node: NodeId;
+  timeLimitMs: number;
   /** The number of simultaneous calls that the node's process budget for the function allows. */
   slots: number;
   /**
@@ -50,6 +54,7 @@ export interface Target {
   /** The work of `calls`, as last added to the node's load. */
   work: number;
   refusals: number;
+  isUnreachable: boolean;
   retryAtMs: number;
 }
 
@@ -64,7 +69,7 @@ export class Balancer {
   readonly #loads: NodeLoads;
   readonly #recent: RecentCalls;
   /** The nodes that can take calls. The one with the oldest block is first and wins ties, which keeps calls together. */
-  #targets: Target[] = [];
+  #hosts: Host[] = [];
   #concurrency = 1;
   #idleTimeoutMs = 0;
   #meanDurationMs = PIPELINE_MS;
@@ -77,11 +82,11 @@ export class Balancer {
 
   /** @param localWarm the number of call slots in this node's loaded processes */
   update(records: readonly BudgetBlock[], policy: Policy, localWarm: number): void {
-    const known = new Map(this.#targets.map((target) => [target.node, target]));
+    const known = new Map(this.#hosts.map((host) => [host.node, host]));
     const byNode = Map.groupBy(records, ({ assignment }) => assignment.node);
     this.#concurrency = policy.concurrency;
     this.#idleTimeoutMs = policy.idleTimeoutMs;
-    this.#targets = [...new Set([...byNode.keys(), ...known.keys()])]
+    this.#hosts = [...new Set([...byNode.keys(), ...known.keys()])]
       .map((node, index) => {
         const own = byNode.get(node) ?? [];
         const blocks = own.filter((each) => !isGuarantee(each) && each.state !== 'draining');
@@ -92,13 +97,17 @@ export class Balancer {
         const loaded = Math.max(preloaded, Number(index === 0)) * policy.concurrency;
         const fresh = {
           node,
+          timeLimitMs: 0,
           capacity: Number.POSITIVE_INFINITY,
           calls: 0,
           work: 0,
           refusals: 0,
+          isUnreachable: false,
           retryAtMs: 0,
         };
-        return Object.assign(known.get(node) ?? fresh, {
+        const host = known.get(node) ?? fresh;
+        return Object.assign(host, {
+          timeLimitMs: own.at(-1)?.spec.timeLimitMs ?? host.timeLimitMs,
           slots: processes * policy.concurrency,
           hasUnreserved: !policy.isLimited && blocks.length > 0,
           chargedWays: ways / policy.concurrency,
@@ -110,34 +119,40 @@ export class Balancer {
 
   /** The number of call slots on all nodes. */
   get slots(): number {
-    return this.#targets.reduce((sum, { slots }) => sum + slots, 0);
+    return this.#hosts.reduce((sum, { slots }) => sum + slots, 0);
   }
 
   /** The number of call slots that the master counts as capacity, but that this router cannot use. */
   get unusableSlots(): number {
-    return sumOf(this.#targets, ({ slots, refusals }) => (refusals >= UNUSABLE_AFTER ? slots : 0));
+    return sumOf(this.#hosts, ({ slots, refusals }) => (refusals >= UNUSABLE_AFTER ? slots : 0));
+  }
+
+  /** The nodes to which the latest call could not be sent. */
+  get unreachable(): NodeId[] {
+    return this.#hosts.flatMap((host) => (host.isUnreachable ? host.node : []));
   }
 
   /** The number of cache ways that are charged to the tenant for each call on this node. */
   get localChargedWays(): number {
-    return this.#targets.find(({ node }) => node === this.#self)?.chargedWays ?? 0;
+    return this.#hosts.find(({ node }) => node === this.#self)?.chargedWays ?? 0;
   }
 
   /** Reserves a call slot on the node with the least expected delay. Returns null if the call has to wait. */
-  acquire(nowMs: number): Target | null {
+  acquire(nowMs: number, isOverloaded = false): Host | null {
     const depth = Math.max(1, Math.min(MAX_PIPELINE, Math.floor(PIPELINE_MS / this.#meanDurationMs)));
-    let best: Target | null = null;
+    let best: Host | null = null;
     let bestMs = Number.POSITIVE_INFINITY;
-    let fallback: Target | null = null;
+    let fallback: Host | null = null;
     let hasSlots = false;
-    for (const target of this.#targets) {
-      if (target.retryAtMs > nowMs) continue;
-      if (target.hasUnreserved && (fallback === null || target.node === this.#self)) fallback = target;
-      hasSlots ||= target.slots > 0;
-      if (target.calls >= target.slots * depth) continue;
-      const expectedMs = this.#delayMs(target, depth, nowMs);
+    for (const host of this.#hosts) {
+      if (host.retryAtMs > nowMs) continue;
+      if (host.hasUnreserved && (fallback === null || host.node === this.#self)) fallback = host;
+      hasSlots ||= host.slots > 0;
+      const slots = isOverloaded ? Math.min(host.slots, OVERLOAD_MARGIN * host.capacity) : host.slots;
+      if (host.calls >= slots * depth) continue;
+      const expectedMs = this.#delayMs(host, depth, nowMs);
       if (expectedMs >= bestMs) continue;
-      best = target;
+      best = host;
       bestMs = expectedMs;
     }
     if (!hasSlots && fallback !== null && fallback.calls < this.#concurrency * depth) best = fallback;
@@ -150,7 +165,7 @@ export class Balancer {
     const { localMean } = this.#loads;
     return (
       localMean > 1 &&
-      this.#targets.some(({ node, slots, calls, retryAtMs }) => {
+      this.#hosts.some(({ node, slots, calls, retryAtMs }) => {
         if (node === this.#self || calls >= slots || retryAtMs > nowMs) return false;
         const load = this.#loads.of(node, nowMs);
         return load < localMean / 2 && (localMean - load) * cpuMsOf(this.#recent) > RELAY_MS;
@@ -158,24 +173,25 @@ export class Balancer {
     );
   }
 
-  /** Frees the slot. After a refusal, the target is skipped until its `retryAtMs`. */
-  release(target: Target, result: CallResult, nowMs: number): void {
-    this.#count(target, -1);
-    target.capacity = result.capacity ?? target.capacity;
+  /** Frees the slot. After a refusal, the host is skipped until its `retryAtMs`. */
+  release(host: Host, result: CallResult, nowMs: number): void {
+    this.#count(host, -1);
+    host.isUnreachable = isUnreachable(result);
+    host.capacity = result.capacity ?? host.capacity;
     if (result.type !== 'not-started') {
-      target.refusals = 0;
+      host.refusals = 0;
       this.#meanDurationMs += (result.durationMs - this.#meanDurationMs) / 16;
-      this.#learn(target, result, nowMs);
-    } else if (target.retryAtMs <= nowMs) {
+      this.#learn(host, result, nowMs);
+    } else if (host.retryAtMs <= nowMs) {
       // After a refusal, even a healthy node is skipped for a moment, so that the call tries another node.
-      target.retryAtMs = nowMs + backOff(RETRY, target.refusals);
-      if (result.waitedFor === undefined) target.refusals += 1;
+      host.retryAtMs = nowMs + backOff(RETRY, host.refusals);
+      if (result.waitedFor === undefined) host.refusals += 1;
     }
   }
 
-  #delayMs(target: Target, depth: number, nowMs: number): number {
-    const { node, calls, assumedWarm } = target;
-    const useful = usefulSlots(target);
+  #delayMs(host: Host, depth: number, nowMs: number): number {
+    const { node, calls, assumedWarm } = host;
+    const useful = usefulSlots(host);
     const isWarm = calls < (this.#recent.warmSlots(node, nowMs) ?? assumedWarm) * depth;
     return delayMs(this.#recent, {
       load: this.#loads.of(node, nowMs),
@@ -185,14 +201,14 @@ export class Balancer {
     });
   }
 
-  #count(target: Target, change: 1 | -1): void {
-    target.calls += change;
-    const work = workOf(target.calls, this.#recent.cpuShare, this.#concurrency);
-    this.#loads.addSent(target.node, work - target.work);
-    target.work = work;
+  #count(host: Host, change: 1 | -1): void {
+    host.calls += change;
+    const work = workOf(host.calls, this.#recent.cpuShare, this.#concurrency);
+    this.#loads.addSent(host.node, work - host.work);
+    host.work = work;
   }
 
-  #learn({ node, calls, capacity }: Target, { type, load, durationMs }: ExecutedCall, nowMs: number): void {
+  #learn({ node, calls, capacity }: Host, { type, load, durationMs }: ExecutedCall, nowMs: number): void {
     if (load !== undefined) {
       this.#loads.observe(node, load, nowMs);
       this.#recent.cpuShare = load.cpuShare;
@@ -207,4 +223,4 @@ export class Balancer {
 }
 
 /** The number of calls that the node can work on at once. */
-export const usefulSlots = ({ slots, capacity }: Target): number => Math.max(1, Math.min(slots, capacity));
+export const usefulSlots = ({ slots, capacity }: Host): number => Math.max(1, Math.min(slots, capacity));

@@ -4,13 +4,18 @@
 
 import type { BudgetBlock } from '../../../protocols/schema/budget.ts';
 import { supports } from '../../../protocols/schema/features.ts';
-import type { Call, CallResult, ExecutedCall, HostLoad } from '../../../protocols/schema/invocation.ts';
+import {
+  type Call,
+  type CallResult,
+  type ExecutedCall,
+  type HostLoad,
+  NO_INSTANCE,
+} from '../../../protocols/schema/invocation.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
-import { type Answer, type ApiFailure, fail } from '../../../protocols/schema/outcome.ts';
+import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { PreloadRequest } from '../../../protocols/schema/preload.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { MAX_QUEUED_CALLS } from '../../base/lib/call-queue.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
 import { type Tracing, tracedCall } from '../../base/tracing/tracing.ts';
@@ -25,11 +30,14 @@ import { ClusterActivity } from './activity.ts';
 import { CallStats } from './call-stats.ts';
 import { HostedWork } from './hosted-work.ts';
 import { type ActivityRequest, answerWithHistory, type LogRequest } from './node-activity.ts';
+import { type NodeLinksOptions, PROBE_TASK } from './node-links.ts';
 import { callFor, type Policy, policyOf, TICK_MS } from './policy.ts';
 import { RefusalLog } from './refusal-log.ts';
+import { Relays } from './relays.ts';
 import { Resolver } from './resolver.ts';
 import { Router, type RouterDependencies } from './router.ts';
 import type {
+  CallGroup,
   CallHistory,
   DirectInvocations,
   DroppedLogs,
@@ -55,7 +63,7 @@ const CUT_OFF: ApiFailure = {
   message: `this node has had no contact with a master in the last ${LEASE_MS / 1000} s and serves no calls; use another node or restore the quorum`,
 };
 
-export interface InvocationsDependencies extends Pick<RouterDependencies, 'sizeOf'> {
+export interface InvocationsDependencies extends Pick<RouterDependencies, 'sizeOf'>, NodeLinksOptions {
   readonly stateStore: StateStore;
   readonly mesh: Pick<Mesh, 'id' | 'call' | 'invoke'>;
   readonly leader: () => NodeId | null;
@@ -88,6 +96,7 @@ export class Invocations implements DirectInvocations {
   readonly #refusals = new RefusalLog();
   readonly #listeners = new Set<(call: FinishedCall) => void>();
   readonly #resolver: Resolver;
+  readonly #peers: Relays;
   #stops: Cancel[] = [];
   #leaseEndsAtMs = Number.NEGATIVE_INFINITY;
   /** What the log entries since the last update have changed. Null if no update is due. */
@@ -107,6 +116,7 @@ export class Invocations implements DirectInvocations {
     const common = { ...dependencies, self: mesh.id, callMaster };
     this.activity = new ClusterActivity(dependencies);
     this.#resolver = new Resolver(dependencies);
+    this.#peers = new Relays(dependencies);
     this.#stats = dependencies.history?.recent ?? new CallStats();
     this.#host = new FunctionHost({
       ...common,
@@ -118,6 +128,9 @@ export class Invocations implements DirectInvocations {
         const weights = lineageOf(tenantOf(task)).map((name) => stateStore.tenants.get(name)?.weight);
         return { task, rules: policyOf(stateStore, task), revision: [task, measured.join(), weights.join()] };
       },
+      reportCondition: async (taskId, condition) =>
+        supports(stateStore.featureLevel, 'ejections') &&
+        (await callMaster({ type: 'instance-condition', taskId, ...condition }))?.type === 'ok',
       logWriterFor: (task) => dependencies.history?.writerFor(task) ?? (() => {}),
     });
     this.#work = new HostedWork({
@@ -130,9 +143,8 @@ export class Invocations implements DirectInvocations {
     this.#router = new Router({
       ...common,
       hostedWork: this.#work,
-      hasMaster: () => leader() !== null,
-      send: (node, taskId, call) =>
-        node === mesh.id ? this.serve(taskId, call) : mesh.invoke(node, taskId, call),
+      send: (host, taskId, call) =>
+        host.node === mesh.id ? this.serve(taskId, call) : this.#peers.call(host, taskId, call),
     });
   }
 
@@ -220,9 +232,7 @@ export class Invocations implements DirectInvocations {
   ): Promise<{ readonly task: Task; readonly loan: Loan } | null> {
     const { stateStore } = this.#deps;
     const task = stateStore.task(taskId);
-    // Do not lend if the tenant has a quota of queued calls, because calls queued in a gateway would evade the quota.
-    if (task === undefined || policyOf(stateStore, task).maxQueued < MAX_QUEUED_CALLS) return null;
-    if (this.#router.isBetterElsewhere(task)) return null;
+    if (task === undefined || this.#router.isBetterElsewhere(task)) return null;
     const loan = await this.#host.lend(taskId, borrower);
     return loan && { task, loan };
   }
@@ -232,15 +242,10 @@ export class Invocations implements DirectInvocations {
    * would serve better.
    * @param callMs the time that finished and unfinished calls have spent in the process since the last report
    */
-  recordLent(task: Task, calls: readonly FinishedCall[], callMs: number): void {
-    let [count, latencySumMs] = [0, 0];
-    for (const finished of calls) {
-      count += finished.count ?? 1;
-      latencySumMs += (finished.count ?? 1) * finished.latencyMs;
-      this.#record(finished);
-    }
+  recordLent(task: Task, groups: readonly CallGroup[], callMs: number): void {
+    const { calls, latencyMs } = this.#recordGroups(task, groups);
     this.#work.addLent(task.id, callMs);
-    this.#router.countLent(task, { calls: count, callMs, demandMs: Math.max(callMs, latencySumMs) });
+    this.#router.countLent(task, { calls, callMs, demandMs: Math.max(callMs, latencyMs) });
     if (this.#router.isBetterElsewhere(task)) this.#host.recallLoans(task.id);
   }
 
@@ -253,7 +258,7 @@ export class Invocations implements DirectInvocations {
     const { stateStore, mesh } = this.#deps;
     const [records, policy] = [stateStore.blocks.ofTask(task.id), policyOf(stateStore, task)];
     const nodes = new Set(records.map(({ assignment }) => assignment.node));
-    const isAllowed = supports(stateStore.featureLevel, 'callLinks') && policy.maxQueued >= MAX_QUEUED_CALLS;
+    const isAllowed = supports(stateStore.featureLevel, 'callLinks');
     return isAllowed && nodes.size > 0 && nodes.size <= MAX_LINKED_NODES && !nodes.has(mesh.id)
       ? { records, policy }
       : null;
@@ -268,16 +273,26 @@ export class Invocations implements DirectInvocations {
   /** Records the calls that a gateway sent to other nodes. */
   recordSent(
     task: Task,
-    calls: readonly FinishedCall[],
+    groups: readonly CallGroup[],
     use: { readonly wayMs: number; readonly demandMs: number },
   ): void {
-    let [count, callMs] = [0, 0];
-    for (const finished of calls) {
-      count += finished.count ?? 1;
-      callMs += (finished.count ?? 1) * (finished.answer.ok ? finished.answer.value.durationMs : 0);
-      this.#record(finished);
+    const { calls, durationMs } = this.#recordGroups(task, groups);
+    this.#router.countLent(task, { ...use, calls, callMs: durationMs });
+  }
+
+  #recordGroups(
+    task: Task,
+    groups: readonly CallGroup[],
+  ): Record<'calls' | 'durationMs' | 'latencyMs', number> {
+    const sums = { calls: 0, durationMs: 0, latencyMs: 0 };
+    for (const group of groups) {
+      const { count, latencyMs, durationMs } = group;
+      sums.calls += count;
+      sums.durationMs += count * durationMs;
+      sums.latencyMs += count * latencyMs;
+      this.#record({ task, answer: succeed(group), latencyMs, count });
     }
-    this.#router.countLent(task, { ...use, calls: count, callMs });
+    return sums;
   }
 
   /** The loans for calls that gateways of other nodes have sent. Their entry nodes keep the statistics. */
@@ -322,6 +337,8 @@ export class Invocations implements DirectInvocations {
 
   /** Executes a call from any router on an instance of this node. The result carries this node's load. */
   async serve(taskId: string, call: Call): Promise<CallResult> {
+    if (taskId === PROBE_TASK) return NO_INSTANCE;
+    if (call.relay !== undefined) return this.#peers.passOn(call.relay, taskId, call);
     this.#work.begin(taskId);
     const result = await this.#execute(taskId, call);
     const load = this.#work.end(taskId);

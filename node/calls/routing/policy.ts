@@ -7,10 +7,10 @@ import { DEFAULT_SCALING, type Scaling } from '../../../protocols/schema/functio
 import type { Call } from '../../../protocols/schema/invocation.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { MAX_QUEUED_CALLS } from '../../base/lib/call-queue.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { keyOfFunction } from '../../cluster/state/task-versions.ts';
 import type { BudgetRules } from '../host/budget.ts';
+import { MAX_QUEUED_CALLS } from '../queue/call-queue.ts';
 import type { ResolvedTask } from './types.ts';
 
 /** The period of load reports and of retries. */

@@ -4,16 +4,16 @@
  */
 
 import type { CallUsage, FunctionLoad, Shortage } from '../../../protocols/schema/budget.ts';
-import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { Call, CallResult, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import { CallQueue, type QueuedCall } from '../../base/lib/call-queue.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { Balancer, type BalancerDependencies, type Target, usefulSlots } from './balancer.ts';
+import { CallQueue, type DropCause, type QueuedCall, type Target } from '../queue/call-queue.ts';
+import { Balancer, type BalancerDependencies, type Host, usefulSlots } from './balancer.ts';
 import type { HostedWork } from './hosted-work.ts';
+import type { Destination } from './node-links.ts';
 import { type Policy, policyOf, TICK_MS } from './policy.ts';
 import { ReplyBatch } from './reply-batch.ts';
 
@@ -24,11 +24,11 @@ const NO_NODE_TIMEOUT_MS = 3_000;
 export interface RouteDependencies extends BalancerDependencies {
   readonly hostedWork: Pick<HostedWork, 'warmSlots'>;
   readonly stateStore: StateStore;
-  readonly send: (node: NodeId, taskId: string, call: Call) => Promise<CallResult>;
+  readonly send: (host: Destination, taskId: string, call: Call) => Promise<CallResult>;
   /** Returns the input size of an event, or null if the size is unknown. */
   readonly sizeOf: (task: Task, event: Uint8Array) => number | null;
-  /** Called when the function's load rises above the value that was last reported to the master. */
-  readonly onRise: () => void;
+  /** Called when the master should not wait for the next tick: the load has risen, or a node is unreachable. */
+  readonly onNews: () => void;
   readonly onUsage: (usage: CallUsage) => void;
   readonly clock: Clock;
 }
@@ -54,22 +54,18 @@ interface Period {
   inputSize?: number | null;
 }
 
-interface Queued extends QueuedCall {
-  readonly isAbandoned: (() => boolean) | undefined;
-  readonly resolve: (answer: Answer<ExecutedCall>) => void;
-  readonly reject: (error: unknown) => void;
-}
-
 export class Route {
   readonly #task: Task;
   readonly #deps: RouteDependencies;
   readonly #balancer: Balancer;
   readonly #replies: ReplyBatch;
   #policy: Policy;
-  readonly #queue = new CallQueue<Queued>();
+  readonly #queue: CallQueue<ApiFailure>;
   /** When a node last reported that its first process was still starting. The queue timeout runs from that time. */
   #startingAtMs = Number.NEGATIVE_INFINITY;
   #sent = 0;
+  /** Whether the hosts had calls to go on with when the latest result arrived. */
+  #isBacklogged = false;
   #period: Period = { peak: 0, lentMs: 0 };
   #previous: Period = { peak: 0, lentMs: 0 };
   #shortage: Shortage | undefined;
@@ -81,6 +77,12 @@ export class Route {
     this.#replies = new ReplyBatch(dependencies.clock);
     this.#balancer = new Balancer(dependencies);
     this.#policy = policyOf(dependencies.stateStore, task);
+    this.#queue = new CallQueue({
+      acquire: () => this.#acquire(),
+      onEnd: () => this.#queue.dispatch(),
+      refusalFor: (cause) => this.#refusalFor(cause),
+      clock: dependencies.clock,
+    });
     this.follow();
   }
 
@@ -93,7 +95,9 @@ export class Route {
     const lent = Math.ceil(Math.max(this.#period.lentMs, this.#previous.lentMs) / TICK_MS);
     const peak = Math.max(this.#period.peak, this.#previous.peak) + lent;
     const inputSize = this.#period.inputSize ?? this.#previous.inputSize ?? null;
-    return { taskId: this.#task.id, concurrency: peak && peak + this.#balancer.unusableSlots, inputSize };
+    const { unusableSlots, unreachable } = this.#balancer;
+    const load = { taskId: this.#task.id, concurrency: peak && peak + unusableSlots, inputSize };
+    return unreachable.length === 0 ? load : { ...load, unreachable };
   }
 
   /** Whether gateways should leave the function's calls to this route, which would send them to another node. */
@@ -102,19 +106,15 @@ export class Route {
   }
 
   invoke(call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
-    const { clock, sizeOf, onRise } = this.#deps;
-    return new Promise((resolve, reject) => {
-      const queued = { call, sinceMs: clock.monotonicMs(), isAbandoned, resolve, reject };
-      if (!this.#queue.offer(queued, this.#policy.maxQueued))
-        return resolve(fail(this.#refusal('QUEUE_FULL', `has a full queue (${this.#queue.length} calls)`)));
-      this.#pump();
-      if (this.#period.inputSize === undefined) this.#period.inputSize = sizeOf(this.#task, call.event);
-      if (this.calls <= this.#period.peak) return;
-      this.#period.peak = this.calls;
-      // The single call of a quiet function with a budget needs nothing from the master, so the next tick reports it.
-      const isCovered = this.calls === 1 && this.#balancer.slots > this.#policy.concurrency;
-      if (this.calls > this.#previous.peak && !isCovered) onRise();
-    });
+    const queued = this.#queue.submit(call, this.#policy.maxQueued, isAbandoned);
+    this.#queue.dispatch();
+    this.#noteArrival(call);
+    return new Promise((resolve, reject) =>
+      queued.then((result) => {
+        if ('code' in result) resolve(fail(result));
+        else this.#replies.add(() => resolve(succeed(result)), this.#isBacklogged);
+      }, reject),
+    );
   }
 
   countLent({ calls, callMs, demandMs, wayMs = callMs * this.#balancer.localChargedWays }: LentWork): void {
@@ -131,7 +131,7 @@ export class Route {
       this.refuse({ code: 'NOT_FOUND', message: `this version of ${name} was deleted` });
     this.#policy = policyOf(stateStore, this.#task);
     this.#balancer.update(stateStore.blocks.ofTask(id), this.#policy, hostedWork.warmSlots(id));
-    this.#pump();
+    this.#queue.dispatch();
   }
 
   /** Starts the next reporting period, and fails the calls that have waited too long. */
@@ -141,9 +141,11 @@ export class Route {
     const limitMs = hasNoNode ? NO_NODE_TIMEOUT_MS : QUEUE_TIMEOUT_MS;
     const code =
       hasNoNode || (this.#sent === 0 && this.#shortage === undefined) ? 'UNAVAILABLE' : 'QUEUE_FULL';
-    this.refuse(
-      this.#refusal(code, `had no free instance for ${limitMs / 1000} s`),
-      (queued) => this.#waitedMs(queued) > limitMs || queued.isAbandoned?.() === true,
+    this.#queue.sweep();
+    this.#queue.refuse((queued) =>
+      this.#waitedMs(queued) > limitMs
+        ? this.#refusal(code, `had no free instance for ${limitMs / 1000} s`)
+        : null,
     );
     this.#previous = { ...this.#period, inputSize: this.load.inputSize };
     this.#period = { peak: this.calls, lentMs: 0 };
@@ -156,13 +158,33 @@ export class Route {
       this.refuse({ ...this.#refusal('QUEUE_FULL', 'is over its quota'), retryAfterSeconds: 60 });
   }
 
-  /** Fails the queued calls that match `applies`. None of these calls has started. */
-  refuse(failure: ApiFailure, applies: (queued: Queued) => boolean = () => true): void {
-    for (const { resolve } of this.#queue.takeAll(applies)) resolve(fail(failure));
+  /** Fails the queued calls. None of them has started. */
+  refuse(failure: ApiFailure): void {
+    this.#queue.refuse(() => failure);
   }
 
-  #waitedMs({ sinceMs }: Queued): number {
+  #noteArrival({ event }: Call): void {
+    const { sizeOf, onNews } = this.#deps;
+    if (this.#period.inputSize === undefined) this.#period.inputSize = sizeOf(this.#task, event);
+    if (this.calls <= this.#period.peak) return;
+    this.#period.peak = this.calls;
+    // The single call of a quiet function with a budget needs nothing from the master, so the next tick reports it.
+    const isCovered = this.calls === 1 && this.#balancer.slots > this.#policy.concurrency;
+    if (this.calls > this.#previous.peak && !isCovered) onNews();
+  }
+
+  #waitedMs({ sinceMs }: QueuedCall): number {
     return this.#deps.clock.monotonicMs() - Math.max(sinceMs, this.#startingAtMs);
+  }
+
+  #refusalFor(cause: DropCause): ApiFailure {
+    if (cause === 'abandoned') return { code: 'UNAVAILABLE', message: 'the client has disconnected' };
+    return this.#refusal(
+      'QUEUE_FULL',
+      cause === 'full'
+        ? `has a full queue (${this.#queue.length} calls)`
+        : 'is overloaded, and serves the newest calls because clients give up waiting',
+    );
   }
 
   #refusal(code: ApiFailure['code'], problem: string): ApiFailure {
@@ -176,52 +198,39 @@ export class Route {
     };
   }
 
-  #pump(): void {
-    for (let next = this.#queue.first; next !== undefined; next = this.#queue.first) {
-      const target = next.isAbandoned?.()
-        ? undefined
-        : this.#balancer.acquire(this.#deps.clock.monotonicMs());
-      if (target === null) return;
-      this.#queue.take();
-      if (target === undefined)
-        next.resolve(fail({ code: 'UNAVAILABLE', message: 'the client has disconnected' }));
-      else this.#send(next, target).catch(next.reject);
-    }
+  #acquire(): Target<ApiFailure> | null {
+    const host = this.#balancer.acquire(this.#deps.clock.monotonicMs(), this.#queue.isOverloaded);
+    return host && { execute: (queued) => this.#send(queued, host) };
   }
 
-  async #send(queued: Queued, target: Target): Promise<void> {
-    const { clock, send, onUsage } = this.#deps;
-    const { chargedWays } = target;
+  async #send(queued: QueuedCall, host: Host): Promise<ExecutedCall | ApiFailure | null> {
+    const { clock, send, onUsage, onNews } = this.#deps;
+    const { chargedWays } = host;
     this.#sent += 1;
-    const result = await send(target.node, this.#task.id, queued.call);
+    const result = await send(host, this.#task.id, queued.call);
     this.#sent -= 1;
     const nowMs = clock.monotonicMs();
-    this.#balancer.release(target, result, nowMs);
+    const wasUnreachable = host.isUnreachable;
+    this.#balancer.release(host, result, nowMs);
+    if (host.isUnreachable !== wasUnreachable) onNews();
     this.#lastRefusal = result.type === 'not-started' ? result.message : undefined;
-    if (result.type === 'not-started' && result.waitedFor === 'start') this.#startingAtMs = nowMs;
-    // Only a call that has certainly not started is ever sent again.
     if (result.type !== 'not-started') {
       const callMs = result.durationMs;
       onUsage({ tenant: tenantOf(this.#task), calls: 1, callMs, wayMs: callMs * chargedWays });
-      this.#replies.add(
-        () => queued.resolve(succeed(result)),
-        this.#queue.length > 0 || target.calls > usefulSlots(target),
-      );
-    } else if (this.#waitedMs(queued) > QUEUE_TIMEOUT_MS)
-      queued.resolve(
-        fail(this.#refusal('QUEUE_FULL', `had no free instance for ${QUEUE_TIMEOUT_MS / 1000} s`)),
-      );
-    else {
-      this.#queue.putBack(queued);
-      this.#pumpAt(target.retryAtMs);
+      this.#isBacklogged = this.#queue.length > 0 || host.calls > usefulSlots(host);
+      return result;
     }
-    this.#pump();
+    if (result.waitedFor === 'start') this.#startingAtMs = nowMs;
+    if (this.#waitedMs(queued) > QUEUE_TIMEOUT_MS)
+      return this.#refusal('QUEUE_FULL', `had no free instance for ${QUEUE_TIMEOUT_MS / 1000} s`);
+    this.#dispatchAt(host.retryAtMs);
+    return null;
   }
 
   /** Dispatches queued calls at `atMs`. The time is checked again, because a timer may fire slightly early. */
-  #pumpAt(atMs: number): void {
+  #dispatchAt(atMs: number): void {
     const leftMs = atMs - this.#deps.clock.monotonicMs();
-    if (leftMs > 0) this.#deps.clock.after(leftMs, () => this.#pumpAt(atMs));
-    else this.#pump();
+    if (leftMs > 0) this.#deps.clock.after(leftMs, () => this.#dispatchAt(atMs));
+    else this.#queue.dispatch();
   }
 }

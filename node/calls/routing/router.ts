@@ -9,6 +9,7 @@ import {
   type LoadReport,
   MAX_REPORTED,
 } from '../../../protocols/schema/budget.ts';
+import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { Answer, ApiFailure } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -20,10 +21,10 @@ import { type LentWork, Route, type RouteDependencies } from './route.ts';
 import { UsageBatch } from './usage-batch.ts';
 
 export interface RouterDependencies
-  extends Omit<RouteDependencies, 'onRise' | 'onUsage' | 'nodeLoads' | 'recent'> {
+  extends Omit<RouteDependencies, 'onNews' | 'onUsage' | 'nodeLoads' | 'recent'> {
   readonly hostedWork: Pick<HostedWork, 'warmSlots' | 'current' | 'mean' | 'cpus'>;
   readonly callMaster: CallMaster;
-  readonly hasMaster: () => boolean;
+  readonly leader: () => NodeId | null;
 }
 
 export class Router {
@@ -38,7 +39,8 @@ export class Router {
   /** This node's measurements at the last tick. Null once they have been reported. */
   #measured: Pick<LoadReport, 'uses' | 'work'> | null = null;
   #epoch = { calls: 0 };
-  #report: 'none' | 'running' | 'again' = 'none';
+  /** The report in flight. `isOutdated` means that another must follow it. */
+  #report: { readonly to: NodeId; isOutdated: boolean } | null = null;
 
   constructor(dependencies: RouterDependencies) {
     this.#deps = dependencies;
@@ -98,7 +100,7 @@ export class Router {
         ...this.#deps,
         nodeLoads: this.#nodeLoads,
         recent: this.#recent.memo(task.id),
-        onRise: () => void this.#reportLoad(),
+        onNews: () => void this.#reportLoad(),
         onUsage: (usage) => this.#usage.add(usage),
       });
       this.#routes.set(task.id, route);
@@ -106,14 +108,16 @@ export class Router {
     return route;
   }
 
-  /** Reports the load to the master. At most one report is in flight at a time. */
+  /** Reports the load to the master, one report at a time. A report to a deposed master, which may hang, does not count. */
   async #reportLoad(): Promise<void> {
-    if (!this.#deps.hasMaster()) return;
-    if (this.#report !== 'none') {
-      this.#report = 'again';
+    const to = this.#deps.leader();
+    if (to === null) return;
+    if (this.#report?.to === to) {
+      this.#report.isOutdated = true;
       return;
     }
-    this.#report = 'running';
+    const report = { to, isOutdated: false };
+    this.#report = report;
     const loads = this.#routes
       .values()
       .take(MAX_REPORTED)
@@ -131,12 +135,12 @@ export class Router {
     // Resend the usage totals only after a `not-master` response. If no response came, the master may already have
     // counted the usage.
     if (response?.type === 'not-master') for (const each of usage) this.#usage.add(each);
+    if (this.#report !== report) return;
     const shortages = new Map(
       response?.type === 'instance-load' ? response.shortages.map((each) => [each.taskId, each]) : [],
     );
     for (const [taskId, route] of this.#routes) route.explain(shortages.get(taskId));
-    const isOutdated = this.#report !== 'running';
-    this.#report = 'none';
-    if (isOutdated) void this.#reportLoad();
+    this.#report = null;
+    if (report.isOutdated) void this.#reportLoad();
   }
 }

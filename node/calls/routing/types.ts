@@ -59,6 +59,13 @@ export interface FinishedCall {
   readonly count?: number;
 }
 
+/** Calls of a gateway with the same outcome and cache, and nearly the same latency. The times are averages. */
+export interface CallGroup
+  extends Pick<ExecutedCall, 'type' | 'durationMs' | 'cache' | 'coldStartMs' | 'timing'> {
+  readonly latencyMs: number;
+  readonly count: number;
+}
+
 export type { HostedProcess, HostedProcesses } from '../host/types.ts';
 
 export type LogWriter = (chunk: Pick<LogEntry, 'requestId' | 'stream' | 'text'>) => void;

@@ -5,7 +5,7 @@
 import type { Connection, Stream } from '@libp2p/interface';
 import { InvokeClient } from '../../../protocols/invoke/client.ts';
 import { INVOKE_PROTOCOL, type Soon } from '../../../protocols/invoke/index.ts';
-import { type Call, type CallResult, notStarted } from '../../../protocols/schema/invocation.ts';
+import { type Call, type CallResult, NODE_UNREACHABLE } from '../../../protocols/schema/invocation.ts';
 import { StreamClient } from '../../../protocols/stream/client.ts';
 import { STREAM_PROTOCOL } from '../../../protocols/stream/index.ts';
 import type { Clock } from '../../base/lib/ports.ts';
@@ -32,9 +32,7 @@ export class InvokeLinks {
   async call(connection: Connection | null, taskId: string, call: Call): Promise<CallResult> {
     const links = call.stream === undefined ? this.#buffered : this.#streamed;
     const client = connection && (await (links.clients.get(connection) ?? this.#open(connection, links)));
-    return client === null
-      ? notStarted('the node of its instance is unreachable')
-      : client.call(taskId, call);
+    return client === null ? NODE_UNREACHABLE : client.call(taskId, call);
   }
 
   #open(connection: Connection, { protocol, Client, clients }: Links): Promise<Client | null> {

@@ -10,6 +10,7 @@ import type { NodeId } from '../../cluster/consensus/types.ts';
 import { changesFunctions } from '../../cluster/state/references.ts';
 import { isTenant } from '../access/tenant-service.ts';
 import type { FunctionScalerDependencies } from './function-budget.ts';
+import { describeSickNodes } from './function-ejector.ts';
 import { type Contention, FunctionScaler } from './function-scaler.ts';
 import { Loads } from './loads.ts';
 import { NodeConditions } from './node-conditions.ts';
@@ -83,6 +84,15 @@ export class Autoscaler {
     const scaler = new FunctionScaler(task, { ...this.#deps, loads: this.#loads, nodes: this.#nodes });
     this.#scalers.set(taskId, scaler);
     return scaler;
+  }
+
+  /** Names the nodes that cannot load a handler which other nodes load. */
+  get healthWarning(): string | null {
+    const sick = [...this.#scalers.values()].flatMap(({ task, budget }) =>
+      budget.outliers.sick().map(([node, { reason }]) => ({ node, task, reason })),
+    );
+    const nameOf = (node: NodeId): string => this.#deps.stateStore.member(node)?.name ?? node;
+    return describeSickNodes(sick, nameOf);
   }
 
   updateNodes(): void {

@@ -29,6 +29,11 @@ const STALE: ControlResponse = {
   code: 'STALE',
   message: 'the instance has another generation, state or node',
 };
+const NOT_EJECTED: ControlResponse = {
+  type: 'refused',
+  code: 'NOT_EJECTED',
+  message: 'the function stays on its node',
+};
 
 export interface BudgetServiceDependencies
   extends Omit<AutoscalerDependencies, 'ledger'>,
@@ -75,6 +80,10 @@ export class BudgetService {
     for (const stop of this.#stops.splice(0)) stop();
   }
 
+  get healthWarning(): string | null {
+    return this.#autoscaler.healthWarning;
+  }
+
   /** Ends the calls in progress of a function that has been deleted. */
   endCalls(taskId: string): void {
     this.#autoscaler.endCalls(taskId);
@@ -99,6 +108,12 @@ export class BudgetService {
         this.#evidence.commit();
       }
       return { type: 'instance-load', shortages: this.#autoscaler.report(from, request) };
+    }
+    if (request.type === 'instance-condition') {
+      const scaler = this.#autoscaler.scalerOf(request.taskId);
+      if (scaler?.ejector.report(from, request) !== true) return NOT_EJECTED;
+      this.#autoscaler.reconsider([scaler]);
+      return OK;
     }
     const block = stateStore.blocks.get(request.id);
     if (block?.generation !== request.generation || block.assignment.node !== from) return STALE;

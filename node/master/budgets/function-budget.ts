@@ -22,6 +22,7 @@ import { countedWays, PeakSize } from './block-ways.ts';
 import { Candidates, type CandidatesDependencies, type NodeCandidate } from './candidates.ts';
 import type { BlockLedger } from './ledger.ts';
 import type { NodeConditions } from './node-conditions.ts';
+import { Outliers } from './outliers.ts';
 
 /** A node that could not start the function is avoided for this long. */
 const UNFIT_MS = 5_000;
@@ -52,6 +53,7 @@ export interface FunctionScalerDependencies extends CandidatesDependencies {
 export class FunctionBudget {
   readonly task: Task;
   readonly candidates: Candidates;
+  readonly outliers = new Outliers();
   readonly #deps: FunctionScalerDependencies;
   readonly #unfit = new Map<NodeId, Unfit>();
   /** The input size of the latest calls. */
@@ -67,8 +69,11 @@ export class FunctionBudget {
     this.#inputSize = earlier === undefined || earlier.sizeGuess ? null : earlier.inputSize;
   }
 
+  /** The nodes that get no blocks for now: those that could not start the function, and the ejected ones. */
   get unfit(): ReadonlyMap<NodeId, Unfit> {
-    return this.#unfit;
+    const { outliers } = this;
+    if (outliers.isEmpty) return this.#unfit;
+    return new Map<NodeId, Unfit>([...this.#unfit, ...outliers.ejected(this.#deps.clock.monotonicMs())]);
   }
 
   get policy(): Policy {
@@ -161,7 +166,7 @@ export class FunctionBudget {
   #isLeaving({ state, assignment }: BudgetBlock): boolean {
     return (
       state === 'draining' &&
-      (this.#deps.nodes.of(assignment.node).mustLeave || this.#unfit.has(assignment.node))
+      (this.#deps.nodes.of(assignment.node).mustLeave || this.unfit.has(assignment.node))
     );
   }
 
@@ -200,8 +205,13 @@ export class FunctionBudget {
   places(blocks: readonly BudgetBlock[]): NodeCandidate[] {
     const spec = this.typicalCall();
     return this.#deps.awaitsBuild(spec) === null
-      ? this.candidates.list(spec, blocks, new Set(this.#unfit.keys()))
+      ? this.candidates.list(spec, blocks, new Set(this.unfit.keys()))
       : [];
+  }
+
+  /** The nodes that could get blocks if none were ejected. */
+  suitableNodes(): NodeId[] {
+    return this.candidates.list(this.typicalCall(), [], new Set(this.#unfit.keys())).map(({ node }) => node);
   }
 
   blockOn(candidate: NodeCandidate): Pick<BudgetBlock, 'spec' | 'assignment' | 'isAllocated'> {

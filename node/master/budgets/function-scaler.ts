@@ -18,6 +18,7 @@ import type { NodeId } from '../../cluster/consensus/types.ts';
 import { bestCandidate, blockSize, budgetFor, nextBlock } from './block-placement.ts';
 import { heldByNode, type NodeCandidate } from './candidates.ts';
 import { FunctionBudget, type FunctionScalerDependencies } from './function-budget.ts';
+import { FunctionEjector } from './function-ejector.ts';
 import { FunctionSpreader } from './function-spreader.ts';
 import { scaleDown } from './scale-down.ts';
 
@@ -34,6 +35,7 @@ export class FunctionScaler {
   readonly task: Task;
   readonly budget: FunctionBudget;
   readonly spreader: FunctionSpreader;
+  readonly ejector: FunctionEjector;
   /** Why the last attempt to add processes failed. */
   shortage: Shortage | null = null;
   grownAtMs = 0;
@@ -47,6 +49,7 @@ export class FunctionScaler {
     this.#deps = dependencies;
     this.budget = new FunctionBudget(task, dependencies);
     this.spreader = new FunctionSpreader(this.budget, dependencies);
+    this.ejector = new FunctionEjector(this.budget, dependencies);
   }
 
   /** Whether the function's blocks count against a limit or reserve CPUs. */
@@ -143,6 +146,7 @@ export class FunctionScaler {
     const { policy } = this.budget;
     const nowMs = clock.monotonicMs();
     this.budget.expire(nowMs);
+    this.ejector.review(nowMs);
     const isNewest = stateStore.taskNamed(name, tenantOf(this.task))?.id === taskId;
     const isCurrent = isNewest || stateStore.aliasesUsing(this.task).length > 0;
     const minimum = isCurrent ? Math.min(policy.minInstances, nodes.mostIdle) : 0;
@@ -178,7 +182,8 @@ export class FunctionScaler {
         });
     }
     if (this.budget.live().filter(isPreloaded).length < minimum) this.#addPreloaded(policy);
-    return isHeld || this.budget.needed > 0 || this.#usedAtMs.size > 0 || this.budget.unfit.size > 0;
+    const hasFaults = this.budget.unfit.size > 0 || !this.budget.outliers.isEmpty;
+    return isHeld || this.budget.needed > 0 || this.#usedAtMs.size > 0 || hasFaults;
   }
 
   #isExcess({ spec, isAllocated }: BudgetBlock, { isLimited, isReserved }: Policy): boolean {

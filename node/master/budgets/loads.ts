@@ -54,6 +54,11 @@ export class Loads {
     return { taskId, concurrency, inputSize: sizes.length === 0 ? null : Math.max(...sizes) };
   }
 
+  /** The nodes that the version's entry nodes cannot reach. */
+  unreachable(taskId: string): NodeId[] {
+    return [...(this.#byTask.get(taskId)?.values() ?? [])].flatMap(({ unreachable }) => unreachable ?? []);
+  }
+
   hasCalls(taskId: string): boolean {
     return this.#byTask.has(taskId);
   }

@@ -6,6 +6,7 @@ import type { HandlerException } from '../../../protocols/schema/function.ts';
 import type { PreloadStatus } from '../../../protocols/schema/preload.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
+import { reasonOf } from '../../calls/host/site-health.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { FunctionScaler } from './function-scaler.ts';
@@ -41,6 +42,7 @@ export interface LoadOptions {
 
 interface Scaler extends Pick<FunctionScaler, 'hold' | 'leave' | 'placeLike' | 'explain'> {
   readonly budget: Pick<FunctionScaler['budget'], 'unfit' | 'usable'>;
+  readonly ejector: Pick<FunctionScaler['ejector'], 'report'>;
 }
 
 export interface VersionLoaderDependencies {
@@ -124,7 +126,12 @@ class LoadNodes {
     const misses = status === null ? (this.#misses.get(node) ?? 0) + 1 : 0;
     this.#misses.set(node, misses);
     if (misses >= MAX_MISSES) this.#excluded.set(node, 'the node of its instance did not respond');
-    return status ?? { state: 'loading' };
+    // The handler's failure counts only once the master has no other node to try.
+    const isEjected =
+      status?.state === 'failed' &&
+      status.error !== undefined &&
+      this.#scaler.ejector.report(node, { state: 'load-failed', reason: reasonOf(status.error) });
+    return status === null || isEjected ? { state: 'loading' } : status;
   }
 
   whyNone(): string {

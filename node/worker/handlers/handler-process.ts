@@ -250,8 +250,9 @@ export class HandlerProcess {
     owner.onTaken(this);
   }
 
-  release(use: Use): void {
-    this.#usedAtMs = this.#clock.monotonicMs();
+  /** @param unusedMs how long ago the work ended */
+  release(use: Use, unusedMs = 0): void {
+    this.#usedAtMs = Math.max(this.#usedAtMs, this.#clock.monotonicMs() - unusedMs);
     this.#uses[use]--;
     this.#settle();
   }

@@ -13,7 +13,16 @@ import { SHARED_CACHE, unexpected } from './calls.ts';
 
 export const NO_PORTS: LoanPorts = { openPipes: unexpected, openServer: unexpected, sample: unexpected };
 export const NO_MESH: NodeDependencies['mesh'] = { call: unexpected, peers: unexpected };
-export const NO_USE: LoanUse = { calls: 0, busyMs: 0, callMs: 0, logs: [], failures: [], sample: null };
+export const NO_USE: LoanUse = {
+  periodMs: 50,
+  calls: 0,
+  failedCalls: 0,
+  busyMs: 0,
+  callMs: 0,
+  logs: [],
+  failures: [],
+  sample: null,
+};
 
 export type GatewayInvocations = NodeDependencies['invocations'];
 
@@ -44,7 +53,7 @@ export const gatewayControl = (changes: Partial<GatewayControl> = {}): GatewayCo
 });
 
 export const aLoan = (slots: number, changes: Partial<Loan> = {}): Loan => ({
-  terms: { pipes: [], slots, timeLimitMs: 60_000, cache: SHARED_CACHE },
+  terms: { pipes: [], slots, timeLimitMs: 60_000, idleMs: 50, cache: SHARED_CACHE },
   isStopped: false,
   report: unexpected,
   handOver: unexpected,

@@ -4,7 +4,7 @@ import { readJson } from '../../../../protocols/input/text.ts';
 import type { Authorizer } from '../../../../protocols/schema/authorizer.ts';
 import { check } from '../../../../protocols/schema/check.ts';
 import { listOf, nullable } from '../../../../protocols/schema/fields.ts';
-import type { ExecutedCall } from '../../../../protocols/schema/invocation.ts';
+import { describeFailure, type ExecutedCall } from '../../../../protocols/schema/invocation.ts';
 import { parseExactly, textOf } from './exact-json.ts';
 import type { Fields } from './grant.ts';
 import { policyProblem, Statement } from './policy.ts';
@@ -41,7 +41,7 @@ export function decisionOf(
   if (result.type === 'error')
     throw result.failure === 'exception' && result.error.message === UNAUTHORIZED
       ? refusal()
-      : authorizerFailed(`failed (${result.failure}); look for request ${requestId} in its logs`);
+      : authorizerFailed(describeFailure(result, requestId));
   if (result.value.length > MAX_RESULT_BYTES) throw invalid(`it is larger than ${MAX_RESULT_BYTES} bytes`);
   const json = readJson(result.value);
   if (!json.ok) throw invalid('it is not JSON');

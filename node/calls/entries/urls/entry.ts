@@ -2,7 +2,11 @@
 import type { Header } from '../../../../protocols/schema/call-stream.ts';
 import { isServer } from '../../../../protocols/schema/function.ts';
 import { hostNameOf, type PayloadFormat } from '../../../../protocols/schema/function-url.ts';
-import { type ExecutedCall, MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
+import {
+  describeFailure,
+  type ExecutedCall,
+  MAX_EVENT_BYTES,
+} from '../../../../protocols/schema/invocation.ts';
 import { isWithin } from '../../../../protocols/schema/tenant.ts';
 import { authenticateBearer } from '../../http/auth.ts';
 import { ApiError, failureToError, unwrap } from '../../http/errors.ts';
@@ -206,7 +210,7 @@ class UrlEntry implements Entry {
   #responseTo(task: ResolvedTask, result: ExecutedCall): HttpResponse {
     if (result.type === 'error') {
       // Callers may be anonymous, so the response does not reveal the function's exception.
-      const message = `the function failed (${result.failure}); look for request ${this.#requestId} in its logs`;
+      const message = `the function ${describeFailure(result, this.#requestId)}`;
       return errorResponse(502, 'FUNCTION_FAILED', message);
     }
     const response = decodeHttpResponse(result.value, this.#payloadOf(task), this.#endpoint.type === 'route');

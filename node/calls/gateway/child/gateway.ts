@@ -6,7 +6,9 @@ import type { Control } from '../../entries/control.ts';
 import { serve } from '../../entries/serve.ts';
 import { OpenResponses } from '../../http/open-responses.ts';
 import { SlowClientGuard } from '../../http/pace.ts';
+import { NodeLinks } from '../../routing/node-links.ts';
 import { NodeLoads } from '../../routing/node-loads.ts';
+import { REPORT_MS } from '../call-groups.ts';
 import type { ListenerName } from '../handoff.ts';
 import { Borrower, type BorrowerDependencies } from '../loans/borrower.ts';
 import type { ChannelName, FromGateway, GatewaySettings, ToGateway } from '../messages.ts';
@@ -23,7 +25,6 @@ import { RequestTally } from './request-tally.ts';
 import { TlsHandshakes } from './tls-handshakes.ts';
 
 const SWEEP_MS = 250;
-const REPORT_MS = 50;
 
 export interface GatewayDependencies
   extends Omit<BorrowerDependencies, 'send'>,
@@ -49,6 +50,7 @@ export class Gateway {
   readonly #responses: OpenResponses;
   readonly #channels: Readonly<Record<ChannelName, Channel>>;
   readonly #links: PeerLinks;
+  readonly #nodes: NodeLinks;
   readonly #host: PeerHost;
   /** The call links from other nodes. */
   readonly #linkSockets = new Map<string, Socket>();
@@ -77,6 +79,7 @@ export class Gateway {
       ...dependencies,
       obtainPass: (node, kind) => ask('linkPass', { node, kind }),
     });
+    this.#nodes = new NodeLinks(settings, { invoke: (...call) => this.#links.call(...call), clock });
     this.#host = new PeerHost({ ...dependencies, ...this.#channels.peers, answers: this.#answers });
     // A gateway weighs only other nodes, so it knows no load of its own.
     const nodeLoads = new NodeLoads('', { current: 0, mean: 0, cpus: availableParallelism() });
@@ -175,7 +178,13 @@ export class Gateway {
   #openListener(name: ListenerName, nodeLoads: NodeLoads): Listener {
     const { channel, borrower } = this.#channels[name];
     const review = (report: PeerReport) => channel.ask('placement', report);
-    const peers = new PeerRouter({ links: this.#links, nodeLoads, review, clock: this.#deps.clock });
+    const peers = new PeerRouter({
+      links: this.#links,
+      nodes: this.#nodes,
+      nodeLoads,
+      review,
+      clock: this.#deps.clock,
+    });
     const control = createRemoteControl({
       ...{ ...this.#deps, channel, borrower, peers, answers: this.#answers, options: this.#settings.options },
       responses: this.#responses,

@@ -26,7 +26,7 @@ export interface RemoteControlDependencies
   readonly channel: Pick<DaemonChannel, 'ask' | 'send' | 'forward'>;
   readonly answers: AnswerCache;
   readonly borrower: Pick<Borrower, 'invoke'>;
-  readonly peers: Pick<PeerRouter, 'invoke'>;
+  readonly peers: Pick<PeerRouter, 'invoke' | 'isPlaced'>;
   readonly connectionOf: (socket: Socket) => string;
 }
 
@@ -66,9 +66,10 @@ export function createRemoteControl(dependencies: RemoteControlDependencies): Co
       const { featureLevel } = answers;
       if (featureLevel !== null) {
         const sent = callFor(task, call, { featureLevel });
-        const result =
-          (await tracedCall(dependencies, task.name, sent, (child) => borrower.invoke(task, child))) ??
-          (await peers.invoke(task, sent));
+        const local = peers.isPlaced(task.id)
+          ? null
+          : await tracedCall(dependencies, task.name, sent, (child) => borrower.invoke(task, child));
+        const result = local ?? (await peers.invoke(task, sent));
         if (result !== null) return succeed(result);
       }
       const { address, socket } = client;

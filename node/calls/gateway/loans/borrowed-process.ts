@@ -71,7 +71,6 @@ export class BorrowedProcess extends Borrowed implements CallProcess {
       drainOutput: () => this.#pipes?.drainOutput(),
       unreadBytes: () => this.#unreadBytes,
     });
-    this.startReports();
   }
 
   get slots(): number {

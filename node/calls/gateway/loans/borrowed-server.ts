@@ -2,18 +2,23 @@
  * The slots of one web server's process that the daemon has lent to this gateway. Each slot is a loan, but the slots
  * are interchangeable: a recalled slot goes back as soon as any slot is free, so a long request pins only one.
  */
-import { type Call, type CallResult, notStarted } from '../../../../protocols/schema/invocation.ts';
+import {
+  type Call,
+  type CallResult,
+  type FailedCall,
+  notStarted,
+} from '../../../../protocols/schema/invocation.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import type { Fault } from '../../../worker/handlers/faults.ts';
 import type { ServerAddress, ServerPort } from '../../../worker/handlers/process-port.ts';
 import type { CallContext } from '../../host/direct-call.ts';
 import { ServerCall, type ServerProcess } from '../../host/server-call.ts';
 import type { LoanTerms } from '../../host/types.ts';
-import { Borrowed, type BorrowedDependencies, type FailedCall } from './borrowed.ts';
+import { Borrowed, type BorrowedDependencies } from './borrowed.ts';
 import type { LoanEvent } from './messages.ts';
 
-/** The gateway keeps as many slots as it has needed at once in this many report periods. */
-export const DEMAND_PERIODS = 4;
+/** The gateway keeps as many slots as it has needed at once in this many reviews. */
+export const DEMAND_PERIODS = 20;
 
 type ServerTerms = LoanTerms & { readonly server: ServerAddress };
 
@@ -40,7 +45,6 @@ export class BorrowedServer extends Borrowed implements ServerProcess {
     this.#port = dependencies.ports.openServer(terms.server);
     this.#check = dependencies.check;
     this.#open.push(loan);
-    this.startReports();
   }
 
   get slots(): number {
@@ -102,11 +106,11 @@ export class BorrowedServer extends Borrowed implements ServerProcess {
     super.onError(requestId, result, queuedAtMs);
   }
 
-  protected override review(): void {
+  override review(nowMs: number, periodMs: number): void {
     this.#due.push(...this.#open.splice(Math.max(1, ...this.#peaks)));
     this.#peaks.unshift(this.uses.call);
     this.#peaks.splice(DEMAND_PERIODS);
-    super.review();
+    super.review(nowMs, periodMs);
   }
 
   protected giveUp(): void {

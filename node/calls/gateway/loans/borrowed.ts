@@ -7,10 +7,11 @@ import type {
   Call,
   CallResult,
   ExecutedCall,
+  FailedCall,
   FinishedCache,
 } from '../../../../protocols/schema/invocation.ts';
 import { PausedTime } from '../../../base/lib/paused-time.ts';
-import type { Cancel, Clock } from '../../../base/lib/ports.ts';
+import type { Clock } from '../../../base/lib/ports.ts';
 import { isSameCache, least, withSharers } from '../../../llc/classes/member.ts';
 import { errorChunk } from '../../host/call-log.ts';
 import type { CallContext } from '../../host/direct-call.ts';
@@ -21,9 +22,6 @@ import { LoanTally } from './loan-tally.ts';
 import type { LoanEvent, ToLender } from './messages.ts';
 import type { LoanPorts } from './ports.ts';
 
-export const REPORT_MS = 50;
-/** A borrowed process is returned to the daemon after this long without a call. */
-const UNUSED_MS = 50;
 /**
  * A process that logs more characters than this between two activity reports is returned to the daemon, which has the
  * rules for dropping logs.
@@ -31,8 +29,6 @@ const UNUSED_MS = 50;
 export const MAX_LOG_CHARS = 1024 ** 2;
 const MAX_UNSENT_BATCHES = 16;
 const NO_OUTPUT = new Uint8Array();
-
-export type FailedCall = Extract<ExecutedCall, { type: 'error' }>;
 
 export interface GatewayParts {
   readonly ports: LoanPorts;
@@ -81,7 +77,6 @@ export abstract class Borrowed {
   #cache: CachePeriod;
   /** The slots of the process that the daemon and other gateways use. */
   #otherCalls = 0;
-  #cancelReports: Cancel | undefined;
 
   constructor(terms: LoanTerms, dependencies: BorrowedDependencies) {
     this.terms = terms;
@@ -104,6 +99,10 @@ export abstract class Borrowed {
 
   get freeSlots(): number {
     return this.slots - this.uses.call;
+  }
+
+  get idleMs(): number {
+    return this.terms.idleMs;
   }
 
   get end(): LoanEnd['end'] {
@@ -151,6 +150,18 @@ export abstract class Borrowed {
       this.#otherCalls = Math.max(0, event.uses - Math.max(this.slots, this.pending));
   }
 
+  /**
+   * Reports, and returns what is no longer needed. Call this every REPORT_MS until the process is returned.
+   * @param periodMs the time between reports
+   */
+  review(nowMs: number, periodMs: number): void {
+    this.tally.account(this.uses.call, nowMs);
+    if (this.tally.isDue(nowMs, periodMs)) this.#report();
+    if (this.slots > 0 && this.deps.unsentBatches() > MAX_UNSENT_BATCHES) this.recall();
+    else if (this.pending === 0 && nowMs - this.usedAtMs >= this.idleMs) this.giveUp();
+    this.settle();
+  }
+
   acquire(): void {
     this.tally.account(this.uses.call++, this.deps.clock.monotonicMs());
   }
@@ -187,27 +198,15 @@ export abstract class Borrowed {
     if (this.tally.addLog(chunk) > MAX_LOG_CHARS && this.slots > 0) this.recall();
   };
 
-  protected startReports(): void {
-    this.#cancelReports = this.deps.clock.every(REPORT_MS, () => this.review());
-  }
-
-  protected review(): void {
-    const { clock, unsentBatches } = this.deps;
-    if (!this.tally.shouldHold(clock.monotonicMs())) this.#report();
-    if (this.slots > 0 && unsentBatches() > MAX_UNSENT_BATCHES) this.recall();
-    else if (this.pending === 0 && clock.monotonicMs() - this.usedAtMs >= UNUSED_MS) this.giveUp();
-    this.settle();
-  }
-
   /** Sends the final report. Call this before the last loan is returned. */
   protected finish(): void {
     this.isReturned = true;
-    this.#cancelReports?.();
     this.#report();
   }
 
   protected giveBack(loan: number): void {
-    this.deps.send({ type: 'returned', loan, state: this.state });
+    const unusedMs = this.deps.clock.monotonicMs() - this.usedAtMs;
+    this.deps.send({ type: 'returned', loan, state: this.state, unusedMs });
     this.deps.onReturned(loan);
   }
 

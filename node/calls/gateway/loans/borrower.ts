@@ -1,26 +1,20 @@
 /** A gateway's side of its loans: executes calls on processes that it borrows from the daemon. */
-import { LRUCache } from 'lru-cache';
 import type { Call, ExecutedCall } from '../../../../protocols/schema/invocation.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
+import type { Cancel } from '../../../base/lib/ports.ts';
 import { CallSampler } from '../../host/sampling/call-sampler.ts';
 import type { LoanKind, LoanTerms } from '../../host/types.ts';
+import { REPORT_MS, reportPeriodMs } from '../call-groups.ts';
 import type { Borrowed, GatewayParts } from './borrowed.ts';
 import { BorrowedProcess } from './borrowed-process.ts';
 import { BorrowedServer } from './borrowed-server.ts';
 import { LocalRoute } from './local-route.ts';
 import type { ToBorrower } from './messages.ts';
 
-/** A function version is busy once it gets this many calls in one period, and stays busy through the next period. */
-export const BUSY = { calls: 20, periodMs: 100 };
-const MAX_COUNTED_VERSIONS = 1024;
-
 export type BorrowerDependencies = GatewayParts;
 
 export class Borrower {
   readonly #deps: BorrowerDependencies;
-  readonly #rates = new LRUCache<string, { calls: number; periodEndsAtMs: number; busyUntilMs: number }>({
-    max: MAX_COUNTED_VERSIONS,
-  });
   readonly #routes = { pipes: new Map<string, LocalRoute>(), slot: new Map<string, LocalRoute>() };
   readonly #requests = new Map<number, (terms: LoanTerms | null) => void>();
   readonly #loans = new Map<number, Borrowed>();
@@ -30,6 +24,7 @@ export class Borrower {
   readonly #checks: ((isStopped: boolean) => void)[] = [];
   readonly #sampler: CallSampler;
   #nextLoan = 0;
+  #cancelReviews: Cancel | null = null;
 
   constructor(dependencies: BorrowerDependencies) {
     this.#deps = dependencies;
@@ -38,10 +33,9 @@ export class Borrower {
 
   /**
    * Executes a call on a borrowed process. Resolves with null if the call has not started, and must be forwarded to the
-   * daemon. Only a busy function borrows processes.
+   * daemon.
    */
   invoke({ id }: Pick<Task, 'id'>, call: Call): Promise<ExecutedCall | null> {
-    if (!this.#countCall(id)) return Promise.resolve(null);
     return this.#routeOf(id, call.stream?.request ? 'slot' : 'pipes').invoke(call);
   }
 
@@ -51,31 +45,30 @@ export class Borrower {
     else this.#loans.get(message.loan)?.receive(message);
   }
 
-  /** Counts a call, and returns whether the version is busy. */
-  #countCall(taskId: string): boolean {
-    const nowMs = this.#deps.clock.monotonicMs();
-    let rate = this.#rates.get(taskId);
-    if (rate === undefined) {
-      rate = { calls: 0, periodEndsAtMs: 0, busyUntilMs: 0 };
-      this.#rates.set(taskId, rate);
-    }
-    if (nowMs >= rate.periodEndsAtMs)
-      Object.assign(rate, { calls: 0, periodEndsAtMs: nowMs + BUSY.periodMs });
-    if (++rate.calls >= BUSY.calls) rate.busyUntilMs = rate.periodEndsAtMs + BUSY.periodMs;
-    return nowMs < rate.busyUntilMs;
-  }
-
   #routeOf(taskId: string, kind: LoanKind): LocalRoute {
+    const { clock } = this.#deps;
     let route = this.#routes[kind].get(taskId);
     if (route === undefined) {
-      route = new LocalRoute({
-        borrow: (onChange) => this.#borrow(taskId, kind, onChange),
-        onUnused: () => this.#routes[kind].delete(taskId),
-        clock: this.#deps.clock,
-      });
+      route = new LocalRoute({ borrow: (onChange) => this.#borrow(taskId, kind, onChange), clock });
       this.#routes[kind].set(taskId, route);
+      this.#cancelReviews ??= clock.every(REPORT_MS, () => this.#review());
     }
     return route;
+  }
+
+  /** One timer serves all loans, so that their reports reach the daemon together. */
+  #review(): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const processes = new Set(this.#loans.values());
+    // Timers are not exact, so a report that is almost due goes now.
+    const periodMs = reportPeriodMs(processes.size) - REPORT_MS / 2;
+    for (const process of processes) process.review(nowMs, periodMs);
+    const { pipes, slot } = this.#routes;
+    for (const routes of [pipes, slot])
+      for (const [taskId, route] of routes) if (!route.review(nowMs)) routes.delete(taskId);
+    if (pipes.size + slot.size > 0) return;
+    this.#cancelReviews?.();
+    this.#cancelReviews = null;
   }
 
   #borrow(taskId: string, kind: LoanKind, onChange: () => void): Promise<Borrowed | null> {

@@ -1,6 +1,4 @@
 /** The daemon's side of the loans of one gateway: lends processes, and records what the gateway does with them. */
-import type { ExecutedCall } from '../../../../protocols/schema/invocation.ts';
-import { succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import type { Cancel, Logger } from '../../../base/lib/ports.ts';
 import type { Loan, LoanKind } from '../../host/types.ts';
@@ -11,7 +9,7 @@ import type { LoanReport, ToBorrower, ToLender } from './messages.ts';
 export interface LenderDependencies {
   readonly send: (message: ToBorrower) => void;
   readonly invocations: Pick<Invocations, 'lend' | 'recordLent'>;
-  readonly shares: Pick<ConnectionShares, 'take'>;
+  readonly shares: Pick<ConnectionShares, 'takeSpare'>;
   /** Called with the number of calls that the gateway has served on borrowed processes. */
   readonly onCalls: (count: number) => void;
   readonly logger: Logger;
@@ -68,7 +66,7 @@ export class Lender {
       case 'returned':
         if (message.state === 'unopened') this.#warnOnce();
         this.#loans.delete(loan);
-        end(open, message.state === 'unusable' ? 'unusable' : 'usable');
+        end(open, message.state === 'unusable' ? 'unusable' : 'usable', message.unusedMs);
     }
   }
 
@@ -101,7 +99,7 @@ export class Lender {
     // for a long time.
     const open = lent && {
       ...lent,
-      shares: Array.from({ length: lent.loan.terms.slots }, () => shares.take(holderOf(lent.task), '')),
+      shares: Array.from({ length: lent.loan.terms.slots }, () => shares.takeSpare(holderOf(lent.task))),
     };
     if (open === null || this.#isClosed || open.shares.includes(null)) {
       if (open !== null) end(open, 'usable');
@@ -116,12 +114,8 @@ export class Lender {
   #record({ task, loan }: OpenLoan, { groups, use }: LoanReport): void {
     const { invocations, onCalls } = this.#deps;
     loan.report(use);
-    const calls = groups.map(({ isError, count, latencyMs, ...result }) => {
-      onCalls(count);
-      const type: ExecutedCall['type'] = isError ? 'error' : 'value';
-      return { task, answer: succeed({ type, ...result }), latencyMs, count };
-    });
-    invocations.recordLent(task, calls, use.callMs);
+    onCalls(use.calls);
+    invocations.recordLent(task, groups, use.callMs);
   }
 
   #warnOnce(): void {
@@ -134,7 +128,7 @@ export class Lender {
   }
 }
 
-function end({ loan, shares }: OpenLoan, state: 'usable' | 'unusable'): void {
+function end({ loan, shares }: OpenLoan, state: 'usable' | 'unusable', unusedMs?: number): void {
   for (const release of shares) release?.();
-  loan.close(state);
+  loan.close(state, unusedMs);
 }

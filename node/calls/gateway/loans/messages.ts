@@ -1,20 +1,9 @@
 /** The messages between a gateway's `Borrower` and its `Lender` in the daemon. They must arrive in order. */
-import type { CallTiming } from '../../../../protocols/schema/call-timing.ts';
 import type { FinishedCache } from '../../../../protocols/schema/invocation.ts';
 import type { Frame } from '../../../code/runtimes/protocol.ts';
 import type { Fault } from '../../../worker/handlers/faults.ts';
 import type { LoanEnd, LoanKind, LoanTerms, LoanUse } from '../../host/types.ts';
-
-/** Calls with the same outcome and cache, and nearly the same latency. The times are averages over the group. */
-export interface CallGroup {
-  readonly isError: boolean;
-  readonly cache: FinishedCache;
-  readonly count: number;
-  readonly latencyMs: number;
-  readonly durationMs: number;
-  /** A sampled call is a group of its own. */
-  readonly timing?: CallTiming;
-}
+import type { CallGroup } from '../../routing/types.ts';
 
 /** What a borrowed process has done since its last report. */
 export interface LoanReport {
@@ -38,7 +27,7 @@ export type ToLender = { readonly loan: number } & (
   /** After a handover, gives all but this many slots back. */
   | { readonly type: 'shrunk'; readonly slots: number; readonly state: State }
   /** Ends a loan. `unopened` means that the gateway could not open the pipes of the process. */
-  | { readonly type: 'returned'; readonly state: State | 'unopened' }
+  | { readonly type: 'returned'; readonly state: State | 'unopened'; readonly unusedMs?: number }
 );
 
 /** The messages about a process that the gateway has borrowed. */

@@ -7,12 +7,14 @@ import {
   type Call,
   type CallResult,
   type HostLoad,
+  NO_INSTANCE,
   notStarted,
 } from '../../../../protocols/schema/invocation.ts';
 import { serveStreams } from '../../../../protocols/stream/handler.ts';
 import { ByteBudget } from '../../../../protocols/wire/budget.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import { type Tracing, tracedCall } from '../../../base/tracing/tracing.ts';
+import { PROBE_TASK } from '../../routing/node-links.ts';
 import type { AnswerCache } from '../child/answer-cache.ts';
 import type { DaemonChannel } from '../child/daemon-channel.ts';
 import type { Borrower } from '../loans/borrower.ts';
@@ -61,6 +63,8 @@ export class PeerHost {
   async #execute(taskId: string, call: Call): Promise<CallResult> {
     const { channel, borrower, answers } = this.#deps;
     if (this.isDraining) return notStarted(LINK_CLOSING);
+    // The daemon must answer too, because calls need it.
+    if (taskId === PROBE_TASK) return channel.ask('lease', null).then(() => NO_INSTANCE);
     const hosted = await answers.get(
       `hosted ${taskId}`,
       () => channel.ask('hosted', { taskId }),

@@ -5,7 +5,7 @@ import { streamOf } from '../../../../protocols/call-link/socket-stream.ts';
 import { InvokeClient } from '../../../../protocols/invoke/client.ts';
 import type { LinkKind } from '../../../../protocols/schema/call-link.ts';
 import type { NodeId } from '../../../../protocols/schema/fields.ts';
-import { type Call, type CallResult, notStarted } from '../../../../protocols/schema/invocation.ts';
+import { type Call, type CallResult, NODE_UNREACHABLE } from '../../../../protocols/schema/invocation.ts';
 import { StreamClient } from '../../../../protocols/stream/client.ts';
 import type { Clock, Logger } from '../../../base/lib/ports.ts';
 import type { LinkOffer } from './link-passes.ts';
@@ -53,7 +53,7 @@ export class PeerLinks {
   async call(node: NodeId, taskId: string, call: Call): Promise<CallResult> {
     const key = `${linkKindOf(call)} ${node}`;
     const link = this.#current.get(key);
-    if (typeof link !== 'object') return notStarted('the link to its node is closed');
+    if (typeof link !== 'object') return NODE_UNREACHABLE;
     link.calls += 1;
     const result = await link.client.call(taskId, call);
     link.calls -= 1;

@@ -1,41 +1,36 @@
 /**
- * Sends the calls of one busy function version to other nodes, while this node has no instance of it. The nodes are
- * chosen by the daemon's own balancer. A call waits here only for a moment: any real backlog goes to the daemon.
+ * Sends the calls of one function version to other nodes, while this node has no instance of it. The nodes are chosen
+ * by the daemon's own balancer.
  */
 import type { NodeId } from '../../../../protocols/schema/fields.ts';
 import type { Call, ExecutedCall } from '../../../../protocols/schema/invocation.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
-import { Balancer, type Target } from '../../routing/balancer.ts';
+import type { QueuedCall } from '../../queue/call-queue.ts';
+import { Balancer, type Host } from '../../routing/balancer.ts';
+import type { NodeLinks } from '../../routing/node-links.ts';
 import type { NodeLoads } from '../../routing/node-loads.ts';
 import { RecentCalls } from '../../routing/recent-calls.ts';
-import { mayQueue, WAIT_MS } from '../loans/local-route.ts';
+import { CallGroups } from '../call-groups.ts';
+import { ShortQueue, type Supply } from '../short-queue.ts';
 import { linkKindOf, type PeerLinks } from './peer-links.ts';
-import type { PeerCallGroup, PeerReport, Placement } from './placements.ts';
+import type { PeerReport, Placement } from './placements.ts';
 
-/** Calls whose latencies differ by less than about 4 % form one group. */
-const STEPS_PER_DOUBLING = 16;
-/** How many simultaneous calls are asked for at first. Later, twice the peak of the last period. */
-const FEWEST_WANTED = 16;
+/** A route asks for twice its recent peak of simultaneous calls, and at least for this many. */
+export const FEWEST_WANTED = 4;
 
 export interface PeerRouteDependencies {
-  readonly links: Pick<PeerLinks, 'want' | 'call'>;
+  readonly links: Pick<PeerLinks, 'want'>;
+  readonly nodes: Pick<NodeLinks, 'call'>;
   readonly nodeLoads: NodeLoads;
-  readonly clock: Pick<Clock, 'monotonicMs'>;
-}
-
-interface Waiting {
-  readonly call: Call;
-  readonly sinceMs: number;
-  readonly resolve: (result: ExecutedCall | null) => void;
+  readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
 }
 
 export class PeerRoute {
   readonly #taskId: string;
   readonly #deps: PeerRouteDependencies;
-  readonly #recent = new RecentCalls();
   readonly #balancer: Balancer;
-  readonly #queue: Waiting[] = [];
-  readonly #groups = new Map<string, { -readonly [Key in keyof PeerCallGroup]: PeerCallGroup[Key] }>();
+  readonly #queue: ShortQueue;
+  readonly #groups = new CallGroups();
   #nodes: readonly NodeId[] = [];
   #maxCalls = 0;
   #calls = 0;
@@ -43,102 +38,75 @@ export class PeerRoute {
   #accountedAtMs = 0;
 
   constructor(taskId: string, dependencies: PeerRouteDependencies) {
+    const { nodeLoads, clock } = dependencies;
     this.#taskId = taskId;
     this.#deps = dependencies;
-    this.#balancer = new Balancer({ self: '', nodeLoads: dependencies.nodeLoads, recent: this.#recent });
+    this.#balancer = new Balancer({ self: '', nodeLoads, recent: new RecentCalls() });
+    this.#queue = new ShortQueue({
+      acquire: () => this.#acquire(),
+      // Without a call in progress, no result will come that frees a slot.
+      expectSlots: () => (this.#calls === 0 ? 0 : Math.max(1, this.#balancer.slots)),
+      clock,
+    });
+  }
+
+  get isPlaced(): boolean {
+    return this.#maxCalls > 0;
+  }
+
+  /** Whether calls went to the daemon because the placement allows too few at once. */
+  get isShort(): boolean {
+    return this.isPlaced && this.#period.peak > this.#maxCalls;
   }
 
   follow(placement: Placement | null): void {
     this.#maxCalls = placement?.maxCalls ?? 0;
-    if (placement !== null) {
+    if (placement === null) this.#queue.forwardAll();
+    else {
       this.#nodes = [...new Set(placement.records.map(({ assignment }) => assignment.node))];
       this.#balancer.update(placement.records, placement.policy, 0);
+      this.#queue.dispatch();
     }
-    this.#pump();
   }
 
-  /** Resolves with null if the call has not started, and must be forwarded to the daemon. */
+  /** Returns or resolves with null if the call has not started, and must be forwarded to the daemon. */
   invoke(call: Call): Promise<ExecutedCall | null> | null {
-    const { links, clock } = this.#deps;
     const load = this.#calls + this.#queue.length + 1;
     this.#period.peak = Math.max(this.#period.peak, load);
     if (load > this.#maxCalls) return null;
     // Use links only if every node has one, because the others would get no calls.
     const kind = linkKindOf(call);
-    if (this.#nodes.filter((node) => !links.want(node, kind)).length > 0) return null;
-    return new Promise((resolve) => {
-      this.#account();
-      this.#queue.push({ call, sinceMs: clock.monotonicMs(), resolve });
-      this.#pump();
-      const slots = Math.max(1, this.#balancer.slots);
-      if (!mayQueue(this.#queue.length, this.#recent.durationMs, slots)) this.#queue.pop()?.resolve(null);
-    });
+    if (this.#nodes.filter((node) => !this.#deps.links.want(node, kind)).length > 0) return null;
+    this.#account();
+    return this.#queue.invoke(call);
   }
 
   /** @param isBusy whether more calls are expected */
   report(isBusy: boolean): Omit<PeerReport, 'taskId' | 'tenant'> {
     this.#account();
     const { peak, wayMs, demandMs } = this.#period;
-    const groups = [...this.#groups.values()];
-    this.#groups.clear();
+    const wanted = isBusy ? Math.max(FEWEST_WANTED, 2 * peak) : 0;
     this.#period = { peak: 0, wayMs: 0, demandMs: 0 };
     if (!isBusy) this.follow(null);
-    return {
-      groups,
-      wayMs,
-      demandMs,
-      calls: this.#calls,
-      wanted: isBusy ? Math.max(FEWEST_WANTED, 2 * peak) : 0,
-    };
+    return { groups: this.#groups.take(), wayMs, demandMs, calls: this.#calls, wanted };
   }
 
-  #pump(): void {
-    const nowMs = this.#deps.clock.monotonicMs();
-    for (let first = this.#queue[0]; first !== undefined; first = this.#queue[0]) {
-      const isLeft = this.#calls >= this.#maxCalls || nowMs - first.sinceMs >= WAIT_MS.longest;
-      const target = isLeft ? undefined : this.#balancer.acquire(nowMs);
-      // Without a call in progress, no result will come that frees a slot.
-      if (target === null && this.#calls > 0) return;
-      this.#queue.shift();
-      if (target) void this.#send(first, target);
-      else first.resolve(null);
-    }
+  #acquire(): ReturnType<Supply['acquire']> {
+    const host = this.#calls < this.#maxCalls ? this.#balancer.acquire(this.#deps.clock.monotonicMs()) : null;
+    return host && ((queued) => this.#send(queued, host));
   }
 
-  async #send({ call, sinceMs, resolve }: Waiting, target: Target): Promise<void> {
-    const { links } = this.#deps;
-    const { chargedWays } = target;
+  async #send({ call, sinceMs }: QueuedCall, host: Host): Promise<ExecutedCall | null> {
+    const { chargedWays } = host;
     this.#calls += 1;
-    const result = await links.call(target.node, this.#taskId, call);
+    const result = await this.#deps.nodes.call(host, this.#taskId, call);
     const nowMs = this.#account();
     this.#calls -= 1;
-    this.#balancer.release(target, result, nowMs);
-    if (result.type !== 'not-started') {
-      this.#period.wayMs += result.durationMs * chargedWays;
-      this.#count(result, (call.stream?.beganAtMs ?? nowMs) - sinceMs);
-    }
-    this.#pump();
-    resolve(result.type === 'not-started' ? null : result);
-  }
-
-  #count({ type, durationMs, cache, coldStartMs, timing }: ExecutedCall, latencyMs: number): void {
-    const step = Math.round(STEPS_PER_DOUBLING * Math.log2(latencyMs + 1e-3));
-    // A sampled call is a group of its own.
-    const key = timing
-      ? `sample ${this.#groups.size}`
-      : `${step} ${type} ${cache?.class} ${cache?.ways} ${cache?.enforcement} ${cache?.timeShared} ${coldStartMs}`;
-    const group = this.#groups.get(key);
-    if (group === undefined) {
-      const rest = {
-        ...(cache && { cache }),
-        ...(coldStartMs !== undefined && { coldStartMs }),
-        ...(timing && { timing }),
-      };
-      this.#groups.set(key, { type, durationMs, latencyMs, count: 1, ...rest });
-    } else {
-      group.latencyMs += (latencyMs - group.latencyMs) / ++group.count;
-      group.durationMs += (durationMs - group.durationMs) / group.count;
-    }
+    this.#balancer.release(host, result, nowMs);
+    if (result.type === 'not-started') return null;
+    this.#period.wayMs += result.durationMs * chargedWays;
+    this.#groups.add(result, (call.stream?.beganAtMs ?? nowMs) - sinceMs);
+    return result;
   }
 
   #account(): number {

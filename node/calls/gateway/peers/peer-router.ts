@@ -2,70 +2,80 @@
 import type { Call, ExecutedCall } from '../../../../protocols/schema/invocation.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../../protocols/schema/tenant.ts';
+import { reportPeriodMs } from '../call-groups.ts';
 import { PeerRoute, type PeerRouteDependencies } from './peer-route.ts';
 import type { PeerReport, Placement } from './placements.ts';
 
-/** A version is busy for `forMs` after it got this many calls between two reports, so that it is between bursts too. */
-export const BUSY = { calls: 10, forMs: 1000 };
+/** A version is busy from its second call within this time, and until it has had none for this long. */
+export const BUSY_MS = 1000;
 
 interface Dependencies extends PeerRouteDependencies {
   readonly review: (report: PeerReport) => Promise<Placement | null>;
 }
 
 interface Routed {
-  readonly route: PeerRoute;
+  /** Null until the version is busy. */
+  route: PeerRoute | null;
   readonly tenant: string;
-  busyUntilMs: number;
+  calledAtMs: number;
+  reviewedAtMs: number;
   isReviewing: boolean;
 }
 
 export class PeerRouter {
   readonly #deps: Dependencies;
   readonly #routes = new Map<string, Routed>();
-  /** The calls since the last report. */
-  readonly #counts = new Map<string, number>();
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
   }
 
+  /** Whether the version is known to run only on other nodes. */
+  isPlaced(taskId: string): boolean {
+    return this.#routes.get(taskId)?.route?.isPlaced === true;
+  }
+
   /** Returns or resolves with null if the call has not started, and must be forwarded to the daemon. */
   invoke(task: Task, call: Call): Promise<ExecutedCall | null> | null {
-    const count = (this.#counts.get(task.id) ?? 0) + 1;
-    this.#counts.set(task.id, count);
-    let routed = this.#routes.get(task.id);
-    if (count === BUSY.calls) {
-      routed ??= {
-        route: new PeerRoute(task.id, this.#deps),
-        tenant: tenantOf(task),
-        busyUntilMs: 0,
-        isReviewing: false,
-      };
-      routed.busyUntilMs = this.#deps.clock.monotonicMs() + BUSY.forMs;
-      this.#routes.set(task.id, routed);
+    const calledAtMs = this.#deps.clock.monotonicMs();
+    const routed = this.#routes.get(task.id);
+    if (routed === undefined) {
+      const first = { route: null, reviewedAtMs: Number.NEGATIVE_INFINITY, isReviewing: false };
+      this.#routes.set(task.id, { ...first, tenant: tenantOf(task), calledAtMs });
+      return null;
     }
-    return routed?.route.invoke(call) ?? null;
+    routed.calledAtMs = calledAtMs;
+    routed.route ??= new PeerRoute(task.id, this.#deps);
+    return routed.route.invoke(call);
   }
 
   /**
-   * Reports to the daemon, and renews the placements. Call this every few tens of milliseconds.
+   * Reports to the daemon, and renews the placements. Call this every REPORT_MS.
    * @param isLast whether the gateway is about to exit
    */
   report(isLast = false): void {
     const nowMs = this.#deps.clock.monotonicMs();
-    for (const [taskId, routed] of this.#routes)
-      if (isLast || !routed.isReviewing)
-        void this.#review(taskId, routed, !isLast && nowMs < routed.busyUntilMs);
-    this.#counts.clear();
+    const sinceMs = nowMs - reportPeriodMs(this.#routes.size);
+    for (const [taskId, routed] of this.#routes) {
+      const { route, calledAtMs, reviewedAtMs, isReviewing } = routed;
+      const isBusy = !isLast && nowMs - calledAtMs < BUSY_MS;
+      if (route === null && !isBusy) this.#routes.delete(taskId);
+      if (route === null || !(isLast || (!isReviewing && (reviewedAtMs <= sinceMs || route.isShort))))
+        continue;
+      routed.reviewedAtMs = nowMs;
+      void this.#review(taskId, routed, route.report(isBusy));
+    }
   }
 
-  async #review(taskId: string, routed: Routed, isBusy: boolean): Promise<void> {
-    const report = routed.route.report(isBusy);
+  async #review(
+    taskId: string,
+    routed: Routed,
+    report: Omit<PeerReport, 'taskId' | 'tenant'>,
+  ): Promise<void> {
     if (report.calls + report.wanted === 0) this.#routes.delete(taskId);
     routed.isReviewing = true;
-    routed.route.follow(
-      await this.#deps.review({ ...report, taskId, tenant: routed.tenant }).catch(() => null),
-    );
+    const placement = await this.#deps.review({ ...report, taskId, tenant: routed.tenant }).catch(() => null);
+    routed.route?.follow(placement);
     routed.isReviewing = false;
   }
 }

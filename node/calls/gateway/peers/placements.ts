@@ -3,27 +3,20 @@
  * those calls as its own router would.
  */
 import type { BudgetBlock } from '../../../../protocols/schema/budget.ts';
-import type { ExecutedCall } from '../../../../protocols/schema/invocation.ts';
-import { succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import { type ConnectionShares, holderOf } from '../../http/connection-shares.ts';
 import type { Invocations } from '../../routing/invocations.ts';
 import type { Policy } from '../../routing/policy.ts';
+import type { CallGroup } from '../../routing/types.ts';
 
 /** The most calls of one function version that a gateway may have on other nodes at once. */
 export const MAX_PEER_CALLS = 64;
-
-export interface PeerCallGroup
-  extends Pick<ExecutedCall, 'type' | 'durationMs' | 'cache' | 'coldStartMs' | 'timing'> {
-  readonly latencyMs: number;
-  readonly count: number;
-}
 
 /** What a gateway has done since its previous report for a function version. */
 export interface PeerReport {
   readonly taskId: string;
   readonly tenant: string;
-  readonly groups: readonly PeerCallGroup[];
+  readonly groups: readonly CallGroup[];
   readonly wayMs: number;
   /** The time that calls have spent waiting or in progress. */
   readonly demandMs: number;
@@ -41,7 +34,7 @@ export interface Placement {
 
 export interface PlacementDependencies {
   readonly invocations: Pick<Invocations, 'resolveId' | 'remotePlacement' | 'beginSending' | 'recordSent'>;
-  readonly shares: Pick<ConnectionShares, 'take'>;
+  readonly shares: Pick<ConnectionShares, 'takeSpare'>;
   readonly onCalls: (count: number) => void;
 }
 
@@ -74,19 +67,13 @@ export class Placements {
       this.#open.get(taskId) ?? (found.ok ? { task: found.value, shares: [] } : undefined);
     if (open === undefined) return null;
     const { task } = open;
-    const finished = groups.map(({ count, latencyMs, ...result }) => ({
-      task,
-      answer: succeed(result),
-      latencyMs,
-      count,
-    }));
     for (const { count } of groups) onCalls(count);
-    if (demandMs > 0) invocations.recordSent(task, finished, { wayMs, demandMs });
+    if (demandMs > 0) invocations.recordSent(task, groups, { wayMs, demandMs });
     const placement = found.ok && wanted > 0 ? invocations.remotePlacement(task) : null;
     const needed = Math.max(calls, placement === null ? 0 : Math.min(MAX_PEER_CALLS, wanted));
     for (const release of open.shares.splice(needed)) release();
     while (open.shares.length < needed) {
-      const release = shares.take(holderOf(task), '');
+      const release = shares.takeSpare(holderOf(task));
       if (release === null) break;
       open.shares.push(release);
     }

@@ -8,7 +8,7 @@ import {
   type Call,
   type CallResult,
   NODE_LOST,
-  notStarted,
+  NODE_UNREACHABLE,
 } from '../../../../protocols/schema/invocation.ts';
 import type { ControlRequest, ControlResponse } from '../../../../protocols/schema/messages.ts';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
@@ -101,7 +101,7 @@ export class Network {
    */
   invoke(from: Listener, to: string, taskId: string, call: Call): Promise<CallResult> {
     return new Promise((resolve) => {
-      if (!this.#listeners.has(to)) return resolve(notStarted('simulated'));
+      if (!this.#listeners.has(to)) return resolve(NODE_UNREACHABLE);
       from.clock.after(CALL_TIMEOUT_MS, () => resolve(NODE_LOST));
       let isDelivered = false;
       this.#carry(from, to, async (listener) => {

@@ -188,6 +188,7 @@ export class WholeNode implements Listener {
       },
     );
     this.invocations = new Invocations({
+      peerTimeoutMs: 1000,
       ...common,
       mesh: { ...mesh, invoke: (...call) => network.invoke(this, ...call) },
       leader: () => consensus.status().leader,

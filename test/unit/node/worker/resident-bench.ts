@@ -35,7 +35,13 @@ export function openSite(
   onLog = (_chunk: LogChunk): void => undefined,
   changes: Partial<Budget> = {},
 ): Site {
-  const site = sites.open({ onLog, onUnfit: () => undefined, onShrunk: () => undefined, sizeOf: () => null });
+  const site = sites.open({
+    onLog,
+    onUnfit: () => undefined,
+    onCondition: async () => false,
+    onShrunk: () => undefined,
+    sizeOf: () => null,
+  });
   const concurrency = order.scaling?.concurrency ?? 1;
   site.setBudget({ processes: 1, busy: 1, loaded: 0, concurrency, mostWays: 0, ...changes });
   site.setOrder(order);

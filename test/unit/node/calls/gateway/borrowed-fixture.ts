@@ -1,5 +1,7 @@
 /** A borrowed process with fake pipes. */
 import assert from 'node:assert/strict';
+import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
+import type { Borrowed } from '../../../../../node/calls/gateway/loans/borrowed.ts';
 import { BorrowedProcess } from '../../../../../node/calls/gateway/loans/borrowed-process.ts';
 import type { ToLender } from '../../../../../node/calls/gateway/loans/messages.ts';
 import { CallSampler } from '../../../../../node/calls/host/sampling/call-sampler.ts';
@@ -12,6 +14,14 @@ export const EXITED = { exitStatus: 3, signal: null, outOfMemoryAtBytes: null, o
 export const RECALL = { type: 'recalled', loan: 7 } as const;
 export const callOf = (requestId: string) => ({ requestId, event: Buffer.from('1') });
 
+/** Does for one process what a `Borrower` does for all. */
+export function reviewUntilReturned(process: Borrowed, clock: FakeClock): void {
+  const cancel = clock.every(REPORT_MS, () => {
+    if (!process.isReturned) process.review(clock.monotonicMs(), 0);
+    if (process.isReturned) cancel();
+  });
+}
+
 export function borrow({ clock = new FakeClock(), slots = 1, onChange = () => {} } = {}) {
   const notices: ToLender[] = [];
   const pipes = {
@@ -23,7 +33,7 @@ export function borrow({ clock = new FakeClock(), slots = 1, onChange = () => {}
   };
   const process = BorrowedProcess.open(
     7,
-    { pipes: [], slots, timeLimitMs: 1000, cache },
+    { pipes: [], slots, timeLimitMs: 1000, idleMs: REPORT_MS, cache },
     {
       ...{ clock, onChange, onReturned() {}, unsentBatches: () => pipes.backlog },
       send: (notice) => notices.push(notice),
@@ -45,6 +55,7 @@ export function borrow({ clock = new FakeClock(), slots = 1, onChange = () => {}
       },
     },
   ) as BorrowedProcess;
+  reviewUntilReturned(process, clock);
   const write = (text: string) => pipes.listener?.onResponse(Buffer.from(text));
   const reports = () => notices.flatMap((notice) => (notice.type === 'report' ? notice.report : []));
   return {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MAX_LOG_CHARS, REPORT_MS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
+import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
+import { MAX_LOG_CHARS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
 import { HANDOVER_MS } from '../../../../../node/calls/gateway/loans/borrowed-process.ts';
 import { orderPipes } from '../../../../../node/calls/gateway/loans/ordered-pipes.ts';
 import type { ProcessListener } from '../../../../../node/worker/handlers/process-port.ts';
@@ -19,7 +20,7 @@ test('a gateway reports calls, their times and their logs, and returns an unused
   pipes.listener?.onOutput('stderr', Buffer.from('later'));
   clock.advance(2 * REPORT_MS);
   const [{ groups, use } = assert.fail()] = reports();
-  assert.deepEqual(groups, [{ isError: false, cache, count: 2, latencyMs: 4, durationMs: 4 }]);
+  assert.deepEqual(groups, [{ type: 'value', cache, count: 2, latencyMs: 4, durationMs: 4 }]);
   assert.deepEqual([use.calls, use.busyMs, use.callMs], [2, 8, 8]);
   assert.deepEqual(logs(), [
     ['a', 'stdout'],

@@ -96,20 +96,24 @@ export async function startNode(
         place === 'daemon'
           ? undefined
           : (listeners) => {
-              pool = new GatewayPool({ gateways: 1, cpus: 1, directory: '', tracing: null }, listeners, {
-                clock,
-                random,
-                logger,
-                spawn,
-                invocations,
-                mesh: NO_MESH,
-                featureLevel: () => 5,
-                expiryOf: () => world.expiresAtMs,
-                onChange(listener) {
-                  world.change = listener;
-                  return () => {};
+              pool = new GatewayPool(
+                { gateways: 1, cpus: 1, directory: '', tracing: null, peerTimeoutMs: 1000 },
+                listeners,
+                {
+                  clock,
+                  random,
+                  logger,
+                  spawn,
+                  invocations,
+                  mesh: NO_MESH,
+                  featureLevel: () => 5,
+                  expiryOf: () => world.expiresAtMs,
+                  onChange(listener) {
+                    world.change = listener;
+                    return () => {};
+                  },
                 },
-              });
+              );
               return pool;
             },
     },

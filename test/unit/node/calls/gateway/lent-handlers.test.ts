@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { REPORT_MS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
+import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
 import { HANDOVER_MS } from '../../../../../node/calls/gateway/loans/borrowed-process.ts';
-import { BUSY } from '../../../../../node/calls/gateway/loans/borrower.ts';
 import { LONG_REPORT } from '../../../../../node/calls/gateway/loans/loan-tally.ts';
+import { LOAN_IDLE_MS } from '../../../../../node/calls/host/types.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { lendingSite, TIME_LIMIT_MS } from '../../../../support/lending-site.ts';
 
@@ -99,8 +99,8 @@ test('a guaranteed call in a gateway waits for its ways, and reports the worst c
   rig.setCache(OWN, false);
   await rig.clock.pass(1);
   assert.deepEqual(await finish(call('e')), OWN);
-  await rig.clock.pass(2 * REPORT_MS);
-  const classes = rig.recorded.map(({ answer }) => answer.ok && answer.value.cache?.class);
+  await rig.clock.pass(LOAN_IDLE_MS.bestEffort + REPORT_MS);
+  const classes = rig.recorded.map((group) => group.cache?.class);
   assert.deepEqual(classes, ['guaranteed', 'guaranteed', 'shared', 'shared', 'guaranteed']);
   assert.deepEqual([rig.cache.spans, rig.cache.watchers.size], [0, 0]);
 });
@@ -120,14 +120,14 @@ test('a busy process reports all of its calls, but less often than a quiet one',
     await rig.clock.pass(1);
     return rig.recorded.splice(0).reduce((sum, { count = 1 }) => sum + count, 0);
   };
-  const [quiet, busy, reported] = [LONG_REPORT.calls - 1, BUSY.calls, [] as number[]];
+  const [quiet, busy, reported] = [LONG_REPORT.calls - 1, LONG_REPORT.calls, [] as number[]];
   for (const calls of [quiet, busy, busy, busy, busy, busy]) reported.push(await period(calls));
   assert.deepEqual(reported, [quiet, 0, 0, 0, 4 * busy, 0]);
-  await rig.clock.pass(REPORT_MS);
+  await rig.clock.pass(LONG_REPORT.periodMs);
   assert.equal(
     rig.recorded.reduce((sum, { count = 1 }) => sum + count, 0),
     busy,
-    'when it is returned',
+    'at the end of its period',
   );
 });
 

@@ -8,9 +8,8 @@ import { ServerLog } from '../../../../../node/calls/host/server-log.ts';
 import { CEILING_MS, LOAN_WAIT_MS, SiteLoans } from '../../../../../node/calls/host/site-loans.ts';
 import { type Borrower, type Loan, type LoanUse, NO_BUDGET } from '../../../../../node/calls/host/types.ts';
 import type { Frame } from '../../../../../node/code/runtimes/protocol.ts';
-import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { A_FAULT, unexpected } from '../../../../support/builders/calls.ts';
-import { aLoan } from '../../../../support/builders/calls-gateway.ts';
+import { aLoan, NO_USE } from '../../../../support/builders/calls-gateway.ts';
 import {
   aClassMember,
   aServerPort,
@@ -24,7 +23,7 @@ import { FakeResident } from '../../../../support/fake-resident.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 
 const cache = { class: 'shared', ways: 16, mask: null, enforcement: 'unenforced' } as const;
-const USE: LoanUse = { calls: 0, busyMs: 0, callMs: 9, logs: [], failures: [], sample: null };
+const USE: LoanUse = { ...NO_USE, callMs: 9 };
 const TASK = handlerTask('f');
 
 /** Returns functions that record their name, and the arguments that are not objects. */
@@ -33,7 +32,9 @@ function recorder() {
   const noteAndReturn =
     <Result>(name: string, result: Result) =>
     (...values: unknown[]) => {
-      events.push([name, ...values.filter((value) => typeof value !== 'object')].join(' '));
+      events.push(
+        [name, ...values.filter((value) => typeof value !== 'object' && value !== undefined)].join(' '),
+      );
       return result;
     };
   const note = (name: string) => noteAndReturn(name, undefined);
@@ -57,7 +58,7 @@ function lenderOf() {
     onCalls: note('calls'),
     logger: { ...silentLogger, warn: note('warn'), error: note('error') },
     shares: {
-      take() {
+      takeSpare() {
         world.shares += 1;
         return () => world.shares--;
       },
@@ -79,10 +80,10 @@ test("a lender passes a gateway's messages to the loan, and holds a connection s
   const { lender, world, sent, recorded, taken, borrow } = lenderOf();
   await borrow();
   assert.equal(world.shares, 3);
-  const group = { isError: true, cache, count: 2, latencyMs: 5, durationMs: 4 };
+  const group = { type: 'error', cache, count: 2, latencyMs: 5, durationMs: 4 } as const;
   const frame: Frame = { id: 'r', kind: 'value', body: Buffer.from('x') };
   const tellAll = () => {
-    lender.receive({ type: 'report', loan: 1, report: { groups: [group], use: USE } });
+    lender.receive({ type: 'report', loan: 1, report: { groups: [group], use: { ...USE, calls: 2 } } });
     lender.receive({ type: 'fault', loan: 1, fault: A_FAULT });
     lender.receive({ type: 'handover', loan: 1, callIds: [] });
     lender.receive({ type: 'write', loan: 1, bytes: frame.body });
@@ -92,17 +93,16 @@ test("a lender passes a gateway's messages to the loan, and holds a connection s
   };
   tellAll();
   assert.deepEqual([taken(), world.shares], [['report', 'calls 2', 'kill', 'send', 'shrink 1 usable'], 1]);
-  const answer = succeed({ type: 'error', durationMs: 4, cache });
-  assert.deepEqual(recorded, [TASK, [{ task: TASK, answer, latencyMs: 5, count: 2 }], 9]);
+  assert.deepEqual(recorded, [TASK, [group], 9]);
   assert.deepEqual(sent.splice(0), [
     { type: 'checked', isStopped: false },
     { type: 'frame', loan: 1, frame },
   ]);
-  lender.receive({ type: 'returned', loan: 1, state: 'unusable' });
+  lender.receive({ type: 'returned', loan: 1, state: 'unusable', unusedMs: 7 });
   tellAll();
   assert.deepEqual(
     [taken(), world.shares, sent],
-    [['close unusable'], 0, [{ type: 'checked', isStopped: true }]],
+    [['close unusable 7'], 0, [{ type: 'checked', isStopped: true }]],
   );
 });
 
@@ -128,6 +128,8 @@ function siteOf(busy: number, concurrency: number) {
   const world = {
     uses: 0,
     pauses: [] as boolean[],
+    weights: [] as number[],
+    outcomes: [] as number[][],
     recalled: [] as string[],
     freeSlots: 0,
     sleepsOnWays: false,
@@ -182,12 +184,17 @@ function siteOf(busy: number, concurrency: number) {
   };
   const loans = new SiteLoans({
     ...{ clock, runner, onLog: note('log'), onReturn: note('return') },
+    health: { record: (...values) => world.outcomes.push(values) },
     domains: {
       get sleepsOnWays() {
         return world.sleepsOnWays;
       },
       at: () => aSiteDomain(member),
-      enter: () => ({ span: { end: noteAndReturn('end span', cache) }, leave: note('leave') }),
+      enter: () => ({
+        span: { end: noteAndReturn('end span', cache) },
+        leave: note('leave'),
+        weigh: (share: number) => world.weights.push(share),
+      }),
     },
     processes: {
       choose: (freeSlots: number) => Object.assign(world, { freeSlots }) && process,
@@ -265,7 +272,7 @@ test('a process whose calls pause their neighbours is recalled, and not lent aga
   const { borrow, priority, world } = siteOf(1, 2);
   const loan = await borrow('slot', 'a');
   priority.pausesNeighbours = true;
-  loan?.report({ busyMs: 0, callMs: 0, calls: 0, logs: [], failures: [], sample: null });
+  loan?.report(NO_USE);
   assert.deepEqual([world.recalled, await borrow('slot')], [['a'], null]);
 });
 
@@ -296,7 +303,14 @@ test("a loan passes the gateway's reports to its site, and tells the gateway of 
   loan.report(USE);
   assert.deepEqual(taken(), ['activity']);
   member.current = { ...cache, ways: 2 };
-  assert.deepEqual(loan.terms, { pipes: [], slots: 1, timeLimitMs: 5, cache, sampling: undefined });
+  assert.deepEqual(loan.terms, {
+    pipes: [],
+    slots: 1,
+    timeLimitMs: 5,
+    idleMs: 1000,
+    cache,
+    sampling: undefined,
+  });
   loan.report({
     ...USE,
     calls: 1,
@@ -336,4 +350,13 @@ test('a site whose calls sleep on guaranteed ways recalls its loans, and lends n
   world.sleepsOnWays = true;
   loan?.report(USE);
   assert.deepEqual([world.recalled, await borrow('pipes')], [['a'], null]);
+});
+
+test("the loans of a process count in its domain's load by their reported use, and its failures in its health", async () => {
+  const { world, borrow } = siteOf(1, 4);
+  const [loan] = [await borrow('slot'), await borrow('slot')];
+  loan?.report({ ...NO_USE, periodMs: 100, calls: 5, failedCalls: 2, callMs: 50 });
+  loan?.report({ ...NO_USE, periodMs: 100, callMs: 300 });
+  assert.deepEqual(world.weights, [0.25, 0.25, 1, 1]);
+  assert.deepEqual(world.outcomes[0], [5, 2, 10]);
 });

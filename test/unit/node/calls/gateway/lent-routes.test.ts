@@ -1,19 +1,15 @@
 /** How a gateway spreads calls over its borrowed processes, and what it reports of them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { reportPeriodMs } from '../../../../../node/calls/gateway/call-groups.ts';
 import type { Borrowed } from '../../../../../node/calls/gateway/loans/borrowed.ts';
-import { Borrower, BUSY } from '../../../../../node/calls/gateway/loans/borrower.ts';
 import { LONG_REPORT, LoanTally } from '../../../../../node/calls/gateway/loans/loan-tally.ts';
-import {
-  BORROW_BACKOFF_MS,
-  LocalRoute,
-  WAIT_MS,
-} from '../../../../../node/calls/gateway/loans/local-route.ts';
-import type { ToLender } from '../../../../../node/calls/gateway/loans/messages.ts';
+import { BORROW_BACKOFF, LocalRoute } from '../../../../../node/calls/gateway/loans/local-route.ts';
 import { orderPipes } from '../../../../../node/calls/gateway/loans/ordered-pipes.ts';
+import { WAIT_MS } from '../../../../../node/calls/gateway/short-queue.ts';
+import { LOAN_IDLE_MS } from '../../../../../node/calls/host/types.ts';
 import type { ProcessListener } from '../../../../../node/worker/handlers/process-port.ts';
-import { aStream, GET_ROOT, unexpected } from '../../../../support/builders/calls.ts';
-import { NO_PORTS } from '../../../../support/builders/calls-gateway.ts';
+import { unexpected } from '../../../../support/builders/calls.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 const cache = { class: 'shared', ways: 16, mask: null, enforcement: 'unenforced' } as const;
@@ -22,18 +18,25 @@ const CALL = { requestId: 'r', event: Buffer.from('1') };
 function routeOf() {
   const clock = new FakeClock();
   const requests: ((process: Borrowed | null) => void)[] = [];
-  const seen = { unused: 0, forwarded: 0, ran: [] as string[], onChange() {} };
+  const seen = { forwarded: 0, ran: [] as string[], onChange() {} };
   const running: ((durationMs: number) => void)[] = [];
   const route = new LocalRoute({
     clock,
-    onUnused: () => seen.unused++,
     borrow(onChange) {
       seen.onChange = onChange;
       return new Promise((resolve) => requests.push(resolve));
     },
   });
+  void route.invoke(CALL);
   function processOf(name: string, slots = 1, usedAtMs = 0) {
-    const process = { slots, freeSlots: slots, usedAtMs, isReturned: false, execute };
+    const process = {
+      slots,
+      freeSlots: slots,
+      usedAtMs,
+      isReturned: false,
+      idleMs: LOAN_IDLE_MS.bestEffort,
+      execute,
+    };
     function execute() {
       process.freeSlots -= 1;
       seen.ran.push(name);
@@ -59,7 +62,7 @@ function routeOf() {
     for (const end of running.splice(0)) end(durationMs);
     return settled();
   };
-  return { clock, requests, seen, processOf, lend, invoke, finish };
+  return { clock, route, requests, seen, processOf, lend, invoke, finish };
 }
 
 test('processes are borrowed one at a time while calls wait, and a call goes to the least busy, then the warmest', async () => {
@@ -87,13 +90,13 @@ test('a recall that leaves other slots keeps the queue, and stops borrowing for 
   seen.onChange();
   await lend(processOf('b'));
   assert.deepEqual([seen.forwarded, requests.length], [0, 0]);
-  clock.advance(WAIT_MS.longest - 1);
+  clock.advance(WAIT_MS - 1);
   await settled();
   assert.equal(seen.forwarded, 0);
   clock.advance(1);
   await invoke();
   assert.deepEqual([seen.forwarded, requests.length], [1, 0]);
-  clock.advance(BORROW_BACKOFF_MS - WAIT_MS.longest);
+  clock.advance(BORROW_BACKOFF.firstMs - WAIT_MS);
   await invoke();
   assert.equal(requests.length, 1);
 });
@@ -104,51 +107,70 @@ test('the queue shrinks with the mean duration of calls, which one long stream d
   await lend(processOf('a', 8));
   await finish(60_000);
   await invoke(8 + 5);
-  // The mean is 250 / 16 ms, so eight slots serve two waiting calls within the expected wait.
-  assert.equal(seen.forwarded, 3);
+  // The mean is 250 ms, so eight slots serve one waiting call in time.
+  assert.equal(seen.forwarded, 4);
+  await finish();
+  await finish();
+  await invoke(8 + 17);
+  // After nine calls that took no time, the mean is 25 ms.
+  assert.equal(seen.forwarded, 5);
 });
 
-test('a route ends once it has no process, no call, no request for a process and no backoff', async () => {
-  const { clock, seen, processOf, lend, invoke, finish } = routeOf();
-  const endsWithin = (ms: number) => {
+test('a route ends once it has no process, no request for one and no recent call', async () => {
+  const { clock, route, processOf, lend, invoke, finish } = routeOf();
+  const remainsAfter = (ms: number) => {
     clock.advance(ms);
-    return seen.unused;
+    return route.review(clock.monotonicMs());
   };
   await invoke();
-  assert.equal(endsWithin(1000), 0);
+  assert.equal(remainsAfter(2000), true);
   const process = processOf('a');
   await lend(process);
   await finish();
-  assert.equal(endsWithin(1000), 0);
+  assert.equal(remainsAfter(2000), true);
   process.isReturned = true;
-  seen.onChange();
-  assert.deepEqual([endsWithin(BORROW_BACKOFF_MS - 1), endsWithin(1), clock.pending()], [0, 1, []]);
+  assert.equal(remainsAfter(0), false);
+  await invoke();
+  assert.deepEqual([remainsAfter(LOAN_IDLE_MS.bestEffort - 1), remainsAfter(1)], [true, false]);
 });
 
-test('a version stays busy through the period after its last busy one, and then gets a new route', () => {
-  const [clock, sent] = [new FakeClock(), [] as ToLender[]];
-  const borrower = new Borrower({
-    clock,
-    ports: NO_PORTS,
-    unsentBatches: unexpected,
-    send: (message: ToLender) => sent.push(message),
-  });
-  const borrows = (id: string, calls: number) => {
-    for (let call = 0; call < calls; call++) void borrower.invoke({ id }, CALL);
-    return sent.splice(0).length;
+test('a route that has a process asks ever less often for another, until it gets one', async () => {
+  const { clock, requests, processOf, lend, invoke } = routeOf();
+  await invoke(2);
+  await lend(processOf('a'));
+  const pauseAfterRefusal = async () => {
+    await lend(null);
+    const sinceMs = clock.monotonicMs();
+    while (requests.length === 0) {
+      clock.advance(50);
+      await invoke();
+    }
+    return clock.monotonicMs() - sinceMs;
   };
-  assert.equal(borrows('f', BUSY.calls - 1), 0);
-  clock.advance(BUSY.periodMs);
-  assert.deepEqual([borrows('f', BUSY.calls - 1), borrows('f', 1)], [0, 1]);
-  const asServer = () => {
-    void borrower.invoke({ id: 'f' }, { ...CALL, stream: aStream({ request: GET_ROOT }) });
-    return sent.splice(0);
+  const pauses = [];
+  while (pauses.length < 5) pauses.push(await pauseAfterRefusal());
+  await invoke();
+  await lend(processOf('b'));
+  assert.deepEqual([...pauses, await pauseAfterRefusal()], [250, 500, 1000, 2000, 2000, 250]);
+});
+
+test('a guaranteed function borrows again only for calls that its short loans would span', async () => {
+  const { clock, requests, processOf, lend, invoke, finish } = routeOf();
+  const process = { ...processOf('a'), idleMs: LOAN_IDLE_MS.guaranteed };
+  await invoke();
+  await lend(process);
+  await finish();
+  Object.assign(process, { slots: 0, freeSlots: 0 });
+  const borrowsAfter = async (ms: number) => {
+    clock.advance(ms);
+    await invoke();
+    return requests.length;
   };
-  clock.advance(2 * BUSY.periodMs);
-  assert.deepEqual(asServer(), []);
-  borrows('f', BUSY.calls);
-  clock.advance(2 * BUSY.periodMs - 1);
-  assert.deepEqual(asServer(), [{ type: 'borrow', loan: 1, taskId: 'f', kind: 'slot' }]);
+  assert.deepEqual([await borrowsAfter(50), await borrowsAfter(50), await borrowsAfter(49)], [0, 0, 1]);
+});
+
+test('many loans report less often than a few, but at least twice a second', () => {
+  assert.deepEqual([1, 4, 5, 30, 300].map(reportPeriodMs), [50, 50, 100, 400, 500]);
 });
 
 test('a report groups calls by outcome and latency, counts overlapping time once, and starts afresh', () => {
@@ -169,26 +191,42 @@ test('a report groups calls by outcome and latency, counts overlapping time once
   tally.sample = { event: CALL.event, cpuMs: 1, cache };
   const { groups, use } = tally.take();
   assert.deepEqual(
-    groups.map(({ isError, count, latencyMs, durationMs }) => [isError, count, latencyMs, durationMs].join()),
-    ['false,2,100.25,2', 'true,1,100,5', 'false,1,110,7', 'false,1,0,9'],
+    groups.map(({ type, count, latencyMs, durationMs }) => [type, count, latencyMs, durationMs].join()),
+    ['value,2,100.25,2', 'error,1,100,5', 'value,1,110,7', 'value,1,0,9'],
   );
-  assert.deepEqual([use.calls, use.busyMs, use.callMs, use.failures.length], [5, 10, 30, 1]);
-  const nothing = { calls: 0, busyMs: 0, callMs: 0, logs: [], failures: [], sample: null };
+  assert.deepEqual(
+    [use.calls, use.failedCalls, use.periodMs, use.busyMs, use.callMs, use.failures.length],
+    [5, 1, 50, 10, 30, 1],
+  );
+  const nothing = {
+    periodMs: 0,
+    calls: 0,
+    failedCalls: 0,
+    busyMs: 0,
+    callMs: 0,
+    logs: [],
+    failures: [],
+    sample: null,
+  };
   assert.deepEqual([tally.take(), tally.addLog(log)], [{ groups: [], use: nothing }, 3]);
 });
 
-test('a report of many calls is held until it covers a long period, unless a request has failed', () => {
+test('a report is due after its period, later with many calls, never without news, and at once after a failure', () => {
   const tally = new LoanTally(0);
   tally.account(0, 1000);
   tally.take();
+  const isDueAfter = (...delays: number[]) => delays.map((ms) => tally.isDue(1000 + ms, 50));
+  assert.deepEqual(isDueAfter(9999), [false]);
   const add = () => tally.addCall({ type: 'value', durationMs: 1, cache }, 1);
   for (let call = 1; call < LONG_REPORT.calls; call++) add();
-  assert.equal(tally.shouldHold(1000), false);
+  assert.deepEqual(isDueAfter(49, 50), [false, true]);
   add();
-  const dueMs = 1000 + LONG_REPORT.periodMs;
-  assert.deepEqual([tally.shouldHold(dueMs - 1), tally.shouldHold(dueMs)], [true, false]);
+  assert.deepEqual(isDueAfter(LONG_REPORT.periodMs - 1, LONG_REPORT.periodMs), [false, true]);
   tally.addFailure({ requestId: 'r', sentAtMs: 0, endedAtMs: 1 });
-  assert.equal(tally.shouldHold(1000), false);
+  assert.deepEqual(isDueAfter(0), [true]);
+  tally.take();
+  tally.addLog({ requestId: null, stream: 'stdout', text: 'abc' });
+  assert.deepEqual(isDueAfter(50), [true]);
 });
 
 test('flushing the pipes delivers the output first, then each held response, and none of them twice', async () => {

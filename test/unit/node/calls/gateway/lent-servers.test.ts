@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { REPORT_MS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
+import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
 import { DEMAND_PERIODS } from '../../../../../node/calls/gateway/loans/borrowed-server.ts';
 import { EXIT_WAIT_MS } from '../../../../../node/calls/host/server-call.ts';
 import { HEADINGS, LATE_OUTPUT_MS } from '../../../../../node/calls/host/server-log.ts';

@@ -1,7 +1,7 @@
 /** The slots of a web server in one gateway, with this test in the place of the daemon and of the server. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { REPORT_MS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
+import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
 import { BorrowedServer, DEMAND_PERIODS } from '../../../../../node/calls/gateway/loans/borrowed-server.ts';
 import type { LoanReport, ToLender } from '../../../../../node/calls/gateway/loans/messages.ts';
 import { CallSampler } from '../../../../../node/calls/host/sampling/call-sampler.ts';
@@ -10,10 +10,18 @@ import { A_FAULT, unexpected } from '../../../../support/builders/calls.ts';
 import { aServerConnection, aServerPort } from '../../../../support/builders/calls-host.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { RecordedStream } from '../../../../support/lending-site.ts';
+import { reviewUntilReturned } from './borrowed-fixture.ts';
 
 const cache = { class: 'guaranteed', ways: 16, mask: null, enforcement: 'unenforced' } as const;
 const sampling = { taskId: 'f', pid: 7, cpus: 1, concurrency: 1, wantsCpuTime: true };
-const TERMS = { server: { path: 's', uid: 0 }, slots: 1, timeLimitMs: 60_000, cache, sampling };
+const TERMS = {
+  server: { path: 's', uid: 0 },
+  slots: 1,
+  timeLimitMs: 60_000,
+  idleMs: REPORT_MS,
+  cache,
+  sampling,
+};
 
 function borrow(slots: number) {
   const clock = new FakeClock();
@@ -44,6 +52,7 @@ function borrow(slots: number) {
         }),
     },
   });
+  reviewUntilReturned(server, clock);
   for (let loan = 2; loan <= slots; loan++) server.add(loan, TERMS);
   /** Starts a request, and returns the function that responds to it. */
   function begin(request: object | null = {}) {
@@ -117,7 +126,7 @@ test('a failed request is reported with its times and its error, and only a succ
   await sampled(500);
   const endedAtMs = clock.nowMs();
   const { groups, use } = report();
-  assert.deepEqual(use.failures, [{ requestId: 'r', sentAtMs: endedAtMs - 11, endedAtMs }]);
+  assert.deepEqual(use.failures, [{ requestId: 'r', sentAtMs: endedAtMs - 13, endedAtMs }]);
   assert.deepEqual([use.sample, use.logs.length, groups[0]?.latencyMs], [null, 1, 12]);
   await sampled(200);
   assert.deepEqual(report().use.sample, { event: Buffer.from('1'), cpuMs: 3, cache });

@@ -38,7 +38,7 @@ for (const place of ['the daemon', 'a gateway'])
         assert.deepEqual([timing?.computeMs, timing?.cpuWaitMs, timing?.ownWaitMs], [6, 5, 9]);
     }
     await rig.clock.pass(200);
-    const reported = rig.recorded.filter(({ answer }) => answer.ok && answer.value.timing);
+    const reported = rig.recorded.filter(({ timing }) => timing);
     assert.equal(reported.length, place === 'a gateway' ? 3 : 0);
   });
 

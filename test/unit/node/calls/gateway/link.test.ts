@@ -54,7 +54,7 @@ function setUp() {
 
 test('messages share a batch, but precede a connection, and an invalidation is sent at once', async () => {
   const { link, take, batches, sent } = setUp();
-  link.configure({ options: restDefaults, tls: null, tracing: null });
+  link.configure({ options: restDefaults, tls: null, tracing: null, peerTimeoutMs: 1000 });
   link.checkHealth();
   assert.deepEqual(batches, []);
   take('a');

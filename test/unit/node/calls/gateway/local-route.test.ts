@@ -1,17 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Borrower, BUSY } from '../../../../../node/calls/gateway/loans/borrower.ts';
-import {
-  BORROW_BACKOFF_MS,
-  LocalRoute,
-  mayQueue,
-  WAIT_MS,
-} from '../../../../../node/calls/gateway/loans/local-route.ts';
+import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
+import { Borrower } from '../../../../../node/calls/gateway/loans/borrower.ts';
+import { BORROW_BACKOFF, LocalRoute } from '../../../../../node/calls/gateway/loans/local-route.ts';
+import { WAIT_MS } from '../../../../../node/calls/gateway/short-queue.ts';
+import { LOAN_IDLE_MS } from '../../../../../node/calls/host/types.ts';
 import { NO_PORTS } from '../../../../support/builders/calls-gateway.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { borrow, callOf, EXITED, RECALL } from './borrowed-fixture.ts';
 
-test('a gateway borrows only for a version that is called often', async () => {
+test('a gateway borrows for a version from its second call within a second, and then forgets it', async () => {
   const [clock, asked] = [new FakeClock(), [] as string[]];
   const borrower: Borrower = new Borrower({
     clock,
@@ -25,22 +23,23 @@ test('a gateway borrows only for a version that is called often', async () => {
   const call = async (id: string, count: number) => {
     for (let each = 0; each < count; each++) assert.equal(await borrower.invoke({ id }, callOf('r')), null);
   };
-  await call('a', BUSY.calls - 1);
+  await call('a', 1);
   await call('b', 1);
-  assert.deepEqual(asked, []);
-  await call('a', 1);
-  clock.advance(BORROW_BACKOFF_MS + 2 * BUSY.periodMs);
-  await call('a', 1);
+  clock.advance(LOAN_IDLE_MS.bestEffort - 1);
+  await call('a', 2);
+  clock.advance(1);
+  await call('b', 1);
   assert.deepEqual(asked, ['a']);
+  clock.advance(LOAN_IDLE_MS.bestEffort + REPORT_MS);
+  assert.deepEqual(clock.pending(), []);
 });
 
 function route() {
   const clock = new FakeClock();
   const requests: ((isGranted: boolean) => ReturnType<typeof borrow> | null)[] = [];
-  const [state, outcomes] = [{ isUnused: false }, new Map<string, string>()];
+  const outcomes = new Map<string, string>();
   const local = new LocalRoute({
     clock,
-    onUnused: () => Object.assign(state, { isUnused: true }),
     borrow: (onChange) =>
       new Promise((resolve) => {
         requests.push((isGranted) => {
@@ -50,6 +49,7 @@ function route() {
         });
       }),
   });
+  void local.invoke(callOf('first'));
   const call = async (...ids: string[]) => {
     for (const id of ids)
       void local.invoke(callOf(id)).then((result) => outcomes.set(id, result?.type ?? 'forward'));
@@ -60,7 +60,7 @@ function route() {
     await settled();
     return lent;
   };
-  return { clock, requests, state, call, grant, outcomes: () => Object.fromEntries(outcomes) };
+  return { clock, requests, call, grant, outcomes: () => Object.fromEntries(outcomes) };
 }
 
 test('calls in a gateway wait for the first borrowed process, and then take turns on that process', async () => {
@@ -74,22 +74,23 @@ test('calls in a gateway wait for the first borrowed process, and then take turn
 });
 
 test('after the daemon refuses to lend a process, a gateway forwards calls until the backoff ends', async () => {
-  const { clock, call, requests, outcomes, state } = route();
+  const { clock, call, requests, outcomes } = route();
   await call('a');
   requests.shift()?.(false);
   await settled();
   await call('b');
   assert.deepEqual([outcomes(), requests.length], [{ a: 'forward', b: 'forward' }, 0]);
-  clock.advance(BORROW_BACKOFF_MS + WAIT_MS.longest);
-  assert.equal(state.isUnused, true);
+  clock.advance(BORROW_BACKOFF.firstMs);
+  await call('c');
+  assert.equal(requests.length, 1);
 });
 
 test('a gateway forwards a call that waits behind a stuck call, so the daemon can start a process', async () => {
-  const { clock, call, grant, outcomes, state } = route();
+  const { clock, call, grant, outcomes } = route();
   await call('stuck', 'nested');
   await grant();
-  await clock.pass(2 * WAIT_MS.longest);
-  assert.deepEqual([outcomes(), state.isUnused], [{ nested: 'forward' }, false]);
+  await clock.pass(WAIT_MS);
+  assert.deepEqual(outcomes(), { nested: 'forward' });
 });
 
 test('calls of a slow function do not queue in the gateway', async () => {
@@ -109,11 +110,6 @@ test('a gateway forwards its queued calls when the daemon takes back the last bo
   (await grant()).process.receive(RECALL);
   await settled();
   assert.deepEqual(outcomes(), { b: 'forward' });
-});
-
-test('short calls may queue in a gateway for longer than calls that another process or node would serve sooner', () => {
-  assert.deepEqual([mayQueue(50, 2, 2), mayQueue(51, 2, 2)], [true, false]);
-  assert.deepEqual([mayQueue(4, 2.5, 2), mayQueue(5, 2.5, 2)], [true, false]);
 });
 
 test('a gateway forwards a call that its process ended without reading', async () => {

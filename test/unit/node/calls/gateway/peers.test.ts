@@ -3,9 +3,8 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { test } from 'node:test';
-import { MAX_QUEUED_CALLS } from '../../../../../node/base/lib/call-queue.ts';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
-import { WAIT_MS } from '../../../../../node/calls/gateway/loans/local-route.ts';
+import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
 import {
   endpointOf,
   LinkPasses,
@@ -13,11 +12,14 @@ import {
 } from '../../../../../node/calls/gateway/peers/link-passes.ts';
 import { LINK_CLOSING, PeerHost } from '../../../../../node/calls/gateway/peers/peer-host.ts';
 import { PeerLinks, RETRY_MS, UNUSED_LINK_MS } from '../../../../../node/calls/gateway/peers/peer-links.ts';
-import { BUSY, PeerRouter } from '../../../../../node/calls/gateway/peers/peer-router.ts';
+import { FEWEST_WANTED } from '../../../../../node/calls/gateway/peers/peer-route.ts';
+import { BUSY_MS, PeerRouter } from '../../../../../node/calls/gateway/peers/peer-router.ts';
 import { MAX_PEER_CALLS, Placements } from '../../../../../node/calls/gateway/peers/placements.ts';
+import { WAIT_MS } from '../../../../../node/calls/gateway/short-queue.ts';
+import { MAX_QUEUED_CALLS } from '../../../../../node/calls/queue/call-queue.ts';
 import { NodeLoads } from '../../../../../node/calls/routing/node-loads.ts';
 import type { Policy } from '../../../../../node/calls/routing/policy.ts';
-import type { FinishedCall } from '../../../../../node/calls/routing/types.ts';
+import type { CallGroup } from '../../../../../node/calls/routing/types.ts';
 import { divertCallLinks } from '../../../../../node/cluster/mesh/shared-port.ts';
 import { HANDSHAKE_MS } from '../../../../../protocols/call-link/index.ts';
 import type { BudgetBlock } from '../../../../../protocols/schema/budget.ts';
@@ -236,7 +238,7 @@ test('a link closes when it is unused or its host drains, and its calls fail onl
   host.isDraining = true;
   assert.deepEqual(await links.call('n', 'f', CALL), notStarted(LINK_CLOSING));
   links.sweep();
-  assert.match(JSON.stringify(await links.call('n', 'f', CALL)), /link to its node is closed/);
+  assert.match(JSON.stringify(await links.call('n', 'f', CALL)), /unreachable/);
   world.hung[0]?.();
   assert.equal((await finishing).type, 'value');
   links.drop('n');
@@ -258,7 +260,7 @@ function routed(nodes = ['a', 'b']) {
     records: 0,
     counted: 0,
   };
-  const [sent, recorded]: [{ node: string; finish(result: CallResult): void }[], FinishedCall[]] = [[], []];
+  const [sent, recorded]: [{ node: string; finish(result: CallResult): void }[], CallGroup[]] = [[], []];
   const records = nodes.map(
     (node): BudgetBlock => ({
       spec: spec(node),
@@ -280,7 +282,7 @@ function routed(nodes = ['a', 'b']) {
   const placements = new Placements({
     onCalls: (count) => Object.assign(world, { counted: world.counted + count }),
     shares: {
-      take: () => (world.shares < world.freeShares && ++world.shares ? () => void world.shares-- : null),
+      takeSpare: () => (world.shares < world.freeShares && ++world.shares ? () => void world.shares-- : null),
     },
     invocations: {
       resolveId: () => (world.isDeleted ? fail({ code: 'NOT_FOUND', message: '' }) : succeed(TASK)),
@@ -300,17 +302,16 @@ function routed(nodes = ['a', 'b']) {
     clock,
     nodeLoads: new NodeLoads('', { current: 0, mean: 0, cpus: 1 }),
     review: async (report) => placements.review(report),
-    links: {
-      want: (node) => node !== world.unlinked,
-      call: (node) => new Promise((finish) => sent.push({ node, finish })),
-    },
+    links: { want: (node) => node !== world.unlinked },
+    nodes: { call: ({ node }) => new Promise((finish) => sent.push({ node, finish })) },
   });
   const invoke = () => router.invoke(TASK, CALL);
   const report = () => {
+    clock.advance(REPORT_MS);
     router.report();
     return settled();
   };
-  const warm = (calls = BUSY.calls) => {
+  const warm = (calls = 2) => {
     for (let call = 0; call < calls; call++) assert.equal(invoke(), null);
     return report();
   };
@@ -318,8 +319,9 @@ function routed(nodes = ['a', 'b']) {
 }
 
 test('a gateway sends calls to other nodes only for a busy function that is placed there, with all links open', async () => {
-  const { world, sent, invoke, warm } = routed();
-  await warm(BUSY.calls - 1);
+  const { world, sent, router, invoke, warm } = routed();
+  await warm(1);
+  assert.equal(world.shares, 0);
   world.isPlaced = false;
   await warm();
   world.isPlaced = true;
@@ -333,7 +335,7 @@ test('a gateway sends calls to other nodes only for a busy function that is plac
     sent.map(({ node }) => node),
     ['a', 'b'],
   );
-  assert.equal(await invoke(), null, 'a call that would wait long goes to the daemon');
+  assert.equal(router.isPlaced('f'), true);
 });
 
 test('the entry node records the calls that its gateway sent, but not one that never started', async () => {
@@ -344,9 +346,7 @@ test('the entry node records the calls that its gateway sent, but not one that n
   for (const [at, result] of [served(2), served(4), notStarted('busy')].entries()) sent[at]?.finish(result);
   assert.deepEqual(await Promise.all(calls), [served(2), served(4), null]);
   await report();
-  assert.deepEqual(recorded, [
-    { task: TASK, answer: succeed({ type: 'value', durationMs: 3 }), latencyMs: 10, count: 2 },
-  ]);
+  assert.deepEqual(recorded, [{ type: 'value', durationMs: 3, latencyMs: 10, count: 2 }]);
   await report();
   assert.deepEqual([world.wayMs, world.demandMs, world.records, world.counted], [18, 30, 1, 2]);
 });
@@ -380,7 +380,7 @@ test('a short call waits in the gateway for a slot, but only for a moment', asyn
   assert.equal(sent.length, 2);
   sent[1]?.finish(served(2));
   await settled();
-  clock.advance(WAIT_MS.longest);
+  clock.advance(WAIT_MS);
   await report();
   assert.deepEqual([await third, sent.length], [null, 3]);
   sent[2]?.finish(served(2));
@@ -395,13 +395,13 @@ test("calls on other nodes count against the function's share of the connections
   assert.equal(invoke(), null);
   world.freeShares = 1000;
   await report();
-  assert.equal(world.shares, 16);
-  clock.advance(BUSY.forMs);
+  assert.equal(world.shares, FEWEST_WANTED);
+  clock.advance(BUSY_MS);
   await report();
   assert.deepEqual([world.shares, invoke()], [1, null]);
   sent[0]?.finish(served());
   await running;
-  await report();
+  clock.advance(BUSY_MS);
   await report();
   assert.equal(world.shares, 0);
   const greedy = { taskId: 'f', tenant: '', groups: [], wayMs: 0, demandMs: 0, calls: 0, wanted: 999 };
@@ -428,16 +428,20 @@ test('a draining node is held until the calls that its gateway has sent have end
   }
 });
 
-test('a function is busy only if its calls come between two reports', async () => {
-  const { world, warm } = routed();
-  for (let round = 0; round < 3; round++) await warm(BUSY.calls - 1);
+test('a function is busy only if two calls come within a second', async () => {
+  const { clock, world, warm, report } = routed();
+  for (let round = 0; round < 3; round++) {
+    await warm(1);
+    clock.advance(BUSY_MS);
+    await report();
+  }
   assert.equal(world.shares, 0);
 });
 
 test('calls are reported together only if their latency, their cache and their start are alike', async () => {
   const { clock, sent, recorded, invoke, report, warm } = routed(['a', 'b', 'c', 'd', 'e']);
   await warm();
-  const calls = Array.from({ length: 5 }, invoke);
+  const calls = Array.from({ length: 4 }, invoke);
   const cache = { class: 'shared', ways: 2, enforcement: 'none' };
   for (const [index, [afterMs, extra]] of (
     [
@@ -445,7 +449,6 @@ test('calls are reported together only if their latency, their cache and their s
       [0.5, {}],
       [0, { cache }],
       [0, { coldStartMs: 7 }],
-      [99.5, {}],
     ] as const
   ).entries()) {
     clock.advance(afterMs);
@@ -454,24 +457,25 @@ test('calls are reported together only if their latency, their cache and their s
   }
   await report();
   const result = { type: 'value', durationMs: 1 };
-  assert.deepEqual(
-    recorded.map(({ answer, latencyMs, count }) => [answer, latencyMs, count]),
-    [
-      [succeed(result), 100.25, 2],
-      [succeed({ ...result, cache }), 100.5, 1],
-      [succeed({ ...result, coldStartMs: 7 }), 100.5, 1],
-      [succeed(result), 200, 1],
-    ],
-  );
+  assert.deepEqual(recorded, [
+    { ...result, latencyMs: 100.25, count: 2 },
+    { ...result, cache, latencyMs: 100.5, count: 1 },
+    { ...result, coldStartMs: 7, latencyMs: 100.5, count: 1 },
+  ]);
   await report();
-  assert.equal(recorded.length, 4);
+  assert.equal(recorded.length, 3);
 });
 
 test('a gateway asks for twice its peak of simultaneous calls, and gets none of a deleted version', async () => {
   const { world, invoke, report, warm } = routed(Array.from({ length: 10 }, (_, index) => `n${index}`));
   await warm();
-  for (let call = 0; call < 10; call++) void invoke();
-  await report();
+  const fill = () => {
+    for (let call = 0; call < 6; call++) void invoke();
+    return report();
+  };
+  await fill();
+  assert.equal(world.shares, 2 * (FEWEST_WANTED + 1));
+  await fill();
   assert.equal(world.shares, 20);
   world.isDeleted = true;
   await report();

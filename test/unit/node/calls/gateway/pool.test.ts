@@ -46,7 +46,7 @@ async function setUp(gateways: number | 'auto' = 1, slots = 1, doesLoad = true, 
   const world = { featureLevel: 4, observed: 0, change() {} };
   let ids = 0;
   const pool = new GatewayPool(
-    { gateways, cpus: 8, directory: tlsDirectory, tracing: null },
+    { gateways, cpus: 8, directory: tlsDirectory, tracing: null, peerTimeoutMs: 1000 },
     {
       ...{ options: restDefaults, metrics: { observeRequest: () => void world.observed++ } },
       tls: () => (tlsDirectory ? { secureContext: { key: 'k' }, validFromMs: 0, validToMs: 0 } : null),
@@ -303,8 +303,8 @@ test('gateways hear of each change of the state, and their requests and calls ar
     type: 'served',
     groups: [{ method: 'GET', route: '/', status: 200, seconds: 0, count: 1 }],
   });
-  const group = { count: 3, isError: false, cache: SHARED_CACHE, latencyMs: 1, durationMs: 1 };
-  sayOfLoan({ type: 'report', loan: 1, report: { groups: [group], use: NO_USE } });
+  const group = { count: 3, type: 'value', cache: SHARED_CACHE, latencyMs: 1, durationMs: 1 } as const;
+  sayOfLoan({ type: 'report', loan: 1, report: { groups: [group], use: { ...NO_USE, calls: 3 } } });
   assert.deepEqual(
     [world.observed, pool.status.calls],
     [1, { borrowed: 3, forwarded: 0, sent: 0, received: 0 }],
@@ -340,7 +340,7 @@ function lending() {
   const { promise, resolve } = Promise.withResolvers<{ task: Task; loan: Loan }>();
   const asked: Borrower[] = [];
   const lender = new Lender({
-    ...{ logger, onCalls() {}, shares: { take: () => () => {} } },
+    ...{ logger, onCalls() {}, shares: { takeSpare: () => () => {} } },
     send: (message) => void sent.push(message),
     invocations: {
       recordLent() {},

@@ -49,7 +49,7 @@ async function start(tls: GatewaySettings['tls'] = null) {
     queueMicrotask(() => gateway.receive({ ...notice, message }, undefined));
   };
   const parts = { send, clock, random, logger, ports: NO_PORTS, unsentBatches: () => 0 };
-  const gateway = new Gateway({ options, tls, tracing: null }, parts);
+  const gateway = new Gateway({ options, tls, tracing: null, peerTimeoutMs: 1000 }, parts);
   await gateway.start();
   function accept(connection: string) {
     const written: string[] = [];
@@ -77,7 +77,10 @@ test('a gateway answers pings, renews its lease, and reports its requests and id
   gateway.receive({ type: 'ping' }, undefined);
   gateway.receive({ type: 'connection', connection: 'lost', listener: 'api' }, undefined);
   gateway.receive({ type: 'link', connection: 'lost', pass: PASS }, undefined);
-  gateway.receive({ type: 'settings', settings: { options, tls: null, tracing: null } }, undefined);
+  gateway.receive(
+    { type: 'settings', settings: { options, tls: null, tracing: null, peerTimeoutMs: 1000 } },
+    undefined,
+  );
   assert.deepEqual([types(), queries.splice(0)], [['alive', 'alive'], ['lease']]);
   const { get } = accept('c');
   assert.match(await get(), /^HTTP\/1.1 404/);
@@ -196,7 +199,10 @@ test('a gateway ends TLS with the latest certificate, and relays to the daemon w
   t.after(() => tunnels.close());
   const { gateway, sent } = await start({ secureContext: {}, tunnelPath: tunnels.path });
   const tls = { secureContext, tunnelPath: tunnels.path };
-  gateway.receive({ type: 'settings', settings: { options, tls, tracing: null } }, undefined);
+  gateway.receive(
+    { type: 'settings', settings: { options, tls, tracing: null, peerTimeoutMs: 1000 } },
+    undefined,
+  );
   using server = await listen((socket) =>
     gateway.receive({ type: 'connection', connection: ID, listener: 'urls' }, socket),
   );

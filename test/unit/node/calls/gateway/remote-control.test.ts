@@ -26,6 +26,7 @@ async function setUp() {
   await answers.renew();
   const world = {
     reply: null as unknown,
+    isPlaced: false,
     borrowed: null as ExecutedCall | null,
     remote: null as ExecutedCall | null,
     forwarded: succeed(returning('daemon')) as Answer<ExecutedCall>,
@@ -43,7 +44,7 @@ async function setUp() {
     channel,
     connectionOf: () => 'c',
     borrower: { invoke: async () => world.borrowed },
-    peers: { invoke: () => world.remote && Promise.resolve(world.remote) },
+    peers: { isPlaced: () => world.isPlaced, invoke: () => world.remote && Promise.resolve(world.remote) },
     options: restDefaults,
     responses: { watch: unexpected },
     observe: unexpected,
@@ -179,4 +180,11 @@ test('lookups that differ in any part share no answer', async () => {
     world.reply = succeed(index);
     assert.deepEqual(await lookUp(), succeed(index));
   }
+});
+
+test('a gateway does not try to borrow a process of a version that runs only on other nodes', async () => {
+  const { world, control } = await setUp();
+  Object.assign(world, { isPlaced: true, borrowed: returning('borrowed'), remote: returning('remote') });
+  const call = { requestId: 'r', event: Buffer.from('1') };
+  assert.deepEqual(await control.invoke(handlerTask('f'), call, anExchange()), succeed(returning('remote')));
 });

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CEILING_MS, LOAN_WAIT_MS } from '../../../../../node/calls/host/site-loans.ts';
 import type { LoanEnd } from '../../../../../node/calls/host/types.ts';
-import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
 import { cluster } from '../routing/fixture.ts';
@@ -104,10 +103,10 @@ test('a draining node waits until gateways have returned its lent processes', as
   assert.equal(await within(100, drained), undefined);
 });
 
-test('no process is lent to a gateway if the tenant has a quota of queued calls', async () => {
+test('a process is lent to a gateway also if the tenant has a quota of queued calls', async () => {
   const { lend, tenant } = await warm();
   tenant('default', { queued: 4 });
-  assert.equal(await lend(), null);
+  assert.equal((await lend())?.terms.slots, 1);
 });
 
 test("a gateway's calls count in statistics and usage, and keep the function's instances alive", async () => {
@@ -117,9 +116,7 @@ test("a gateway's calls count in statistics and usage, and keep the function's i
   node.onCall(({ count = 1 }) => {
     counted += count;
   });
-  const calls = [
-    { task, answer: succeed({ type: 'value', durationMs: 1 } as const), latencyMs: 2, count: 100 },
-  ];
+  const calls = [{ type: 'value', durationMs: 1, latencyMs: 2, count: 100 } as const];
   for (let report = 0; report < 150; report++) {
     node.recordLent(task, calls, 100);
     await pass(100);
@@ -141,8 +138,7 @@ test('lent processes count as work, and are recalled and refused while another n
   const report = () => node.recordLent(task, [], 0);
   report();
   assert.equal(recalls, 0);
-  const answer = succeed({ type: 'value', durationMs: 20 } as const);
-  node.recordLent(task, [{ task, answer, latencyMs: 20, count: 50 }], 1000);
+  node.recordLent(task, [{ type: 'value', durationMs: 20, latencyMs: 20, count: 50 }], 1000);
   await pass(1000);
   report();
   assert.deepEqual([recalls, await lend()], [1, null]);

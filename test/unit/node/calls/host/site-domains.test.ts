@@ -48,7 +48,16 @@ async function setUp(domains = DOMAINS, hasResctrl = true) {
   };
   const open = (taskId: string, order: Partial<Dispatch> = {}, budget = {}, where = sites.domainsLike(0)) => {
     const ignore = () => undefined;
-    const site = sites.open({ onLog: ignore, onUnfit: ignore, onShrunk: ignore, sizeOf: () => null }, where);
+    const site = sites.open(
+      {
+        onLog: ignore,
+        onUnfit: ignore,
+        onCondition: async () => false,
+        onShrunk: ignore,
+        sizeOf: () => null,
+      },
+      where,
+    );
     site.setBudget({
       processes: 8,
       busy: 8,

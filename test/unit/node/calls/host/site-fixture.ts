@@ -39,6 +39,7 @@ export function createSite(domainIds?: readonly number[]) {
     {
       onLog: (chunk) => void logs.push(chunk),
       onUnfit: ignore,
+      onCondition: async () => false,
       onShrunk: () => void seen.shrunk++,
       sizeOf: () => null,
     },

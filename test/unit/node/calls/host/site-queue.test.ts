@@ -1,12 +1,12 @@
 /** The queue of a site, with fake processes, loans and scaler. */
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
-import { MAX_QUEUED_CALLS } from '../../../../../node/base/lib/call-queue.ts';
 import { RestartPolicy } from '../../../../../node/calls/host/restart-policy.ts';
-import { NO_INSTANCE, SiteQueue } from '../../../../../node/calls/host/site-queue.ts';
+import { SiteQueue } from '../../../../../node/calls/host/site-queue.ts';
 import { NO_BUDGET } from '../../../../../node/calls/host/types.ts';
+import { MAX_QUEUED_CALLS } from '../../../../../node/calls/queue/call-queue.ts';
 import { NO_MEMORY } from '../../../../../node/worker/handlers/admission.ts';
-import { type CallResult, notStarted } from '../../../../../protocols/schema/invocation.ts';
+import { type CallResult, NO_INSTANCE, notStarted } from '../../../../../protocols/schema/invocation.ts';
 import { A_CALL, A_FAULT } from '../../../../support/builders/calls.ts';
 import { UnlaunchedProcess } from '../../../../support/builders/calls-host.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';
@@ -21,6 +21,7 @@ function setUp({
   isShortOfMemory = false,
   lent = 0,
   restarts = new RestartPolicy(),
+  isEjected = false,
 } = {}) {
   const clock = new FakeClock();
   const ends: ((result: CallResult) => void)[] = [];
@@ -41,16 +42,17 @@ function setUp({
   const running = { order: dispatchOf(), runner, processes, scaler, loans };
   const listener = { onUnfit: mock.fn(), onCallEnd: mock.fn() };
   const budget = { ...NO_BUDGET, busy: 2, concurrency: 3 };
-  const queue = new SiteQueue({ running, budget }, { clock, ...listener });
+  const health = { record: mock.fn(), isEjectedFor: async () => isEjected };
+  const queue = new SiteQueue({ running, budget }, { clock, health, ...listener });
   const results: CallResult[] = [];
   const call = (count = 1): void => {
     for (let made = 0; made < count; made++) void queue.call(A_CALL).then((result) => results.push(result));
   };
-  const end = (result = notStarted('unread')): Promise<void> => {
+  const end = (result: CallResult = notStarted('unread')): Promise<void> => {
     ends.shift()?.(result);
     return settled();
   };
-  return { clock, queue, scaler, loans, results, call, end, ...listener };
+  return { clock, health, queue, scaler, loans, results, call, end, ...listener };
 }
 
 test('a site runs as many calls as its budget has slots, queues a bounded number, and reports each end', async () => {
@@ -168,8 +170,41 @@ test('calls get the error of a failed start during its backoff, unless a process
     await settled();
     assert.deepEqual(results, expected);
   }
-  const { queue } = setUp();
+  const restarts = Object.assign(new RestartPolicy(), { initFault });
+  const { queue } = setUp({ restarts });
   const [result, output] = [queue.call({ ...A_CALL, wantsLogTail: true }), Buffer.from('x')];
-  queue.failStart({ fault: initFault, output });
+  void queue.failStart({ fault: initFault, output });
   assert.partialDeepStrictEqual(await result, { logTail: output });
+});
+
+test('calls go back to their router if the master ejects the node, and stay if a process has loaded meanwhile', async () => {
+  const fault = { ...A_FAULT, failure: 'init' } as const;
+  for (const [initFault, expected] of [
+    [fault, ['not-started']],
+    [null, []],
+  ] as const) {
+    const restarts = Object.assign(new RestartPolicy(), { initFault });
+    const { queue, results, call } = setUp({ restarts, isEjected: true });
+    call();
+    await queue.failStart({ fault, output: Buffer.of() });
+    assert.deepEqual(
+      results.map(({ type }) => type),
+      expected,
+    );
+  }
+});
+
+test("only calls that have started count in the site's health", async () => {
+  const { health, call, end } = setUp({ ready: 1, free: PROCESS });
+  call(3);
+  await end();
+  await end({ type: 'error', ...A_FAULT, durationMs: 2 });
+  await end({ type: 'value', value: Buffer.of(), durationMs: 3 });
+  assert.deepEqual(
+    health.record.mock.calls.map((each) => each.arguments),
+    [
+      [1, 1, 2],
+      [1, 0, 3],
+    ],
+  );
 });

@@ -17,6 +17,14 @@ function fill(shares: ConnectionShares, tenant: string, subject: string, address
   }
 }
 
+test('gateways reserve at most half of the connections in advance', () => {
+  const shares = new ConnectionShares({ maxConnections: 80, maxConnectionsPerAddress: 80 });
+  const holder = (index: number) => ({ tenant: `t${index}`, subject: 'f' });
+  let reserved = 0;
+  while (shares.takeSpare(holder(reserved)) !== null) reserved += 1;
+  assert.deepEqual([reserved, shares.take(holder(0), '') !== null], [30, true]);
+});
+
 test('one function cannot take all connections, and can take as many again after releasing its connections', () => {
   const shares = new ConnectionShares(restDefaults);
   const held = [fill(shares, 'a', 'f'), fill(shares, 'a', 'g'), fill(shares, 'b', 'f')];

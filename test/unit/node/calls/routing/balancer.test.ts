@@ -5,10 +5,10 @@ import { HALF_LIFE_MS, NodeLoads } from '../../../../../node/calls/routing/node-
 import { type Policy, policyOf } from '../../../../../node/calls/routing/policy.ts';
 import { RecentCalls } from '../../../../../node/calls/routing/recent-calls.ts';
 import type { BudgetBlock } from '../../../../../protocols/schema/budget.ts';
-import type { CallResult } from '../../../../../protocols/schema/invocation.ts';
+import { type CallResult, NODE_UNREACHABLE } from '../../../../../protocols/schema/invocation.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
-import { assignment } from '../../cluster/state/fixtures.ts';
+import { assignment, spec } from '../../cluster/state/fixtures.ts';
 
 const REFUSED: CallResult = { type: 'not-started', message: '' };
 const served = (durationMs: number, more = {}): CallResult => ({
@@ -19,6 +19,7 @@ const served = (durationMs: number, more = {}): CallResult => ({
 });
 const block = (node: string, processes: number, more = {}) =>
   ({
+    spec: spec(node, { timeLimitMs: 7 }),
     assignment: assignment({ node }),
     processes,
     state: 'active',
@@ -244,4 +245,21 @@ test("a result teaches the function's CPU share, and that its node is warm until
     [recent.cpuShare, recent.warmSlots('a', 9100), recent.warmSlots('a', 9101)],
     [0.25, 2, undefined],
   );
+});
+
+test('in an overload, a node gets little more than the calls that it can work on', () => {
+  const { balancer, take, fill } = setUp([block('a', 20)]);
+  balancer.release(take(), served(100, { capacity: 4 }), 0);
+  let sent = 0;
+  while (balancer.acquire(0, true) !== null) sent += 1;
+  assert.deepEqual([sent, fill().length], [5, 15]);
+});
+
+test("a node is unreachable until a call reaches it, and its calls have their block's time limit", () => {
+  const { balancer, take } = setUp([block('a', 1)]);
+  const host = take();
+  balancer.release(host, NODE_UNREACHABLE, 0);
+  assert.deepEqual([balancer.unreachable, host.timeLimitMs], [['a'], 7]);
+  balancer.release(take(1000), REFUSED, 1000);
+  assert.deepEqual(balancer.unreachable, []);
 });

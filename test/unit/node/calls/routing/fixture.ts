@@ -160,6 +160,7 @@ export function cluster(
       mesh: { id, call, invoke: (to, ...rest) => (nodes[ids.indexOf(to)] as Invocations).serve(...rest) },
       leader: () => (state.hasMaster ? NODE_A : null),
       staleMs: () => (state.hasMaster ? 0 : null),
+      peerTimeoutMs: 1000,
       sizeOf: (_task, event) => Number(event),
     });
   });

@@ -5,9 +5,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Invocations, LEASE_MS } from '../../../../../node/calls/routing/invocations.ts';
+import { PROBE_TASK } from '../../../../../node/calls/routing/node-links.ts';
 import type { FinishedCall } from '../../../../../node/calls/routing/types.ts';
 import type { Call, CallResult } from '../../../../../protocols/schema/invocation.ts';
-import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { NO_INSTANCE } from '../../../../../protocols/schema/invocation.ts';
 import { aHistory, aStream, unexpected } from '../../../../support/builders/calls.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
@@ -26,7 +27,8 @@ function entryNode(staleMs: number | null = 0) {
   apply({ type: 'task-create', task: f });
   const clock = new FakeClock();
   const world = { staleMs, sent: [] as Call[], stored: [] as FinishedCall[] };
-  const invoke = async (_node: string, _taskId: string, call: Call): Promise<CallResult> => {
+  const invoke = async (_node: string, taskId: string, call: Call): Promise<CallResult> => {
+    if (taskId === PROBE_TASK) return NO_INSTANCE;
     world.sent.push(call);
     clock.advance(30);
     return { type: 'value', value: call.event, durationMs: 1 };
@@ -35,6 +37,7 @@ function entryNode(staleMs: number | null = 0) {
     ...{ stateStore, clock, logger, leader: () => null, staleMs: () => world.staleMs, sizeOf: () => null },
     mesh: { id: 'entry', invoke, call: unexpected },
     cpus: 1,
+    peerTimeoutMs: 1000,
     sites: { takeUses: () => [], open: unexpected, domainsLike: unexpected },
     random: { next: () => 0 },
     history: aHistory({ record: (call: FinishedCall) => world.stored.push(call) }),
@@ -115,10 +118,13 @@ test('every call and rejection is recorded with its latency, except a call whose
   await first;
   const stream = aStream({ beganAtMs: clock.monotonicMs() + 5 });
   await node.invoke(js, { ...CALL, stream });
-  assert.deepEqual(world.sent, [
-    { ...CALL, qualifier: 'live', stream: undefined },
-    { ...CALL, stream },
-  ]);
+  assert.deepEqual(
+    world.sent.map((call) => ({ ...call, stream: call.stream !== undefined })),
+    [
+      { ...CALL, qualifier: 'live', stream: false },
+      { ...CALL, stream: true },
+    ],
+  );
   void node.invoke({ ...f, id: 'deleted' }, CALL);
   apply({ type: 'task-delete', taskId: 'js', atMs: 1, keepsVersions: true });
   await settled();
@@ -170,7 +176,7 @@ test('a draining node lets its gateways send no more calls to other nodes, and w
   assert.equal(await within(100, draining), undefined);
 });
 
-test('gateways send calls only to a function that runs elsewhere, and whose tenant has no queue quota', async () => {
+test('gateways send calls only to a function that runs elsewhere, also under a queue limit', async () => {
   const { call, within, nodes, tenant, stateStore } = cluster([f]);
   const [host = assert.fail(), entry = assert.fail()] = nodes;
   assert.equal(entry.remotePlacement(f), null);
@@ -180,7 +186,7 @@ test('gateways send calls only to a function that runs elsewhere, and whose tena
     [null, stateStore.blocks.all()],
   );
   tenant('default', { queued: 4 });
-  assert.equal(entry.remotePlacement(f), null);
+  assert.notEqual(entry.remotePlacement(f), null);
 });
 
 test('gateways send no calls to other nodes while a member lacks call links', async () => {
@@ -196,9 +202,7 @@ test('calls between gateways are counted and charged by their entry node, and no
   const counted: [string, number | undefined][] = [];
   host.onCall(({ count }) => void counted.push(['host', count]));
   entry.onCall(({ count }) => void counted.push(['entry', count]));
-  const calls = [
-    { task: f, answer: succeed({ type: 'value', durationMs: 2 } as const), latencyMs: 3, count: 50 },
-  ];
+  const calls = [{ type: 'value', durationMs: 2, latencyMs: 3, count: 50 } as const];
   host.forPeers.recordLent(f, calls, 100);
   entry.recordSent(f, calls, { wayMs: 200, demandMs: 150 });
   await pass(6000);
@@ -252,11 +256,7 @@ test("a gateway's calls count in the statistics, the usage and the load of its n
     if (request.type === 'instance-load') loads.push(...request.loads.map(({ concurrency }) => concurrency));
     return answer(from, request);
   };
-  const call = {
-    task: f,
-    answer: { ok: true, value: { type: 'value', durationMs: 1 } },
-    latencyMs: 400,
-  } as const;
+  const call = { type: 'value', durationMs: 1, latencyMs: 400, count: 1 } as const;
   node.recordLent(f, [call, { ...call, count: 4 }], 7);
   await pass(5100);
   assert.partialDeepStrictEqual(await node.report({ type: 'function-stats', taskId: 'f' }), {

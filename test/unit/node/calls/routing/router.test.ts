@@ -10,7 +10,7 @@ import {
   MAX_REPORTED,
   type Shortage,
 } from '../../../../../protocols/schema/budget.ts';
-import type { CallResult } from '../../../../../protocols/schema/invocation.ts';
+import { type CallResult, NODE_UNREACHABLE } from '../../../../../protocols/schema/invocation.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { assignment, spec, stateWithTask } from '../../cluster/state/fixtures.ts';
@@ -31,18 +31,26 @@ function setUp(processes = 1) {
   if (processes > 0)
     apply({ type: 'instance-put', instance: { ...block, state: 'active', processes }, atMs: 1 });
   const clock = new FakeClock();
-  const master = { exists: true, leads: true, shortages: [] as Shortage[], uses: [] as FunctionUse[] };
+  const master = {
+    id: 'm',
+    exists: true,
+    leads: true,
+    hangs: false,
+    shortages: [] as Shortage[],
+    uses: [] as FunctionUse[],
+  };
   const reports: LoadReport[] = [];
   const sent: ((result: CallResult) => void)[] = [];
   const outcomes: string[] = [];
   const messages: string[] = [];
   const router = new Router({
-    ...{ self: 'node-a', stateStore, clock, hasMaster: () => master.exists },
+    ...{ self: 'node-a', stateStore, clock, leader: () => (master.exists ? master.id : null) },
     hostedWork: { current: 0, mean: 0, cpus: 1, warmSlots: () => 0 },
     send: () => new Promise((resolve) => sent.push(resolve)),
     sizeOf: (_task, event) => event.length,
     async callMaster(request) {
       reports.push(request as LoadReport);
+      if (master.hangs) await new Promise(() => {});
       return master.leads
         ? { type: 'instance-load', shortages: master.shortages }
         : { type: 'not-master', master: null };
@@ -182,7 +190,7 @@ test("a call whose client has gone leaves the queue when its turn comes or at th
   await tick();
   gone.add(1);
   await answer();
-  assert.deepEqual([outcomes, sent.length], [['QUEUE_FULL', 'UNAVAILABLE'], 1]);
+  assert.deepEqual([outcomes, sent.length], [['UNAVAILABLE', 'UNAVAILABLE'], 1]);
 });
 
 test('a router batches replies while the node is busy, and a drain waits only for calls begun before it', async () => {
@@ -214,4 +222,16 @@ test('a router includes the calls that gateways serve in its reports of load and
   ]);
   await tick();
   assert.deepEqual(reports[1]?.loads, []);
+});
+
+test('a router reports an unreachable node at once, and does not wait for a deposed master', async () => {
+  const { call, answer, tick, reports, master } = setUp(2);
+  master.hangs = true;
+  call();
+  await tick();
+  await tick();
+  assert.equal(reports.splice(0).length, 1);
+  Object.assign(master, { id: 'next', hangs: false });
+  await answer(NODE_UNREACHABLE);
+  assert.deepEqual(reports[0]?.loads[0]?.unreachable, [assignment().node]);
 });

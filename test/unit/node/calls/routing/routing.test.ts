@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CallQueue, MAX_QUEUED_BYTES, MAX_QUEUED_CALLS } from '../../../../../node/base/lib/call-queue.ts';
+import { MAX_QUEUED_CALLS } from '../../../../../node/calls/queue/call-queue.ts';
 import { CallStats, summarize } from '../../../../../node/calls/routing/call-stats.ts';
 import { LEASE_MS } from '../../../../../node/calls/routing/invocations.ts';
 import { TICK_MS } from '../../../../../node/calls/routing/policy.ts';
@@ -57,22 +57,6 @@ test('the call queue is bounded in length and waiting time, and refused or aband
   isGone = true;
   await pass(2000);
   assert.equal(state.started, 1);
-});
-
-test('the call queue counts only the bytes of currently queued calls, and keeps the calls in order', () => {
-  const queue = new CallQueue();
-  const event = new Uint8Array(MAX_QUEUED_BYTES / 2);
-  const offer = (sinceMs: number) => queue.offer({ call: { requestId: 'r', event }, sinceMs });
-  assert.deepEqual([offer(1), offer(2), offer(3)], [true, true, false]);
-  const first = queue.take() ?? assert.fail();
-  assert.deepEqual([offer(4), offer(5)], [true, false]);
-  queue.putBack(first);
-  assert.deepEqual([queue.takeAll(({ sinceMs }) => sinceMs > 3).length, offer(6)], [1, false]);
-  assert.deepEqual(
-    queue.takeAll().map(({ sinceMs }) => sinceMs),
-    [1, 2],
-  );
-  assert.deepEqual([offer(7), offer(8), offer(9)], [true, true, false]);
 });
 
 test("a caller cannot invoke another tenant's function by its task id", async () => {

@@ -26,6 +26,7 @@ async function load(
   const scaler = {
     hold: () => ({ seen: seen.holds++, [Symbol.dispose]: () => seen.holds-- }),
     budget: { unfit: new Map(), usable: () => blocks },
+    ejector: { report: (node: string) => node === 'sick' },
     leave: (node: string) => seen.left.add(node),
     placeLike: (model: unknown) => seen.models.push(model),
     explain: () => ({ taskId: 'new', kind: 'busy', reason: 'full' }) as const,
@@ -87,4 +88,8 @@ test('loading a version drops a node after two timeouts in a row, and fails afte
   assert.deepEqual([silent.end, [...silent.left], silent.models.length > 1], ['no-node 1050', ['a'], true]);
   assert.notDeepEqual(silent.result, { type: 'no-node', reason: 'full' });
   assert.deepEqual((await load({})).result, { type: 'no-node', reason: 'full' });
+});
+
+test('a version that fails to load on an ejected node is loaded elsewhere', async () => {
+  assert.equal((await load({ a: from(900, 'loaded'), sick: from(100, 'failed') })).end, 'loaded 900');
 });

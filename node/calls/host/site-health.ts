@@ -1,0 +1,95 @@
+/**
+ * Notices when a function fails on this node, and asks the master whether other nodes should take it over. Only the
+ * master can compare nodes (../../master/budgets/outliers.ts). The host sees every call, from any entry node or gateway.
+ */
+import type { SiteCondition } from '../../../protocols/schema/budget.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+import type { Fault } from '../../worker/handlers/faults.ts';
+
+/** Failures in a row count once they are this unlikely at the function's usual failure rate. */
+const CHANCE = 1e-6;
+/** The lowest rate that is assumed. It makes five failures enough. */
+const LOWEST_RATE = 0.05;
+const REMEMBERED_CALLS = 100;
+/** Failures count only if they last this long, so that one client's burst of bad events moves nothing. */
+export const MIN_STREAK_MS = 1000;
+/** A site reports each state at most this often. */
+export const REPORT_GAP_MS = { loaded: 1000, 'load-failed': 1000, 'calls-failed': 5000 };
+export const ANSWER_WAIT_MS = 2000;
+const MAX_REASON_CHARS = 200;
+
+export interface SiteHealthDependencies {
+  /** Resolves with whether the master has ejected this node. */
+  readonly report: (condition: SiteCondition) => Promise<boolean>;
+  readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
+}
+
+export class SiteHealth {
+  readonly #deps: SiteHealthDependencies;
+  /** The calls before the streak, with older ones weighing less. */
+  readonly #usual = { calls: 0, failures: 0, durationMs: 0 };
+  readonly #streak = { failures: 0, sinceMs: 0, askedAtMs: Number.NEGATIVE_INFINITY };
+  #verdict: { readonly isEjected: Promise<boolean>; untilMs: number } | null = null;
+  #loadReportedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(dependencies: SiteHealthDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** Records finished calls, in any order. @param durationMs their mean duration */
+  record(calls: number, failures: number, durationMs: number): void {
+    const [usual, streak] = [this.#usual, this.#streak];
+    if (failures < calls) {
+      const kept = Math.min(1, REMEMBERED_CALLS / (usual.calls + 1));
+      usual.calls = kept * usual.calls + streak.failures + calls;
+      usual.failures = kept * usual.failures + streak.failures + failures;
+      usual.durationMs = durationMs;
+      streak.failures = 0;
+    } else if (failures > 0) this.#extendStreak(failures);
+  }
+
+  noteLoaded(): void {
+    this.#verdict = null;
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (nowMs - this.#loadReportedAtMs < REPORT_GAP_MS.loaded) return;
+    this.#loadReportedAtMs = nowMs;
+    void this.#deps.report({ state: 'loaded', reason: '' });
+  }
+
+  /** Resolves with whether the calls that wait for a handler that has failed to load should try another node. */
+  isEjectedFor({ error }: Fault): Promise<boolean> {
+    const { report, clock } = this.#deps;
+    if (this.#verdict !== null && clock.monotonicMs() < this.#verdict.untilMs) return this.#verdict.isEjected;
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    const verdict = { isEjected: promise, untilMs: Number.POSITIVE_INFINITY };
+    const cancel = clock.after(ANSWER_WAIT_MS, () => resolve(false));
+    this.#verdict = verdict;
+    this.#loadReportedAtMs = Number.NEGATIVE_INFINITY;
+    void report({ state: 'load-failed', reason: reasonOf(error) }).then(resolve);
+    void promise.then(() => {
+      cancel();
+      verdict.untilMs = clock.monotonicMs() + REPORT_GAP_MS['load-failed'];
+    });
+    return promise;
+  }
+
+  #extendStreak(failures: number): void {
+    const [usual, streak, nowMs] = [this.#usual, this.#streak, this.#deps.clock.monotonicMs()];
+    if (streak.failures === 0) streak.sinceMs = nowMs;
+    streak.failures += failures;
+    const rate = Math.max(LOWEST_RATE, usual.failures / (usual.calls + 1));
+    // Failures are often quicker than successes, which may still be in progress.
+    const hasLasted = nowMs - streak.sinceMs >= Math.max(MIN_STREAK_MS, usual.durationMs);
+    if (!hasLasted || rate ** streak.failures > CHANCE) return;
+    if (nowMs - streak.askedAtMs < REPORT_GAP_MS['calls-failed']) return;
+    streak.askedAtMs = nowMs;
+    void this.#deps.report({ state: 'calls-failed', reason: `${streak.failures} calls in a row failed` });
+  }
+}
+
+/** Returns one short line, because the text is the function's and reaches the operator's health warnings. */
+export const reasonOf = ({ type, message }: Fault['error']): string =>
+  `${type}: ${message}`
+    .slice(0, MAX_REASON_CHARS)
+    .toWellFormed()
+    .replace(/\p{C}+/gu, ' ');
