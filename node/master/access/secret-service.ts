@@ -37,6 +37,27 @@ export interface SecretServiceDependencies {
   readonly logger: Logger;
 }
 
+/** Decrypts sealed secrets. The failure `NO_KEY` is temporary, because another member may still supply the key. */
+export function openSecrets(
+  keys: Pick<KeyRing, 'key'>,
+  owner: Owner,
+  sealed: readonly SealedSecret[],
+): Outcome<Secret[], { readonly code: 'NO_KEY' | 'DAMAGED'; readonly message: string }> {
+  const secrets: Secret[] = [];
+  for (const each of sealed) {
+    const key = each.sealed && keys.key(each.sealed.keyId);
+    if (key === null) {
+      const message = `this node has no key for the secret ${each.name} and is fetching it from other members`;
+      return fail({ code: 'NO_KEY', message });
+    }
+    const secret = open(key, owner, each);
+    if (secret === null)
+      return fail({ code: 'DAMAGED', message: `the secret ${each.name} is damaged: submit it again` });
+    secrets.push(secret);
+  }
+  return succeed(secrets);
+}
+
 export class SecretService {
   readonly #deps: SecretServiceDependencies;
   /** A key that is generated but not yet committed. Retries reuse the key, unless a member was removed in between. */
@@ -78,24 +99,8 @@ export class SecretService {
     return key === null ? fail(STALE_KEY) : succeed(secrets.map((secret) => seal(key, owner, secret)));
   }
 
-  /** Decrypts sealed secrets. The failure `NO_KEY` is temporary, because another member may still supply the key. */
-  open(
-    owner: Owner,
-    sealed: readonly SealedSecret[],
-  ): Outcome<Secret[], { readonly code: 'NO_KEY' | 'DAMAGED'; readonly message: string }> {
-    const secrets: Secret[] = [];
-    for (const each of sealed) {
-      const key = each.sealed && this.#deps.keys.key(each.sealed.keyId);
-      if (key === null) {
-        const message = `this node has no key for the secret ${each.name} and is fetching it from other members`;
-        return fail({ code: 'NO_KEY', message });
-      }
-      const secret = open(key, owner, each);
-      if (secret === null)
-        return fail({ code: 'DAMAGED', message: `the secret ${each.name} is damaged: submit it again` });
-      secrets.push(secret);
-    }
-    return succeed(secrets);
+  open(owner: Owner, sealed: readonly SealedSecret[]): ReturnType<typeof openSecrets> {
+    return openSecrets(this.#deps.keys, owner, sealed);
   }
 
   /**

@@ -8,11 +8,8 @@ import type { CacheGeometry } from '../../../predictor/types.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { DomainCapacity } from '../../../protocols/schema/capacity.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
-import { buildsDependencies } from '../../../protocols/schema/function.ts';
-import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { type Assignment, isPlaced, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
-import type { Task } from '../../../protocols/schema/task.ts';
-import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { TraceParent } from '../../../protocols/schema/trace.ts';
 import { backOff } from '../../base/lib/back-off.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
@@ -21,14 +18,13 @@ import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { openLogin } from '../access/registry-login-service.ts';
 import type { SecretService } from '../access/secret-service.ts';
-import { dispatchFields } from '../functions/function-call.ts';
 import type { Propose } from '../propose.ts';
 import { minimumWays } from '../scheduler/capacity/offers.ts';
 import { isBestEffort, isGuaranteedRun } from '../scheduler/demand.ts';
 import { neededBandwidth } from '../scheduler/scores/bandwidth.ts';
 import type { CallCurve } from '../sizing/call-curve.ts';
+import { baseDispatch } from './base-dispatch.ts';
 
 /** A worker may have to fetch the task's file before it responds. */
 const DISPATCH_TIMEOUT_MS = 60_000;
@@ -134,47 +130,13 @@ export class Dispatcher {
     spec: RunSpec,
     assignment: Assignment,
   ): Outcome<Dispatch, { readonly code: string; readonly message: string }> {
-    const task = this.#deps.stateStore.task(spec.taskId);
-    if (task === undefined) return fail({ code: 'INVALID', message: 'the function was deleted' });
-    const fields = dispatchFields(this.#deps.stateStore, task, spec);
-    if (!fields.ok) return fail({ code: 'INVALID', message: fields.error });
-    // The task of a build command has only the secrets that were named for the build.
-    const isBuild = buildsDependencies(spec);
-    const secrets = isBuild ? succeed([]) : this.#secrets(spec, task);
-    if (!secrets.ok) return secrets;
-    const { source: { registry } = {}, stored } = task.deployment?.image ?? {};
-    const login =
-      registry === undefined ? succeed(null) : openLogin({ tenant: tenantOf(task), registry }, this.#deps);
-    // A stored image starts without credentials, which a cluster that was restored without its key cannot decrypt.
-    if (!login.ok && stored === undefined) return login;
-    const dispatch: Dispatch = {
-      runId: spec.id,
-      attempt: assignment.attempt,
-      term: assignment.term,
-      taskId: task.id,
-      fileName: task.fileName,
-      sha256: task.sha256,
-      command: spec.command,
-      parameters: spec.parameters,
-      secrets: secrets.value,
-      ...(login.ok && login.value !== null && { registryCredentials: login.value }),
-      ...this.#timeLimits(spec),
-      domain: assignment.domain,
-      ways: assignment.ways,
-      ...(assignment.lane !== undefined && { lane: assignment.lane }),
-      measure: spec.measure,
-      sensitive: spec.sensitive,
-      ...(task.warm !== undefined && { warm: task.warm }),
-      ...(spec.needs?.memoryBytes !== undefined && { memoryBytes: spec.needs.memoryBytes }),
-      ...(spec.needs?.cpus !== undefined && { cpuLimit: spec.needs.cpus }),
-      ...(task.entry !== undefined && { entry: task.entry }),
-      ...(task.environment !== undefined && !isBuild && { environment: task.environment }),
-      ...fields.value,
+    const base = baseDispatch(spec, assignment, this.#deps);
+    if (!base.ok) return base;
+    return succeed({
+      ...base.value,
       ...this.#cacheSettings(spec, assignment),
       ...this.#interference(spec, assignment),
-      ...this.#cpuSettings(spec),
-    };
-    return succeed(dispatch);
+    });
   }
 
   async send(run: Run): Promise<void> {
@@ -222,20 +184,6 @@ export class Dispatcher {
     const isNodeFault =
       response.ok && response.value.type === 'refused' && NODE_CODES.includes(response.value.code);
     await this.requeue(run, why, isNodeFault ? { excused: true } : {});
-  }
-
-  /** The run's time limit, shortened to meet its finish deadline. */
-  #timeLimits({ timeLimitMs, finishByMs }: RunSpec): Pick<Dispatch, 'timeLimitMs' | 'finishWithinMs'> {
-    if (finishByMs === undefined) return { timeLimitMs };
-    const finishWithinMs = Math.max(1, finishByMs - this.#deps.clock.nowMs());
-    return { timeLimitMs: Math.min(timeLimitMs, finishWithinMs), finishWithinMs };
-  }
-
-  #cpuSettings(spec: RunSpec): Pick<Dispatch, 'lowPriority' | 'tenant'> {
-    const name = tenantOf(spec);
-    const weights = lineageOf(name).map((level) => this.#deps.stateStore.tenants.get(level)?.weight ?? 1);
-    const isLow = spec.purpose === 'run' && isBestEffort(spec) && spec.needs?.cpus === undefined;
-    return { tenant: { name, weights }, ...(isLow && { lowPriority: true }) };
   }
 
   /** A profile describes neither a function's builds and commands, nor its runs under a profiler. */
@@ -288,16 +236,6 @@ export class Dispatcher {
       ...(slowdowns !== null && { slowdowns }),
       ...sharing,
     };
-  }
-
-  /** Decrypts the secrets. A run's secret overrides the task's secret of the same name. */
-  #secrets(spec: RunSpec, task: Task): ReturnType<SecretService['open']> {
-    const own = this.#deps.secretService.open(`run ${spec.id}`, spec.secrets);
-    if (!own.ok) return own;
-    const names = new Set(own.value.map(({ name }) => name));
-    const others = task.secrets.filter(({ name }) => !names.has(name));
-    const shared = this.#deps.secretService.open(`task ${task.id}`, others);
-    return shared.ok ? succeed([...shared.value, ...own.value]) : shared;
   }
 
   /** Abandons the run's current attempt. */
