@@ -4074,6 +4074,19 @@ export type Paths = {
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
+  "/readyz/calls": {
+    /** Readiness probe for function URLs. Succeeds if the node serves calls that need no fsched token, with or without a master, and is neither drained nor stopping. The function URL listener also answers it. */
+    get: {
+      parameters: {};
+      responses: {
+        200: {
+          content: {
+            "application/json": Probe;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
   "/whoami": {
     /** Get the caller's identity and permissions. */
     get: {

@@ -124,7 +124,7 @@ async function buildParts(context: Context) {
   const masterRole = createMasterRole(context, base, checkSource);
   const worker = await openWorker(context, base, announce);
   const membership = await openMembership(context, { ...base, ...worker });
-  const invocations = await openInvocations(context, { ...base, ...masterRole, ...worker });
+  const invocations = await openInvocations(context, { ...base, ...masterRole, ...worker, ...membership });
   const node = { ...base, ...masterRole, ...worker, ...membership, ...invocations };
 
   const sources = createSourceRunner(context, node);

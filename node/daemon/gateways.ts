@@ -7,12 +7,7 @@ import { peerTimeoutMs } from '../calls/routing/node-links.ts';
 import { type ClusterParts, otlpResource } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { InvocationParts } from './invocations.ts';
-
-/**
- * Frequent commands that change nothing that gateways cache. Every other command invalidates their caches, so that a
- * new kind of state cannot go stale there.
- */
-const UNRELATED = /^(runs?|array|instance|call|files?|schedule|webhook|model|profile)-|^audit$/;
+import { changesCalls } from './stored-state.ts';
 
 /** Returns a factory for the gateways, or undefined if the daemon serves all calls itself. */
 export function gatewayFactory(
@@ -36,8 +31,8 @@ export function gatewayFactory(
       expiryOf: (id) => stateStore.tokens.api(id)?.expiresAtMs ?? null,
       onChange(notify) {
         const stops = [
-          stateStore.onApplied(({ type }) => {
-            if (!UNRELATED.test(type)) notify();
+          stateStore.onApplied((command) => {
+            if (changesCalls(command)) notify();
           }),
           stateStore.onReplaced(notify),
         ];

@@ -5,11 +5,14 @@ import type { OtlpLogs } from '../calls/logs/otlp-logs.ts';
 import { QUEUE_BYTES } from '../calls/logs/writer.ts';
 import { Invocations } from '../calls/routing/invocations.ts';
 import { peerTimeoutMs } from '../calls/routing/node-links.ts';
+import { createLocalStarts } from '../master/budgets/local-starts.ts';
 import { sampleSize } from '../master/functions/input-size.ts';
 import { type ClusterParts, otlpResource } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { MasterParts } from './master.ts';
+import type { MembershipParts } from './membership.ts';
 import type { StorageParts } from './storage.ts';
+import { isStoredStateWhole } from './stored-state.ts';
 import type { WorkerParts } from './worker.ts';
 
 export interface InvocationParts {
@@ -18,7 +21,7 @@ export interface InvocationParts {
 
 export async function openInvocations(
   context: Context,
-  parts: StorageParts & ClusterParts & MasterParts & WorkerParts,
+  parts: StorageParts & ClusterParts & MasterParts & WorkerParts & MembershipParts,
 ): Promise<InvocationParts> {
   const { config, stack, log, ports } = context;
   const { common, consensus, digests, traces, master, sites, shutdown, reserve } = parts;
@@ -37,12 +40,15 @@ export async function openInvocations(
   });
   await history.start();
   stack.defer(() => history.stop());
-  const invocations = new Invocations({
+  const invocations = new Invocations(config, {
     ...common,
     ...traces,
     leader: () => consensus.status().leader,
     staleMs,
     peerTimeoutMs: peerTimeoutMs(config.electionTimeoutMs),
+    isStoredStateWhole: () => isStoredStateWhole(consensus, common.stateStore, common.mesh.id),
+    isRemoved: () => parts.membership.isRemoved,
+    localStarts: createLocalStarts(config, { ...common, self: common.mesh.id, keys: parts.keys }),
     history,
     sites,
     cpus: parts.topology.domains.reduce((sum, { cpus }) => sum + cpus.length, 0),

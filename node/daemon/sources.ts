@@ -14,7 +14,13 @@ export function createSourceRunner(
     ...{
       ...ports,
       stateStore,
-      invoker: invocations,
+      invoker: {
+        async resolve(reference, tenant) {
+          const lease = await invocations.lease.confirm('exclusive');
+          return lease.ok ? invocations.resolve(reference, tenant) : lease;
+        },
+        invoke: (...call) => invocations.invoke(...call),
+      },
       spawn: hostSpawner(config.allowDial),
       logger: log('sources'),
     },

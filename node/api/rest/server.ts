@@ -27,6 +27,7 @@ import { answerBrokenRequest, buildApp } from './app.ts';
 import type { RestBackend } from './backend.ts';
 import { Certificate } from './certificate.ts';
 import { createLocalControl } from './control/local-control.ts';
+import { answerProbe } from './control/readiness.ts';
 import { Forwarder } from './forward.ts';
 import { HttpServers } from './http-servers.ts';
 import { RestMetrics } from './metrics.ts';
@@ -184,7 +185,9 @@ class FastifyRestServer implements RestServer {
     });
     if (options.functionUrls !== null) {
       const serveCall = this.#callServer('urls', controls.urls, new RawBodies());
-      this.#urlServer = this.#createListener('urls', (_request, response) => serveCall(urlEntry, response));
+      this.#urlServer = this.#createListener('urls', (request, response) => {
+        if (!answerProbe(request, response, backend, options)) serveCall(urlEntry, response);
+      });
       this.#servers.acceptWebSockets(this.#urlServer.on('clientError', answerBrokenRequest));
     }
     this.#internal = this.#servers.createInternal((request, response) =>

@@ -21,7 +21,7 @@ import type { Host } from './urls/host.ts';
 
 /**
  * Questions to the daemon, with plain data in and out. A gateway caches each successful answer until the cluster
- * state changes, and for 30 s at most. Lookups of the state fail with UNAVAILABLE if the node is cut off.
+ * state changes, and for 30 s at most. Lookups of the state fail with UNAVAILABLE once the lease for `calls` has ended.
  */
 export interface Lookups {
   /** See `Invoker.resolve`. */
@@ -48,6 +48,7 @@ export interface Served {
 /** One per listener, because each listener has its own rate limits and connection shares. */
 export interface Control {
   readonly options: TrustOptions;
+  /** It throws ApiError UNAVAILABLE once the node's lease for `tokens` has ended. */
   readonly authenticator: Authenticator;
   readonly lookUp: LookUp;
   readonly responses: Pick<OpenResponses, 'watch'>;

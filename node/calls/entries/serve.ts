@@ -75,7 +75,7 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
         continue;
       const plain: Call = { requestId, event, wantsLogTail, stream };
       const call = traceparent === null ? plain : { ...plain, traceparent };
-      const unwatch = call.stream && principal?.tokenId ? watchCredentials(exchange, task, control) : null;
+      const unwatch = call.stream && principal?.tokenId ? watchCredentials(exchange, control) : null;
       const invoked = control.invoke(task, call, exchange);
       const answer = await (unwatch === null ? invoked : invoked.finally(unwatch));
       if (!answer.ok && answer.error.code === 'NOT_FOUND') continue;

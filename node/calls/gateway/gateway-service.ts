@@ -11,6 +11,7 @@ import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import { ApiError, INTERNAL_ERROR } from '../http/errors.ts';
 import type { Invocations } from '../routing/invocations.ts';
+import type { Leases } from '../routing/types.ts';
 import type { CallPath, GatewayControl } from './handoff.ts';
 import { Lender, type LenderDependencies } from './loans/lender.ts';
 import type { ChannelMessage, ChannelReply, Forward, PassedCall, Queries, Query } from './messages.ts';
@@ -26,9 +27,8 @@ export const LEASE_MS = 1000;
 export interface NodeDependencies {
   readonly invocations: Pick<
     Invocations,
-    'invoke' | 'leaseMs' | 'serve' | 'describeHosted' | 'forPeers' | 'recordRefusal'
-  > &
-    LenderDependencies['invocations'] &
+    'invoke' | 'serve' | 'describeHosted' | 'forPeers' | 'recordRefusal'
+  > & { readonly lease: Pick<Leases, 'remainingMs'> } & LenderDependencies['invocations'] &
     PlacementDependencies['invocations'];
   readonly mesh: Pick<Mesh, 'call' | 'peers'>;
   readonly featureLevel: () => number;
@@ -114,7 +114,10 @@ export class GatewayService {
     const { control, invocations, mesh, featureLevel, socketOf, onCalls } = this.#deps;
     switch (type) {
       case 'lease':
-        return { validMs: Math.min(LEASE_MS, invocations.leaseMs), featureLevel: featureLevel() };
+        return {
+          validMs: Math.min(LEASE_MS, invocations.lease.remainingMs('calls')),
+          featureLevel: featureLevel(),
+        };
       case 'credential':
         return this.#authenticate(query);
       case 'localUser': {
@@ -142,7 +145,7 @@ export class GatewayService {
   }
 
   async #authenticate(query: Queries['credential']['query']): Promise<Queries['credential']['reply']> {
-    const { control, expiryOf, clock } = this.#deps;
+    const { control, invocations, expiryOf, clock } = this.#deps;
     const mayWait = (): Promise<void> => (query.mayWait ? Promise.resolve() : Promise.reject(WOULD_WAIT));
     const known = await control.authenticator[query.kind](query.credential, mayWait).catch(
       (error: unknown) => {
@@ -152,7 +155,8 @@ export class GatewayService {
     );
     if (!known.ok) return { known, validMs: 0 };
     const { tokenId } = 'principal' in known.value ? known.value.principal : known.value;
-    return { known, validMs: ((tokenId && expiryOf(tokenId)) || Number.POSITIVE_INFINITY) - clock.nowMs() };
+    const expiresInMs = ((tokenId && expiryOf(tokenId)) || Number.POSITIVE_INFINITY) - clock.nowMs();
+    return { known, validMs: Math.min(expiresInMs, invocations.lease.remainingMs('tokens')) };
   }
 
   async #claim(attempt: Queries['claim']['query']): Promise<Queries['claim']['reply']> {

@@ -38,7 +38,7 @@ export interface GatewaySettings extends NodeLinksOptions {
 
 /** Confirms that the gateway has received every invalidation up to the moment when it asked. */
 export interface Lease {
-  /** For how long after that moment the gateway may use its cached answers. 0 if the node is cut off. */
+  /** For how long after that moment the gateway may use its cached answers. 0 if the node serves no calls. */
   readonly validMs: number;
   readonly featureLevel: number;
 }
@@ -66,7 +66,10 @@ export interface Forward extends PassedCall {
 /** The queries that a gateway sends to the daemon, each with its reply. */
 export interface Queries {
   lease: { query: null; reply: Lease };
-  /** Without `mayWait`, a credential that may not have replicated yet is `UNDECIDED`. */
+  /**
+   * Without `mayWait`, a credential that may not have replicated yet is `UNDECIDED`. `validMs` ends with the token, or
+   * with the node's lease for `tokens`.
+   */
   credential: {
     query: { readonly kind: CredentialKind; readonly credential: string; readonly mayWait: boolean };
     reply: { readonly known: Awaited<ReturnType<Authenticator[CredentialKind]>>; readonly validMs: number };

@@ -12,7 +12,7 @@ import { LAMBDA_INVOKE, LAMBDA_STREAM } from '../entries/lambda/entry.ts';
 import type { OpenEntry } from '../entries/serve.ts';
 import { urlEntry } from '../entries/urls/entry.ts';
 import type { HttpHead } from '../http/exchange.ts';
-import { isValidHost } from '../http/http-headers.ts';
+import { CALLS_PROBE, isValidHost } from '../http/http-headers.ts';
 import { isWebSocketHandshake } from '../http/upgrades.ts';
 import type { ListenerName } from './handoff.ts';
 
@@ -49,7 +49,7 @@ export interface SimpleHead {
  */
 export function readHead(text: string, listener: ListenerName): SimpleHead | null {
   const [, method, url] = (text.length <= MAX_HEAD_BYTES && HEAD.exec(text)) || [];
-  if (method === undefined || url === undefined) return null;
+  if (method === undefined || url === undefined || url === CALLS_PROBE) return null;
   const [headers, rawHeaders]: [Record<string, string>, string[]] = [{}, []];
   for (const line of text.split('\r\n').slice(1)) {
     const colon = line.indexOf(':');

@@ -1,6 +1,6 @@
 /**
- * Hosts exactly the functions that the replicated state assigns to this node. Stopping a function needs no message, so
- * a lost message, a restart or a change of master never leaves an orphaned process.
+ * Hosts exactly the functions that have blocks on this node. Stopping a function needs no message, so a lost
+ * message, a restart or a change of master never leaves an orphaned process.
  */
 
 import { type BudgetBlock, fenceOf, type SiteCondition } from '../../../protocols/schema/budget.ts';
@@ -17,10 +17,7 @@ type LogWriter = (chunk: LogChunk) => void;
 
 export interface HostDependencies extends Omit<PlacedSiteDependencies, 'onLog' | 'sizeOf' | 'onCondition'> {
   readonly sites: Pick<Sites, 'open' | 'domainsLike'>;
-  /**
-   * Returns the blocks of this node, or an empty list while the node's copy of the state is too old to
-   * trust.
-   */
+  /** Returns the blocks of this node, except those for which the node's copy of the state is too old. */
   readonly records: () => readonly BudgetBlock[];
   /** Returns a function's task, budget rules and revision, or undefined once the function is deleted. */
   readonly describe: (

@@ -2,6 +2,7 @@
  * Keeps one site (a function version on this node) in sync with its blocks. It fetches the dispatch
  * from the master, sets the budget, and tells the master which records the site has released.
  */
+import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { type BudgetBlock, fenceOf, isGuarantee } from '../../../protocols/schema/budget.ts';
 import { type Call, type CallResult, NO_INSTANCE } from '../../../protocols/schema/invocation.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
@@ -22,6 +23,10 @@ export type CallMaster = (request: ControlRequest) => Promise<ControlResponse | 
 export interface PlacedSiteDependencies extends Pick<SiteListener, 'onLog' | 'sizeOf' | 'onCondition'> {
   readonly sites: Pick<Sites, 'open'>;
   readonly callMaster: CallMaster;
+  /** Returns a dispatch that this node has made itself, or null if the site should wait for the master's. */
+  readonly localOrder: (block: BudgetBlock) => Dispatch | null;
+  /** Reports that this node cannot start the block's function. */
+  readonly onUnfit: (block: BudgetBlock, reason: string) => void;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -37,7 +42,7 @@ export class PlacedSite {
   #rules: BudgetRules = { concurrency: 1, isLimited: true, isReserved: false };
   #budget = NO_BUDGET;
   /**
-   * The state of the site's dispatch. `stalled` means that the master has failed to provide a dispatch so far, so
+   * The state of the site's dispatch. `stalled` means that no dispatch could be obtained so far, so
    * calls should go elsewhere.
    */
   #order: 'missing' | 'stalled' | 'present' = 'missing';
@@ -46,7 +51,11 @@ export class PlacedSite {
    * The current values that the dispatch depends on. `#fetched` holds the values from when the dispatch was requested.
    */
   #revision: readonly unknown[] = [];
-  #fetched: { readonly revision: readonly unknown[]; readonly atMs: number } | null = null;
+  #fetched: {
+    readonly revision: readonly unknown[];
+    readonly atMs: number;
+    readonly isLocal: boolean;
+  } | null = null;
   #calledAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(domains: readonly number[], dependencies: PlacedSiteDependencies) {
@@ -57,8 +66,7 @@ export class PlacedSite {
         onCondition: dependencies.onCondition,
         sizeOf: dependencies.sizeOf,
         onUnfit: (reason) => {
-          for (const block of this.#blocks())
-            void dependencies.callMaster({ type: 'instance-unfit', ...fenceOf(block), reason });
+          for (const block of this.#blocks()) dependencies.onUnfit(block, reason);
         },
         onShrunk: () => this.#apply(),
       },
@@ -122,25 +130,29 @@ export class PlacedSite {
   }
 
   async #fetchOrder(): Promise<void> {
-    const { callMaster, clock } = this.#deps;
+    const { callMaster, localOrder, clock } = this.#deps;
     const [block, revision, fetched] = [this.#blocks().at(-1), this.#revision, this.#fetched];
     if (block === undefined || this.#isFetching) return;
     const atMs = clock.monotonicMs();
     const isOld =
       fetched !== null && this.#calledAtMs > fetched.atMs && atMs - fetched.atMs >= ORDER_LIFETIME_MS;
-    if (!isOld && fetched?.revision.every((each, index) => each === revision[index])) return;
+    const isCurrent = fetched?.revision.every((each, index) => each === revision[index]) === true;
+    if (isCurrent && !isOld && !fetched.isLocal) return;
     this.#isFetching = true;
     const response = await callMaster({ type: 'instance-order', ...fenceOf(block) });
     this.#isFetching = false;
-    if (response?.type === 'instance-order') {
+    const given = response?.type === 'instance-order' ? response.dispatch : null;
+    const isOutdated = this.#blocks().some(
+      (each) => each.spec.id === block.spec.id && each.generation > block.generation,
+    );
+    if (given === null && isOutdated) return this.#fetchOrder();
+    // The master's dispatch has cache settings that a local one lacks, so it stays for as long as it is valid.
+    const order = given ?? (isCurrent ? null : localOrder(block));
+    if (order !== null) {
       this.#order = 'present';
-      this.#fetched = { revision, atMs };
-      this.site.setOrder(response.dispatch);
-    } else if (
-      this.#blocks().some((each) => each.spec.id === block.spec.id && each.generation > block.generation)
-    )
-      return this.#fetchOrder();
-    else if (this.#order === 'missing') this.#order = 'stalled';
+      this.#fetched = { revision, atMs, isLocal: given === null };
+      this.site.setOrder(order);
+    } else if (this.#order === 'missing') this.#order = 'stalled';
     this.#apply();
   }
 }

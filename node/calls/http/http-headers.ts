@@ -65,3 +65,6 @@ export function preferredWaitMs({ headers }: Pick<IncomingMessage, 'headers'>): 
 /** Whether a Host header has the form of RFC 9110, section 7.2. */
 export const isValidHost = (host: string): boolean =>
   /^(\[[\w:.%~-]+\]|([\w.~!$&'()*+,;=-]|%[\da-f]{2})*)(:\d*)?$/i.test(host);
+
+/** The path of the probe that tells whether a node serves calls. Only the daemon answers it. */
+export const CALLS_PROBE = '/readyz/calls';

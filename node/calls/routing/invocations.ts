@@ -2,7 +2,7 @@
  * Everything that one node does for direct invocations: it routes calls, hosts instances and records their activity.
  */
 
-import type { BudgetBlock } from '../../../protocols/schema/budget.ts';
+import { type BudgetBlock, fenceOf } from '../../../protocols/schema/budget.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import {
   type Call,
@@ -19,7 +19,6 @@ import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
 import { type Tracing, tracedCall } from '../../base/tracing/tracing.ts';
-import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import { changesFunctions } from '../../cluster/state/references.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -29,8 +28,9 @@ import type { Borrower, HostedProcesses, Loan, Sites } from '../host/types.ts';
 import { ClusterActivity } from './activity.ts';
 import { CallStats } from './call-stats.ts';
 import { HostedWork } from './hosted-work.ts';
+import { Lease, type LeaseDependencies, type LeaseOptions, NEWS_WAIT_MS, POLL_MS } from './lease.ts';
 import { type ActivityRequest, answerWithHistory, type LogRequest } from './node-activity.ts';
-import { type NodeLinksOptions, PROBE_TASK } from './node-links.ts';
+import { type Destination, type NodeLinksOptions, PROBE_TASK } from './node-links.ts';
 import { callFor, type Policy, policyOf, TICK_MS } from './policy.ts';
 import { RefusalLog } from './refusal-log.ts';
 import { Relays } from './relays.ts';
@@ -45,30 +45,19 @@ import type {
   Refusal,
   ResolvedTask,
 } from './types.ts';
+import { UsableBlocks, type UsableBlocksDependencies } from './usable-blocks.ts';
 
-/**
- * A node serves calls for this long after its copy of the cluster state was last known to be current. A token
- * revocation therefore takes effect within this time.
- */
-export const LEASE_MS = 30_000;
-/** How long a node that has just started or is stopping waits for a state update from the master. */
-const NEWS_WAIT_MS = 2_000;
-const POLL_MS = 20;
 /** Each node to which a gateway sends calls needs a link, and a gateway of its own. */
 const MAX_LINKED_NODES = 16;
 const PRELOAD = { waitMs: 1_000, pollMs: 5 };
 
-const CUT_OFF: ApiFailure = {
-  code: 'UNAVAILABLE',
-  message: `this node has had no contact with a master in the last ${LEASE_MS / 1000} s and serves no calls; use another node or restore the quorum`,
-};
-
-export interface InvocationsDependencies extends Pick<RouterDependencies, 'sizeOf'>, NodeLinksOptions {
+export interface InvocationsDependencies
+  extends Pick<RouterDependencies, 'sizeOf'>,
+    LeaseDependencies,
+    NodeLinksOptions,
+    Pick<UsableBlocksDependencies, 'statusCache' | 'localStarts'> {
   readonly stateStore: StateStore;
   readonly mesh: Pick<Mesh, 'id' | 'call' | 'invoke'>;
-  readonly leader: () => NodeId | null;
-  /** Returns how long ago this node's state was last known to be current, or null if it has never been current. */
-  readonly staleMs: () => number | null;
   readonly sites: Sites;
   /** The number of CPUs on which this node runs handlers. */
   readonly cpus: number;
@@ -88,7 +77,9 @@ interface Changes {
 
 export class Invocations implements DirectInvocations {
   readonly activity: ClusterActivity;
+  readonly lease: Lease;
   readonly #deps: InvocationsDependencies;
+  readonly #blocks: UsableBlocks;
   readonly #host: FunctionHost;
   readonly #work: HostedWork;
   readonly #router: Router;
@@ -98,14 +89,13 @@ export class Invocations implements DirectInvocations {
   readonly #resolver: Resolver;
   readonly #peers: Relays;
   #stops: Cancel[] = [];
-  #leaseEndsAtMs = Number.NEGATIVE_INFINITY;
   /** What the log entries since the last update have changed. Null if no update is due. */
   #changed: Changes | null = null;
   #isDraining = false;
   /** The number of open `beginSending` calls. */
   #senders = 0;
 
-  constructor(dependencies: InvocationsDependencies) {
+  constructor(options: LeaseOptions, dependencies: InvocationsDependencies) {
     const { stateStore, mesh, leader } = dependencies;
     this.#deps = dependencies;
     const callMaster: CallMaster = async (request) => {
@@ -115,12 +105,24 @@ export class Invocations implements DirectInvocations {
     };
     const common = { ...dependencies, self: mesh.id, callMaster };
     this.activity = new ClusterActivity(dependencies);
+    this.lease = new Lease(options, dependencies);
+    this.#blocks = new UsableBlocks({
+      ...common,
+      lease: this.lease,
+      onGrant: (taskId) => this.#host.follow(new Set([taskId])),
+    });
     this.#resolver = new Resolver(dependencies);
     this.#peers = new Relays(dependencies);
     this.#stats = dependencies.history?.recent ?? new CallStats();
     this.#host = new FunctionHost({
       ...common,
-      records: () => (this.#hasLease() ? stateStore.blocks.onNode(mesh.id) : []),
+      records: () => this.#blocks.hosted(),
+      localOrder: (block) => this.#blocks.localOrder(block),
+      onUnfit: (block, reason) => {
+        this.#blocks.noteUnfit(block.spec.taskId, reason);
+        this.#followSoon(block);
+        void callMaster({ type: 'instance-unfit', ...fenceOf(block), reason });
+      },
       describe: (taskId) => {
         const task = stateStore.task(taskId);
         const measured = stateStore.profiles(taskId).map(({ measuredAtMs }) => measuredAtMs);
@@ -143,13 +145,17 @@ export class Invocations implements DirectInvocations {
     this.#router = new Router({
       ...common,
       hostedWork: this.#work,
-      send: (host, taskId, call) =>
-        host.node === mesh.id ? this.serve(taskId, call) : this.#peers.call(host, taskId, call),
+      blocksOf: (taskId) => this.#blocks.ofTask(taskId),
+      send: (host, taskId, call) => this.#send(host, taskId, call),
     });
   }
 
   get hosted(): HostedProcesses {
     return this.#host;
+  }
+
+  get provisionalBlocks(): readonly BudgetBlock[] {
+    return this.#blocks.provisional;
   }
 
   get droppedLogs(): DroppedLogs | undefined {
@@ -173,8 +179,9 @@ export class Invocations implements DirectInvocations {
         this.#followSoon();
       }),
       clock.every(TICK_MS, () => {
-        this.#renewLease();
-        if (!this.#hasLease()) this.#router.refuseQueued(CUT_OFF);
+        this.lease.review();
+        this.#blocks.review();
+        this.#router.refuseQueued((taskId) => this.#blocks.obstacle(taskId));
         this.#host.follow();
         const uses = sites.takeUses();
         this.#work.tick(uses, this.#host.processes());
@@ -199,27 +206,22 @@ export class Invocations implements DirectInvocations {
 
   async stop(): Promise<void> {
     for (const stop of this.#stops.splice(0)) stop();
-    this.#router.refuseQueued({ code: 'UNAVAILABLE', message: 'this node is stopping; use another node' });
+    this.#router.refuseQueued(() => ({
+      code: 'UNAVAILABLE',
+      message: 'this node is stopping; use another node',
+    }));
     await this.#host.stop();
   }
 
   async resolve(reference: string, tenant: string): Promise<Answer<ResolvedTask>> {
-    const { clock } = this.#deps;
-    for (let waitedMs = 0; !this.#hasLease(); waitedMs += POLL_MS) {
-      if (Number.isFinite(this.#leaseEndsAtMs) || waitedMs >= NEWS_WAIT_MS) return fail(CUT_OFF);
-      await pause(clock, POLL_MS);
-    }
-    return this.#resolver.resolve(reference, tenant);
+    const confirmed = this.lease.holds('calls') ? null : await this.lease.confirm('calls');
+    return confirmed?.ok === false ? confirmed : this.#resolver.resolve(reference, tenant);
   }
 
   /** Finds the version that a gateway has drawn. */
   resolveId(taskId: string, tenant: string): Answer<ResolvedTask> {
-    return this.#hasLease() ? this.#resolver.resolveId(taskId, tenant) : fail(CUT_OFF);
-  }
-
-  /** For how long this node may still serve calls if it hears from no master. */
-  get leaseMs(): number {
-    return this.#hasLease() ? this.#leaseEndsAtMs - this.#deps.clock.monotonicMs() : 0;
+    const refusal = this.lease.refusal('calls');
+    return refusal === null ? this.#resolver.resolveId(taskId, tenant) : fail(refusal);
   }
 
   /**
@@ -256,7 +258,7 @@ export class Invocations implements DirectInvocations {
   remotePlacement(task: Task): { readonly records: readonly BudgetBlock[]; readonly policy: Policy } | null {
     if (this.#isDraining) return null;
     const { stateStore, mesh } = this.#deps;
-    const [records, policy] = [stateStore.blocks.ofTask(task.id), policyOf(stateStore, task)];
+    const [records, policy] = [this.#blocks.ofTask(task.id), policyOf(stateStore, task)];
     const nodes = new Set(records.map(({ assignment }) => assignment.node));
     const isAllowed = supports(stateStore.featureLevel, 'callLinks');
     return isAllowed && nodes.size > 0 && nodes.size <= MAX_LINKED_NODES && !nodes.has(mesh.id)
@@ -307,14 +309,18 @@ export class Invocations implements DirectInvocations {
 
   /** Returns what `serve` adds to a call's span and result, or null if this node may not serve the version. */
   describeHosted(taskId: string): { readonly name: string; readonly load: HostLoad } | null {
-    const task = this.#hasLease() ? this.#deps.stateStore.task(taskId) : undefined;
+    const task = this.lease.holds('calls') ? this.#deps.stateStore.task(taskId) : undefined;
     return task ? { name: task.name, load: this.#work.loadFor(taskId) } : null;
   }
 
   async invoke(task: ResolvedTask, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
     const { stateStore, clock } = this.#deps;
     const startedMs = clock.monotonicMs();
-    const answer = await this.#router.invoke(task, callFor(task, call, stateStore), isAbandoned);
+    const obstacle = this.#blocks.obstacle(task.id);
+    const answer: Answer<ExecutedCall> =
+      obstacle === null
+        ? await this.#router.invoke(task, callFor(task, call, stateStore), isAbandoned)
+        : fail(obstacle);
     if (!answer.ok && answer.error.code === 'NOT_FOUND') return answer;
     this.#record({ task, answer, latencyMs: (call.stream?.beganAtMs ?? clock.monotonicMs()) - startedMs });
     return answer;
@@ -391,15 +397,11 @@ export class Invocations implements DirectInvocations {
     for (const listener of this.#listeners) listener(finished);
   }
 
-  #hasLease(): boolean {
-    const nowMs = this.#deps.clock.monotonicMs();
-    if (nowMs >= this.#leaseEndsAtMs) this.#renewLease();
-    return nowMs < this.#leaseEndsAtMs;
-  }
-
-  #renewLease(): void {
-    const staleMs = this.#deps.staleMs() ?? Number.POSITIVE_INFINITY;
-    this.#leaseEndsAtMs = Math.max(this.#leaseEndsAtMs, this.#deps.clock.monotonicMs() - staleMs + LEASE_MS);
+  async #send(host: Destination, taskId: string, call: Call): Promise<CallResult> {
+    const isLocal = host.node === this.#deps.mesh.id;
+    const result = await (isLocal ? this.serve(taskId, call) : this.#peers.call(host, taskId, call));
+    this.#blocks.noteResult(host.node, taskId, result);
+    return result;
   }
 
   /**
@@ -412,7 +414,9 @@ export class Invocations implements DirectInvocations {
       this.#changed = changed;
       queueMicrotask(() => {
         this.#changed = null;
-        if (changed.isLocal) this.#host.follow(changed.taskIds);
+        const hadProvisional = this.#blocks.provisional.length > 0;
+        this.#blocks.review();
+        if (changed.isLocal || hadProvisional) this.#host.follow(changed.taskIds);
         this.#router.follow(changed.taskIds);
       });
     }

@@ -3,7 +3,7 @@
  * to an instance.
  */
 
-import type { CallUsage, FunctionLoad, Shortage } from '../../../protocols/schema/budget.ts';
+import type { BudgetBlock, CallUsage, FunctionLoad, Shortage } from '../../../protocols/schema/budget.ts';
 import type { Call, CallResult, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -24,6 +24,7 @@ const NO_NODE_TIMEOUT_MS = 3_000;
 export interface RouteDependencies extends BalancerDependencies {
   readonly hostedWork: Pick<HostedWork, 'warmSlots'>;
   readonly stateStore: StateStore;
+  readonly blocksOf: (taskId: string) => readonly BudgetBlock[];
   readonly send: (host: Destination, taskId: string, call: Call) => Promise<CallResult>;
   /** Returns the input size of an event, or null if the size is unknown. */
   readonly sizeOf: (task: Task, event: Uint8Array) => number | null;
@@ -130,7 +131,7 @@ export class Route {
     if (stateStore.task(id) === undefined)
       this.refuse({ code: 'NOT_FOUND', message: `this version of ${name} was deleted` });
     this.#policy = policyOf(stateStore, this.#task);
-    this.#balancer.update(stateStore.blocks.ofTask(id), this.#policy, hostedWork.warmSlots(id));
+    this.#balancer.update(this.#deps.blocksOf(id), this.#policy, hostedWork.warmSlots(id));
     this.#queue.dispatch();
   }
 

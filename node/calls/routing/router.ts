@@ -89,8 +89,12 @@ export class Router {
     if (!isQuiet || uses.length > 0 || work > 0) void this.#reportLoad();
   }
 
-  refuseQueued(failure: ApiFailure): void {
-    for (const route of this.#routes.values()) route.refuse(failure);
+  /** Fails the queued calls of each function version for which `failureOf` returns a failure. */
+  refuseQueued(failureOf: (taskId: string) => ApiFailure | null): void {
+    for (const [taskId, route] of this.#routes) {
+      const failure = failureOf(taskId);
+      if (failure !== null) route.refuse(failure);
+    }
   }
 
   #routeOf(task: Task): Route {

@@ -29,11 +29,28 @@ export interface Selection {
 /** A version of a function. `selection` is absent if the version was found by NAME alone or by task id. */
 export type ResolvedTask = Task & { readonly selection?: Selection };
 
+/**
+ * The kinds of work that a node goes on with, each for its own time, without contact with a master.
+ * - `calls`: all calls.
+ * - `tokens`: calls with fsched credentials, which may have been revoked. Trusted local users count among them.
+ * - `exclusive`: event sources, and functions with a concurrency limit or a quota. Other nodes may have taken them over.
+ */
+export type LeaseKind = 'calls' | 'tokens' | 'exclusive';
+
+export interface Leases {
+  /** For how long the work may go on if this node hears from no master. It may be 0 or infinite. */
+  remainingMs(kind: LeaseKind): number;
+  /** Returns why the work is refused, or null. */
+  refusal(kind: LeaseKind): ApiFailure | null;
+  /** Like `refusal`, but a node that has just started first waits briefly for the master. */
+  confirm(kind: LeaseKind): Promise<Answer<void>>;
+}
+
 export interface Invoker {
   /**
    * Finds a deployed handler by `NAME`, `NAME@VERSION`, `NAME@ALIAS` or task id in one tenant. An alias gives its main
    * version; `drawVersion` picks the one for a call. Fails with NOT_FOUND if nothing matches, with CONFLICT if the task
-   * has no handler, and with UNAVAILABLE once this node has been cut off from the cluster for too long.
+   * has no handler, and with UNAVAILABLE once this node's lease for `calls` has ended.
    */
   resolve(reference: string, tenant: string): Promise<Answer<ResolvedTask>>;
   /**
@@ -125,6 +142,7 @@ export interface FunctionActivity {
 export interface DirectInvocations extends Invoker {
   /** Whether function instances can be used. False until all members of the cluster support instances. */
   readonly isSupported: boolean;
+  readonly lease: Leases;
   readonly activity: FunctionActivity;
   readonly droppedLogs?: DroppedLogs | undefined;
   /** Counts a call that a front end refused before `invoke`. */

@@ -103,7 +103,7 @@ export class RaftCore {
   }
 
   /** A read-only view of the log. */
-  get log(): Pick<RaftLog, 'baseIndex' | 'lastIndex' | 'lastTerm' | 'termAt' | 'entryAt'> {
+  get log(): Pick<RaftLog, 'baseIndex' | 'lastIndex' | 'lastTerm' | 'termAt' | 'entryAt' | 'range'> {
     return this.#state.log;
   }
 

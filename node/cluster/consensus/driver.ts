@@ -186,6 +186,12 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     return this.#phase === 'running' ? status : inactiveStatus(status);
   }
 
+  /** The entries at the end of the log that this node does not know to be committed. */
+  unapplied(): readonly Entry[] {
+    const { appliedIndex, lastIndex } = this.status();
+    return this.#running?.core.log.range(appliedIndex + 1, lastIndex) ?? [];
+  }
+
   /** A health warning for this node's operator; null if there is none. */
   get healthWarning(): string | null {
     return this.#running?.core.abstains === true ? ABSTENTION_WARNING : null;

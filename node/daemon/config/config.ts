@@ -84,6 +84,10 @@ export interface NodeConfig {
   readonly voters: number;
   /** How long a voter may be unresponsive before another member replaces it, in ms. Null: never. @default 300000 */
   readonly replaceVoterAfter: number | null;
+  /** How long this node serves calls without contact with a master, in ms. Null: no limit. @default null */
+  readonly serveStaleFor: number | null;
+  /** The same for calls with fsched credentials, which may have been revoked. Null: no limit. @default 30000 */
+  readonly trustTokensFor: number | null;
   /** The maximum size of a task file, in bytes. @default 268435456 */
   readonly maxUploadBytes: number;
   /** Largest input file, output file or dependency environment, in bytes. @default 4 GiB */
@@ -253,6 +257,8 @@ export const FIXED_DEFAULTS = {
   backgroundProfiling: 'off',
   voters: 5,
   replaceVoterAfter: 300_000,
+  serveStaleFor: null,
+  trustTokensFor: 30_000,
   maxUploadBytes: 256 * 1024 * 1024,
   maxFileBytes: 4 * 1024 ** 3,
   bundleCacheBytes: 10 * 1024 ** 3,

@@ -7,6 +7,8 @@ export const LIVE_OPTIONS = [
   'rateLimit',
   'voters',
   'replaceVoterAfter',
+  'serveStaleFor',
+  'trustTokensFor',
   'queueLimit',
   'blobStore',
   'blobStoreEndpoint',

@@ -1,7 +1,7 @@
 /** Fault simulations of whole nodes. `npm run simulate -- --nodes --seeds N` runs more seeds. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { outbreak, storm, stormWithInstances } from './cluster/storm.ts';
+import { lostQuorum, outbreak, storm, stormWithInstances } from './cluster/storm.ts';
 
 test('every accepted run succeeds exactly once under random node faults, and the seed replays exactly', async () => {
   const play = async (): Promise<string> => {
@@ -22,8 +22,14 @@ test('a run that crashes its nodes is abandoned without losing any other run', a
 });
 
 test('random faults break no budget, quota or cache reservation, orphan no process and repeat no call', async () => {
-  const { invoked, moves, pipelined } = await stormWithInstances(1);
+  const { invoked, moves, pipelined } = await stormWithInstances(3);
   assert.ok(invoked > 20, `only ${invoked} calls returned`);
   assert.ok(pipelined > 0);
   assert.ok(moves > 0, 'this seed no longer moves a budget: choose one that does');
+});
+
+test('without a quorum, the remaining nodes serve every function that has no limit, and hand over to a new master', async () => {
+  const { invoked, faults } = await lostQuorum(2);
+  assert.ok(invoked > 200, `only ${invoked} calls returned`);
+  assert.ok((faults.crash ?? 0) >= 2);
 });

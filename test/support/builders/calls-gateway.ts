@@ -27,7 +27,7 @@ export const NO_USE: LoanUse = {
 export type GatewayInvocations = NodeDependencies['invocations'];
 
 export const gatewayInvocations = (changes: Partial<GatewayInvocations> = {}): GatewayInvocations => ({
-  leaseMs: 30_000,
+  lease: { remainingMs: () => Number.POSITIVE_INFINITY },
   invoke: unexpected,
   serve: unexpected,
   describeHosted: unexpected,

@@ -4,7 +4,7 @@
  */
 import { functionOfHost, hostPrefixOf } from '../../../../protocols/schema/function-url.ts';
 import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
-import { DEFAULT_TENANT, type QualifiedName } from '../../../../protocols/schema/tenant.ts';
+import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import { cookieDomainsAt, type OwnNames, reservedBy } from '../../../base/net/domain-names.ts';
 import type { FunctionHost, Host } from '../../../calls/entries/urls/host.ts';
 import type { ResolvedTask } from '../../../calls/routing/types.ts';
@@ -15,7 +15,7 @@ import { configuredHost, referenceOfResource } from './configured-url.ts';
 type Backend = Pick<RestBackend, 'invoker' | 'aliases' | 'routeSet' | 'configuredUrl' | 'domain'>;
 
 /**
- * Fails with UNAVAILABLE if this node is cut off from the cluster.
+ * Fails with UNAVAILABLE once this node's lease for `calls` has ended.
  * @param hostName as `hostNameOf` returns it
  */
 export async function describeHost(backend: Backend, own: OwnNames, hostName: string): Promise<Answer<Host>> {
@@ -31,9 +31,8 @@ export async function describeHost(backend: Backend, own: OwnNames, hostName: st
 async function findDomain(backend: Backend, own: OwnNames, name: string): Promise<Answer<Host | null>> {
   // The master could check only its own reserved names.
   if (reservedBy(name, own) !== null) return succeed(null);
-  // Resolving any name waits until this node's state is current.
-  const current = await backend.invoker.resolve('', DEFAULT_TENANT);
-  if (!current.ok && current.error.code === 'UNAVAILABLE') return current;
+  const lease = await backend.invoker.lease.confirm('calls');
+  if (!lease.ok) return lease;
   const view = backend.domain(name);
   if (!view?.host) return succeed(null);
   const found = await findLabel(backend, view.host);
@@ -45,7 +44,7 @@ async function findDomain(backend: Backend, own: OwnNames, name: string): Promis
 }
 
 async function findLabel(backend: Backend, wanted: QualifiedName): Promise<Answer<Host | null>> {
-  // Resolve the name even if it belongs to a route set, because that waits until this node's state is current.
+  // Resolve the name even if it belongs to a route set, because that checks this node's lease.
   const named = await backend.invoker.resolve(wanted.name, wanted.tenant);
   if (!named.ok && named.error.code === 'UNAVAILABLE') return named;
   const set = backend.routeSet(wanted);

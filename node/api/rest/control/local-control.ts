@@ -9,8 +9,10 @@ import { KEY_FETCH_LIMITS, SigningKeys } from '../../../calls/entries/authorizer
 import type { Control, LookUp, Lookups } from '../../../calls/entries/control.ts';
 import { RetryGuard } from '../../../calls/entries/lambda/retry-guard.ts';
 import type { LocalControl } from '../../../calls/gateway/handoff.ts';
+import type { Authenticator } from '../../../calls/http/auth.ts';
 import { proxiedAddress } from '../../../calls/http/client.ts';
 import { ConnectionShares, holderOf, overShare } from '../../../calls/http/connection-shares.ts';
+import { unwrap } from '../../../calls/http/errors.ts';
 import type { Exchange } from '../../../calls/http/exchange.ts';
 import { loggable } from '../../../calls/http/http-headers.ts';
 import type { RestOptions } from '../../../calls/http/options.ts';
@@ -24,6 +26,20 @@ export interface LocalControlDependencies
   readonly backend: RestBackend;
   readonly logger: Pick<Logger, 'error' | 'warn' | 'debug'>;
   readonly metrics: Pick<RestMetrics, 'observeRequest'>;
+}
+
+/** Accepts credentials only under the lease for `tokens`. Every entry and every gateway authenticates through this. */
+function underLease(authenticator: Authenticator, backend: Pick<RestBackend, 'invoker'>): Authenticator {
+  const confirm = async (): Promise<void> => unwrap(await backend.invoker.lease.confirm('tokens'));
+  return {
+    bearer: (token, mayWait) => confirm().then(() => authenticator.bearer(token, mayWait)),
+    accessKey: (id, mayWait) => confirm().then(() => authenticator.accessKey(id, mayWait)),
+    async vouchFor(client) {
+      const principal = await authenticator.vouchFor(client);
+      if (principal !== null) await confirm();
+      return principal;
+    },
+  };
 }
 
 export function createLocalControl(
@@ -49,7 +65,8 @@ export function createLocalControl(
     throw refusal;
   };
   return {
-    ...{ options, authenticator, tracing, clock, random, logger, rates, shares, takeShare },
+    ...{ options, tracing, clock, random, logger, rates, shares, takeShare },
+    authenticator: underLease(authenticator, backend),
     responses,
     signingKeys: keys,
     lookUp: ((name, ...query) => Reflect.apply(lookups[name], lookups, query)) as LookUp,

@@ -4,7 +4,7 @@ import { FunctionLog, FunctionStats, MAX_SEARCH } from '../../../../protocols/sc
 import { InvokeParams } from '../../../calls/entries/invoke/schema.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
-import type { TimeRange } from '../../../calls/routing/types.ts';
+import type { ResolvedTask, TimeRange } from '../../../calls/routing/types.ts';
 import { jsonOf, toJson } from '../json.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
@@ -102,6 +102,10 @@ const LogQuery = Type.Object({
 
 export function functionActivityRoutes(app: App, { backend }: RouteContext): void {
   const config = { local: true, scope: 'read' } as const;
+  const resolve = async (name: string, tenant: string): Promise<ResolvedTask> => {
+    unwrap(await backend.invoker.lease.confirm('tokens'));
+    return unwrap(await backend.invoker.resolve(name, tenant));
+  };
 
   app.route({
     method: 'GET',
@@ -116,7 +120,7 @@ export function functionActivityRoutes(app: App, { backend }: RouteContext): voi
       response: { 200: StatsAnswer, ...masterErrors(404, 409) },
     },
     handler: async (request) => {
-      const task = unwrap(await backend.invoker.resolve(request.params.name, tenantAccessOf(request).own));
+      const task = await resolve(request.params.name, tenantAccessOf(request).own);
       return toJson(await backend.invoker.activity.stats(task, rangeOf(request.query)));
     },
   });
@@ -134,7 +138,7 @@ export function functionActivityRoutes(app: App, { backend }: RouteContext): voi
       response: { 200: LogAnswer, ...masterErrors(404, 409) },
     },
     handler: async (request) => {
-      const task = unwrap(await backend.invoker.resolve(request.params.name, tenantAccessOf(request).own));
+      const task = await resolve(request.params.name, tenantAccessOf(request).own);
       const { cursor, request_id: requestId, search, from } = request.query;
       const query = { ...rangeOf(request.query), ...(search && { search }), isForward: from === 'oldest' };
       return toJson(await backend.invoker.activity.logs(task, { ...query, cursor, requestId }));

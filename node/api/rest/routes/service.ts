@@ -3,6 +3,8 @@ import Type from 'typebox';
 import { VERSION } from '../../../base/lib/version.ts';
 import { needsToken } from '../../../calls/http/auth.ts';
 import { ApiError, noMaster } from '../../../calls/http/errors.ts';
+import { CALLS_PROBE } from '../../../calls/http/http-headers.ts';
+import { whyNotServing } from '../control/readiness.ts';
 import { localErrors, RawBody } from '../schemas/fields.ts';
 import {
   Caller,
@@ -98,6 +100,25 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
       if (leaving !== null) throw new ApiError('UNAVAILABLE', leaving);
       const authority = await nextMaster.known(reply);
       if (authority.kind === 'none') throw noMaster(authority.reason, authority.retryAfterSeconds);
+      return { status: 'ok' } as const;
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url: CALLS_PROBE,
+    config: forProbes,
+    schema: {
+      operationId: 'getCallReadiness',
+      tags: ['node'],
+      summary: 'Readiness probe for function URLs',
+      description:
+        'Succeeds if the node serves calls that need no fsched token, with or without a master, and is neither drained nor stopping. The function URL listener also answers it.',
+      response: { 200: ProbeAnswer, ...localErrors(503) },
+    },
+    handler: async () => {
+      const error = whyNotServing(backend);
+      if (error !== null) throw error;
       return { status: 'ok' } as const;
     },
   });

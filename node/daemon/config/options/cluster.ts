@@ -17,6 +17,9 @@ import { BLOB_STORE_OPTIONS } from './blob-store.ts';
 import { type NodeOption, option } from './option.ts';
 import { MIN_DISK_BYTES, parseLlcGeometry, parsePercent, parseVoters, TIB } from './parsers.ts';
 
+/** The master confirms a node's state once a second, so a shorter lease would end in a healthy cluster. */
+const parseLease = parseOrNone(parseDuration(3000, 365 * 86_400_000));
+
 export const CLUSTER_OPTIONS: readonly NodeOption[] = [
   option(
     'llc',
@@ -72,6 +75,20 @@ export const CLUSTER_OPTIONS: readonly NodeOption[] = [
     'time before an unresponsive voter is replaced by another member, or none for never',
     parseOrNone(parseDuration(1000, 30 * 86_400_000)),
     { default: formatDuration(FIXED_DEFAULTS.replaceVoterAfter) },
+  ),
+  option(
+    'serveStaleFor',
+    'TIME',
+    'time for which this node serves calls without contact with a master, or none for no limit',
+    parseLease,
+    { default: 'none' },
+  ),
+  option(
+    'trustTokensFor',
+    'TIME',
+    'time for which this node accepts fsched tokens for calls without contact with a master, or none for no limit',
+    parseLease,
+    { default: formatDuration(FIXED_DEFAULTS.trustTokensFor) },
   ),
   option('maxUploadBytes', 'SIZE', 'maximum size of a task file', parseSize(1, TIB)),
   option(

@@ -5,6 +5,7 @@
 
 import type { Cancel, Clock } from '../../../../node/base/lib/ports.ts';
 import { sumProcesses } from '../../../../node/calls/host/budget.ts';
+import { HANDOVER } from '../../../../node/calls/routing/usable-blocks.ts';
 import type { Executor } from '../../../../node/worker/exec/executor.ts';
 import { type BudgetBlock, fenceOf } from '../../../../protocols/schema/budget.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
@@ -22,6 +23,8 @@ import type { WholeNode } from './node.ts';
 
 const QUICK = { idleTimeoutMs: 2_000 };
 const TENANT_RUNS = 2;
+/** Allows for a node that is paused when its handover ends. */
+const LONGEST_HANDOVER_MS = HANDOVER.longestMs + 5_000;
 /** These functions have a steady backlog of slow calls, which keeps their nodes busy enough for the master to move their budgets. */
 const HOT = { names: ['free', 'limited', 'quota-a'], backlog: 4, prefix: 'hot-', slowness: 8 };
 const guaranteed = (name: string): Task => {
@@ -42,6 +45,8 @@ const HANDLERS: readonly Task[] = [
  * not both fit on one LLC domain.
  */
 const POINTS = [1, 2, 3, 4, 5, 6, 7, 8].map((ways) => ({ ways, seconds: [ways < 5 ? 2 : 1] }));
+
+export const isLimited = ({ maxRunning, tenant }: Task): boolean => (maxRunning ?? tenant) !== undefined;
 
 export const HANDLER_SETUP: readonly Command[] = [
   {
@@ -87,10 +92,18 @@ export class SimulatedHandlers {
   }
 }
 
+export interface EndedCall {
+  readonly node: WholeNode;
+  readonly task: Task;
+  /** Why the call did not start, or null if it did. */
+  readonly refusal: string | null;
+}
+
 export class Callers {
   /** The number of calls that returned their own event. */
   answered = 0;
   violation: Violation | null = null;
+  onEnd: (call: EndedCall) => void = () => {};
   readonly #random: Prng;
   readonly #nodes: () => readonly WholeNode[];
   readonly #started = new Set<string>();
@@ -114,6 +127,7 @@ export class Callers {
       for (const each of this.#nodes()) {
         this.#checkWays(each);
         this.#checkLimits(each);
+        this.#checkProvisional(each);
       }
       if (this.#calls % 10 === 0) for (const each of this.#nodes()) void this.#checkFences(each);
     });
@@ -132,6 +146,7 @@ export class Callers {
       (node) =>
         !waiting.has(node) &&
         node.stateStore.blocks.all().length === 0 &&
+        node.invocations.provisionalBlocks.length === 0 &&
         node.handlers.alive === 0 &&
         node.capacity.runs.length === 0,
     );
@@ -160,6 +175,7 @@ export class Callers {
       { next: () => 1 },
     );
     this.#open.delete(requestId);
+    this.onEnd({ node, task, refusal: answer.ok ? null : answer.error.message });
     if (!answer.ok) {
       if (this.#started.has(requestId)) this.#fail('a refused call never starts', requestId);
       this.#refused.add(requestId);
@@ -209,13 +225,14 @@ export class Callers {
 
   /**
    * Checks that the replicated blocks respect every limit, and that the node's processes stay within what
-   * its own copy of those records allows.
+   * its own copy of those records and its provisional blocks allow.
    */
   #checkLimits({ id, stateStore, invocations }: WholeNode): void {
     const counted = stateStore.blocks.all().filter((record) => this.#mayHaveCalls(record));
     if (sumProcesses(counted.filter(({ spec }) => spec.tenant === 'red')) > TENANT_RUNS)
       this.#fail('quotas hold', 'red');
-    for (const { id: taskId, maxRunning, tenant, settings } of HANDLERS) {
+    for (const task of HANDLERS) {
+      const { id: taskId, maxRunning, settings } = task;
       const records = stateStore.blocks.ofTask(taskId);
       // Draining blocks count too, because no simulated node is drained or fails to start a process.
       if (sumProcesses(records) > (settings?.scaling?.maxInstances ?? 0)) this.#fail('budgets hold', taskId);
@@ -224,16 +241,29 @@ export class Callers {
         (maxRunning ?? Number.POSITIVE_INFINITY)
       )
         this.#fail('concurrency limits hold', taskId);
-      const here = records.filter(({ assignment }) => assignment.node === id);
-      const isLimited = (maxRunning ?? tenant) !== undefined;
+      const provisional = invocations.provisionalBlocks.filter(({ spec }) => spec.taskId === taskId);
+      const here = [...records.filter(({ assignment }) => assignment.node === id), ...provisional];
+      if (provisional.length > 0 && isLimited(task))
+        this.#fail('only the master grants limited blocks', `${taskId} on ${id}`);
+      if (
+        sumProcesses(here.filter(({ state }) => state !== 'draining')) >
+        (settings?.scaling?.maxInstances ?? 0)
+      )
+        this.#fail('no node exceeds a maximum', `${taskId} on ${id}`);
       // A node that the master has declared lost finishes its calls in draining processes.
       const open = invocations.hosted
         .processes()
         .filter((each) => each.taskId === taskId && each.state !== 'draining');
-      const allowed = sumProcesses(here.filter(({ state }) => !isLimited || state !== 'idle'));
+      const allowed = sumProcesses(here.filter(({ state }) => !isLimited(task) || state !== 'idle'));
       if (open.length > sumProcesses(here) || open.filter(({ calls }) => calls > 0).length > allowed)
         this.#fail('nodes stay within their budget', `${taskId} on ${id}`);
     }
+  }
+
+  /** Checks that a node has provisional blocks only during an outage, and for the handover after it. */
+  #checkProvisional(node: WholeNode): void {
+    if (node.invocations.provisionalBlocks.length > 0 && node.sinceOutageMs > LONGEST_HANDOVER_MS)
+      this.#fail('provisional blocks need an outage', node.id);
   }
 
   async #checkFences({ master, stateStore }: WholeNode): Promise<void> {

@@ -9,14 +9,19 @@ import type { Logger, Random } from '../../../../node/base/lib/ports.ts';
 import { KeyRing } from '../../../../node/base/secrets/key-ring.ts';
 import { SiteSet } from '../../../../node/calls/host/site-set.ts';
 import { Invocations } from '../../../../node/calls/routing/invocations.ts';
+import { OUTAGE_MS } from '../../../../node/calls/routing/lease.ts';
+import { TICK_MS } from '../../../../node/calls/routing/policy.ts';
 import { ConsensusDriver } from '../../../../node/cluster/consensus/driver.ts';
 import { NodeStatusCache } from '../../../../node/cluster/membership/node-status-cache.ts';
 import { StateStore } from '../../../../node/cluster/state/state-store.ts';
 import type { ApplyResult } from '../../../../node/cluster/state/types.ts';
 import { RunHistory } from '../../../../node/cluster/store/history/run-history.ts';
+import { FIXED_DEFAULTS } from '../../../../node/daemon/config/config.ts';
 import { deliverReport, deliverStarted, fetchChunk, RpcRouter } from '../../../../node/daemon/rpc-router.ts';
+import { isStoredStateWhole } from '../../../../node/daemon/stored-state.ts';
 import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced.ts';
 import type { Topology } from '../../../../node/llc/types.ts';
+import { createLocalStarts } from '../../../../node/master/budgets/local-starts.ts';
 import { Master, type MasterOptions } from '../../../../node/master/master.ts';
 import { Worker } from '../../../../node/worker/worker.ts';
 import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
@@ -92,6 +97,8 @@ export class WholeNode implements Listener {
   readonly #control: RpcRouter;
   readonly #startedAtMs: number;
   #sequence = 0;
+  #ledAtMs: number;
+  #outageAtMs = Number.NEGATIVE_INFINITY;
   /** The fatal error that stopped consensus, or null. */
   failure: Error | null = null;
 
@@ -102,6 +109,7 @@ export class WholeNode implements Listener {
     const clock = new NodeClock(world.clock, aheadMs);
     this.clock = clock;
     this.#startedAtMs = clock.nowMs();
+    this.#ledAtMs = clock.monotonicMs();
     this.#store = new MemoryLogStore(disk);
     this.#store.autoSync = false;
     this.statusCache = new NodeStatusCache({ clock, logger });
@@ -187,13 +195,16 @@ export class WholeNode implements Listener {
         deliverReport: (report) => deliverReport(report, common),
       },
     );
-    this.invocations = new Invocations({
+    this.invocations = new Invocations(FIXED_DEFAULTS, {
       peerTimeoutMs: 1000,
       ...common,
       mesh: { ...mesh, invoke: (...call) => network.invoke(this, ...call) },
       leader: () => consensus.status().leader,
       // The master's gossiped digests are not simulated, so the state counts as fresh whenever a leader is known.
       staleMs: () => (consensus.status().leader === null ? null : 0),
+      isStoredStateWhole: () => isStoredStateWhole(consensus, stateStore, id),
+      isRemoved: () => false,
+      localStarts: createLocalStarts(MASTER_OPTIONS, { ...common, self: id, keys: NO_KEYS }),
       sites: this.#worker.attach((resources) => new SiteSet(resources)),
       cpus: TOPOLOGY.domains.flatMap(({ cpus }) => cpus).length,
       sizeOf: () => 0,
@@ -226,6 +237,7 @@ export class WholeNode implements Listener {
     node.clock.every(1, () => node.#syncNowAndThen());
     await node.consensus.start();
     node.#masterLifecycle.start();
+    node.clock.every(TICK_MS, () => node.#noteOutage());
     node.invocations.start();
     node.clock.every(1000, () => node.publishCapacity());
     node.publishCapacity();
@@ -234,6 +246,11 @@ export class WholeNode implements Listener {
 
   get master(): Master | null {
     return this.#masterLifecycle.master;
+  }
+
+  /** The time since this node last had been without a leader for `OUTAGE_MS`, measured apart from its lease. */
+  get sinceOutageMs(): number {
+    return this.clock.monotonicMs() - this.#outageAtMs;
   }
 
   get capacity() {
@@ -269,6 +286,12 @@ export class WholeNode implements Listener {
     this.clock.end();
     this.programs.end();
     return this.#store.crash();
+  }
+
+  #noteOutage(): void {
+    const nowMs = this.clock.monotonicMs();
+    if (this.consensus.status().leader !== null) this.#ledAtMs = nowMs;
+    else if (nowMs - this.#ledAtMs >= OUTAGE_MS) this.#outageAtMs = nowMs;
   }
 
   #syncNowAndThen(): void {

@@ -20,6 +20,7 @@ import { Clients } from './clients.ts';
 import { Callers, HANDLER_SETUP } from './instances.ts';
 import { Network, NO_FAULTS } from './network.ts';
 import { WholeNode, type World } from './node.ts';
+import { playOutage } from './outage.ts';
 import { POISON } from './programs.ts';
 import { SHORT_TASK, ShortRuns } from './short-runs.ts';
 
@@ -81,6 +82,19 @@ export async function outbreak(seed: number, trace: (line: string) => void = () 
   const cluster = new Cluster(seed, trace);
   await cluster.found();
   return cluster.play(() => cluster.poison());
+}
+
+/**
+ * Runs a simulation in which a majority of the voters is lost under direct calls. See `playOutage` for the checks.
+ * @throws Violation if an invariant is broken
+ */
+export async function lostQuorum(
+  seed: number,
+  trace: (line: string) => void = () => {},
+): Promise<StormResult> {
+  const cluster = new Cluster(seed, trace);
+  await cluster.found();
+  return cluster.play(() => cluster.invokeWithoutQuorum());
 }
 
 class Cluster {
@@ -168,13 +182,28 @@ class Cluster {
     return this.#judge(clients);
   }
 
-  async invokeDuringStorm(): Promise<void> {
+  async #deployHandlers(): Promise<void> {
     const master = [...this.#nodes.values()].find((node) => node.master !== null);
     for (const command of [...HANDLER_SETUP, { type: 'task-create', task: SHORT_TASK } as const])
       await this.#during(Promise.resolve(master?.consensus.propose(encodeCommand(command))));
+  }
+
+  async invokeDuringStorm(): Promise<void> {
+    await this.#deployHandlers();
     const stops = [this.#callers.start(this.#clock), this.#shortRuns.start(this.#clock)];
     await this.#storm();
     for (const stop of stops) stop();
+  }
+
+  async invokeWithoutQuorum(): Promise<void> {
+    await this.#deployHandlers();
+    const stop = this.#callers.start(this.#clock);
+    const nodes = (): WholeNode[] => [...this.#nodes.values()];
+    await playOutage({
+      ...{ clock: this.#clock, random: this.#random, callers: this.#callers, nodes },
+      crash: (node, awayMs) => this.#crash(node, awayMs, 'crash'),
+      stopCalls: stop,
+    });
   }
 
   async #storm(): Promise<void> {

@@ -1,5 +1,5 @@
 import { ClusterActivity } from '../../../../../node/calls/routing/activity.ts';
-import type { DirectInvocations, FinishedCall } from '../../../../../node/calls/routing/types.ts';
+import type { DirectInvocations, FinishedCall, LeaseKind } from '../../../../../node/calls/routing/types.ts';
 import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import type { Call } from '../../../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
@@ -9,6 +9,16 @@ import { TASK } from '../../cluster/state/fixtures.ts';
 export class FakeInvoker implements DirectInvocations {
   isSupported = true;
   readonly calls: Call[] = [];
+  readonly leaseMs: Partial<Record<LeaseKind, number>> = {};
+  readonly lease: DirectInvocations['lease'] = {
+    remainingMs: (kind) => this.leaseMs[kind] ?? Number.POSITIVE_INFINITY,
+    refusal: (kind) =>
+      this.lease.remainingMs(kind) > 0 ? null : { code: 'UNAVAILABLE', message: `no lease for ${kind}` },
+    confirm: async (kind) => {
+      const refusal = this.lease.refusal(kind);
+      return refusal === null ? succeed(undefined) : fail(refusal);
+    },
+  };
   resolve: DirectInvocations['resolve'] = async (name, tenant) =>
     succeed({ ...TASK, name, tenant, version: 1 });
   invoke: DirectInvocations['invoke'] = async (_task, call) => {

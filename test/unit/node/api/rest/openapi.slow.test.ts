@@ -194,6 +194,7 @@ test('responses match their documented schemas', async () => {
     ['GET', '/healthz', '/healthz'],
     ['GET', '/livez', '/livez'],
     ['GET', '/readyz', '/readyz'],
+    ['GET', '/readyz/calls', '/readyz/calls'],
     ['GET', '/cluster', '/cluster'],
     ['GET', '/cluster/workers', '/cluster/workers'],
     ['GET', '/cluster/worker/list', '/cluster/worker/list'],

@@ -1,7 +1,7 @@
 /** The health probes of load balancers and process supervisors, which have no token. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { nobodyTrusted, noMasterAuthority, other, startRest, until } from './harness.ts';
+import { nobodyTrusted, noMasterAuthority, other, sendRaw, startRest, until } from './harness.ts';
 
 const startUntrusting = (options = {}) => startRest(options, undefined, { trusts: nobodyTrusted });
 
@@ -24,6 +24,35 @@ test('the probes report a node as live in any state, but as ready only while it 
   backend.authorityNow = noMasterAuthority;
   const noMaster = { message: 'An election is going on.', code: 'NO_MASTER' };
   assert.deepEqual([await ask('/livez'), await ask('/readyz')], [good, [503, noMaster, '1']]);
+});
+
+test('both listeners report a node as ready for calls without a master, until it leaves or loses its lease', async () => {
+  await using rest = await startUntrusting({
+    functionUrls: { host: '127.0.0.1', port: 0, domain: 'fn.test' },
+  });
+  const { backend } = rest;
+  const port = Number(rest.server.functionUrls?.split(':').at(-1));
+  const askUrls = async (headers: string) =>
+    Number((await sendRaw(port, `GET /readyz/calls HTTP/1.0\r\n${headers}\r\n`)).split(' ')[1]);
+  const ask = async () => [
+    (await rest.call('GET', '/readyz/calls')).status,
+    await askUrls(''),
+    await askUrls('Host: node-1:8400\r\n'),
+  ];
+  backend.authorityNow = noMasterAuthority;
+  backend.addToken('t', 'read');
+  backend.invoker.leaseMs.tokens = 0;
+  assert.deepEqual(await ask(), [200, 200, 200]);
+  assert.equal(await askUrls('Host: f.fn.test\r\n'), 404, "a function's host name has no probe");
+  assert.equal(
+    (await rest.call('GET', '/functions/f/logs', undefined, { authorization: 'Bearer t' })).status,
+    503,
+  );
+  backend.leaving = 'it is drained';
+  assert.deepEqual(await ask(), [503, 503, 503]);
+  backend.leaving = null;
+  backend.invoker.leaseMs.calls = 0;
+  assert.deepEqual(await ask(), [503, 503, 503]);
 });
 
 test('health probes ignore request headers and are not rate-limited', async () => {

@@ -54,6 +54,7 @@ export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'GET /projects': 'read',
   'GET /projects/{name}': 'read',
   'GET /readyz': 'probe',
+  'GET /readyz/calls': 'probe',
   'GET /registries': 'read',
   'GET /routes': 'read',
   'GET /routes/{name}': 'read',

@@ -8,6 +8,7 @@ import type { Control, LookUp, Lookups, Served } from '../../../../../node/calls
 import { INVOKE_ROUTE, needsRun, type Query } from '../../../../../node/calls/entries/invoke/entry.ts';
 import { watchCredentials } from '../../../../../node/calls/entries/revocation.ts';
 import { type OpenEntry, serve } from '../../../../../node/calls/entries/serve.ts';
+import { ApiError } from '../../../../../node/calls/http/errors.ts';
 import type { Exchange } from '../../../../../node/calls/http/exchange.ts';
 import { checkEncoding, checkJsonType, parseJsonBody } from '../../../../../node/calls/http/json-body.ts';
 import { OpenResponses, RECHECK_MS } from '../../../../../node/calls/http/open-responses.ts';
@@ -231,14 +232,13 @@ test('a stranger is counted once, a bug is logged and refused, and a call withou
 test('a stream is aborted if its token is gone or its node is cut off, but not before it begins', async () => {
   const signature =
     'AWS4-HMAC-SHA256 Credential=KEY/20260101/r/lambda/aws4_request, SignedHeaders=host, Signature=';
-  for (const [authorization, status, found, expected] of [
-    ['Bearer valid', 200, succeed(TASK), ''],
-    [signature + '0'.repeat(64), 200, succeed(TASK), ''],
-    ['Bearer valid', 200, fail({ code: 'NOT_FOUND', message: '' } as const), ''],
-    ['Bearer valid', 200, fail({ code: 'UNAVAILABLE', message: '' } as const), 'abort'],
-    ['Bearer revoked', 200, succeed(TASK), 'abort'],
-    ['Bearer revoked', null, succeed(TASK), ''],
-    ['Bearer valid', 200, null, 'logged'],
+  for (const [authorization, status, error, expected] of [
+    ['Bearer valid', 200, null, ''],
+    [signature + '0'.repeat(64), 200, null, ''],
+    ['Bearer valid', 200, new ApiError('UNAVAILABLE', ''), 'abort'],
+    ['Bearer revoked', 200, null, 'abort'],
+    ['Bearer revoked', null, null, ''],
+    ['Bearer valid', 200, new Error('bug'), 'logged'],
   ] as const) {
     const [clock, events] = [new FakeClock(), [] as string[]];
     const unknown = fail('UNKNOWN_TOKEN' as const);
@@ -251,12 +251,11 @@ test('a stream is aborted if its token is gone or its node is cut off, but not b
         status,
         abort: () => events.push('abort'),
       },
-      TASK,
       {
         responses,
-        lookUp: lookUpWith(async () => found ?? Promise.reject(new Error('bug'))),
         authenticator: {
-          bearer: async (token) => (token === 'valid' ? succeed(CALLER) : unknown),
+          bearer: async (token) =>
+            error ? Promise.reject(error) : token === 'valid' ? succeed(CALLER) : unknown,
           accessKey: async (id) => (id === 'KEY' ? succeed({ principal: CALLER, secret: 's' }) : unknown),
           vouchFor: unexpected,
         },

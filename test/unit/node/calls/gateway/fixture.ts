@@ -37,13 +37,9 @@ export async function startNode(
   options: Partial<RestOptions> = {},
 ) {
   const backend = new FakeBackend();
-  const world = { isCutOff: false, expiresAtMs: null as number | null, change() {}, crash() {} };
+  const world = { expiresAtMs: null as number | null, change() {}, crash() {} };
   const find = (name: string) =>
-    world.isCutOff
-      ? fail({ code: 'UNAVAILABLE', message: 'cut off' } as const)
-      : name === 'missing'
-        ? fail({ code: 'NOT_FOUND', message: 'missing' } as const)
-        : succeed(taskOf(name));
+    name === 'missing' ? fail({ code: 'NOT_FOUND', message: 'missing' } as const) : succeed(taskOf(name));
   Object.assign(backend.invoker, { invoke, resolve: async (name: string) => find(name) });
   const clock = new TimerScope(systemClock);
   let isReady = place === 'daemon';
@@ -82,6 +78,7 @@ export async function startNode(
     return { exited, kill, send: post };
   };
   const invocations = gatewayInvocations({
+    lease: backend.invoker.lease,
     resolveId: find,
     lend: async () => null,
     remotePlacement: () => null,

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
 import type { Invoker } from '../../../../../node/calls/routing/types.ts';
 import type { CallStream, Header } from '../../../../../protocols/schema/call-stream.ts';
 import { STREAMED_VALUE } from '../../../../../protocols/schema/invocation.ts';
@@ -178,9 +179,31 @@ for (const place of ['daemon', 'gateway'] as const) {
     node.world.change();
     await once(revoked.socket, 'close');
     await other.echoes();
-    node.world.isCutOff = true;
+    node.backend.invoker.leaseMs.tokens = 0;
     node.world.change();
     await until(() => other.socket.closed);
+  });
+
+  test(`in the ${place}, credentials end with the node's lease for tokens, and public URLs go on`, async () => {
+    await using node = await startNode(place, echo);
+    node.backend.addToken('t', 'submit');
+    const token = 'Authorization: Bearer t';
+    const visit = async (name: string, ...headers: string[]) =>
+      Number(
+        (await sendRaw(node.urlPort, request('GET /', [`Host: ${name}.fn.test`, CLOSE, ...headers]))).split(
+          ' ',
+        )[1],
+      );
+    // No change of the state announces the end, so a gateway must not reuse what it has learned in the last moment.
+    node.backend.invoker.leaseMs.tokens = 1;
+    assert.equal(await visit('locked', token), 200);
+    node.backend.invoker.leaseMs.tokens = 0;
+    await setTimeout(5);
+    const asLocalUser = (await node.call('POST', '/functions/f/invoke', {})).status;
+    assert.deepEqual(
+      [await visit('locked', token), asLocalUser, await visit('open'), await visit('open', token)],
+      [503, 503, 200, 200],
+    );
   });
 
   test(`in the ${place}, a revoked token's stream has ended when the server has synced`, async () => {

@@ -62,10 +62,28 @@ function setUp({ control, invocations, isForPeers = false }: Changes) {
 
 test("a gateway's lease ends no later than the node's own", async () => {
   for (const leaseMs of [0, 9000])
-    assert.deepEqual(await setUp({ invocations: { leaseMs } }).ask('lease', null), {
-      validMs: Math.min(leaseMs, LEASE_MS),
-      featureLevel: 5,
-    });
+    assert.deepEqual(
+      await setUp({
+        invocations: { lease: { remainingMs: (kind) => (kind === 'calls' ? leaseMs : 0) } },
+      }).ask('lease', null),
+      {
+        validMs: Math.min(leaseMs, LEASE_MS),
+        featureLevel: 5,
+      },
+    );
+});
+
+test("a gateway may not reuse a credential beyond the node's lease for tokens", async () => {
+  const { ask } = setUp({
+    control: {
+      authenticator: { ...gatewayControl().authenticator, bearer: async () => succeed(aPrincipal()) },
+    },
+    invocations: { lease: { remainingMs: (kind) => (kind === 'tokens' ? 40 : Infinity) } },
+  });
+  assert.partialDeepStrictEqual(
+    await ask('credential', { kind: 'bearer', credential: 't', mayWait: false }),
+    { validMs: 40 },
+  );
 });
 
 test('a credential is valid until its token expires, and only an unexpected failure is logged', async () => {

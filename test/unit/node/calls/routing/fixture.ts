@@ -7,6 +7,7 @@
 import { pause } from '../../../../../node/base/lib/pause.ts';
 import { SiteSet } from '../../../../../node/calls/host/site-set.ts';
 import { Invocations } from '../../../../../node/calls/routing/invocations.ts';
+import type { LeaseOptions } from '../../../../../node/calls/routing/lease.ts';
 import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
 import { UnenforcedPartitions } from '../../../../../node/llc/partitions/unenforced.ts';
 import { BudgetService } from '../../../../../node/master/budgets/budget-service.ts';
@@ -15,22 +16,25 @@ import { type Executor, notStarted } from '../../../../../node/worker/exec/execu
 import { ProcessPool } from '../../../../../node/worker/handlers/process-pool.ts';
 import { processesOf } from '../../../../../protocols/schema/budget.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
-import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { NODE_UNREACHABLE } from '../../../../../protocols/schema/invocation.ts';
+import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { lineageOf, NO_LIMITS, tenantOf } from '../../../../../protocols/schema/tenant.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
 import { invokeByName } from '../../../../support/invoke-by-name.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
-import { spec } from '../../cluster/state/fixtures.ts';
+import { assignment, spec } from '../../cluster/state/fixtures.ts';
 import { NODE_A, NODE_B, notice, setUp } from '../../master/runs/scheduling-fixture.ts';
 import { FakeExecutor } from '../../worker/fakes.ts';
 
 export const MIB = 1024 ** 2;
+export const LEASES: LeaseOptions = { serveStaleFor: null, trustTokensFor: 30_000 };
 
 export function cluster(
   tasks: Task[],
-  { cpus = 2, domains = 1, ids = [NODE_A, NODE_B], level = SUPPORTED_LEVEL } = {},
+  { cpus = 2, domains = 1, ids = [NODE_A, NODE_B], level = SUPPORTED_LEVEL, leases = LEASES } = {},
 ) {
   const notices = ids.map((id) => ({ ...notice(id, 16, cpus), platforms: { python: 'p' } }));
   const world = setUp({ queueLimit: 1000, nodes: notices });
@@ -45,6 +49,10 @@ export function cluster(
   for (const task of tasks) apply({ type: 'task-create', task });
   /** Nodes whose heartbeats no longer reach the master. */
   const silent = new Set<string>();
+  /** Nodes that no call from another node reaches. */
+  const unreachable = new Set<string>();
+  /** By node, why it cannot start a function without a master. */
+  const obstacles = new Map<string, string>();
   clock.every(1000, () => {
     for (const each of notices)
       if (!silent.has(each.node)) statusCache.receive({ ...each, sequence: clock.monotonicMs() });
@@ -59,6 +67,20 @@ export function cluster(
   const alive = (node?: string) =>
     launched.filter((each) => each.process.state !== 'ended' && each.node === (node ?? each.node)).length;
   const random = { next: () => 0, id: () => `i${++state.ids}` };
+  const buildDispatch = ({ id, taskId, needs }: RunSpec) => {
+    const scaling = stateStore.task(taskId)?.settings?.scaling;
+    const limit = needs?.cpus !== undefined && { cpuLimit: needs.cpus };
+    return succeed(
+      dispatchOf({
+        runId: id,
+        taskId,
+        domain: 0,
+        timeLimitMs: 600_000,
+        ...(scaling && { scaling }),
+        ...limit,
+      }),
+    );
+  };
   const master = new BudgetService({
     ...{ stateStore, clock, logger, random, statusCache, scheduler, demands: scheduler.demands },
     propose: async (command) => {
@@ -78,22 +100,7 @@ export function cluster(
         ...(needs && { needs }),
       }),
     awaitsBuild: () => null,
-    dispatcher: {
-      buildDispatch: ({ id, taskId, needs }) => {
-        const scaling = stateStore.task(taskId)?.settings?.scaling;
-        const limit = needs?.cpus !== undefined && { cpuLimit: needs.cpus };
-        return succeed(
-          dispatchOf({
-            runId: id,
-            taskId,
-            domain: 0,
-            timeLimitMs: 600_000,
-            ...(scaling && { scaling }),
-            ...limit,
-          }),
-        );
-      },
-    },
+    dispatcher: { buildDispatch },
     term: () => 1,
   });
   master.start();
@@ -155,12 +162,33 @@ export function cluster(
     sites.start();
     const call: Mesh['call'] = async (_to, request) =>
       succeed(await master.handle(id, request as Parameters<typeof master.handle>[1]));
-    return new Invocations({
-      ...{ stateStore, clock, random, logger, sites, cpus },
-      mesh: { id, call, invoke: (to, ...rest) => (nodes[ids.indexOf(to)] as Invocations).serve(...rest) },
+    const unlessHindered = <T>(outcome: T) => {
+      const obstacle = obstacles.get(id);
+      return obstacle === undefined ? outcome : fail(obstacle);
+    };
+    return new Invocations(leases, {
+      ...{ stateStore, statusCache, clock, random, logger, sites, cpus },
+      mesh: {
+        id,
+        call,
+        invoke: async (to, ...rest) =>
+          unreachable.has(to) ? NODE_UNREACHABLE : (nodes[ids.indexOf(to)] as Invocations).serve(...rest),
+      },
       leader: () => (state.hasMaster ? NODE_A : null),
       staleMs: () => (state.hasMaster ? 0 : null),
       peerTimeoutMs: 1000,
+      isStoredStateWhole: () => true,
+      isRemoved: () => false,
+      localStarts: {
+        place: (task) =>
+          unlessHindered(
+            succeed({
+              spec: spec(`provisional-${task.id}`, { taskId: task.id }),
+              assignment: assignment({ node: id }),
+            }),
+          ),
+        order: (block) => unlessHindered(buildDispatch(block.spec)),
+      },
       sizeOf: (_task, event) => Number(event),
     });
   });
@@ -201,7 +229,7 @@ export function cluster(
   const states = () => stateStore.blocks.all().map((each) => each.state);
   const budget = () => stateStore.blocks.all().reduce((sum, each) => sum + processesOf(each), 0);
   return {
-    ...{ ...world, state, machine, faults, bodies, silent, master, nodes, launched },
+    ...{ ...world, state, machine, faults, bodies, silent, unreachable, obstacles, master, nodes, launched },
     ...{ alive, call, burst, load, pass, within, tenant, states, budget },
   };
 }

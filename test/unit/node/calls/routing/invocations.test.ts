@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Invocations, LEASE_MS } from '../../../../../node/calls/routing/invocations.ts';
+import { Invocations } from '../../../../../node/calls/routing/invocations.ts';
 import { PROBE_TASK } from '../../../../../node/calls/routing/node-links.ts';
 import type { FinishedCall } from '../../../../../node/calls/routing/types.ts';
 import type { Call, CallResult } from '../../../../../protocols/schema/invocation.ts';
@@ -18,6 +18,7 @@ import { NODE_A } from '../../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';
 
 const f = handlerTask('f', { maxInstances: 1 });
+const LEASE_MS = 60_000;
 const CALL = { requestId: 'r', event: Buffer.from('10') };
 
 /** Creates a node without instances. Its calls go to another node, which takes 30 ms per call. */
@@ -33,15 +34,28 @@ function entryNode(staleMs: number | null = 0) {
     clock.advance(30);
     return { type: 'value', value: call.event, durationMs: 1 };
   };
-  const node = new Invocations({
-    ...{ stateStore, clock, logger, leader: () => null, staleMs: () => world.staleMs, sizeOf: () => null },
-    mesh: { id: 'entry', invoke, call: unexpected },
-    cpus: 1,
-    peerTimeoutMs: 1000,
-    sites: { takeUses: () => [], open: unexpected, domainsLike: unexpected },
-    random: { next: () => 0 },
-    history: aHistory({ record: (call: FinishedCall) => world.stored.push(call) }),
-  });
+  const node = new Invocations(
+    { serveStaleFor: LEASE_MS, trustTokensFor: null },
+    {
+      ...{ isStoredStateWhole: () => false, isRemoved: () => false },
+      statusCache: { fresh: unexpected },
+      localStarts: { place: unexpected, order: unexpected },
+      ...{
+        stateStore,
+        clock,
+        logger,
+        leader: () => NODE_A,
+        staleMs: () => world.staleMs,
+        sizeOf: () => null,
+      },
+      mesh: { id: 'entry', invoke, call: async () => succeed({ type: 'ok' }) },
+      cpus: 1,
+      peerTimeoutMs: 1000,
+      sites: { takeUses: () => [], open: unexpected, domainsLike: unexpected },
+      random: { next: () => 0 },
+      history: aHistory({ record: (call: FinishedCall) => world.stored.push(call) }),
+    },
+  );
   node.start();
   const place = (taskId = 'f') => {
     const instance = {
@@ -235,14 +249,14 @@ test('a node reports the calls that it received, and ends its processes when it 
 test('a gateway may use a resolved name only as long as the node may serve calls without a master', () => {
   const { node, clock, world } = entryNode(LEASE_MS - 100);
   assert.partialDeepStrictEqual(
-    [node.resolveId('f', 'default'), node.leaseMs],
+    [node.resolveId('f', 'default'), node.lease.remainingMs('calls')],
     [{ value: { id: 'f' } }, 100],
   );
   assert.partialDeepStrictEqual(node.resolveId('f', 'red'), { error: { code: 'NOT_FOUND' } });
   world.staleMs = null;
   clock.advance(100);
   assert.partialDeepStrictEqual(
-    [node.resolveId('f', 'default'), node.leaseMs],
+    [node.resolveId('f', 'default'), node.lease.remainingMs('calls')],
     [{ error: { code: 'UNAVAILABLE' } }, 0],
   );
 });

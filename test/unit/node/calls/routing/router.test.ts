@@ -46,6 +46,7 @@ function setUp(processes = 1) {
   const router = new Router({
     ...{ self: 'node-a', stateStore, clock, leader: () => (master.exists ? master.id : null) },
     hostedWork: { current: 0, mean: 0, cpus: 1, warmSlots: () => 0 },
+    blocksOf: (taskId) => stateStore.blocks.ofTask(taskId),
     send: () => new Promise((resolve) => sent.push(resolve)),
     sizeOf: (_task, event) => event.length,
     async callMaster(request) {

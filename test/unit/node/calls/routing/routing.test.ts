@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MAX_QUEUED_CALLS } from '../../../../../node/calls/queue/call-queue.ts';
 import { CallStats, summarize } from '../../../../../node/calls/routing/call-stats.ts';
-import { LEASE_MS } from '../../../../../node/calls/routing/invocations.ts';
 import { TICK_MS } from '../../../../../node/calls/routing/policy.ts';
 import { ReplyBatch } from '../../../../../node/calls/routing/reply-batch.ts';
 import { QUEUE_TIMEOUT_MS } from '../../../../../node/calls/routing/route.ts';
@@ -16,12 +15,13 @@ import { cluster } from './fixture.ts';
 
 const f = handlerTask('f', { maxInstances: 1 });
 
-test('without a master, a node serves calls for a limited time, and resumes when a master returns', async () => {
-  const { call, within, pass, state, master, alive } = cluster([f]);
+test('without a master, a node serves calls for as long as its operator allows, and resumes when a master returns', async () => {
+  const leases = { serveStaleFor: 40_000, trustTokensFor: null };
+  const { call, within, pass, state, master, alive } = cluster([f], { leases });
   await within(TICK_MS, call(f));
   master.stop();
   state.hasMaster = false;
-  await pass(LEASE_MS - 1000);
+  await pass(leases.serveStaleFor - 1000);
   assert.equal(await within(2000, call(f, 10, 1)), 'value');
   assert.deepEqual([await call(f), alive()], ['UNAVAILABLE', 0]);
   state.hasMaster = true;
