@@ -1,10 +1,12 @@
 /** The daemon of one place, with the functions that all cells of that place share. */
+
 import assert from 'node:assert/strict';
-import { existsSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { Authority } from '../../../support/certificates.ts';
 import { type DaemonProcess, TestCluster } from '../../../support/daemon-process.ts';
 import { eventually } from '../../../support/eventually.ts';
+import { type ClockSettings, ShiftedClock } from '../../../support/shifted-clock.ts';
 import { TraceCollector } from '../../../support/trace-collector.ts';
 import { Connection } from './connection.ts';
 import { bytesOf, type Entry, nameOf, OTHER_TENANT, TENANT, type Token } from './entries.ts';
@@ -34,6 +36,7 @@ export class Site implements AsyncDisposable {
   readonly #spare = { REST: [] as Connection[], URL: [] as Connection[], admin: [] as Connection[] };
   #secureContext: SecureContext | null = null;
   #files = '';
+  #clock!: ShiftedClock;
 
   constructor(place: Place) {
     this.place = place;
@@ -52,9 +55,9 @@ export class Site implements AsyncDisposable {
       this.collector = this.#stack.use(await TraceCollector.start());
       flags.push('--tls-cert', certFile, '--tls-key', keyFile, '--otlp-endpoint', this.collector.url);
     }
-    const modules = ['./clocks.mjs', ...(this.place.path === 'borrowed' ? ['./eager.mjs'] : [])];
-    const preload = `NODE_OPTIONS=${modules.map((each) => `--import=${import.meta.resolve(each)}`).join(' ')}`;
-    this.node = await cluster.add(flags, undefined, ['env', preload, `CLOCKS_FILE=${this.#files}.clock`]);
+    const modules = this.place.path === 'borrowed' ? [import.meta.resolve('./eager.mjs')] : [];
+    this.#clock = new ShiftedClock(`${this.#files}.clock`);
+    this.node = await cluster.add(flags, undefined, this.#clock.command(...modules));
     await this.#untilReady();
     const witnessPort = await this.#stack.use(this.witness).listen();
     for (const tenant of [TENANT, OTHER_TENANT]) await this.#deploy(tenant, witnessPort);
@@ -162,16 +165,14 @@ export class Site implements AsyncDisposable {
   }
 
   async newExpiringToken(leftMs: number): Promise<Token & { readonly expires_at: string }> {
-    await this.setClocks({ behindMs: Math.max(0, MIN_TOKEN_MS - leftMs) });
+    // A token lasts at least a minute, so one that must expire sooner is created in the past.
+    await this.setClocks({ aheadMs: Math.min(0, leftMs - MIN_TOKEN_MS) });
     const token = await this.newToken({ ttl_seconds: MIN_TOKEN_MS / 1000 }).finally(() => this.setClocks({}));
     return token as Token & { readonly expires_at: string };
   }
 
-  /** See clocks.mjs. */
-  async setClocks(settings: { readonly behindMs?: number; readonly speed?: number }): Promise<void> {
-    writeFileSync(`${this.#files}.clock`, JSON.stringify(settings));
-    process.kill(this.node.pid, 'SIGWINCH');
-    assert.ok(await settled(() => !existsSync(`${this.#files}.clock`), Boolean));
+  setClocks(settings: ClockSettings): Promise<void> {
+    return this.#clock.set(this.node, settings);
   }
 
   async setRateLimit(rateLimit: number): Promise<void> {
