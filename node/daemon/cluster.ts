@@ -58,6 +58,11 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
       { ...ports, logger: log('mesh'), blobStore, authenticator },
     ),
   );
+  clock.memberTimes = () => {
+    const members = stateStore.members();
+    const timesMs = members.flatMap(({ id }) => (id === mesh.id ? [] : (statusCache.timeOf(id) ?? [])));
+    return { members: members.length, timesMs };
+  };
   const tracing = await openTracing(config, { node: mesh.id, logger: log('tracing') });
   if (tracing !== null) {
     stack.use(tracing);

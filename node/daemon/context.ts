@@ -2,8 +2,9 @@
 
 import type { Logger } from '../base/lib/ports.ts';
 import { Signal } from '../base/lib/signal.ts';
-import { systemClock, systemRandom } from '../base/os/adapters.ts';
+import { systemRandom } from '../base/os/adapters.ts';
 import type { Emulate } from '../llc/choose-partitions.ts';
+import { openClock } from './clock.ts';
 import type { Environment, NodeConfig } from './config/config.ts';
 import { Health } from './health.ts';
 import type { DaemonLog } from './log.ts';
@@ -31,12 +32,13 @@ interface Service {
 export function createContext(config: NodeConfig, options: StartOptions, stack: AsyncDisposableStack) {
   const { promise: failed, resolve: onFatal } = Promise.withResolvers<Error>();
   const changed = new Signal();
+  const clock = openClock(config.dataDir);
   return {
     config,
     options,
     stack,
-    clock: systemClock,
-    ports: { clock: systemClock, random: systemRandom },
+    clock,
+    ports: { clock, random: systemRandom },
     log: (room: string): Logger => options.logger.child({ room }),
     health: new Health(),
     failed,

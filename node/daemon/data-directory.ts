@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { apiTokenHash } from '../../protocols/proof/token-keys.ts';
 import type { Clock, Logger } from '../base/lib/ports.ts';
 import { StartError } from '../base/lib/start-error.ts';
-import { systemClock, systemRandom } from '../base/os/adapters.ts';
+import { systemRandom } from '../base/os/adapters.ts';
 import { Ballast } from '../base/os/disk-ballast.ts';
 import { DiskReserve } from '../base/os/disk-reserve.ts';
 import { readSpace } from '../base/os/disk-space.ts';
@@ -62,7 +62,12 @@ interface DataDirectory {
 export async function openDataDirectory(
   config: NodeConfig,
   logger: Logger,
-  { reserve, watch, makeRoom }: Disk & { readonly makeRoom: () => Promise<boolean> },
+  {
+    reserve,
+    watch,
+    makeRoom,
+    clock,
+  }: Disk & { readonly makeRoom: () => Promise<boolean>; readonly clock: Clock },
   stack: AsyncDisposableStack,
 ): Promise<DataDirectory> {
   if (await detectMissingLog(config.dataDir)) refuseToFound(config);
@@ -71,7 +76,7 @@ export async function openDataDirectory(
     open: () => openLevelLogStore({ directory: join(config.dataDir, 'log') }),
     onFull: () => void watch?.poll(),
     makeRoom,
-    clock: systemClock,
+    clock,
     logger: logger.child({ room: 'disk' }),
   });
   stack.defer(() => store.close());
@@ -86,7 +91,7 @@ export async function openDataDirectory(
     new BlobStore(
       { directory: join(config.dataDir, 'blobs') },
       {
-        clock: systemClock,
+        clock,
         random: systemRandom,
         logger: logger.child({ room: 'blobs' }),
         shortage: () => reserve.shortage,

@@ -12,6 +12,7 @@ import { ProcessExecutor, type ProcessExecutorOptions } from '../worker/exec/pro
 import { chooseRunAs } from '../worker/isolation/run-user.ts';
 import { openLauncher } from '../worker/launcher/open-launcher.ts';
 import { openWorkDirectory } from '../worker/workspace/work-directory.ts';
+import { ClockKeeper, stepWarning } from './clock.ts';
 import type { NodeConfig } from './config/config.ts';
 import type { Context, StartOptions } from './context.ts';
 import { openDataDirectory, openDisk } from './data-directory.ts';
@@ -56,9 +57,10 @@ export async function openStorage(
   const { store, token, apiToken, blobStore } = await openDataDirectory(
     config,
     options.logger,
-    { ...disk, makeRoom },
+    { ...disk, makeRoom, clock },
     stack,
   );
+  await stack.use(new ClockKeeper(config.dataDir, { clock, logger: log('clock') })).start();
   const loopback = new LoopbackGuard({ sockets: new SocketOwners(), clock });
   const functions: FunctionSupport = new FunctionSupport(
     { ...config, searchPath: options.searchPath, environment: options.environment ?? {} },
@@ -76,6 +78,7 @@ export async function openStorage(
   );
   const keys = await KeyRing.open(join(config.dataDir, 'cluster-key'));
   health.add(() => reserve.shortage);
+  health.add(() => stepWarning(clock));
   health.add(() => blobStore.healthWarning);
   health.add(() => slowness);
   health.add(() => executor.healthWarning);

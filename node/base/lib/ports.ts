@@ -9,9 +9,12 @@ export type Cancel = () => void;
 export interface Clock {
   /**
    * Wall-clock time in milliseconds since the Unix epoch, for records, display and the bound on Raft terms. Never use
-   * it to measure a duration.
+   * it to measure a duration. The daemon's clock ignores brief steps of the system clock (`guarded-clock.ts`).
    */
   nowMs(): number;
+  /** Only a guarded clock has these two. Read them with the functions of the same names. */
+  certainMs?(): number;
+  systemMs?(): number;
   /** Monotonic milliseconds since an arbitrary start, for measuring and for deadlines. */
   monotonicMs(): number;
   /** Calls `task` once after `delayMs` milliseconds. */
@@ -21,6 +24,14 @@ export interface Clock {
   /** Calls `task` every `periodMs` milliseconds until cancelled. */
   every(periodMs: number, task: () => void): Cancel;
 }
+
+/** A time that has certainly passed, at most `nowMs`. Use it to delete or give up something because of its age. */
+export const certainMs = (clock: Pick<Clock, 'nowMs' | 'certainMs'>): number =>
+  clock.certainMs?.() ?? clock.nowMs();
+
+/** The unguarded time, for a value that another process compares with its own clock. Never store it. */
+export const systemMs = (clock: Pick<Clock, 'nowMs' | 'systemMs'>): number =>
+  clock.systemMs?.() ?? clock.nowMs();
 
 export interface Random {
   /** Returns a uniformly distributed number in [0, 1). */

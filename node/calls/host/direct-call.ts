@@ -8,7 +8,7 @@ import {
   STREAMED_VALUE,
 } from '../../../protocols/schema/invocation.ts';
 import { afterUnpaused, type PausedTime } from '../../base/lib/paused-time.ts';
-import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import { type Cancel, type Clock, systemMs } from '../../base/lib/ports.ts';
 import {
   type HandlerResponse,
   headerField,
@@ -124,7 +124,7 @@ export class DirectCall implements Exchange {
     const { clock, pauses, timeLimitMs } = this.#context;
     this.#sentAtMs = clock.monotonicMs();
     this.#cancelLimit = afterUnpaused(clock, pauses, timeLimitMs, () => this.#abandon(timedOut(timeLimitMs)));
-    return clock.nowMs() + timeLimitMs;
+    return systemMs(clock) + timeLimitMs;
   }
 
   onOutput(stream: OutputStream, bytes: Buffer, isOwn: boolean): void {

@@ -12,6 +12,7 @@ import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import type { NodeId } from '../consensus/types.ts';
 
 const SILENCE_MS = 5_000;
+const TIME_VALID_MS = 60_000;
 /** Maximum number of superseded process start times remembered per node. */
 const MAX_PAST_STARTS = 16;
 
@@ -82,6 +83,14 @@ export class NodeStatusCache {
 
   get(node: NodeId): ReceivedStatus | undefined {
     return this.#entries.get(node);
+  }
+
+  /** The member's present wall-clock time, going by its last report. Null if it has sent no time recently. */
+  timeOf(node: NodeId): number | null {
+    const received = this.#entries.get(node);
+    if (received?.notice.atMs === undefined) return null;
+    const ageMs = this.#clock.monotonicMs() - received.receivedAtMs;
+    return ageMs > TIME_VALID_MS ? null : received.notice.atMs + ageMs;
   }
 
   /** Returns the capacity reports that were received within the last `withinMs` milliseconds. */

@@ -9,7 +9,7 @@ import type { Dispatch, OutputStream } from '../../../protocols/schema/attempt.t
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
 import { afterUnpaused } from '../../base/lib/paused-time.ts';
-import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import { type Cancel, type Clock, systemMs } from '../../base/lib/ports.ts';
 import { type HandlerResponse, headerField, qualifierVariables } from '../../code/runtimes/protocol.ts';
 import {
   KILLED,
@@ -131,7 +131,7 @@ export class BorrowedRun {
       this.#ending.resolve(ending);
     };
     const submit = (): void =>
-      this.#submit(order, output, () => deadlineMs ?? this.#clock.nowMs() + order.timeLimitMs, end);
+      this.#submit(order, output, () => deadlineMs ?? systemMs(this.#clock) + order.timeLimitMs, end);
     // The run that starts a process also gets the output of its initialization.
     if (this.#isNew) submit();
     const started = await this.#process.started;
@@ -145,7 +145,7 @@ export class BorrowedRun {
       return notStarted(problem);
     }
     const startedAtMs = this.#clock.nowMs();
-    deadlineMs = startedAtMs + order.timeLimitMs;
+    deadlineMs = systemMs(this.#clock) + order.timeLimitMs;
     if (!this.#isNew) process.drainOutput();
     const callAgain = () => this.#callAgain(order, output);
     const ended = this.#finish(
@@ -203,7 +203,7 @@ export class BorrowedRun {
     );
     const startedAtMs = this.#clock.monotonicMs();
     const ending = await new Promise<Ending>((end) =>
-      this.#submit(call, output, () => this.#clock.nowMs() + order.timeLimitMs, end),
+      this.#submit(call, output, () => systemMs(this.#clock) + order.timeLimitMs, end),
     );
     cancelLimit();
     return typeof ending !== 'string' && 'value' in ending ? this.#clock.monotonicMs() - startedAtMs : null;

@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync, readlinkSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { orNull } from '../../base/lib/or-null.ts';
-import type { Clock } from '../../base/lib/ports.ts';
+import { type Clock, systemMs } from '../../base/lib/ports.ts';
 import { formatUidRange, type UidRange } from '../../base/os/uid-range.ts';
 
 const PREFIX = 'request-';
@@ -48,7 +48,7 @@ export class UidSharing {
     if (held > last - first || this.#clock.monotonicMs() - this.#postedAtMs < REQUEST_MS.renew) return;
     this.#postedAtMs = this.#clock.monotonicMs();
     this.close();
-    const target = `${formatUidRange(this.#range)}:${held}:${Math.round(this.#clock.nowMs()) + REQUEST_MS.valid}`;
+    const target = `${formatUidRange(this.#range)}:${held}:${Math.round(systemMs(this.#clock)) + REQUEST_MS.valid}`;
     orNull(() => symlinkSync(target, join(this.#directory, this.#name)));
   }
 
@@ -72,7 +72,7 @@ export class UidSharing {
     const path = join(this.#directory, name);
     const target = orNull(() => readlinkSync(path)) ?? '';
     const [, first = 0, last = 0, otherHeld = 0, expiryMs = 0] = TARGET.exec(target)?.map(Number) ?? [];
-    const leftMs = expiryMs - this.#clock.nowMs();
+    const leftMs = expiryMs - systemMs(this.#clock);
     if (leftMs < -REQUEST_MS.valid && target !== '') orNull(() => rmSync(path));
     const overlaps = first <= this.#range.last && last >= this.#range.first;
     if (leftMs <= 0 || leftMs > 2 * REQUEST_MS.valid || !overlaps) return [];

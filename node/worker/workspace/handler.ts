@@ -9,6 +9,7 @@ import { INLINE_OUTPUT_BYTES } from '../../../protocols/schema/fields.ts';
 import { isServer, MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { formatBytes } from '../../base/lib/format.ts';
+import { systemMs } from '../../base/lib/ports.ts';
 import { PRIVATE_PORT_ON_NODE } from '../../code/runtimes/http/runtime.ts';
 import {
   type Call,
@@ -79,7 +80,7 @@ export const handlerStep: StepFactory = (run, services) => {
       if (order.resident) return expose(command, plan, run, services);
       plan.allowance.bytes += MAX_SINGLE_USE_BYTES;
       plan.access.fileBytes = MAX_SINGLE_USE_BYTES;
-      plan.input = () => encodeCall(callOf(run), services.clock.nowMs() + order.timeLimitMs).toString();
+      plan.input = () => encodeCall(callOf(run), systemMs(services.clock) + order.timeLimitMs).toString();
       return expose(command, plan, run, services);
     },
     ...(order.resident === undefined && {

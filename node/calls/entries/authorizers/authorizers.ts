@@ -8,7 +8,7 @@ import { verifiesJwts } from '../../../../protocols/schema/authorizer.ts';
 import type { Call, ExecutedCall } from '../../../../protocols/schema/invocation.ts';
 import { linearPattern } from '../../../../protocols/schema/linear-pattern.ts';
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
-import type { Clock, Random } from '../../../base/lib/ports.ts';
+import { type Clock, type Random, systemMs } from '../../../base/lib/ports.ts';
 import { unwrap } from '../../http/errors.ts';
 import { drawVersion } from '../../routing/resolver.ts';
 import type { ResolvedTask } from '../../routing/types.ts';
@@ -63,7 +63,7 @@ export class Authorizers {
       return this.#jwts.verify(token, {
         authorizer,
         scopes: match.route.scopes,
-        nowMs: ports.clock.nowMs(),
+        nowMs: systemMs(ports.clock),
         keysOf: (issuer, kid) => ports.lookUp('signingKeys', { issuer, jwksUri: authorizer.jwksUri }, kid),
       });
     if (authorizer.pattern !== undefined && !linearPattern(authorizer.pattern)?.test(token))

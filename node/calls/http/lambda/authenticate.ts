@@ -1,6 +1,6 @@
 /** Identifies the API token whose access key signed a request. */
 import { hash, subtle } from 'node:crypto';
-import type { Clock } from '../../../base/lib/ports.ts';
+import { type Clock, systemMs } from '../../../base/lib/ports.ts';
 import type { Authenticator } from '../auth.ts';
 import { failureToError } from '../errors.ts';
 import type { Exchange } from '../exchange.ts';
@@ -39,7 +39,7 @@ export async function identifySigner(
       'MissingAuthenticationTokenException',
       `the request is not signed; ${REMEDY}`,
     );
-  const signature = parseSignature(headers, clock.nowMs(), service);
+  const signature = parseSignature(headers, systemMs(clock), service);
   const known = await authenticator.accessKey(signature.accessKeyId, mayWait);
   if (!known.ok) {
     if (known.error !== 'UNDECIDED') throw new LambdaError('FORBIDDEN', ...FAULTS[known.error]);

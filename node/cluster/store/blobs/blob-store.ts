@@ -207,10 +207,10 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
   async #install(temporary: string, { sha256, size }: BlobRef, marks: Marks | null): Promise<void> {
     const path = join(this.#directory, sha256);
     const isDuplicate = await this.#locks.take(sha256, async () => {
-      if (await this.#intact.verify(sha256, path)) {
-        this.#askedAtMs.set(sha256, this.#clock.nowMs());
-        return true;
-      }
+      const isPresent = await this.#intact.verify(sha256, path);
+      // A new file needs this too, because its modification time comes from the unguarded system clock.
+      this.#askedAtMs.set(sha256, this.#clock.nowMs());
+      if (isPresent) return true;
       await renameDurably(temporary, path);
       if (marks !== null) this.#intact.remember(sha256, marks);
       if (this.#bytes !== null) this.#bytes += size;

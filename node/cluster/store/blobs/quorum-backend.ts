@@ -1,6 +1,6 @@
 /** The embedded store: a blob is durable once a majority of the voters has it. Other voters catch up in `BlobSync`. */
 import { type Answer, fail } from '../../../../protocols/schema/outcome.ts';
-import type { Clock, Logger } from '../../../base/lib/ports.ts';
+import { type Clock, certainMs, type Logger } from '../../../base/lib/ports.ts';
 import type { Configuration, NodeId } from '../../consensus/types.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import type { StateStore } from '../../state/state-store.ts';
@@ -66,7 +66,7 @@ export class QuorumBackend implements BlobBackend {
    */
   async collect(live: ReadonlySet<string>): Promise<void> {
     const { blobStore, clock, logger } = this.#deps;
-    const beforeMs = clock.nowMs() - UNREFERENCED_MS;
+    const beforeMs = certainMs(clock) - UNREFERENCED_MS;
     for (const { sha256, usedAtMs } of await blobStore.list())
       if (!live.has(sha256) && usedAtMs <= beforeMs && (await blobStore.remove(sha256, beforeMs)))
         logger.info({ sha256 }, 'unreferenced blob removed');

@@ -87,3 +87,12 @@ test('the capacity report of a removed member is discarded', () => {
   statusCache.forget('a');
   assert.deepEqual([statusCache.get('a'), statusCache.fresh(5_000)], [undefined, []]);
 });
+
+test("a member's time counts on from its last report, for a minute", () => {
+  const { statusCache, clock, receive } = setUp();
+  receive({ sequence: 1, atMs: 5000 });
+  clock.advance(60_000);
+  assert.deepEqual([statusCache.timeOf('a'), statusCache.timeOf('b')], [65_000, null]);
+  clock.advance(1);
+  assert.equal(statusCache.timeOf('a'), null);
+});

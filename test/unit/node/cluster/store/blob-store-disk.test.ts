@@ -90,6 +90,14 @@ test('a removal forgets the blob, says whether there was one, and passes on a di
   await assert.rejects(store.remove(NAME), /EIO/);
 });
 
+test('a new blob is recent even if the system clock gave its file an old date', async (t) => {
+  const { store, directory, put } = await setUp(t);
+  await put('new');
+  const name = hash('sha256', 'new');
+  utimesSync(join(directory, name), 1, 1);
+  assert.equal(await store.remove(name, 2000), false);
+});
+
 test('a listing counts only blobs, and follows those that are stored or removed meanwhile', async (t) => {
   const { store, directory, put } = await setUp(t);
   writeFileSync(join(directory, 'incoming-1'), 'partial');
