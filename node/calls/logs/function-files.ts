@@ -44,7 +44,7 @@ export class FunctionFiles {
   }
 
   /** Loads a directory. Returns null if it has no owner, as after a crash during its creation or deletion. */
-  static async load(directory: string): Promise<FunctionFiles | null> {
+  static async load(directory: string, spanMs: number): Promise<FunctionFiles | null> {
     const names = await readdir(directory);
     const text = names.includes(OWNER_FILE) ? await readFile(join(directory, OWNER_FILE), 'utf8') : '';
     const owner = parseOwner(text);
@@ -54,7 +54,7 @@ export class FunctionFiles {
     files.taskIds = owner.taskIds;
     for (const kind of ['logs', 'stats'] as const) {
       files[kind].deletedUntilMs = owner.deletedUntilMs[kind];
-      await files[kind].load(names);
+      await files[kind].load(names, spanMs);
     }
     return files;
   }

@@ -167,7 +167,7 @@ export class FunctionHistory implements CallHistory {
   }
 
   async #load(path: string): Promise<void> {
-    const files = await FunctionFiles.load(path);
+    const files = await FunctionFiles.load(path, this.#writer.spanMs);
     if (files === null) return rm(path, { recursive: true, force: true });
     this.#catalog.add(files);
     for (const { lastSequence, deletedUntilMs } of files.series)

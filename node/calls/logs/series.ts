@@ -2,8 +2,10 @@
  * An append-only sequence of records: a queue in memory, then segment files of JSON lines. A segment is never appended
  * to after a restart or a failed write, so only the last line of a file can be incomplete.
  */
+
 import { appendFile, readFile, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
+import { STEP_MS } from '../../base/lib/guarded-clock.ts';
 
 export interface Position {
   /** A number that increases with each record of a node, also across restarts. */
@@ -63,22 +65,33 @@ export class Series {
     this.#suffix = `.${kind}`;
   }
 
-  get oldest(): Position | undefined {
-    return this.#segments[0]?.last;
+  /**
+   * When the oldest segment ends; infinite if there is none. A segment that a wrong clock dated in the future counts
+   * as ending with the next one, so that it does not hold up the expiry of all later segments.
+   */
+  oldestEndMs(nowMs: number): number {
+    return (
+      this.#segments.find(({ last }) => last.atMs <= nowMs + STEP_MS)?.last.atMs ?? Number.POSITIVE_INFINITY
+    );
   }
 
   get lastSequence(): number {
     return this.#segments.at(-1)?.last.sequence ?? 0;
   }
 
-  /** @param names the names of the files in the series' directory */
-  async load(names: readonly string[]): Promise<void> {
+  /**
+   * @param names the names of the files in the series' directory
+   * @param spanMs the longest time that a segment covers
+   */
+  async load(names: readonly string[], spanMs: number): Promise<void> {
     for (const name of names.filter((each) => each.endsWith(this.#suffix)).sort()) {
       const [sequence = Number.NaN, atMs = Number.NaN] = name.split(/[-.]/, 2).map(Number);
       if (!Number.isSafeInteger(sequence) || !Number.isSafeInteger(atMs)) continue;
       const path = join(this.#directory, name);
       const { size, mtimeMs } = await stat(path);
-      const lastMs = Math.max(atMs, Math.ceil(mtimeMs) + MTIME_SLACK_MS);
+      // A file that seems older than its first record was written while the system clock was behind.
+      const isMisdated = mtimeMs < atMs - STEP_MS;
+      const lastMs = Math.max(atMs, Math.ceil(isMisdated ? atMs + spanMs : mtimeMs) + MTIME_SLACK_MS);
       const previous = this.#segments.at(-1);
       if (previous) previous.last = { ...previous.last, sequence: sequence - 1 };
       const last = { sequence: Math.max(lastMs * 1000, sequence + size), atMs: lastMs };
@@ -126,12 +139,13 @@ export class Series {
   }
 
   /** Deletes the oldest segment. */
-  async evict(): Promise<void> {
+  async evict(nowMs: number): Promise<void> {
+    const endMs = Math.min(this.oldestEndMs(nowMs), nowMs + STEP_MS);
     const segment = this.#segments.shift();
     if (segment === undefined) return;
     if (segment === this.#open) this.#open = null;
     this.diskBytes -= onDisk(segment.bytes);
-    this.deletedUntilMs = Math.max(this.deletedUntilMs, segment.last.atMs);
+    this.deletedUntilMs = Math.max(this.deletedUntilMs, endMs);
     await rm(segment.path, { force: true });
   }
 

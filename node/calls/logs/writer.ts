@@ -4,7 +4,7 @@
  * record.
  */
 import { Mutex } from '../../base/lib/mutex.ts';
-import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import { type Cancel, type Clock, certainMs, type Logger } from '../../base/lib/ports.ts';
 import type { FunctionFiles } from './function-files.ts';
 import { lineOf, type Position, type Series } from './series.ts';
 
@@ -19,7 +19,7 @@ export interface WriterDependencies {
   readonly all: () => readonly FunctionFiles[];
   /** Returns false if writing would use the disk space that must stay free. */
   readonly hasRoom: () => boolean;
-  readonly clock: Pick<Clock, 'nowMs' | 'after'>;
+  readonly clock: Pick<Clock, 'nowMs' | 'certainMs' | 'after'>;
   readonly logger: Logger;
 }
 
@@ -49,6 +49,11 @@ export class Writer {
   constructor(retention: LogRetention, dependencies: WriterDependencies) {
     this.#retention = retention;
     this.#deps = dependencies;
+  }
+
+  /** The longest time that one segment covers. */
+  get spanMs(): number {
+    return this.#retention.keepLogsFor / 8;
   }
 
   append(files: FunctionFiles, series: Series, atMs: number, fields: readonly unknown[]): void {
@@ -111,8 +116,8 @@ export class Writer {
 
   /** Writes one function's files. Returns the reason for a failure, or null on success. */
   async #write(files: FunctionFiles): Promise<string | null> {
-    const { keepLogsBytes, keepLogsFor } = this.#retention;
-    const limits = { bytes: Math.min(MAX_SEGMENT_BYTES, keepLogsBytes / 16), spanMs: keepLogsFor / 8 };
+    const { keepLogsBytes } = this.#retention;
+    const limits = { bytes: Math.min(MAX_SEGMENT_BYTES, keepLogsBytes / 16), spanMs: this.spanMs };
     try {
       if (files.isDeleted) await files.remove();
       else if (!this.#deps.hasRoom()) return 'the disk is almost down to its reserve';
@@ -133,13 +138,13 @@ export class Writer {
    */
   async #trim(tenants: ReadonlySet<string> | null): Promise<void> {
     const { keepLogsBytes, keepLogsFor } = this.#retention;
-    const expiredMs = this.#deps.clock.nowMs() - keepLogsFor;
+    const { clock } = this.#deps;
+    const expiredMs = certainMs(clock) - keepLogsFor;
     const affected = this.#deps.all().filter(({ tenant }) => tenants?.has(tenant) ?? true);
     for (const owned of Map.groupBy(affected, ({ tenant }) => tenant).values()) {
       const all = owned.flatMap((files) => files.series.map((series) => ({ files, series })));
       for (const { files, series } of all)
-        while (series.oldest !== undefined && series.oldest.atMs < expiredMs)
-          await this.#evict(files, series);
+        while (series.oldestEndMs(clock.nowMs()) < expiredMs) await this.#evict(files, series);
       while (all.reduce((sum, { series }) => sum + series.diskBytes, 0) > keepLogsBytes) {
         const { files, series } = all.reduce((a, b) => (b.series.diskBytes > a.series.diskBytes ? b : a));
         await this.#evict(files, series);
@@ -149,7 +154,7 @@ export class Writer {
 
   async #evict(files: FunctionFiles, series: Series): Promise<void> {
     await series
-      .evict()
+      .evict(this.#deps.clock.nowMs())
       .catch((err) => this.#deps.logger.warn({ err }, 'old function logs were not deleted'));
     this.touch(files);
   }

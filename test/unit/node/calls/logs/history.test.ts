@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { appendFile, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { appendFile, mkdtemp, readdir, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -27,12 +27,13 @@ async function setUp(t: TestContext) {
   const directory = join(root, 'logs');
   const { stateStore, apply } = stateWithTask();
   for (const task of [f, g]) apply({ type: 'task-create', task });
-  const state = { ms: Date.now(), isCurrent: true, hasRoom: true, msPerLook: 0 };
+  const state = { ms: Date.now(), isCurrent: true, hasRoom: true, msPerLook: 0, doubtMs: 0 };
   const retention = { keepLogsFor: 24 * HOUR_MS, keepLogsBytes: 1024 ** 2 };
   let monotonicMs = 0;
   const clock = {
     ...systemClock,
     nowMs: () => state.ms,
+    certainMs: () => state.ms - state.doubtMs,
     monotonicMs: () => {
       monotonicMs += state.msPerLook;
       return monotonicMs;
@@ -148,6 +149,36 @@ test('old log entries expire', async (t) => {
   rig.print(f, 'new');
   await rig.restart();
   assert.deepEqual([await rig.texts(f), await rig.reasons(f)], [['new'], [['deleted', null]]]);
+});
+
+test('a log file that a wrong system clock has dated expires neither early nor a month late', async (t) => {
+  for (const wrongMs of [720 * HOUR_MS, -720 * HOUR_MS]) {
+    const rig = await setUp(t);
+    rig.state.ms -= 2 * HOUR_MS;
+    rig.print(f, 'first');
+    rig.state.ms += 2 * HOUR_MS;
+    rig.print(f, 'second');
+    const wrong = new Date(rig.state.ms + wrongMs);
+    await rig.restart(async () => utimes((await rig.files())[0] as string, wrong, wrong));
+    rig.print(f, 'third');
+    const textsAfter = async (hours: number) => {
+      rig.state.ms += hours * HOUR_MS;
+      await rig.restart();
+      return rig.texts(f);
+    };
+    assert.deepEqual(await textsAfter(23), ['first', 'second', 'third']);
+    assert.deepEqual(await textsAfter(3), []);
+  }
+});
+
+test('no log entry expires by a clock that is not confirmed', async (t) => {
+  const rig = await setUp(t);
+  rig.print(f, 'kept');
+  rig.state.ms += 720 * HOUR_MS;
+  rig.state.doubtMs = 720 * HOUR_MS;
+  await rig.restart();
+  await rig.restart();
+  assert.deepEqual(await rig.texts(f), ['kept']);
 });
 
 for (const fault of ['reserve', 'failing writes'])
