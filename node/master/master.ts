@@ -39,6 +39,7 @@ import { ArrayService } from './arrays/service.ts';
 import { BudgetService } from './budgets/budget-service.ts';
 import type { LoadOptions } from './budgets/version-loader.ts';
 import { Autopilot, type AutopilotOptions } from './cluster/autopilot.ts';
+import { ClockRepair } from './cluster/clock-repair.ts';
 import { LevelRaiser } from './cluster/feature-level.ts';
 import { JoinHandler } from './cluster/join-handler.ts';
 import { LeaderTransfer } from './cluster/leader-transfer.ts';
@@ -125,6 +126,7 @@ export class Master {
   readonly #autopilot: Autopilot;
   readonly #levelRaiser: LevelRaiser;
   readonly #retention: Retention;
+  readonly #clockRepair: ClockRepair;
   readonly archiver: Archiver;
   readonly #speculation: Speculation;
   readonly leaderTransfer: LeaderTransfer;
@@ -275,6 +277,7 @@ export class Master {
     this.#traces = tracing === undefined ? null : new RunTraces({ ...dependencies, tracing });
     this.#autopilot = new Autopilot(options, dependencies);
     this.#retention = new Retention(options, { ...dependencies, propose });
+    this.#clockRepair = new ClockRepair({ ...dependencies, propose });
     this.#levelRaiser = new LevelRaiser({ ...dependencies, self: mesh.id, propose });
     this.leaderTransfer = new LeaderTransfer(dependencies);
     this.joinHandler = new JoinHandler({ ...dependencies, propose });
@@ -305,6 +308,7 @@ export class Master {
     this.#speculation.start();
     this.#autopilot.start();
     this.#retention.start();
+    this.#clockRepair.start();
     this.archiver.start();
     this.leaderTransfer.start();
     this.#secrets.start();
@@ -336,6 +340,7 @@ export class Master {
     this.#secrets.stop();
     this.leaderTransfer.stop();
     this.archiver.stop();
+    this.#clockRepair.stop();
     this.#retention.stop();
     this.#autopilot.stop();
     this.#speculation.stop();

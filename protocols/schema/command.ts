@@ -254,5 +254,10 @@ export const Command = Type.Union([
    */
   variant('call-usage', { usage: LoadReport.properties.usage, atMs: moment() }),
   variant('call-times', { series: listOf(CallTimes, MAX_CALL_SERIES) }),
+  /**
+   * Moves the schedules, usage accounts and blocks that have advanced beyond `afterMs` back to `atMs`. Needs the
+   * feature `clockSteps`.
+   */
+  variant('clock-rewind', { atMs: moment(), afterMs: moment() }),
 ]);
 export type Command = Value<typeof Command>;

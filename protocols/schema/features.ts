@@ -63,6 +63,7 @@ export const FEATURES = {
   interference: { level: 6, title: 'benchmarks beside neighbours' },
   runtimeFallbacks: { level: 6, title: 'functions of runtime revision 4' },
   ejections: { level: 6, title: 'ejections of nodes on which a function fails' },
+  clockSteps: { level: 6, title: 'repairs after a step of the clock' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 

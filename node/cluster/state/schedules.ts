@@ -66,6 +66,11 @@ export class ScheduleTable extends Records<ScheduleState> implements Table {
     return true;
   }
 
+  rewind({ atMs, afterMs }: Step<'clock-rewind'>): void {
+    for (const state of this.all())
+      if (state.settledAtMs > afterMs) this.byKey.set(state.schedule.id, { ...state, settledAtMs: atMs });
+  }
+
   delete(id: string): boolean {
     return this.byKey.delete(id);
   }

@@ -227,7 +227,7 @@ export class StateStore implements StateMachine<ApplyResult> {
   get tokens(): Pick<State['tokens'], 'join' | 'api' | 'joinTokens' | 'apiTokens' | 'removedAt'> {
     return this.#state.tokens;
   }
-  get tenants(): Pick<State['tenants'], 'isEmpty' | 'get' | 'all' | 'account' | 'wayMsOn'> {
+  get tenants(): Pick<State['tenants'], 'isEmpty' | 'get' | 'all' | 'account' | 'wayMsOn' | 'accountsAfter'> {
     return this.#state.tenants;
   }
   /** Oldest first. */

@@ -16,6 +16,8 @@ import type { Table } from './table.ts';
 import type { VersionTable } from './versions.ts';
 
 const DAY_MS = 86_400_000;
+/** Part of the log's meaning: another value needs a new feature. */
+const MAX_GAP_MS = 3_600_000;
 
 /** Days since the epoch, in UTC. */
 export const dayOf = (atMs: number): number => Math.floor(atMs / DAY_MS);
@@ -75,6 +77,25 @@ export class TenantTable implements Table {
     return account?.day === day ? account.wayMsOfDay : 0;
   }
 
+  /** The accounts whose day begins after the given time. */
+  accountsAfter(atMs: number): readonly TenantAccount[] {
+    return [...this.#accounts.values()].filter(({ day }) => day > dayOf(atMs));
+  }
+
+  /** Starts the present day afresh for the accounts of a future day, whose sum may cover many real days. */
+  rewind({ atMs, afterMs }: { readonly atMs: number; readonly afterMs: number }): void {
+    for (const account of this.accountsAfter(afterMs))
+      this.#accounts.set(account.name, { ...account, day: dayOf(atMs), wayMsOfDay: 0 });
+  }
+
+  /**
+   * Returns how much of an interval to charge. One that is far longer than `expectedMs` spans a step of the clock or
+   * an outage of the cluster, in which nothing was used.
+   */
+  chargeableMs(intervalMs: number, expectedMs = 0): number {
+    return this.#versions.supports('clockSteps') ? Math.min(intervalMs, expectedMs + MAX_GAP_MS) : intervalMs;
+  }
+
   put(tenant: Tenant): void {
     this.#tenants.set(tenant.name, tenant);
   }
@@ -99,7 +120,7 @@ export class TenantTable implements Table {
   record(run: Run): void {
     const { spec, assignment, finishedAtMs } = run;
     if (assignment === null || finishedAtMs === null) return;
-    const placedMs = finishedAtMs - assignment.atMs;
+    const placedMs = this.chargeableMs(finishedAtMs - assignment.atMs, spec.timeLimitMs);
     const heldMs = assignment.lane === undefined ? placedMs : Math.min(placedMs, turnMs(run, finishedAtMs));
     const wayMs = assignment.ways * Math.max(0, heldMs);
     this.charge(tenantOf(spec), finishedAtMs, { wayMs, runs: spec.rivalOf === undefined ? 1 : 0 });

@@ -4,7 +4,7 @@ import { supports } from '../../../protocols/schema/features.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import { type Cancel, type Clock, certainMs, type Logger } from '../../base/lib/ports.ts';
 import { hashOf } from '../../cluster/state/hash-list.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
@@ -131,7 +131,7 @@ export class Archiver {
         segments: segments.get(tenant) ?? [],
         recent: recent.get(tenant) ?? [],
         retention: retentionOf(stateStore.tenants, tenant, this.#options),
-        nowMs: clock.nowMs(),
+        nowMs: certainMs(clock),
         isPending,
         read: (segment) => this.#read(segment),
       });

@@ -4,7 +4,7 @@
  */
 import type { ApiFailure } from '../../../protocols/schema/outcome.ts';
 import { pause } from '../../base/lib/pause.ts';
-import type { Cancel } from '../../base/lib/ports.ts';
+import { type Cancel, certainMs } from '../../base/lib/ports.ts';
 import { type ArrayView, parametersOf, runIdOf, stateOf } from '../../cluster/state/array-view.ts';
 import { type ArrayDependencies, isPastDeadline, submissionOf } from './context.ts';
 import { expiresAtMs, releasable } from './limits.ts';
@@ -103,7 +103,7 @@ export class ArrayController {
     ): Promise<boolean> =>
       (await propose({ type: 'array-reject', arrayId: spec.id, indexes, state, error, atMs: clock.nowMs() }))
         .ok;
-    if (isPastDeadline(spec, clock.nowMs()))
+    if (isPastDeadline(spec, certainMs(clock)))
       return reject(null, 'timed_out', 'the deadline passed before the item was queued');
     const count = Math.min(
       CREATES_PER_STEP,

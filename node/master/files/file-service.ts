@@ -3,7 +3,7 @@ import type { IngestFailure, WritableBlobStore } from '../../../protocols/blob/i
 import { type BlobRef, type StoredFile, UPLOAD_RETENTION_MS } from '../../../protocols/schema/files.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { isWithin, lineageOf } from '../../../protocols/schema/tenant.ts';
-import type { Cancel } from '../../base/lib/ports.ts';
+import { type Cancel, certainMs } from '../../base/lib/ports.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import { isTenant, unknownTenant, watchDeletion } from '../access/tenant-service.ts';
 import type { ArchiveWriter } from '../archive/writer.ts';
@@ -135,7 +135,7 @@ export class FileService {
 
   #expire(): void {
     const { stateStore, propose, clock } = this.#deps;
-    const uploadedBeforeMs = clock.nowMs() - UPLOAD_RETENTION_MS;
+    const uploadedBeforeMs = certainMs(clock) - UPLOAD_RETENTION_MS;
     if (
       stateStore.files
         .all()

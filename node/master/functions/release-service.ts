@@ -9,7 +9,7 @@ import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
-import type { Clock, Random } from '../../base/lib/ports.ts';
+import { type Clock, certainMs, type Random } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { unconfirmedUntilMs } from '../../cluster/state/releases.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -110,7 +110,7 @@ export class ReleaseService {
       if (!ended.ok) return signal.aborted ? MASTER_CHANGED : ended;
       const { spec, assignment } = ended.value;
       const untilMs = unconfirmedUntilMs(ended.value);
-      while (clock.nowMs() < untilMs && !signal.aborted) {
+      while (certainMs(clock) < untilMs && !signal.aborted) {
         const member = assignment && stateStore.member(assignment.node);
         const state = member ? await isExecuting(member.id, spec.id) : false;
         if (state === false) break;

@@ -2,17 +2,19 @@
  * Tracks queued runs that cannot be placed yet: they wait for parent runs, for their retry time, for a build, or are
  * suspected of crashing nodes. Also ends any queued run whose deadline has passed.
  */
+
 import { isTerminal, MAX_ATTEMPT_ERROR, type Run, runsBefore } from '../../../protocols/schema/run.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { STEP_MS } from '../../base/lib/guarded-clock.ts';
 import { Heap, type HeapItem } from '../../base/lib/heap.ts';
-import type { Clock } from '../../base/lib/ports.ts';
+import { type Clock, certainMs } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
 export interface BlockedRunsDependencies {
   readonly stateStore: Pick<StateStore, 'run'>;
   readonly propose: Propose;
-  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly clock: Pick<Clock, 'nowMs' | 'certainMs'>;
   /** Returns a reason for the run to wait that this module does not track itself, or null. This callback is polled. */
   readonly blockReason: (run: Run) => string | null;
   /** Called when a run is no longer blocked, and waits only for capacity. */
@@ -28,6 +30,16 @@ interface ScheduledCheck extends HeapItem {
 const deadlineOf = ({
   spec: { startByMs = Number.POSITIVE_INFINITY, finishByMs = startByMs },
 }: Run): number => Math.min(startByMs, finishByMs);
+
+/** A run that is late only by an unconfirmed clock neither starts nor expires. */
+const isInDoubt = (run: Run, clock: BlockedRunsDependencies['clock']): boolean =>
+  deadlineOf(run) <= clock.nowMs() && deadlineOf(run) > certainMs(clock);
+
+/** When the run may be retried. A time further away than the whole back-off comes from a clock that was ahead. */
+function retryTimeOf({ spec, retried = 1, notBeforeMs = 0 }: Run, nowMs: number): number {
+  const backOffMs = (spec.retry?.backoffMs ?? Number.POSITIVE_INFINITY) * 2 ** (retried - 1);
+  return notBeforeMs > nowMs + backOffMs + STEP_MS ? nowMs : notBeforeMs;
+}
 
 /** The error message for a missed deadline. For a requeued run, it includes the outcome of the last attempt. */
 function missedDeadline({ spec, attempts, earlierAttempts, error }: Run): string {
@@ -62,6 +74,7 @@ export class BlockedRuns {
   readonly #parentsOf = new Map<string, Set<string>>();
   /** The number of blocked runs by tenant, including sub-tenants. It is cached because every submission reads it. */
   readonly #counts = new Map<string, number>();
+  #checkedAtMs = 0;
 
   constructor(dependencies: BlockedRunsDependencies) {
     this.#deps = dependencies;
@@ -71,11 +84,11 @@ export class BlockedRuns {
   block(run: Run): boolean {
     const { id } = run.spec;
     const [nowMs, deadline] = [this.#deps.clock.nowMs(), deadlineOf(run)];
+    const notBeforeMs = retryTimeOf(run, nowMs);
     if (Number.isFinite(deadline)) this.#scheduleCheck(id, deadline);
-    const { notBeforeMs = 0 } = run;
     if (notBeforeMs > nowMs) this.#scheduleCheck(id, notBeforeMs);
     else if (this.#deps.blockReason(run) !== null) this.#scheduleCheck(id, nowMs + 1);
-    else if (!this.#waitsForParents(run)) {
+    else if (!this.#waitsForParents(run) && !isInDoubt(run, this.#deps.clock)) {
       this.#drop(id);
       return false;
     }
@@ -103,20 +116,27 @@ export class BlockedRuns {
   /** Handles the checks and deadlines that are due. Call it periodically. */
   checkDue(): void {
     const nowMs = this.#deps.clock.nowMs();
+    if (nowMs < this.#checkedAtMs - STEP_MS) this.#advanceChecks(nowMs);
+    this.#checkedAtMs = nowMs;
     for (let due = this.#checks.first; due && due.atMs <= nowMs; due = this.#checks.first) {
       this.#checks.remove(due);
       const run = this.#deps.stateStore.run(due.runId);
       if (run?.state !== 'queued') continue;
-      if (deadlineOf(run) <= nowMs) this.#end(run, 'timed_out', missedDeadline(run));
-      else this.#recheck(due.runId);
+      const deadline = deadlineOf(run);
+      if (deadline > nowMs) this.#recheck(due.runId);
+      else if (deadline <= certainMs(this.#deps.clock)) this.#end(run, 'timed_out', missedDeadline(run));
+      else this.#scheduleCheck(due.runId, nowMs + 1);
     }
   }
 
   /** Why the run is blocked, as a clause; null if it is not. */
   reasonFor(run: Run): string | null {
-    const { spec, notBeforeMs = 0 } = run;
+    const { spec } = run;
     if (!this.#blocked.has(spec.id)) return null;
-    const waitMs = notBeforeMs - this.#deps.clock.nowMs();
+    const nowMs = this.#deps.clock.nowMs();
+    if (isInDoubt(run, this.#deps.clock))
+      return "its deadline has passed by the master's clock, which is not confirmed yet";
+    const waitMs = retryTimeOf(run, nowMs) - nowMs;
     if (waitMs > 0) return `it will be retried in ${Math.ceil(waitMs / 1000)} s`;
     const [first = spec.after?.runId, ...others] = this.#parentsOf.get(spec.id) ?? [];
     const which = others.length === 0 ? `${first} has` : `${first} and ${others.length} more have`;
@@ -143,6 +163,22 @@ export class BlockedRuns {
 
   #scheduleCheck(runId: string, atMs: number): void {
     this.#checks.add({ runId, atMs, place: -1 });
+  }
+
+  /** Makes all checks due, because those that were set before the clock went back may now be far away. */
+  #advanceChecks(nowMs: number): void {
+    const ids = new Set<string>();
+    for (let check = this.#checks.first; check; check = this.#checks.first) {
+      this.#checks.remove(check);
+      ids.add(check.runId);
+    }
+    for (const id of ids) {
+      const run = this.#deps.stateStore.run(id);
+      // A blocked run gets its deadline check again from `block`.
+      if (run && !this.#blocked.has(id) && Number.isFinite(deadlineOf(run)))
+        this.#scheduleCheck(id, deadlineOf(run));
+      else this.#scheduleCheck(id, nowMs);
+    }
   }
 
   #recheck(runId: string): void {

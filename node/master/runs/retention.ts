@@ -4,7 +4,7 @@
 
 import { supports } from '../../../protocols/schema/features.ts';
 import { isTerminal, MAX_KEPT_RUNS } from '../../../protocols/schema/run.ts';
-import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import { type Cancel, type Clock, certainMs } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
@@ -45,7 +45,7 @@ export class Retention {
     const keep = keepRuns ?? MAX_KEPT_RUNS;
     const { stateStore, propose, clock } = this.#deps;
     if (supports(stateStore.featureLevel, 'runHistory')) return;
-    const endedBeforeMs = keepRunsFor === null ? 0 : Math.max(0, clock.nowMs() - keepRunsFor);
+    const endedBeforeMs = keepRunsFor === null ? 0 : Math.max(0, certainMs(clock) - keepRunsFor);
     const finished = [...stateStore.runs()].filter(isTerminal);
     const isDue =
       finished.length > keep || finished.some(({ finishedAtMs }) => (finishedAtMs ?? 0) < endedBeforeMs);

@@ -94,7 +94,8 @@ export class Trainer {
     const { profiles, observations, models } = stateStore.versions();
     const seen = `${profiles} ${observations} ${models}`;
     const last = stateStore.models.lastTraining();
-    const sinceLastMs = last ? clock.nowMs() - last.trainedAtMs : Number.POSITIVE_INFINITY;
+    // Use the absolute difference, because the clock of an earlier master may have been far ahead.
+    const sinceLastMs = last ? Math.abs(clock.nowMs() - last.trainedAtMs) : Number.POSITIVE_INFINITY;
     if (seen === this.#seen || sinceLastMs < this.#rule.intervalMs) return;
     this.#seen = seen;
     const learned = await this.#trainingData();

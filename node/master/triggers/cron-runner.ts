@@ -4,21 +4,25 @@
  * temporary failure, such as a full queue, is retried until the next time is due. A permanent failure, such as a
  * deleted function, skips the due time and records the reason in the schedule.
  */
-import type { ApiFailure } from '../../../protocols/schema/outcome.ts';
-import { isTerminal } from '../../../protocols/schema/run.ts';
+
+import type { Answer, ApiFailure } from '../../../protocols/schema/outcome.ts';
+import { isTerminal, type Run } from '../../../protocols/schema/run.ts';
 import { occurrenceKey, type Schedule, type ScheduleState } from '../../../protocols/schema/schedule.ts';
-import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import { CONFIRM_MS } from '../../base/lib/guarded-clock.ts';
+import { type Cancel, type Clock, certainMs, type Logger } from '../../base/lib/ports.ts';
 import { scheduledEvent } from '../../base/lib/scheduled-event.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 import type { RunService } from '../runs/run-service.ts';
-import { dueStep } from './due-times.ts';
+import { dueStep, ON_TIME_MS } from './due-times.ts';
 
 /** Cron expressions have a resolution of one minute, and a run is created within a second of its due time. */
 const PERIOD_MS = 1_000;
 /** The number of runs that are proposed together, and so share a commit. */
 const BATCH_SIZE = 32;
 const RETRY_SECONDS = 5;
+/** After a longer outage, missed times wait until the clock is confirmed, because the outage may be a wrong clock. */
+const LONG_OUTAGE_MS = 86_400_000;
 
 export interface CronRunnerDependencies {
   readonly stateStore: Pick<StateStore, 'schedules' | 'run'>;
@@ -40,9 +44,12 @@ export class CronRunner {
   readonly #retries = new Map<string, PendingRetry>();
   #stop: Cancel | null = null;
   #isBusy = false;
+  /** By the monotonic clock. Schedules wait no longer than this, even if the other members never agree. */
+  readonly #waitUntilMs: number;
 
   constructor(dependencies: CronRunnerDependencies) {
     this.#deps = dependencies;
+    this.#waitUntilMs = dependencies.clock.monotonicMs() + CONFIRM_MS;
   }
 
   start(): void {
@@ -76,14 +83,19 @@ export class CronRunner {
     }
   }
 
-  /** The schedules that are due, except those that are waiting to retry. */
+  /** The schedules that are due, except those that are waiting to retry or for the clock to be confirmed. */
   #dueIds(): readonly string[] {
     const { stateStore, clock } = this.#deps;
     const due = stateStore.schedules.all().filter((state) => dueStep(state, clock.nowMs()) !== null);
     const ids = new Set(due.map(({ schedule }) => schedule.id));
     for (const id of this.#retries.keys()) if (!ids.has(id)) this.#retries.delete(id);
     const nowMs = clock.monotonicMs();
-    return [...ids].filter((id) => (this.#retries.get(id)?.retryAtMs ?? nowMs) <= nowMs);
+    const isInDoubt = nowMs < this.#waitUntilMs && clock.nowMs() - certainMs(clock) > LONG_OUTAGE_MS;
+    // With `missed: skip`, waiting would lose the run.
+    return due
+      .filter(({ schedule }) => !isInDoubt || schedule.missed === 'skip')
+      .map(({ schedule }) => schedule.id)
+      .filter((id) => (this.#retries.get(id)?.retryAtMs ?? nowMs) <= nowMs);
   }
 
   async #settle(id: string): Promise<void> {
@@ -121,11 +133,28 @@ export class CronRunner {
       : null;
   }
 
-  /** Creates the run for a due time. Returns null on success, or else the failure. */
+  /**
+   * Creates the run for a due time. Returns null on success, or else the failure.
+   *
+   * After a `clock-rewind`, the due time may already have a run from when the clock was wrong, which does not advance
+   * the schedule. It gets another run only if it is on time, so that catching up never repeats runs.
+   */
   async #run(schedule: Schedule, dueAtMs: number): Promise<ApiFailure | null> {
+    const { stateStore, clock } = this.#deps;
+    const isOpen = (): boolean => (stateStore.schedules.get(schedule.id)?.settledAtMs ?? dueAtMs) < dueAtMs;
+    const key = occurrenceKey(schedule.id, dueAtMs);
+    let answer = await this.#submit(schedule, dueAtMs, key);
+    if (answer.ok && isOpen() && clock.nowMs() - dueAtMs <= ON_TIME_MS)
+      answer = await this.#submit(schedule, dueAtMs, `${key} ${answer.value.spec.id}`);
+    if (!answer.ok) return answer.error;
+    const message = `run ${answer.value.spec.id} was created for this time before the clock was set back`;
+    return isOpen() ? { code: 'CONFLICT', message } : null;
+  }
+
+  #submit(schedule: Schedule, dueAtMs: number, idempotencyKey: string): Promise<Answer<Run>> {
     const { tenant } = schedule;
     const parameters = schedule.eventBridge ? scheduledEvent(schedule, dueAtMs) : schedule.parameters;
-    const answer = await this.#deps.runs.submit({
+    return this.#deps.runs.submit({
       ...schedule.options,
       functionName: schedule.functionName,
       parameters,
@@ -133,9 +162,8 @@ export class CronRunner {
       secrets: [],
       maxSlowdown: schedule.maxSlowdown,
       ...(schedule.timeLimitMs !== undefined && { timeLimitMs: schedule.timeLimitMs }),
-      idempotencyKey: occurrenceKey(schedule.id, dueAtMs),
+      idempotencyKey,
     });
-    return answer.ok ? null : answer.error;
   }
 
   async #skip(schedule: Schedule, dueAtMs: number, reason: string): Promise<void> {

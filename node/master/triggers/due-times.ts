@@ -3,7 +3,7 @@ import type { Schedule, ScheduleState } from '../../../protocols/schema/schedule
 import { type CronExpression, parseCron } from '../../base/lib/cron.ts';
 
 /** A run that is this late still counts as on time, to allow for an election or a briefly full queue. */
-const ON_TIME_MS = 60_000;
+export const ON_TIME_MS = 60_000;
 /**
  * With `missed: all`, a missed due time that is older than this gets no run, unless it is the schedule's latest due
  * time.

@@ -11,7 +11,7 @@ import type { Run } from '../../../protocols/schema/run.ts';
 import type { TraceParent } from '../../../protocols/schema/trace.ts';
 import type { PendingEvent, Webhook } from '../../../protocols/schema/webhook.ts';
 import { type BackOffRange, backOff, withJitter } from '../../base/lib/back-off.ts';
-import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
+import { type Cancel, type Clock, certainMs, type Logger, type Random } from '../../base/lib/ports.ts';
 import type { PostFailure } from '../../base/net/http-client.ts';
 import { type Tracing, traced } from '../../base/tracing/tracing.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -140,7 +140,7 @@ export class WebhookSender {
     if (this.#isGone(id)) return this.#settle(webhook, runId, GONE);
     this.#throttle.record(id, sent.error);
     this.#lastErrors.set(webhook.id, sent.error.message);
-    if (clock.nowMs() - endedAtMs > GIVE_UP_MS) return this.#settle(webhook, runId, sent.error.message);
+    if (certainMs(clock) - endedAtMs > GIVE_UP_MS) return this.#settle(webhook, runId, sent.error.message);
     const key = `${webhook.id} ${runId}`;
     const failures = (this.#retries.get(key)?.failures ?? 0) + 1;
     const retryAtMs = clock.monotonicMs() + withJitter(backOff(RETRY, failures - 1), random);

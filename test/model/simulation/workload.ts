@@ -317,6 +317,7 @@ function drawSchedule(atMs: number): Command {
     { type: 'schedule-skip', id, dueAtMs: atMs, reason: 'it was too late' },
     { type: 'schedule-put', schedule: scheduleOf(name, { id: `${id}${atMs}`, createdAtMs: atMs }) },
     { type: 'schedule-delete', id },
+    { type: 'clock-rewind', atMs: Math.floor(atMs / 2), afterMs: Math.floor(atMs / 2) },
   ];
   return commands[Math.floor(atMs / 4) % commands.length] as Command;
 }

@@ -14,7 +14,7 @@ function charge(state: State, record: BlockRecord, atMs: number): number {
   const untilMs = Math.max(atMs, record.chargedAtMs);
   if (record.isAllocated)
     state.tenants.charge(tenantOf(record.spec), untilMs, {
-      wayMs: record.assignment.ways * (untilMs - record.chargedAtMs),
+      wayMs: record.assignment.ways * state.tenants.chargeableMs(untilMs - record.chargedAtMs),
     });
   return untilMs;
 }

@@ -8,6 +8,7 @@ import { ALIAS_HANDLERS } from './aliases.ts';
 import { ARRAY_HANDLERS } from './arrays.ts';
 import { BLOB_STORAGE_HANDLERS } from './blob-storage.ts';
 import { BLOCK_HANDLERS } from './blocks.ts';
+import { CLOCK_HANDLERS } from './clock.ts';
 import { DOMAIN_HANDLERS } from './domains.ts';
 import { EVENT_SOURCE_HANDLERS } from './event-sources.ts';
 import type { CommandOf, Handlers } from './handler.ts';
@@ -30,6 +31,7 @@ const HANDLERS: Handlers = {
   ...ALIAS_HANDLERS,
   ...ARRAY_HANDLERS,
   ...BLOB_STORAGE_HANDLERS,
+  ...CLOCK_HANDLERS,
   ...DOMAIN_HANDLERS,
   ...EVENT_SOURCE_HANDLERS,
   ...HISTORY_HANDLERS,

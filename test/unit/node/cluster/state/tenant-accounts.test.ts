@@ -4,7 +4,7 @@ import { TenantTable } from '../../../../../node/cluster/state/tenants.ts';
 import type { Run } from '../../../../../protocols/schema/run.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { resultOf } from '../../../../support/builders/entities.ts';
-import { assignment, spec, stateWithTask } from './fixtures.ts';
+import { assignment, finish, spec, stateWithTask } from './fixtures.ts';
 
 const tenantNamed = (name: string) => ({ name, weight: 1, limits: NO_LIMITS, createdAtMs: 0 });
 
@@ -51,4 +51,26 @@ test('a resident instance is charged for its cache ways over the time since its 
   apply({ type: 'instance-put', instance: { ...instance, state: 'active' }, atMs: 2000 });
   for (const atMs of [2100, 2500]) apply({ type: 'call-usage', usage: [], atMs });
   assert.equal(stateStore.tenants.account('default')?.wayMs, 1500);
+});
+
+test('from feature level 6, a gap of a month is charged as an hour', () => {
+  const hourMs = 3_600_000;
+  const monthMs = 720 * hourMs;
+  const charged = [5, 6].map((level) => {
+    const { stateStore, apply } = stateWithTask();
+    const wayMs = (): number => stateStore.tenants.account('default')?.wayMs ?? 0;
+    apply({ type: 'feature-level', level, members: [] });
+    const placed = assignment({ ways: 1, atMs: 0 });
+    const instance = { spec: spec('i'), assignment: placed, generation: 1, isAllocated: true };
+    apply({ type: 'instance-put', instance: { ...instance, state: 'active' }, atMs: 0 });
+    apply({ type: 'call-usage', usage: [], atMs: monthMs });
+    const forBlock = wayMs();
+    apply({ type: 'run-create', spec: spec('r', { timeLimitMs: 5000 }), assignment: placed });
+    apply({ ...finish('r'), atMs: monthMs });
+    return [forBlock, wayMs() - forBlock];
+  });
+  assert.deepEqual(charged, [
+    [monthMs, monthMs],
+    [hourMs, hourMs + 5000],
+  ]);
 });

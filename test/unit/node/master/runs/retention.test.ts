@@ -1,27 +1,29 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { CONFIRM_MS } from '../../../../../node/base/lib/guarded-clock.ts';
+import type { Clock } from '../../../../../node/base/lib/ports.ts';
 import { Retention, type RetentionOptions } from '../../../../../node/master/runs/retention.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
+import { SteppedMachine } from '../../../../support/stepped-machine.ts';
 import { assignment, finish, spec, stateWithTask } from '../../cluster/state/fixtures.ts';
 
-function setUp(options: RetentionOptions) {
+function setUp(options: RetentionOptions, clock = new FakeClock(), guarded: Clock = clock) {
   const { stateStore, apply } = stateWithTask();
-  const clock = new FakeClock();
   const proposed: Command[] = [];
   const retention = new Retention(options, {
     stateStore,
-    clock,
+    clock: guarded,
     propose: async (command) => {
       proposed.push(command);
       return succeed(apply(command));
     },
   });
   retention.start();
-  const end = (id: string): void => {
+  const end = (id: string, atMs = clock.nowMs()): void => {
     apply({ type: 'run-create', spec: spec(id), assignment: assignment() });
-    apply({ ...finish(id), atMs: clock.nowMs() });
+    apply({ ...finish(id), atMs });
   };
   const kept = () => [...stateStore.runs()].map((run) => run.spec.id).join('');
   return { retention, apply, clock, proposed, end, kept };
@@ -51,4 +53,18 @@ test('by default, finished runs do not expire by age', () => {
   clock.advance(10_000_000);
   assert.equal(kept(), 'a');
   assert.deepEqual(proposed, []);
+});
+
+test('no run expires by a clock that is not confirmed', () => {
+  const machine = new SteppedMachine();
+  const { end, kept } = setUp(
+    { keepRuns: null, keepRunsFor: 86_400_000 },
+    machine,
+    machine.rebootAhead(2 * 86_400_000),
+  );
+  end('a', machine.trueMs());
+  machine.advance(CONFIRM_MS - 10_000);
+  assert.equal(kept(), 'a');
+  machine.advance(10_000);
+  assert.equal(kept(), '');
 });

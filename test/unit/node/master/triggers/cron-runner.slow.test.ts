@@ -4,7 +4,7 @@ import type { Propose } from '../../../../../node/master/propose.ts';
 import type { SubmitRequest } from '../../../../../node/master/requests.ts';
 import { CronRunner } from '../../../../../node/master/triggers/cron-runner.ts';
 import { type ApiFailure, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
-import type { Schedule } from '../../../../../protocols/schema/schedule.ts';
+import { occurrenceKey, type Schedule } from '../../../../../protocols/schema/schedule.ts';
 import { scheduleOf } from '../../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
@@ -274,4 +274,48 @@ test('due schedules are submitted 32 at a time, once each, and not after a delet
     await pass(2000);
     assert.equal(requests.length, expected);
   }
+});
+
+describe('a wrong clock', () => {
+  /** A run for 12:10 exists at 12:04:58, and the schedule has been rewound. */
+  function rewound(changes: Partial<Schedule>) {
+    const rig = setUp(changes, '2025-01-31T12:04:58Z');
+    const idempotencyKey = occurrenceKey(rig.schedule.id, Date.parse('2025-01-31T12:10:00Z'));
+    rig.apply({ type: 'run-create', spec: spec('early', { idempotencyKey }), assignment: assignment() });
+    rig.apply({ type: 'clock-rewind', atMs: rig.clock.nowMs(), afterMs: rig.clock.nowMs() });
+    return rig;
+  }
+
+  test('a due time that ran early runs again when it arrives, once', async () => {
+    const { newMaster, pass, runs } = rewound({});
+    const master = newMaster();
+    await pass(5.2 * MINUTE);
+    master.stop();
+    assert.deepEqual(runs(), ['12:10', '12:05', '12:10']);
+  });
+
+  test('catching up passes over a due time that has a run', async () => {
+    const { newMaster, pass, runs, clock, now } = rewound({ missed: 'all' });
+    clock.advance(12 * MINUTE);
+    const master = newMaster();
+    await pass(10_000);
+    master.stop();
+    assert.deepEqual(runs(), ['12:10', '12:05', '12:15']);
+    assert.equal(now()?.lastSkipped?.dueAtMs, Date.parse('2025-01-31T12:10:00Z'));
+  });
+
+  test('a long outage is caught up only after the wait for the clock, unless waiting would lose the run', async () => {
+    for (const missed of ['all', 'once', 'skip'] as const) {
+      const { newMaster, pass, runs, clock } = setUp({ missed }, '2025-01-31T12:00:10Z');
+      const bootedAtMs = clock.nowMs();
+      clock.advance(30 * 24 * HOUR);
+      Object.assign(clock, { certainMs: () => bootedAtMs });
+      const master = newMaster();
+      await pass(10_000);
+      assert.deepEqual(runs(), missed === 'skip' ? ['12:00'] : []);
+      await pass(5 * MINUTE);
+      master.stop();
+      assert.ok(runs().length > 0);
+    }
+  });
 });
