@@ -163,6 +163,7 @@ test('a log file that a wrong system clock has dated expires neither early nor a
     rig.print(f, 'third');
     const textsAfter = async (hours: number) => {
       rig.state.ms += hours * HOUR_MS;
+      rig.print(g, 'a write applies the limits');
       await rig.restart();
       return rig.texts(f);
     };
@@ -176,7 +177,6 @@ test('no log entry expires by a clock that is not confirmed', async (t) => {
   rig.print(f, 'kept');
   rig.state.ms += 720 * HOUR_MS;
   rig.state.doubtMs = 720 * HOUR_MS;
-  await rig.restart();
   await rig.restart();
   assert.deepEqual(await rig.texts(f), ['kept']);
 });

@@ -320,6 +320,7 @@ describe('BlobStore', () => {
     await using blobStore = await Shelf.create(clock);
     const names = [sha256('one'), sha256('two')] as const;
     for (const text of ['one', 'two']) assert.ok((await blobStore.store.ingest(chunks(text), 3)).ok);
+    clock.advance(1000);
     const before = clock.nowMs();
     clock.advance(1000);
     assert.equal(await blobStore.store.has(names[0]), true);
