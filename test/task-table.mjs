@@ -21,7 +21,7 @@ export const TASKS = {
       vm: ['test/external/vm/main.ts', 'the Debian package under systemd'],
       contract: ['test/external/contract/main.ts', 'API fuzzing with Schemathesis'],
       resctrl: ['test/external/resctrl/main.ts', 'conformance of a real resctrl mount, as root'],
-      gauntlet: ['test/system/gauntlet/main.ts', 'daemons under kills, pauses, partitions and full disks'],
+      gauntlet: ['test/system/gauntlet/main.ts', 'durable runs under faults; `gauntlet calls`: direct calls'],
       mutation: ['test/mutation/main.ts', 'mutation testing'],
     },
   },

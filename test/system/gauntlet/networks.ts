@@ -12,6 +12,13 @@ import { mkdirSync } from 'node:fs';
 /** This range is reserved for network tests (RFC 2544). */
 const MESH_SUBNET = '198.18.0';
 const CLIENT_SUBNET = '198.18.1';
+const SERVICE_SUBNET = '198.18.2';
+/** Addresses of this process that every node reaches through its link to the clients. */
+export const SERVICE_ADDRESSES = [`${SERVICE_SUBNET}.1`, `${SERVICE_SUBNET}.2`] as const;
+export const MESH_PORT = 8300;
+export const meshAddressOf = (node: number): string => `${MESH_SUBNET}.${node + 1}`;
+/** The node's address on its link to the clients. */
+export const doorAddressOf = (node: number): string => `${CLIENT_SUBNET}.${2 * node + 1}`;
 const NAMES = '/run/netns';
 const MARK = 'GAUNTLET_IS_APART';
 
@@ -38,6 +45,7 @@ export class Networks implements Disposable {
     this.#count = count;
     ip('link add mesh type bridge');
     ip(`address add ${MESH_SUBNET}.254/24 dev mesh`);
+    for (const address of SERVICE_ADDRESSES) ip(`address add ${address}/32 dev mesh`);
     ip('link set mesh up');
     for (let node = 0; node < count; node += 1) {
       const inside = `-n ${nameOf(node)}`;
@@ -45,10 +53,11 @@ export class Networks implements Disposable {
       ip(`link add mesh-${node} master mesh type veth peer name mesh netns ${nameOf(node)}`);
       ip(`link add door-${node} type veth peer name door netns ${nameOf(node)}`);
       ip(`address add ${CLIENT_SUBNET}.${2 * node}/31 dev door-${node}`);
-      ip(`${inside} address add ${CLIENT_SUBNET}.${2 * node + 1}/31 dev door`);
-      ip(`${inside} address add ${MESH_SUBNET}.${node + 1}/24 dev mesh`);
+      ip(`${inside} address add ${doorAddressOf(node)}/31 dev door`);
+      ip(`${inside} address add ${meshAddressOf(node)}/24 dev mesh`);
       for (const link of ['lo', 'mesh', 'door']) ip(`${inside} link set ${link} up`);
       for (const link of ['mesh', 'door']) ip(`link set ${link}-${node} up`);
+      ip(`${inside} route add ${SERVICE_SUBNET}.0/24 via ${CLIENT_SUBNET}.${2 * node}`);
     }
   }
 
@@ -58,8 +67,12 @@ export class Networks implements Disposable {
   }
 
   flags(node: number): readonly string[] {
-    const restAddress = `${CLIENT_SUBNET}.${2 * node + 1}:8200`;
-    return ['--listen', `/ip4/${MESH_SUBNET}.${node + 1}/tcp/8300`, '--rest', restAddress];
+    return [
+      '--listen',
+      `/ip4/${meshAddressOf(node)}/tcp/${MESH_PORT}`,
+      '--rest',
+      `${doorAddressOf(node)}:8200`,
+    ];
   }
 
   /** Disconnects the node from the other nodes. Clients can still reach it. */
@@ -69,6 +82,17 @@ export class Networks implements Disposable {
 
   reconnect(node: number): void {
     ip(`link set mesh-${node} up`);
+  }
+
+  /** Drops the packets between these nodes, or stops doing so. Each of them still reaches all other nodes. */
+  setSeparated(nodes: readonly number[], isSeparated: boolean): void {
+    for (const node of nodes)
+      ip(`link set mesh-${node} type bridge_slave isolated ${isSeparated ? 'on' : 'off'}`);
+  }
+
+  /** Makes the node's connections to one of the `SERVICE_ADDRESSES` fail at once, or stops doing so. */
+  setUnreachable(node: number, address: string, isUnreachable: boolean): void {
+    ip(`-n ${nameOf(node)} route ${isUnreachable ? 'add' : 'delete'} unreachable ${address}/32`);
   }
 
   [Symbol.dispose](): void {

@@ -40,7 +40,8 @@ const REFILL_MS = 20;
 
 /** A command prefix that kills a daemon when this process exits for any reason. */
 const KILL_WITH_PARENT = ['setpriv', '--pdeathsig', 'KILL'];
-const COMMAND_PREFIX = spawnSync('env', [...KILL_WITH_PARENT, 'true']).status === 0 ? KILL_WITH_PARENT : [];
+export const COMMAND_PREFIX =
+  spawnSync('env', [...KILL_WITH_PARENT, 'true']).status === 0 ? KILL_WITH_PARENT : [];
 
 interface NodeSetup {
   readonly flags?: readonly string[];
