@@ -10,7 +10,7 @@ import { PYTHON, startCalls, startThreeNodes, suffer, timeUntil } from './three-
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
 const SHIFT_MS = 30 * DAY_MS;
-const PRELOAD = new URL('../../../support/shifted-clock.mjs', import.meta.url);
+const PRELOAD = new URL('./shifted-clock.mjs', import.meta.url);
 /** The call id in the schedule's event. */
 const SCHEDULED = 'scheduled';
 /** The time that a due run gets to start. */

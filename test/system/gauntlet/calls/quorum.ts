@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Call, isFailed, lastSentMs, recoveryMs, sentIn } from './analysis.ts';
 import { killPythonInstances } from './python.ts';
-import { type Figure, inSeconds, noneFails, within } from './report.ts';
+import { expected, type Figure, inSeconds, noneFails, within } from './report.ts';
 import type { Scenario, Stage, Workload } from './stage.ts';
 import { nodesWith, type Roles, startCalls, startThreeNodes, suffer, WORKLOADS } from './three-nodes.ts';
 
@@ -52,7 +52,7 @@ export const quorum: Scenario = {
         // Calls before the outage would give it an instance here too.
         caller.start(host, [ORPHAN]);
         await sleep(LATE_SHARE * faultMs);
-        readiness = (await host.get('/readyz')).status;
+        readiness = (await host.get('/readyz/calls')).status;
         crashedAtMs = performance.now();
         killed = killPythonInstances(host);
         caller.start(host, [COLD]);
@@ -84,7 +84,7 @@ export const quorum: Scenario = {
         faultMs,
       ),
       within('the last token call that succeeded', lastSentMs(served, fault), TOKEN_BOUND_MS),
-      { what: 'the status of /readyz', seen: String(readiness) },
+      expected('the status of /readyz/calls', String(readiness), '200'),
       {
         what: 'all calls are served again, after the restart',
         seen: inSeconds(recoveryMs(caller.calls, after)),
