@@ -65,10 +65,11 @@ async function redeploy(stage: Stage, node: DaemonProcess): Promise<Figure[]> {
     ...PYTHON,
     settings: { environment: { NEW: '1' } },
   });
-  const figure = expected('a deploy during the fault succeeds', yesOrNo(status < 300), 'yes');
-  return status < 300
-    ? [figure]
-    : [figure, { what: 'its error', seen: `${status} ${json.message}`.slice(0, 200) }];
+  // A version that fails to load also goes live if the previous one fails too.
+  const isLoaded = status < 300 && json.verification === 'loaded';
+  const figure = expected('a deploy during the fault loads its version', yesOrNo(isLoaded), 'yes');
+  const response = `${status} ${json.message ?? json.warnings}`.replace(/\s+/g, ' ').slice(0, 200);
+  return isLoaded ? [figure] : [figure, { what: 'its response', seen: response }];
 }
 
 const damaged = (name: string, title: string): Scenario => ({

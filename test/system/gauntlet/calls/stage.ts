@@ -1,6 +1,6 @@
 /** The nodes, servers and clients of one scenario. Each node has its own network namespace. */
 import assert from 'node:assert/strict';
-import { readFile } from 'node:fs/promises';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DeployRequest } from '../../../../client/index.ts';
 import { AS_SHIPPED, type DaemonProcess, type Reply, TestCluster } from '../../../support/daemon-process.ts';
@@ -24,10 +24,13 @@ export interface Scenario {
   play(stage: Stage, faultMs: number): Promise<Result>;
 }
 
+const HANDLER_FILES = ['app.py', 'app.mjs'] as const;
+type HandlerFile = (typeof HANDLER_FILES)[number];
+
 /** A function and its client. */
 export interface Workload extends Client {
   /** @default app.py */
-  readonly file?: 'app.py' | 'app.mjs';
+  readonly file?: HandlerFile;
   readonly settings?: DeployRequest;
 }
 
@@ -102,11 +105,28 @@ export class Stage {
     return node;
   }
 
+  #upload(node: DaemonProcess, file: HandlerFile): Promise<Reply> {
+    const body = readFileSync(join(import.meta.dirname, 'handlers', file));
+    return node.request('/files', {
+      method: 'POST',
+      headers: { 'content-type': 'application/octet-stream' },
+      body,
+    });
+  }
+
+  /** Gives every node the handlers' code at once. Nodes that joined after a deploy would fetch it only later. */
+  async shareCode(): Promise<void> {
+    for (const node of this.cluster.nodes)
+      for (const file of HANDLER_FILES)
+        await eventually(`${file} on ${node.name}`, async () => {
+          const { json } = await this.#upload(node, file);
+          return existsSync(join(node.dataDir, 'blobs', json.sha256));
+        });
+  }
+
   async tryDeploy(node: DaemonProcess, workload: Workload): Promise<Reply> {
     const { name, isPublic, file = 'app.py', settings } = workload;
-    const body = await readFile(join(import.meta.dirname, 'handlers', file));
-    const headers = { 'content-type': 'application/octet-stream' };
-    const stored = await node.request('/files', { method: 'POST', headers, body });
+    const stored = await this.#upload(node, file);
     if (stored.status >= 300) return stored;
     return node.post('/functions', {
       name,

@@ -52,6 +52,7 @@ export async function startThreeNodes(
   const entry = await stage.addNode(setups.entry);
   await stage.cluster.untilVoters(3);
   await untilHealthy(stage.cluster);
+  await stage.shareCode();
   await makeMaster(stage, master);
   return { host, master, entry };
 }
