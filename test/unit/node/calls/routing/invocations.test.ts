@@ -9,6 +9,7 @@ import { PROBE_TASK } from '../../../../../node/calls/routing/node-links.ts';
 import type { FinishedCall } from '../../../../../node/calls/routing/types.ts';
 import type { Call, CallResult } from '../../../../../protocols/schema/invocation.ts';
 import { NO_INSTANCE } from '../../../../../protocols/schema/invocation.ts';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aHistory, aStream, unexpected } from '../../../../support/builders/calls.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
