@@ -131,10 +131,11 @@ export class UsableBlocks {
 
   /** Records a host's result. A host may be responsive and yet unable to serve without a master. */
   noteResult(node: NodeId, taskId: string, result: CallResult): void {
-    if (!this.#deps.lease.isOutage) return;
+    const isRefusal = result.type === 'not-started' && result.waitedFor === undefined;
+    if (!isRefusal && this.#refusals.size === 0) return;
     const key = `${taskId} ${node}`;
     const nowMs = this.#deps.clock.monotonicMs();
-    if (result.type !== 'not-started' || result.waitedFor !== undefined) this.#refusals.delete(key);
+    if (!isRefusal) this.#refusals.delete(key);
     else
       this.#refusals.set(key, {
         sinceMs: this.#refusals.get(key)?.sinceMs ?? nowMs,
@@ -148,8 +149,7 @@ export class UsableBlocks {
     const nowMs = clock.monotonicMs();
     if (lease.isOutage) this.#outageAtMs = nowMs;
     for (const failures of [this.#unfit, this.#refusals])
-      for (const [key, { untilMs }] of failures)
-        if (untilMs <= nowMs || !lease.isOutage) failures.delete(key);
+      for (const [key, { untilMs }] of failures) if (untilMs <= nowMs) failures.delete(key);
     if (this.#provisional.size === 0) return;
     const responsive = this.#responsive();
     for (const [taskId, block] of this.#provisional) {
@@ -203,11 +203,11 @@ export class UsableBlocks {
 
   /** The number of processes in a version's blocks of the log that can serve this node's calls. */
   #held(taskId: string, responsive: ReadonlySet<NodeId>): number {
-    const { stateStore, clock } = this.#deps;
+    const { stateStore, lease, clock } = this.#deps;
     const nowMs = clock.monotonicMs();
-    const serves = (node: NodeId): boolean =>
-      responsive.has(node) &&
-      nowMs - (this.#refusals.get(`${taskId} ${node}`)?.sinceMs ?? nowMs) < REFUSING_MS;
+    const refuses = (node: NodeId): boolean =>
+      lease.isOutage && nowMs - (this.#refusals.get(`${taskId} ${node}`)?.sinceMs ?? nowMs) >= REFUSING_MS;
+    const serves = (node: NodeId): boolean => responsive.has(node) && !refuses(node);
     return sumProcesses(
       stateStore.blocks.ofTask(taskId).filter((each) => isOpen(each) && serves(each.assignment.node)),
     );
