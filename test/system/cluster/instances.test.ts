@@ -1,10 +1,14 @@
 /** Direct invocations on three real daemons. The last tests stop nodes, so the order matters. */
 import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
 import { type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
+import { requestUrl } from '../../support/lambda/url-request.ts';
 
 const cluster = await TestCluster.of(3, ['--drain-timeout', '1m']);
 await cluster.untilVoters(3);
@@ -191,4 +195,67 @@ test('calls between the surviving nodes continue when the master is killed', asy
     await master.kill('SIGKILL');
     await cluster.master(survivors);
   });
+});
+
+test('without a quorum, a public URL is served and tokens are refused, and logs and usage catch up', async () => {
+  const [dead, last = assert.fail()] = [cluster.up, cluster.nodes.find(({ isUp }) => !isUp)];
+  using owner = new FunctionUser(dead[0] ?? assert.fail());
+  owner.write({
+    password: 'hidden',
+    'web.py': `import os
+def handler(event, context):
+    print("visited", event["rawPath"], flush=True)
+    if event["rawPath"] == "/exit": os._exit(3)
+    return os.environ["PASSWORD"]
+`,
+  });
+  // The function's only block is on a node that will die.
+  await owner.ok(
+    'deploy',
+    'web.py',
+    '--url',
+    'public',
+    '--max-instances',
+    '1',
+    '--secret-env',
+    'PASSWORD=./password',
+  );
+  await last.start(['--function-urls', '127.0.0.1:0', '--trust-tokens-for', '3s']);
+  const urlOf = (name: string) => String(last.functionUrls).replace(/\*[^:]+/, name);
+  const visit = async (path: string) => {
+    const { status, bytes } = await requestUrl(urlOf('web.localhost') + path);
+    return [status, String(bytes)];
+  };
+  await eventually('contact with the master', async () => (await invoke('missing', {}, last)).status === 404);
+  await eventually('the key on the restarted node', () => last.logs.includes('cluster key received'));
+  const sha256 = (await last.get('/functions/web')).json.sha256;
+  await eventually('the code on the restarted node', () => existsSync(join(last.dataDir, 'blobs', sha256)));
+  const usage = async () =>
+    (await last.get('/tenants')).json.tenants.find(({ name }: { name: string }) => name === 'default').calls;
+  const before = await usage();
+
+  await Promise.all(dead.map((each) => each.kill('SIGKILL')));
+  await eventually('the refusal of tokens', async () => (await invoke('missing', {}, last)).status === 503);
+  assert.deepEqual(await visit('/first'), [200, 'hidden']);
+  assert.equal((await visit('/exit'))[0], 502);
+  for (let count = 0; count < 50; count++) assert.deepEqual(await visit('/alone'), [200, 'hidden']);
+  const probes = [`${last.rest}/readyz/calls`, `${urlOf('127.0.0.1')}/readyz/calls`];
+  for (const probe of probes) assert.equal((await fetch(probe)).status, 200);
+
+  let isBack = false;
+  const restoreQuorum = async () => {
+    await dead[0]?.start();
+    await eventually('the usage of the outage', async () => (await usage()) >= before + 52);
+    isBack = true;
+  };
+  const keepVisiting = async () => {
+    while (!isBack) {
+      assert.deepEqual(await visit('/handover'), [200, 'hidden']);
+      await setTimeout(50);
+    }
+  };
+  await Promise.all([restoreQuorum(), keepVisiting()]);
+  await eventually('the log of the outage', async () =>
+    JSON.stringify((await last.get('/functions/web/logs?search=first')).json).includes('visited /first'),
+  );
 });

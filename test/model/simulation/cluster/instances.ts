@@ -119,6 +119,7 @@ export class Callers {
 
   start(clock: Clock): Cancel {
     return clock.every(100, () => {
+      if (this.#nodes().length === 0) return;
       const node = this.#random.pick([...this.#nodes()]);
       const task = this.#random.pick([...HANDLERS]);
       for (let left = this.#random.chance(0.1) ? 6 : 1; left > 0; left--)
