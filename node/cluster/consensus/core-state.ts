@@ -101,6 +101,8 @@ export class CoreState {
   /** Leader only: the progress of every other member. */
   progress = new Map<NodeId, Progress>();
   heartbeatElapsed = 0;
+  /** The last index of the log, if the latest tick found nothing due before the next heartbeat (`quiet.ts`). */
+  quietAtIndex: number | null = null;
   /** The commit index at the last heartbeat and at the one before it. */
   heartbeatCommits = { last: 0, before: 0 };
   uncommittedBytes = 0;

@@ -29,6 +29,7 @@ import type { RaftLog } from './log.ts';
 import { reviewLostLog } from './lost-log.ts';
 import type { Effects, Input, Message } from './messages.ts';
 import { propose, proposeChange } from './proposals.ts';
+import { quietTicks, reviewQuiet } from './quiet.ts';
 import { beginRound, onRoundResponse, probeRound } from './reads.ts';
 import {
   advanceCommit,
@@ -136,6 +137,11 @@ export class RaftCore {
     return role === 'leader' && confirmedRound === round;
   }
 
+  /** The number of coming ticks that have no effect, unless another input comes first. */
+  get quietTicks(): number {
+    return quietTicks(this.#state);
+  }
+
   /** The target of the leadership transfer in progress, if any. */
   get successor(): NodeId | null {
     return this.#state.transfer?.to ?? null;
@@ -180,6 +186,7 @@ function tick(s: CoreState): void {
   }
   // Flush entries that were held back for followers whose responses are now overdue.
   broadcastAppends(s, false);
+  reviewQuiet(s);
   s.heartbeatElapsed++;
   if (s.heartbeatElapsed < s.options.heartbeatTicks) return;
   broadcastHeartbeats(s);

@@ -27,6 +27,7 @@ import { Replica } from './replica.ts';
 import { type FetchChunk, type SnapshotChunk, Snapshotter } from './snapshotter.ts';
 import { emptyStatus, inactiveStatus, type StatusHead, sameHead } from './status-view.ts';
 import { isPlausibleTerm, withPlausibleTerm } from './terms.ts';
+import { Ticker } from './ticker.ts';
 import { chooseSuccessor } from './transfer.ts';
 import type {
   Committed,
@@ -73,6 +74,10 @@ interface Running {
   readonly replica: Replica;
 }
 
+function tick(replica: Replica, count: number): void {
+  for (let left = count; left > 0; left--) replica.step({ type: 'tick' });
+}
+
 export class ConsensusDriver<Result> implements Consensus<Result> {
   readonly #options: ConsensusOptions;
   readonly #deps: ConsensusDependencies<Result>;
@@ -85,7 +90,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
   #phase: 'idle' | 'running' | 'stopped' | 'failed' = 'idle';
   #running: Running | null = null;
   #write: Promise<void> = Promise.resolve();
-  #stopTicks: Cancel | null = null;
+  #ticker: Ticker | null = null;
   #lastNotified: StatusHead | null = null;
   readonly #violations = new ProtocolViolations();
   #introducers: readonly NodeId[] = [];
@@ -311,9 +316,12 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     this.#running = running;
     running.replica.begin();
     if (this.#introducers.length > 0) running.replica.step({ type: 'introduce', by: this.#introducers });
-    // Missed ticks are not made up. A pause of this process does not mean that peers were silent, and the messages
-    // that they sent during the pause are read before the next tick.
-    this.#stopTicks = this.#deps.clock.every(this.#plan.tickMs, () => this.#step({ type: 'tick' }));
+    this.#ticker = new Ticker(this.#plan, {
+      quietTicks: () => running.core.quietTicks,
+      onDue: (ticks) => this.#guarded((replica) => tick(replica, ticks)),
+      clock: this.#deps.clock,
+    });
+    this.#ticker.schedule();
     this.#notify();
   }
 
@@ -321,7 +329,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
   async #halt(failure: ProposalFailure): Promise<void> {
     const running = this.#running;
     this.#running = null;
-    this.#stopTicks?.();
+    this.#ticker?.stop();
     this.#failProposals(failure);
     this.#transfers.fail(failure);
     await this.#snapshotter.rest();
@@ -396,11 +404,13 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     if (running === null || this.#phase !== 'running') return;
     const wasLeader = running.core.head().role === 'leader';
     try {
+      tick(running.replica, this.#ticker?.takePassed() ?? 0);
       work(running.replica);
     } catch (error) {
       this.#fail(error);
       return;
     }
+    this.#ticker?.schedule();
     const head = running.core.head();
     if (wasLeader && head.role !== 'leader') this.#failProposals({ code: 'UNKNOWN' });
     this.#transfers.follow(head, running.core.successor);
@@ -422,7 +432,7 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
   #fail(cause: unknown): void {
     if (this.#phase !== 'running') return;
     this.#phase = 'failed';
-    this.#stopTicks?.();
+    this.#ticker?.stop();
     this.#failProposals({ code: 'STOPPED' });
     this.#transfers.fail({ code: 'STOPPED' });
     const error = cause instanceof Error ? cause : new Error(String(cause));

@@ -251,3 +251,47 @@ test('malformed frames and oversized commands do not disrupt consensus', async (
   });
   assert.equal((await a?.propose('x'))?.ok, true);
 });
+
+test('an idle cluster wakes up only for the heartbeats of its leader, and keeps their interval', async (t) => {
+  await using rig = new Rig();
+  await rig.cluster(['a', 'b', 'c']);
+  await rig.clock.pass(500);
+  const after = rig.clock.after.bind(rig.clock);
+  let wakeUps = 0;
+  t.mock.method(rig.clock, 'after', (delayMs: number, task: () => void) =>
+    after(delayMs, () => {
+      wakeUps++;
+      task();
+    }),
+  );
+  await rig.clock.pass(200);
+  wakeUps = 0;
+  rig.frames = 0;
+  await rig.clock.pass(1000);
+  assert.deepEqual({ wakeUps, frames: rig.frames }, { wakeUps: 10, frames: 40 });
+});
+
+test('sleeping through ticks delays neither the step-down of a leader nor the end of its lease', async () => {
+  await using rig = new Rig();
+  const nodes = await rig.cluster(['a', 'b', 'c']);
+  await rig.clock.pass(500);
+  const { frames } = rig;
+  await rig.clock.until(() => rig.frames > frames);
+  rig.away.add('a');
+  const leaders = () => nodes.map(({ driver }) => driver.status().leader === 'a');
+  await rig.clock.pass(570);
+  assert.deepEqual(leaders(), [true, true, true]);
+  await rig.clock.pass(30);
+  assert.deepEqual(leaders(), [false, false, false]);
+});
+
+test('a proposal between two heartbeats ends the sleep of the leader', async () => {
+  await using rig = new Rig();
+  const [a] = await rig.cluster(['a', 'b', 'c']);
+  await rig.clock.pass(500);
+  const { frames } = rig;
+  await rig.clock.until(() => rig.frames > frames);
+  assert.ok(Math.min(...rig.clock.pending()) > 20);
+  await a?.propose('x');
+  assert.ok(Math.min(...rig.clock.pending()) <= 20);
+});
