@@ -67,7 +67,7 @@ export function createMasterRole(
   const master = (): Master | null => masterLifecycle.master;
   const transferLeadership = (): boolean => master()?.leaderTransfer.begin(null).ok === true;
   const loop = new EventLoopMonitor(config, {
-    readLag: watchLag(),
+    readLag: watchLag(config.heartbeatMs),
     transferLeadership,
     clock,
     logger: log('service'),

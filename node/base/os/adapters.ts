@@ -17,18 +17,19 @@ export const systemClock: Clock = {
   },
 };
 
-/** Returns a function that reports the longest event loop delay since its previous call, in milliseconds. */
-export function watchLag(): () => number {
-  const delays = monitorEventLoopDelay({ resolution: LAG_RESOLUTION_MS });
+/**
+ * Returns a function that reports the longest delay of a periodic timer since its previous call, in milliseconds.
+ * @param periodMs the timer's period. Each measured delay includes it, so it is subtracted.
+ */
+export function watchLag(periodMs: number): () => number {
+  const delays = monitorEventLoopDelay({ resolution: periodMs });
   delays.enable();
   return () => {
-    const lagMs = delays.max / 1e6 - LAG_RESOLUTION_MS;
+    const lagMs = delays.max / 1e6 - periodMs;
     delays.reset();
     return Math.max(0, lagMs);
   };
 }
-/** The sampling interval. Each measured delay includes this interval, so `watchLag` subtracts it. */
-const LAG_RESOLUTION_MS = 20;
 
 /** Random bytes are fetched for this many ids at once, because the fetch is the main cost of an id. */
 const IDS = 256;

@@ -3,7 +3,13 @@
  */
 import type { Clock } from '../lib/ports.ts';
 
-const PROBE_MS = 20;
+/**
+ * The time between probes. It is short at first and after a late probe. A punctual event loop is probed rarely, because
+ * the probes would be most of its wake-ups.
+ */
+const PROBE_MS = { short: 20, long: 100 };
+/** A probe that is this late shortens the intervals for `MEMORY_MS`. */
+const LATE_MS = 3;
 /** Timers are rounded to whole milliseconds. */
 const ROUNDING_MS = 1;
 /** The time over which an old delay measurement loses its weight in the moving average. */
@@ -16,8 +22,9 @@ export class LoopDelay {
   /** Each probe is weighted by the time that it covers, because a long stall delays more events than a short one. */
   #weighted = { delayMs: 0, weight: 0 };
   #readAtMs = 0;
+  #watchfulUntilMs = 0;
   /** The pending probe timer, or null while the delay is not being measured. */
-  #probe: { readonly dueAtMs: number; readonly cancel: () => void } | null = null;
+  #probe: { readonly waitMs: number; readonly dueAtMs: number; readonly cancel: () => void } | null = null;
 
   constructor(clock: Pick<Clock, 'after' | 'monotonicMs'>) {
     this.#clock = clock;
@@ -28,6 +35,7 @@ export class LoopDelay {
     this.#readAtMs = this.#clock.monotonicMs();
     if (this.#probe === null) {
       this.#weighted = { delayMs: 0, weight: 0 };
+      this.#watchfulUntilMs = this.#readAtMs + MEMORY_MS;
       this.#schedule();
     }
     const { delayMs, weight } = this.#withProbe();
@@ -40,18 +48,23 @@ export class LoopDelay {
   }
 
   #schedule(): void {
-    const cancel = this.#clock.after(PROBE_MS, () => {
+    const nowMs = this.#clock.monotonicMs();
+    const waitMs = PROBE_MS[nowMs < this.#watchfulUntilMs ? 'short' : 'long'];
+    const dueAtMs = nowMs + waitMs;
+    const cancel = this.#clock.after(waitMs, () => {
+      const firedAtMs = this.#clock.monotonicMs();
+      if (firedAtMs - dueAtMs >= LATE_MS) this.#watchfulUntilMs = firedAtMs + MEMORY_MS;
       this.#weighted = this.#withProbe();
       this.#probe = null;
-      if (this.#clock.monotonicMs() - this.#readAtMs < LINGER_MS) this.#schedule();
+      if (firedAtMs - this.#readAtMs < LINGER_MS) this.#schedule();
     });
-    this.#probe = { dueAtMs: this.#clock.monotonicMs() + PROBE_MS, cancel };
+    this.#probe = { waitMs, dueAtMs, cancel };
   }
 
   #withProbe(): { delayMs: number; weight: number } {
     const nowMs = this.#clock.monotonicMs();
     const lateMs = Math.max(0, nowMs - (this.#probe?.dueAtMs ?? nowMs) - ROUNDING_MS);
-    const coveredMs = PROBE_MS + lateMs;
+    const coveredMs = (this.#probe?.waitMs ?? 0) + lateMs;
     const kept = Math.exp(-coveredMs / MEMORY_MS);
     const { delayMs, weight } = this.#weighted;
     // An event that arrives during a stall waits for half of the stall on average.

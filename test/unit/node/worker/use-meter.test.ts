@@ -11,6 +11,7 @@ import { sampleTree } from '../../../../node/worker/exec/resident/sample.ts';
 import { EVICTED, INSTANCE_STOPPED } from '../../../../node/worker/handlers/faults.ts';
 import { LOADING, type ProcessEvent, transition } from '../../../../node/worker/handlers/process-state.ts';
 import { type Metered, UseMeter } from '../../../../node/worker/handlers/use-meter.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
 
 const MIB = 1024 ** 2;
 
@@ -128,6 +129,18 @@ test('the event loop delay weights stalls by their length, decays over time, and
   assert.ok(delay.readMs() < 1);
   for (let probe = 0; probe < 60; probe++) fire(20);
   assert.equal(timers.length, 0);
+});
+
+test('a punctual event loop is probed rarely, and often again after a late probe', async () => {
+  const clock = new FakeClock();
+  const delay = new LoopDelay(clock);
+  for (let reads = 0; reads < 4; reads++) {
+    delay.readMs();
+    clock.advance(500);
+  }
+  assert.deepEqual(clock.pending(), [100]);
+  await clock.block(105);
+  assert.deepEqual(clock.pending(), [20]);
 });
 
 test('time that a process spends waiting for its first CPU slice is not counted as waiting for I/O', () => {
