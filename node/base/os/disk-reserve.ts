@@ -106,11 +106,11 @@ export class DiskReserve {
   }
 
   async #look(): Promise<void> {
-    const rooms: DiskStatus[] = [];
-    for (const directory of this.#directories) {
+    const judge = async (directory: string): Promise<DiskStatus[]> => {
       const space = await this.#deps.readSpace(directory);
-      if (space !== null) rooms.push(this.#judge(directory, space));
-    }
+      return space === null ? [] : [this.#judge(directory, space)];
+    };
+    const rooms = (await Promise.all(Array.from(this.#directories, judge))).flat();
     const tightest = rooms.toSorted((left, right) => spare(left) - spare(right));
     const status = tightest.find(({ isLow }) => isLow) ?? tightest[0] ?? null;
     const wasLow = this.#status?.isLow === true;

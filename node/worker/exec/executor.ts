@@ -1,7 +1,9 @@
 /** The worker's interface for running programs. `process-executor.ts` implements it, and unit tests use a fake. */
+
 import type { AttemptResult, CapturedOutput, Dispatch } from '../../../protocols/schema/attempt.ts';
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Isolation, ProgramUsage } from '../../../protocols/schema/run.ts';
+import type { Signal } from '../../base/lib/signal.ts';
 import type { NodeMemory, ProcessListener, ResidentProcess } from '../handlers/process-port.ts';
 import type { ManagedOrder } from '../isolation/priority/managed-process.ts';
 import type { ProcessPriority } from '../isolation/priority/types.ts';
@@ -71,6 +73,8 @@ export interface ResidentHooks {
   attach(group: Pick<RunCgroup, 'members' | 'setFrozen'> | null): void;
   /** Whether the process has been frozen for so long that its memory and disk use need no regular checks. */
   readonly isIdle: () => boolean;
+  /** Raised when `isIdle` becomes false. */
+  readonly woken: Pick<Signal, 'on'>;
 }
 
 /** Whether the task's file comes from the bundle cache. */

@@ -63,7 +63,7 @@ export class ProcessSupervisor {
         uid,
         hasSubreaper: isolator.launcher !== null,
         limitBytes: this.#memoryLimitBytes,
-        isIdle: order.resident?.isIdle,
+        resident: order.resident,
         onExceeded: () => {
           this.#isOverMemory = true;
           full.abort();
@@ -80,6 +80,7 @@ export class ProcessSupervisor {
       startBytes: bytes,
       allowance,
       isIdle: order.resident?.isIdle ?? program.isIdle,
+      woken: order.resident?.woken,
       isResident: order.resident !== undefined,
       end: (why) => {
         this.#overDisk = why;

@@ -5,6 +5,7 @@
 
 import { sum } from '../../../protocols/schema/statistics.ts';
 import type { Clock } from '../../base/lib/ports.ts';
+import type { Signal } from '../../base/lib/signal.ts';
 import { readProcess } from '../../base/os/procfs.ts';
 import { findMembers } from '../quota/run-usage.ts';
 import { readProportionalMemory, readTreeMemory } from './memory-usage.ts';
@@ -18,15 +19,16 @@ export interface WatchedProgram {
   /** Whether the program's parent process adopts the program's orphans and has no other children. */
   readonly hasSubreaper: boolean;
   readonly limitBytes: number;
-  /** Whether the program is frozen, so that its memory cannot grow. */
-  readonly isIdle?: (() => boolean) | undefined;
+  /** Present for a resident process. While it is idle, it is frozen, so that its memory cannot grow. */
+  readonly resident?: { readonly isIdle: () => boolean; readonly woken: Pick<Signal, 'on'> } | undefined;
   readonly onExceeded: () => void;
 }
 
 /** The next sample is due when a program that allocates at this rate would reach its limit. */
 const BYTES_PER_MS = 4 * 1024 ** 2;
 const MIN_INTERVAL_MS = 25;
-const IDLE_INTERVAL_MS = 100;
+/** A process is sampled this soon after it was idle, because it may have grown between its last sample and its freeze. */
+const WOKEN_INTERVAL_MS = 100;
 /** The longest delay that is accepted to save work, when a sample is due earlier. */
 const MAX_FLOOR_MS = 1000;
 const MAX_INTERVAL_MS = 5000;
@@ -57,11 +59,12 @@ export class MemoryWatch {
       return clock.after(delayMs, () => void sample());
     };
     const sample = async (): Promise<void> => {
-      if (program.isIdle?.()) {
-        cancel = clock.after(
-          Math.min(MAX_FLOOR_MS, Math.max(IDLE_INTERVAL_MS, this.#programs.size * 2)),
-          () => void sample(),
-        );
+      if (program.resident?.isIdle()) {
+        cancel = program.resident.woken.on(() => {
+          cancel();
+          const delayMs = Math.min(MAX_FLOOR_MS, Math.max(WOKEN_INTERVAL_MS, this.#programs.size * 2));
+          cancel = clock.after(delayMs, () => void sample());
+        });
         return;
       }
       await this.#scanIfDue();

@@ -14,6 +14,7 @@
  */
 import { basename, dirname } from 'node:path';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import type { Signal } from '../../base/lib/signal.ts';
 import { type DiskReserve, isCritical } from '../../base/os/disk-reserve.ts';
 import { mebibytes, type ReadSpace } from '../../base/os/disk-space.ts';
 import { readWrittenBytes } from '../../base/os/procfs.ts';
@@ -37,6 +38,8 @@ export interface WatchedRun extends Omit<MeasuredRun, 'name'> {
   readonly startBytes: number;
   /** Whether this is a pre-warmed process that has no run yet. */
   readonly isIdle?: (() => boolean) | undefined;
+  /** Raised when `isIdle` becomes false. Without it, the disk is polled at the full rate even while the run is idle. */
+  readonly woken?: Pick<Signal, 'on'> | undefined;
   /** Whether this is a handler process that serves many calls. */
   readonly isResident?: boolean;
   /** Kills the run. It is called once, with the reason. */
@@ -59,7 +62,10 @@ interface Reading {
   readonly atMs: number;
 }
 
-const POLL_MS = 250;
+/** The time between polls: usually, and while every process is frozen and the disk has `IDLE_SPARE_BYTES` to spare. */
+const POLL_MS = { usual: 250, idle: 2_000 };
+/** More than a process that escapes from its freeze can write between two idle polls. */
+const IDLE_SPARE_BYTES = 8 * 1024 ** 3;
 /**
  * The disk usage of runs is scanned at least this often, because space that other programs free can hide what a run
  * consumed.
@@ -113,7 +119,7 @@ export class DiskWatch {
   readonly #deps: Required<DiskWatchDependencies>;
   readonly #shared: SharedUsageMeter;
   readonly #entries = new Set<Entry>();
-  #stop: Cancel | null = null;
+  #timer: { readonly pace: keyof typeof POLL_MS; readonly cancel: Cancel } | null = null;
   #polling: Promise<void> | null = null;
   /** The free space at the last scan that covered all runs, and the time of the last scan of any run. */
   #counted: Reading | null = null;
@@ -162,12 +168,17 @@ export class DiskWatch {
       endedAtMs: null,
     };
     this.#entries.add(entry);
-    this.#stop ??= this.#deps.clock.every(POLL_MS, () => void this.poll());
+    this.#pollAt('usual');
+    const stopListening = run.woken?.on(() => {
+      entry.hasRun = true;
+      this.#pollAt('usual');
+    });
     return () => {
+      stopListening?.();
       this.#entries.delete(entry);
       if (this.#entries.size > 0) return;
-      this.#stop?.();
-      this.#stop = null;
+      this.#timer?.cancel();
+      this.#timer = null;
       this.#counted = null;
       this.#low = null;
       void this.#shared.poll([]);
@@ -187,6 +198,12 @@ export class DiskWatch {
         this.#polling = null;
       });
     return this.#polling;
+  }
+
+  #pollAt(pace: keyof typeof POLL_MS): void {
+    if (this.#timer?.pace === pace || this.#entries.size === 0) return;
+    this.#timer?.cancel();
+    this.#timer = { pace, cancel: this.#deps.clock.every(POLL_MS[pace], () => void this.poll()) };
   }
 
   async #poll(): Promise<void> {
@@ -210,6 +227,9 @@ export class DiskWatch {
       this.#low = { since, now };
     } else this.#low = null;
     for (const entry of this.#entries) entry.hasRun ||= entry.run.isIdle?.() !== true;
+    const isFrozen = this.#entries.values().every(({ run }) => run.woken && run.isIdle?.());
+    const spareBytes = (reserve.status?.freeBytes ?? 0) - (reserve.status?.reserveBytes ?? 0);
+    this.#pollAt(isFrozen && this.#low === null && spareBytes >= IDLE_SPARE_BYTES ? 'idle' : 'usual');
     const before = this.#counted;
     const isFilling = before !== null && this.#hasFilled(before, now);
     if (isFilling || this.#low !== null || before === null || now.atMs - before.atMs >= COUNT_MS)
@@ -306,26 +326,17 @@ export class DiskWatch {
 
   #hasFilled(before: Reading, now: Reading): boolean {
     // The closer a run is to its limit, the smaller the drop in free space that triggers a scan.
-    const usages = [...this.#entries].map(({ usage, run: { allowance } }) => ({
-      bytes: usage.bytes - (allowance?.bytes ?? 0),
-      files: usage.files - (allowance?.files ?? 0),
-    }));
-    const { bytes, files } = this.#limits;
-    const step = (limit: number | null, kept: readonly number[], least: number): number =>
-      limit === null
-        ? Number.POSITIVE_INFINITY
-        : Math.max(Math.min(least, limit / 8), (limit - Math.max(...kept)) / 2);
-    const byBytes = step(
-      bytes,
-      usages.map((usage) => usage.bytes),
-      MIN_STEP.bytes,
+    const isOverStep = (unit: keyof DiskLimits, drop: number): boolean => {
+      const limit = this.#limits[unit];
+      if (limit === null || drop < Math.min(MIN_STEP[unit], limit / 8)) return false;
+      return this.#entries
+        .values()
+        .some(({ usage, run }) => drop >= (limit - usage[unit] + (run.allowance?.[unit] ?? 0)) / 2);
+    };
+    return (
+      isOverStep('bytes', before.freeBytes - now.freeBytes) ||
+      isOverStep('files', before.freeFiles - now.freeFiles)
     );
-    const byFiles = step(
-      files,
-      usages.map((usage) => usage.files),
-      MIN_STEP.files,
-    );
-    return before.freeBytes - now.freeBytes >= byBytes || before.freeFiles - now.freeFiles >= byFiles;
   }
 
   #excess({

@@ -5,9 +5,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { sum } from '../../../../protocols/schema/statistics.ts';
 import { backOff } from '../../../base/lib/back-off.ts';
+import { onGrid } from '../../../base/lib/grid.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 import { pause } from '../../../base/lib/pause.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
+import { Signal } from '../../../base/lib/signal.ts';
 import { readMemoryBytes } from '../../../base/os/procfs.ts';
 import { readCpuUsage } from './usage.ts';
 
@@ -15,7 +17,7 @@ import { readCpuUsage } from './usage.ts';
 const MAX_ROUNDS = 8;
 /**
  * The interval between checks that a stopped process is not running. It grows, because a node may have hundreds of
- * idle processes.
+ * idle processes. After the first check, the checks of all processes fall on multiples of `firstMs`.
  */
 const CHECK_DELAY = { firstMs: 2000, longestMs: 16_000 };
 /**
@@ -46,6 +48,8 @@ export class Freezer {
   memoryBytes = 0;
   /** Whether the process has been frozen for at least one check interval. */
   isIdle = false;
+  /** Raised when the process stops being idle. */
+  readonly woken = new Signal();
   readonly #deps: FreezerDependencies;
   readonly #stopped = new Set<number>();
   #frozen: AbortController | null = null;
@@ -72,7 +76,9 @@ export class Freezer {
     this.#frozen?.abort(null);
     this.#frozen = null;
     this.#stopped.clear();
+    if (!this.isIdle) return;
     this.isIdle = false;
+    this.woken.raise();
   }
 
   async #keepFrozen(thawed: AbortSignal): Promise<void> {
@@ -84,7 +90,12 @@ export class Freezer {
     const allowedNs = cpuNs(usages) + TOLERANCE_NS;
     let [known, checks] = [pids, 0];
     for (let round = 0; ; round++) {
-      await pause(clock, backOff(CHECK_DELAY, round), thawed);
+      const delayMs = backOff(CHECK_DELAY, round);
+      await pause(
+        clock,
+        round === 0 ? delayMs : onGrid(clock.monotonicMs(), delayMs, CHECK_DELAY.firstMs),
+        thawed,
+      );
       if (thawed.aborted) return;
       if (
         !hasCgroup &&

@@ -115,6 +115,7 @@ function hooksOf(
       state.group = group;
     },
     isIdle: () => freezer.isIdle,
+    woken: freezer.woken,
   };
 }
 

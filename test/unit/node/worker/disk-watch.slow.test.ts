@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { describe, test } from 'node:test';
+import { Signal } from '../../../../node/base/lib/signal.ts';
 import { DiskWatch, type DiskWatchDependencies } from '../../../../node/worker/quota/disk-watch.ts';
 import type { RunUsage } from '../../../../node/worker/quota/run-usage.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
@@ -79,6 +80,33 @@ function reserveOf(isLow: () => boolean, free: () => number): DiskWatchDependenc
 }
 
 describe('runs on a disk with free space', () => {
+  test('the disk is polled rarely only while every process is frozen and much space is spare', async () => {
+    const bench = new Bench();
+    const woken = new Signal();
+    let isIdle = true;
+    const periodMs = async (): Promise<number> => {
+      for (let polls = 0; polls < 2; polls++) await bench.clock.pass(bench.clock.pending()[0] ?? 0);
+      return bench.clock.pending()[0] ?? 0;
+    };
+    bench.setUsage('a', 0);
+    bench.watch.watch({
+      ...RUN_DEFAULTS,
+      directory: '/work/a',
+      isIdle: () => isIdle,
+      woken,
+      end: assert.fail,
+    });
+    assert.equal(await periodMs(), 2000);
+    isIdle = false;
+    woken.raise();
+    assert.deepEqual(bench.clock.pending(), [250]);
+    assert.equal(await periodMs(), 250);
+    isIdle = true;
+    assert.equal(await periodMs(), 2000);
+    bench.otherFree = 15 * GIB;
+    assert.equal(await periodMs(), 250);
+  });
+
   test('the disk usage of idle pre-warmed processes is scanned rarely, unless the disk is filling up', async () => {
     const bench = new Bench();
     let isIdle = true;

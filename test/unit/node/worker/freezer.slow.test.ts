@@ -30,3 +30,27 @@ test('a stopped process is rarely searched for children, but is caught at the ne
   await settled();
   assert.equal(seen.escapes, 1);
 });
+
+test('the checks of frozen processes share their wake-ups, and a thaw is announced only after an idle time', async () => {
+  const clock = new FakeClock(0);
+  const freezers: Freezer[] = [];
+  let wakes = 0;
+  for (let count = 0; count < 3; count++) {
+    const freezer = new Freezer({
+      clock,
+      members: async () => [],
+      setFrozen: () => false,
+      onEscape: assert.fail,
+    });
+    freezer.woken.on(() => wakes++);
+    freezer.freeze();
+    freezer.thaw();
+    freezer.freeze();
+    freezers.push(freezer);
+    await clock.pass(300);
+  }
+  await clock.pass(2100);
+  assert.deepEqual([clock.pending(), wakes], [[3000, 3000, 3000], 0]);
+  for (const freezer of freezers) freezer.thaw();
+  assert.deepEqual([clock.pending(), wakes], [[], 3]);
+});
