@@ -35,6 +35,11 @@ export class BlockTable implements Table {
     return [...(this.#byNode.get(node)?.values() ?? [])];
   }
 
+  /** Returns the nodes that have blocks. */
+  nodes(): readonly NodeId[] {
+    return [...this.#byNode.keys()];
+  }
+
   /** Adds or updates a block. An update must not change the block's task or node. */
   put(record: BlockRecord): void {
     const { spec, assignment } = record;

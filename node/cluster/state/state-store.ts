@@ -240,7 +240,7 @@ export class StateStore implements StateMachine<ApplyResult> {
   get schedules(): Pick<State['schedules'], 'all' | 'named' | 'get'> {
     return this.#state.schedules;
   }
-  get blocks(): Pick<State['blocks'], 'get' | 'all' | 'ofTask' | 'onNode' | 'allocated'> {
+  get blocks(): Pick<State['blocks'], 'get' | 'all' | 'ofTask' | 'onNode' | 'nodes' | 'allocated'> {
     return this.#state.blocks;
   }
   get webhooks(): Pick<State['webhooks'], 'get' | 'isPending' | 'all' | 'secrets' | 'isEmpty'> {

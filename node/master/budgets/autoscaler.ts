@@ -15,11 +15,10 @@ import { type Contention, FunctionScaler } from './function-scaler.ts';
 import { Loads } from './loads.ts';
 import { NodeConditions } from './node-conditions.ts';
 import { REBALANCE_MS, rebalance } from './rebalance.ts';
+import { ReviewTurns } from './review-turns.ts';
 import { isLost } from './scale-down.ts';
 
 const REVIEW_MS = 250;
-/** Functions without calls take turns, this many per review, unless their blocks may be needed elsewhere. */
-export const IDLE_PER_REVIEW = 50;
 
 export type AutoscalerDependencies = Omit<FunctionScalerDependencies, 'loads' | 'nodes'>;
 
@@ -27,6 +26,7 @@ export class Autoscaler {
   readonly #deps: AutoscalerDependencies;
   readonly #loads = new Loads();
   readonly #nodes = new NodeConditions();
+  readonly #turns = new ReviewTurns();
   readonly #scalers = new Map<string, FunctionScaler>();
   /** Functions that have a smaller budget than their load needs. */
   readonly #short = new Set<FunctionScaler>();
@@ -34,6 +34,8 @@ export class Autoscaler {
   readonly #ended = new Set<string>();
   /** Ids of the tasks that have a minimum number of instances. This cache is null after the tasks have changed. */
   #withMinimum: readonly string[] | null = null;
+  /** Whether a block may belong to a function that has no scaler. */
+  #mayHaveOrphans = true;
 
   constructor(dependencies: AutoscalerDependencies) {
     this.#deps = dependencies;
@@ -45,7 +47,13 @@ export class Autoscaler {
       clock.every(REVIEW_MS, () => this.#review()),
       clock.every(REBALANCE_MS, () => this.#rebalance()),
       demands.beforeRuns(() => this.#grow((scaler) => scaler.overtakesRuns)),
-      stateStore.onApplied(({ type }) => {
+      stateStore.onApplied((command) => {
+        const { type } = command;
+        if (changesFunctions(type) || /^(instance|tenant|profile|feature)-/.test(type)) {
+          this.#mayHaveOrphans = true;
+          if (type === 'instance-put') this.#turns.wake(command.instance.spec.taskId);
+          else this.#turns.wakeAll(clock.monotonicMs());
+        }
         if (changesFunctions(type)) this.#withMinimum = null;
         if (type !== 'tenant-delete') return;
         // The tenant's name may be in use again before the next review.
@@ -97,7 +105,7 @@ export class Autoscaler {
 
   updateNodes(): void {
     const { stateStore, domains, clock } = this.#deps;
-    this.#nodes.update(domains(), stateStore.blocks.all(), clock.monotonicMs());
+    this.#nodes.update(domains(), stateStore.blocks.nodes(), clock.monotonicMs());
   }
 
   /**
@@ -149,43 +157,49 @@ export class Autoscaler {
 
   #review(): void {
     const { stateStore, ledger, demands, clock } = this.#deps;
-    this.#loads.expire(clock.monotonicMs());
+    const nowMs = clock.monotonicMs();
+    this.#loads.expire(nowMs);
     this.#withMinimum ??= stateStore
       .tasks()
       .flatMap(({ id, settings }) => (settings?.scaling?.minInstances ? id : []));
     for (const taskId of this.#withMinimum) this.scalerOf(taskId);
     for (const taskId of this.#ended) if (ledger.ofTask(taskId).length === 0) this.#ended.delete(taskId);
-    const instances = stateStore.blocks.all();
-    if (instances.length === 0 && this.#scalers.size === 0) return;
+    if (this.#scalers.size === 0 && !this.#mayHaveOrphans) return;
     this.updateNodes();
-    for (const orphan of instances.filter(({ spec }) => this.scalerOf(spec.taskId) === undefined)) {
+    if (this.#mayHaveOrphans) this.#reviewBlocks();
+    const waiting = [...this.#short].filter(({ shortage }) => shortage?.kind === 'busy');
+    const isContended = demands.hasQueuedRuns || waiting.some(({ competes }) => competes);
+    const isUrgent = isContended || !this.#nodes.isSettled;
+    const due = this.#turns
+      .due(this.#scalers.keys(), (taskId) => this.#concurrencyOf(taskId), nowMs, isUrgent)
+      .flatMap((taskId) => this.#scalers.get(taskId) ?? []);
+    for (const scaler of due) {
+      const { id } = scaler.task;
+      if (stateStore.task(id) !== undefined && scaler.review(this.#contention(scaler, waiting))) {
+        this.#turns.noteReview(id, scaler.budget, this.#concurrencyOf(id) ?? 0, nowMs);
+        continue;
+      }
+      this.#scalers.delete(id);
+      this.#turns.forget(id);
+    }
+    this.reconsider(new Set([...due, ...this.#short]));
+  }
+
+  /** Ends the blocks of deleted functions, and gives every other function with blocks a scaler. */
+  #reviewBlocks(): void {
+    const { stateStore, ledger } = this.#deps;
+    const orphans = stateStore.blocks.all().filter(({ spec }) => this.scalerOf(spec.taskId) === undefined);
+    this.#mayHaveOrphans = orphans.length > 0;
+    for (const orphan of orphans) {
       // A node ends the calls of a deleted function as soon as the function's blocks are gone.
       const isEnded = this.#ended.has(orphan.spec.taskId) || !isTenant(stateStore, tenantOf(orphan.spec));
       if (isEnded || isLost(this.#nodes.of(orphan.assignment.node))) void ledger.remove(orphan);
       else if (orphan.state !== 'draining') void ledger.update(orphan, { state: 'draining' });
     }
-    const waiting = [...this.#short].filter(({ shortage }) => shortage?.kind === 'busy');
-    const isContended = demands.hasQueuedRuns || waiting.some(({ competes }) => competes);
-    const due = this.#takeDue(
-      isContended || !this.#nodes.isSettled ? Number.POSITIVE_INFINITY : IDLE_PER_REVIEW,
-    );
-    for (const scaler of due)
-      if (stateStore.task(scaler.task.id) === undefined || !scaler.review(this.#contention(scaler, waiting)))
-        this.#scalers.delete(scaler.task.id);
-    this.reconsider(new Set([...due, ...this.#short]));
   }
 
-  /** Returns the functions with calls, and at most `maxIdle` others, which then go to the end of the line. */
-  #takeDue(maxIdle: number): FunctionScaler[] {
-    const { busy = [], idle = [] } = Object.groupBy(this.#scalers.values(), ({ task }) =>
-      this.#loads.hasCalls(task.id) ? 'busy' : 'idle',
-    );
-    const due = idle.slice(0, maxIdle);
-    for (const scaler of due) {
-      this.#scalers.delete(scaler.task.id);
-      this.#scalers.set(scaler.task.id, scaler);
-    }
-    return [...busy, ...due];
+  #concurrencyOf(taskId: string): number | null {
+    return this.#loads.hasCalls(taskId) ? this.#loads.of(taskId).concurrency : null;
   }
 
   #rebalance(): void {

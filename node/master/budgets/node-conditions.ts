@@ -1,5 +1,4 @@
 /** Which nodes with instances are unresponsive or leaving, as of the last review. Pure. */
-import type { BudgetBlock } from '../../../protocols/schema/budget.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { DomainOffer } from '../scheduler/capacity/offers.ts';
 import type { Situation } from './scale-down.ts';
@@ -18,8 +17,11 @@ export class NodeConditions {
   #takesCalls = new Map<NodeId, boolean>();
   #nowMs = 0;
 
-  /** @param domains the offers of all responsive members */
-  update(domains: readonly DomainOffer[], instances: readonly BudgetBlock[], nowMs: number): void {
+  /**
+   * @param domains the offers of all responsive members
+   * @param hosts the nodes that have blocks
+   */
+  update(domains: readonly DomainOffer[], hosts: readonly NodeId[], nowMs: number): void {
     this.#nowMs = nowMs;
     this.#takesCalls = new Map(
       domains.map(({ node, takesRuns, lowDisk }) => [node, lowDisk?.takesCalls ?? takesRuns !== false]),
@@ -28,10 +30,8 @@ export class NodeConditions {
     this.cpusByNode.clear();
     for (const { node, cpus } of domains)
       if (this.#takesCalls.get(node)) this.cpusByNode.set(node, (this.cpusByNode.get(node) ?? 0) + cpus);
-    this.isSettled = instances.every(({ assignment }) => this.cpusByNode.has(assignment.node));
-    const silent = instances
-      .map(({ assignment }) => assignment.node)
-      .filter((node) => !this.#takesCalls.has(node));
+    this.isSettled = hosts.every((node) => this.cpusByNode.has(node));
+    const silent = hosts.filter((node) => !this.#takesCalls.has(node));
     this.#silentSinceMs = new Map(silent.map((node) => [node, this.#silentSinceMs.get(node) ?? nowMs]));
   }
 

@@ -148,7 +148,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     /** Returns what a scaler outside the service needs. It sees the committed blocks, and no load yet. */
     scalerDependencies(): FunctionScalerDependencies {
       const conditions = new NodeConditions();
-      conditions.update(world.offers, stateStore.blocks.all(), 0);
+      conditions.update(world.offers, stateStore.blocks.nodes(), 0);
       return {
         ...dependencies,
         ledger: new BlockLedger(dependencies),

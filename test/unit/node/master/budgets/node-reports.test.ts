@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { TICK_MS } from '../../../../../node/calls/routing/policy.ts';
 import { Loads } from '../../../../../node/master/budgets/loads.ts';
 import { NodeConditions } from '../../../../../node/master/budgets/node-conditions.ts';
-import { blockOn, offerOf } from '../../../../support/builders/scheduling.ts';
+import { offerOf } from '../../../../support/builders/scheduling.ts';
 
 test("a version's load is the sum of the latest reports, until they expire", () => {
   const loads = new Loads();
@@ -39,11 +39,7 @@ test('a node is silent from its first missing offer, and leaves only if it takes
     offerOf('full', { takesRuns: false, lowDisk: { takesCalls: true } }),
   ];
   const isSettledWith = (nowMs: number, ...nodes: string[]) => {
-    conditions.update(
-      offers,
-      nodes.map((node) => blockOn(node)),
-      nowMs,
-    );
+    conditions.update(offers, nodes, nowMs);
     return conditions.isSettled;
   };
   assert.ok(isSettledWith(0, 'well', 'full'));

@@ -1,9 +1,9 @@
 /** Tests how the master's budgets follow the work of all functions. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { IDLE_PER_REVIEW } from '../../../../../node/master/budgets/autoscaler.ts';
 import { MOVE_MS } from '../../../../../node/master/budgets/function-spreader.ts';
 import { MAX_SPREAD_PER_NODE, REBALANCE_MS } from '../../../../../node/master/budgets/rebalance.ts';
+import { IDLE_PER_REVIEW } from '../../../../../node/master/budgets/review-turns.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { offerOf } from '../../../../support/builders/scheduling.ts';
