@@ -17,6 +17,8 @@ import type { Dispatcher } from './dispatcher.ts';
 const PERIOD_MS = 1_000;
 /** Larger clusters are polled round-robin, to bound the master's load. */
 const NODES_PER_ROUND = 100;
+/** A node that had no attempts is not polled again for this long, unless a run changes. */
+const EMPTY_MS = 5_000;
 const CALL_TIMEOUT_MS = 3_000;
 /** The runs of a node that has been unresponsive for this long are considered lost. */
 export const NODE_LOST_MS = 10_000;
@@ -36,6 +38,8 @@ export class Reconciler {
   readonly #deps: ReconcilerDependencies;
   /** When each node with runs first failed to respond (monotonic time). */
   readonly #unresponsiveSince = new Map<NodeId, number>();
+  /** The nodes that had no attempts at their last poll, with the number of state changes at that time. */
+  readonly #empty = new Map<NodeId, { readonly changes: number; readonly untilMs: number }>();
   readonly #polling = new Set<NodeId>();
   /** The index of the next member to poll. */
   #nextIndex = 0;
@@ -84,7 +88,11 @@ export class Reconciler {
   }
 
   async #reconcile(node: NodeId, placed: readonly Run[]): Promise<void> {
-    if (this.#polling.has(node)) return;
+    const { changes } = this.#deps.stateStore;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const empty = this.#empty.get(node);
+    if (this.#polling.has(node) || (empty?.changes === changes && nowMs < empty.untilMs)) return;
+    this.#empty.delete(node);
     this.#polling.add(node);
     try {
       if (!this.#deps.stateStore.member(node)) {
@@ -101,6 +109,8 @@ export class Reconciler {
       if (!this.#stop) return;
       if (response.ok && response.value.type === 'held') {
         this.#unresponsiveSince.delete(node);
+        if (placed.length + response.value.attempts.length === 0)
+          this.#empty.set(node, { changes, untilMs: nowMs + EMPTY_MS });
         await this.#compare(node, placed, acknowledged, response.value);
       } else if (placed.length > 0) {
         await this.#onNoResponse(node, placed);

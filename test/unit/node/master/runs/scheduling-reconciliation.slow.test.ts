@@ -33,6 +33,21 @@ describe('reconciliation', () => {
     assert.match(stateStore.run('r')?.error ?? '', /no longer has it/);
   });
 
+  test('a node without attempts is polled rarely, until a run is placed', async () => {
+    const { scheduler, reconciler, answers, calls, clock } = setUp();
+    for (const node of [NODE_A, NODE_B])
+      answers.set(node, (request) => (request.type === 'held' ? held([]) : { type: 'ok' }));
+    const polls = (): number => calls.filter(({ request }) => request.type === 'held').length;
+    reconciler.start();
+    await settled();
+    const perRound = polls();
+    await clock.pass(2000);
+    assert.equal(polls(), perRound);
+    await scheduler.admit(spec('r'));
+    await clock.pass(1000);
+    assert.equal(polls(), 2 * perRound);
+  });
+
   test('a new master dispatches a run that its predecessor assigned but never sent', async () => {
     const { apply, reconciler, answers, dispatched } = setUp();
     answers.set(NODE_A, (request) => (request.type === 'held' ? held([]) : { type: 'ok' }));
