@@ -7,12 +7,16 @@ import { type FunctionUse, MAX_REPORTED } from '../../../protocols/schema/budget
 import { MAX_INSTANCES } from '../../../protocols/schema/function.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { Partitions } from '../../llc/partitions/types.ts';
+import { scalingOf } from '../../worker/handlers/process-pool.ts';
 import { DomainLoads, type DomainLoadsDependencies } from './domain-loads.ts';
 import { FunctionSite, type SiteDependencies } from './function-site.ts';
 import { CallSampler } from './sampling/call-sampler.ts';
 import type { Site, SiteListener, Sites } from './types.ts';
 
 const REVIEW_MS = 1000;
+/** A site without recent calls is reviewed in one of this many rounds, if only a distant idle timeout awaits it. */
+const RESTING_ROUNDS = 10;
+const DISTANT_MS = 5 * RESTING_ROUNDS * REVIEW_MS;
 /** The largest number of CPUs that a usage report may contain. */
 const MAX_CPUS = 0xffff;
 
@@ -25,6 +29,9 @@ export interface SiteSetDependencies
 export class SiteSet implements Sites {
   readonly #deps: SiteDependencies;
   readonly #open = new Set<FunctionSite>();
+  /** The sites that were in a usage report since the last review. */
+  readonly #used = new Set<FunctionSite>();
+  #round = 0;
   #isRunning = false;
   #cancelReview: Cancel | null = null;
   #reportedAtMs: number;
@@ -50,9 +57,7 @@ export class SiteSet implements Sites {
       onClosed: () => this.#forget(site),
     });
     this.#open.add(site);
-    this.#cancelReview ??= this.#deps.clock.every(REVIEW_MS, () => {
-      for (const each of this.#open) each.review();
-    });
+    this.#cancelReview ??= this.#deps.clock.every(REVIEW_MS, () => this.#review());
     if (!this.#isRunning) void site.close();
     return site;
   }
@@ -68,12 +73,15 @@ export class SiteSet implements Sites {
     const { pool, clock } = this.#deps;
     const elapsedMs = clock.monotonicMs() - this.#reportedAtMs;
     this.#reportedAtMs += elapsedMs;
+    const families = pool.takeUsedFamilies();
+    if (families.length === 0) return [];
     const sites = Map.groupBy(this.#open, ({ order }) => order?.taskId);
     const uses: FunctionUse[] = [];
-    for (const { taskId, domain, cpus, concurrency, meter } of pool.families) {
+    for (const { taskId, domain, cpus, concurrency, meter } of families) {
       const cpuMs = meter.takeCpuMs();
       if (cpuMs === null) continue;
       const site = sites.get(taskId)?.find((each) => each.hasDomain(domain));
+      if (site !== undefined) this.#used.add(site);
       const { cpuShare, memoryBytes } = meter.estimate;
       uses.push({
         ...{ taskId, domain, memoryBytes },
@@ -92,10 +100,24 @@ export class SiteSet implements Sites {
     await Promise.all([...this.#open].map((site) => site.close()));
   }
 
+  #review(): void {
+    let turn = this.#round++;
+    for (const site of this.#open)
+      if (turn++ % RESTING_ROUNDS === 0 || this.#used.has(site) || !mayRest(site)) site.review();
+    this.#used.clear();
+  }
+
   #forget(site: FunctionSite): void {
+    this.#used.delete(site);
     this.#open.delete(site);
     if (this.#open.size > 0) return;
     this.#cancelReview?.();
     this.#cancelReview = null;
   }
+}
+
+function mayRest({ order, calls }: FunctionSite): boolean {
+  if (order === null || calls > 0) return false;
+  const { minInstances, idleTimeoutMs } = scalingOf(order);
+  return minInstances === 0 && idleTimeoutMs >= DISTANT_MS;
 }

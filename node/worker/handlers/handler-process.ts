@@ -77,6 +77,8 @@ interface ProcessDependencies {
   readonly gate: Pick<LoadGate, 'enter' | 'leave'>;
   readonly executor: Pick<Executor, 'launchResident'>;
   readonly onReady: (process: HandlerProcess) => void;
+  /** Called when work begins or is reported. `activity` does not change while the process is unused otherwise. */
+  readonly onUse?: () => void;
   readonly clock: Clock;
 }
 
@@ -90,6 +92,7 @@ export class HandlerProcess {
   /** Resolves when the process has ended and its user id has been released. */
   readonly gone: Promise<void>;
   readonly #clock: Clock;
+  readonly #onUse: (() => void) | undefined;
   readonly #kill = new AbortController();
   readonly #uses: Record<Use, number> = { call: 0, run: 0, 'exclusive-run': 0 };
   readonly #time = { busyMs: 0, callMs: 0, atMs: 0 };
@@ -115,6 +118,7 @@ export class HandlerProcess {
     this.cpus = placement.cpus;
     this.createdAtMs = clock.nowMs();
     this.#clock = clock;
+    this.#onUse = dependencies.onUse;
     this.#usedAtMs = createdAtMs;
     this.session = new Session({
       onReady: () => {
@@ -243,6 +247,7 @@ export class HandlerProcess {
   acquire(use: Use): void {
     if (this.runs > 0) this.#overlaps++;
     this.#uses[use]++;
+    this.#onUse?.();
     this.#resident?.thaw();
     const owner = this.#owner;
     if (use === 'call' || owner === null) return;
@@ -278,6 +283,7 @@ export class HandlerProcess {
     this.#time.busyMs += busyMs;
     this.#time.callMs += callMs;
     this.session.served += calls;
+    this.#onUse?.();
   }
 
   /** @param unfinished the gateway's calls that the process still executes */

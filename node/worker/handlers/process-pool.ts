@@ -56,6 +56,7 @@ export const isInterchangeable = (one: Dispatch, other: Dispatch): boolean =>
 export class ProcessPool {
   readonly #deps: PoolDependencies;
   readonly #families = new Families();
+  readonly #used = new Set<Family>();
   readonly #admission: Admission;
   readonly #gate: LoadGate;
   #cancelSweep: Cancel | null = null;
@@ -71,8 +72,12 @@ export class ProcessPool {
     return this.#admission.healthWarning;
   }
 
-  get families(): Iterable<Omit<Family, 'processes' | 'path'>> {
-    return this.#families.all();
+  /** Returns the families whose processes have been in use since the previous call. */
+  takeUsedFamilies(): Omit<Family, 'processes' | 'path'>[] {
+    const used = [...this.#used];
+    for (const family of used)
+      if (family.processes.keys().every(({ isUnused }) => isUnused)) this.#used.delete(family);
+    return used;
   }
 
   /**
@@ -131,6 +136,7 @@ export class ProcessPool {
           process: () => process,
           signal: killed,
         }),
+      onUse: () => void this.#used.add(family),
       onReady: (ready) => family.meter.add(ready, clock.monotonicMs()),
     });
     family.processes.set(process, { secrets: secretsOf(own), settings: settingsOf(own) });
@@ -139,7 +145,10 @@ export class ProcessPool {
     void process.gone.then(() => {
       family.meter.remove(process);
       family.processes.delete(process);
-      if (family.processes.size === 0) this.#families.remove(family);
+      if (family.processes.size === 0) {
+        this.#families.remove(family);
+        this.#used.delete(family);
+      }
       if (!this.#families.isEmpty) return;
       this.#cancelSweep?.();
       this.#cancelSweep = null;
