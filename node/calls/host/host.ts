@@ -46,6 +46,8 @@ const DELETED: BudgetRules = { concurrency: 1, isLimited: true, isReserved: fals
 export class FunctionHost implements HostedProcesses {
   readonly #deps: HostDependencies;
   readonly #functions = new Map<string, HostedFunction>();
+  /** The state changes and the number of blocks at the last review. */
+  #reviewed = '';
   #state: 'running' | 'leaving' | 'stopped' = 'running';
 
   constructor(dependencies: HostDependencies) {
@@ -57,8 +59,7 @@ export class FunctionHost implements HostedProcesses {
   }
 
   /**
-   * Updates the sites to match the blocks. Call this after every change of the replicated state, and
-   * periodically.
+   * Updates the sites to match the blocks. Call this after every change of the replicated state.
    * @param taskIds the only function versions whose records have changed; by default, anything may have
    */
   follow(taskIds?: ReadonlySet<string>): void {
@@ -66,6 +67,21 @@ export class FunctionHost implements HostedProcesses {
     const byTask = Map.groupBy(this.#deps.records(), ({ spec }) => spec.taskId);
     for (const taskId of taskIds ?? new Set([...byTask.keys(), ...this.#functions.keys()]))
       this.#followFunction(taskId, byTask.get(taskId) ?? []);
+  }
+
+  /**
+   * Call this periodically. It follows the unsettled sites, or all if the state has changed or the blocks have come or
+   * gone, as they do with the node's lease.
+   * @param changes a number that grows with every change of a task or profile
+   */
+  review(changes: number): void {
+    const before = this.#reviewed;
+    this.#reviewed = `${changes} ${this.#deps.records().length}`;
+    const unsettled = new Set<string>();
+    for (const [taskId, { sites }] of this.#functions)
+      for (const site of sites.values()) if (site.isUnsettled) unsettled.add(taskId);
+    if (this.#reviewed !== before) this.follow();
+    else if (unsettled.size > 0) this.follow(unsettled);
   }
 
   async call(taskId: string, call: Call): Promise<CallResult> {
@@ -99,6 +115,15 @@ export class FunctionHost implements HostedProcesses {
     return combine(
       sites.map(([key, { site }]) => site.preload(replaced?.get(key)?.site.processesInUse ?? 0, sinceMs)),
     );
+  }
+
+  /** The number of processes that have loaded the function's handler. */
+  countLoaded(taskId: string): number {
+    const sites = [...(this.#functions.get(taskId)?.sites.values() ?? [])];
+    // An active process without a call is still loading.
+    return sites
+      .flatMap(({ site }) => site.processes())
+      .filter(({ state, calls }) => state === 'idle' || (state === 'active' && calls > 0)).length;
   }
 
   processes(): readonly HostedProcess[] {
@@ -143,7 +168,8 @@ export class FunctionHost implements HostedProcesses {
       this.#functions.get(taskId) ??
       (known && { task: known.task, log: logWriterFor(known.task), isReserved: false, sites: new Map() });
     if (hosted === undefined) {
-      // The function was deleted before this node opened it.
+      // The function was deleted before this node opened it. The next review repeats the request.
+      this.#reviewed = '';
       for (const record of records) void callMaster({ type: 'instance-released', ...fenceOf(record) });
       return;
     }

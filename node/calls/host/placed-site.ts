@@ -87,6 +87,15 @@ export class PlacedSite {
     return this.#records.length === 0 && this.site.calls === 0;
   }
 
+  /** Whether `follow` has something to do or to retry, although the replicated state has not changed. */
+  get isUnsettled(): boolean {
+    return (
+      this.#records.length === 0 ||
+      !this.#hasCurrentOrder() ||
+      this.#records.some((each) => each.state === 'releasing' || each.state === 'draining')
+    );
+  }
+
   /**
    * Applies the current records and rules to the site, and retries failed requests to the master.
    * @param revision values that change whenever the function's secrets, settings, profiles or tenant weights do
@@ -129,15 +138,24 @@ export class PlacedSite {
     if (response?.type !== 'ok') this.#confirmed.delete(keyOf(record));
   }
 
+  #hasCurrentOrder(): boolean {
+    const fetched = this.#fetched;
+    if (fetched === null || fetched.isLocal) return false;
+    const isOld =
+      this.#calledAtMs > fetched.atMs && this.#deps.clock.monotonicMs() - fetched.atMs >= ORDER_LIFETIME_MS;
+    return !isOld && this.#hasCurrentRevision();
+  }
+
+  #hasCurrentRevision(): boolean {
+    return this.#fetched?.revision.every((each, index) => each === this.#revision[index]) === true;
+  }
+
   async #fetchOrder(): Promise<void> {
     const { callMaster, localOrder, clock } = this.#deps;
-    const [block, revision, fetched] = [this.#blocks().at(-1), this.#revision, this.#fetched];
-    if (block === undefined || this.#isFetching) return;
+    const [block, revision] = [this.#blocks().at(-1), this.#revision];
+    if (block === undefined || this.#isFetching || this.#hasCurrentOrder()) return;
     const atMs = clock.monotonicMs();
-    const isOld =
-      fetched !== null && this.#calledAtMs > fetched.atMs && atMs - fetched.atMs >= ORDER_LIFETIME_MS;
-    const isCurrent = fetched?.revision.every((each, index) => each === revision[index]) === true;
-    if (isCurrent && !isOld && !fetched.isLocal) return;
+    const isCurrent = this.#hasCurrentRevision();
     this.#isFetching = true;
     const response = await callMaster({ type: 'instance-order', ...fenceOf(block) });
     this.#isFetching = false;

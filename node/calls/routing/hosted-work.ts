@@ -6,7 +6,9 @@
 import type { FunctionUse } from '../../../protocols/schema/budget.ts';
 import { type HostLoad, MAX_WORK } from '../../../protocols/schema/invocation.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { HostedProcess } from '../host/types.ts';
+
+/** A function without calls is forgotten after this many periods if it has no process. */
+const CHECK_PERIODS = 20;
 
 /** The work of one function's calls. `cpuShare` is measured per process, and calls can share a process. */
 export const workOf = (calls: number, cpuShare: number, concurrency: number): number =>
@@ -20,14 +22,16 @@ interface HostedFunction {
   /** The time that calls have spent in lent processes in this period, and their mean number in the previous one. */
   lentMs: number;
   lentCalls: number;
-  /** The number of loaded processes at the end of the previous period. */
-  processes: number;
+  /** The number of loaded processes, or null until it is needed in this period. */
+  processes: number | null;
+  idlePeriods: number;
   work: number;
 }
 
 export interface HostedWorkDependencies {
   readonly cpus: number;
   readonly concurrencyOf: (taskId: string) => number;
+  readonly countLoaded: (taskId: string) => number;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -59,12 +63,12 @@ export class HostedWork {
   }
 
   loadFor(taskId: string): HostLoad {
-    const { cpuShare, processes, concurrency, calls } = this.#functionOf(taskId);
+    const { cpuShare, concurrency, calls } = this.#functionOf(taskId);
     return {
       work: Math.min(MAX_WORK, this.current),
       cpus: this.cpus,
       cpuShare,
-      idleSlots: Math.max(0, Math.max(1, processes) * concurrency - calls),
+      idleSlots: Math.max(0, Math.max(concurrency, this.warmSlots(taskId)) - calls),
     };
   }
 
@@ -75,30 +79,29 @@ export class HostedWork {
 
   /** The number of simultaneous calls that the function's loaded processes can take. */
   warmSlots(taskId: string): number {
-    const hosted = this.#functions.get(taskId);
-    return hosted === undefined ? 0 : hosted.processes * hosted.concurrency;
+    const hosted = this.#functionOf(taskId);
+    hosted.processes ??= this.#deps.countLoaded(taskId);
+    return hosted.processes * hosted.concurrency;
   }
 
-  /** Starts the next period, with the latest measurements and the node's processes. */
-  tick(
-    uses: readonly Pick<FunctionUse, 'taskId' | 'cpuShare'>[],
-    processes: readonly Pick<HostedProcess, 'taskId' | 'state' | 'calls'>[],
-  ): void {
+  /** Starts the next period, with the latest measurements. */
+  tick(uses: readonly Pick<FunctionUse, 'taskId' | 'cpuShare'>[]): void {
     const nowMs = this.#integrate();
     const elapsedMs = Math.max(1, nowMs - this.#period.sinceMs);
     this.mean = Math.min(MAX_WORK, this.#period.workMs / elapsedMs);
     this.#period = { sinceMs: nowMs, countedAtMs: nowMs, workMs: 0 };
-    for (const hosted of this.#functions.values()) hosted.processes = 0;
-    // An active process without a call is still loading.
-    for (const { taskId, state, calls } of processes)
-      if (state === 'idle' || (state === 'active' && calls > 0)) this.#functionOf(taskId).processes += 1;
     for (const { taskId, cpuShare } of uses) {
-      const hosted = this.#functions.get(taskId);
-      if (hosted !== undefined) hosted.cpuShare = cpuShare ?? hosted.cpuShare;
+      const hosted = this.#functionOf(taskId);
+      hosted.cpuShare = cpuShare ?? hosted.cpuShare;
     }
     this.current = 0;
     for (const [taskId, hosted] of this.#functions) {
-      if (hosted.calls + hosted.lentMs + hosted.processes === 0) this.#functions.delete(taskId);
+      hosted.processes = null;
+      hosted.idlePeriods = hosted.calls + hosted.lentMs > 0 ? 0 : hosted.idlePeriods + 1;
+      if (hosted.idlePeriods >= CHECK_PERIODS) {
+        hosted.idlePeriods = 0;
+        if (this.#deps.countLoaded(taskId) === 0) this.#functions.delete(taskId);
+      }
       hosted.lentCalls = hosted.lentMs / elapsedMs;
       hosted.lentMs = 0;
       this.current += reweigh(hosted);
@@ -123,7 +126,16 @@ export class HostedWork {
     let hosted = this.#functions.get(taskId);
     if (hosted === undefined) {
       const concurrency = this.#deps.concurrencyOf(taskId);
-      hosted = { concurrency, cpuShare: 1, calls: 0, lentMs: 0, lentCalls: 0, processes: 0, work: 0 };
+      hosted = {
+        concurrency,
+        cpuShare: 1,
+        calls: 0,
+        lentMs: 0,
+        lentCalls: 0,
+        processes: null,
+        idlePeriods: 0,
+        work: 0,
+      };
       this.#functions.set(taskId, hosted);
     }
     return hosted;

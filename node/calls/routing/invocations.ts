@@ -137,6 +137,7 @@ export class Invocations implements DirectInvocations {
     });
     this.#work = new HostedWork({
       ...common,
+      countLoaded: (taskId) => this.#host.countLoaded(taskId),
       concurrencyOf: (taskId) => {
         const task = stateStore.task(taskId);
         return task === undefined ? 1 : policyOf(stateStore, task).concurrency;
@@ -182,9 +183,9 @@ export class Invocations implements DirectInvocations {
         this.lease.review();
         this.#blocks.review();
         this.#router.refuseQueued((taskId) => this.#blocks.obstacle(taskId));
-        this.#host.follow();
+        this.#host.review(stateStore.changes);
         const uses = sites.takeUses();
-        this.#work.tick(uses, this.#host.processes());
+        this.#work.tick(uses);
         this.#router.tick(uses);
       }),
     ];

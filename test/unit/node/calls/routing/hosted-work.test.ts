@@ -5,11 +5,17 @@ import { FakeClock } from '../../../../support/fake-clock.ts';
 
 function setUp() {
   const clock = new FakeClock();
-  const work = new HostedWork({ cpus: 2, clock, concurrencyOf: (taskId) => (taskId === 'server' ? 4 : 1) });
+  const loaded = new Map<string, number>();
+  const work = new HostedWork({
+    cpus: 2,
+    clock,
+    countLoaded: (taskId) => loaded.get(taskId) ?? 0,
+    concurrencyOf: (taskId) => (taskId === 'server' ? 4 : 1),
+  });
   const begin = (taskId: string, calls: number) => {
     for (let count = 0; count < calls; count++) work.begin(taskId);
   };
-  return { clock, work, begin };
+  return { clock, work, begin, loaded };
 }
 
 test("a node's work weighs each call by its function's CPU share, which is 1 until it is measured", () => {
@@ -17,8 +23,8 @@ test("a node's work weighs each call by its function's CPU share, which is 1 unt
   begin('waits', 4);
   begin('new', 1);
   assert.equal(work.current, 5);
-  work.tick([{ taskId: 'waits', cpuShare: 0.25 }], []);
-  work.tick([{ taskId: 'waits', cpuShare: null }], []);
+  work.tick([{ taskId: 'waits', cpuShare: 0.25 }]);
+  work.tick([{ taskId: 'waits', cpuShare: null }]);
   assert.deepEqual(work.end('waits'), { work: 1.75, cpus: 2, cpuShare: 0.25, idleSlots: 0 });
 });
 
@@ -41,25 +47,27 @@ test('the mean work is weighted by time, and the calls of gateways count for one
   work.addLent('f', 1000);
   const seen = [0, 500, 500].map((ms) => {
     clock.advance(ms);
-    work.tick([], []);
+    work.tick([]);
     return `${work.mean} ${work.current}`;
   });
   assert.deepEqual(seen, ['0.5 2', '2 0', '0 0']);
 });
 
-test('only loaded processes count as warm, and a function is forgotten with its last process', () => {
-  const { work, begin } = setUp();
-  const processes = [
-    { taskId: 'server', state: 'idle', calls: 0 },
-    { taskId: 'server', state: 'active', calls: 1 },
-    { taskId: 'server', state: 'active', calls: 0 },
-    { taskId: 'server', state: 'draining', calls: 1 },
-  ] as const;
-  work.tick([{ taskId: 'server', cpuShare: 0.5 }], processes);
+test('loaded processes are counted once per period, and a function is forgotten soon after its last process', () => {
+  const { work, begin, loaded } = setUp();
+  const rest = (): void => {
+    for (let period = 0; period < 20; period++) work.tick([]);
+  };
+  loaded.set('server', 2);
+  work.tick([{ taskId: 'server', cpuShare: 0.5 }]);
   begin('server', 2);
   assert.deepEqual([work.warmSlots('server'), work.end('server').idleSlots], [8, 7]);
   work.end('server');
-  work.tick([], []);
+  rest();
+  assert.equal(work.loadFor('server').cpuShare, 0.5);
+  loaded.clear();
+  assert.equal(work.warmSlots('server'), 8);
+  rest();
   assert.equal(work.warmSlots('server'), 0);
   begin('server', 1);
   assert.deepEqual(work.end('server'), { work: 0, cpus: 2, cpuShare: 1, idleSlots: 4 });
