@@ -1,6 +1,7 @@
 /** The system's clock and random source. Other code in `node/` gets them through the interfaces in `lib/ports.ts`. */
 import { randomFillSync } from 'node:crypto';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
+import { GRID_MS, TimerGrid } from '../lib/grid.ts';
 import type { Clock, Random } from '../lib/ports.ts';
 
 export const systemClock: Clock = {
@@ -12,10 +13,12 @@ export const systemClock: Clock = {
   },
   soon: (task) => void setImmediate(task),
   every(periodMs, task) {
+    if (periodMs > 0 && periodMs % GRID_MS === 0) return grid.every(periodMs, task);
     const timer = setInterval(task, periodMs);
     return () => clearInterval(timer);
   },
 };
+const grid = new TimerGrid(systemClock);
 
 /**
  * Returns a function that reports the longest delay of a periodic timer since its previous call, in milliseconds.
