@@ -54,7 +54,7 @@ export class FakeClock implements Clock {
   advance(byMs: number): void {
     const end = this.#nowMs + byMs;
     for (;;) {
-      const [next] = this.#sorted();
+      const next = this.#earliest();
       if (!next || next.atMs > end) break;
       this.#nowMs = Math.max(this.#nowMs, next.atMs);
       this.#fire(next, next.atMs);
@@ -90,6 +90,13 @@ export class FakeClock implements Clock {
   /** Returns the delays of the pending timers in ascending order. */
   pending(): number[] {
     return this.#sorted().map(({ atMs }) => atMs - this.#nowMs);
+  }
+
+  /** The map has the timers in the order of their ids, which break ties. */
+  #earliest(): Timer | undefined {
+    let earliest: Timer | undefined;
+    for (const timer of this.#timers.values()) if (!earliest || timer.atMs < earliest.atMs) earliest = timer;
+    return earliest;
   }
 
   #sorted(): Timer[] {
