@@ -1,7 +1,7 @@
 /** Fault simulations of whole nodes. `npm run simulate -- --nodes --seeds N` runs more seeds. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { lostQuorum, outbreak, storm, stormWithInstances } from './cluster/storm.ts';
+import { lostQuorum, outbreak, sickNodes, storm, stormWithInstances } from './cluster/storm.ts';
 
 test('every accepted run succeeds exactly once under random node faults, and the seed replays exactly', async () => {
   const play = async (): Promise<string> => {
@@ -32,4 +32,9 @@ test('without a quorum, the remaining nodes serve every function that has no lim
   const { invoked, faults } = await lostQuorum(2);
   assert.ok(invoked > 200, `only ${invoked} calls returned`);
   assert.ok((faults.crash ?? 0) >= 2);
+});
+
+test('calls leave a node on which they fail, and go around a cut link', async () => {
+  const { invoked } = await sickNodes(2);
+  assert.ok(invoked > 200, `only ${invoked} calls returned`);
 });

@@ -81,14 +81,12 @@ function runMany(from: number, count: number): boolean {
 
 /** Runs the simulations of whole nodes. */
 async function runStorms(from: number, count: number, trace?: (line: string) => void): Promise<boolean> {
-  const { lostQuorum, storm, stormWithInstances } = await import('./cluster/storm.ts');
+  const { lostQuorum, sickNodes, storm, stormWithInstances } = await import('./cluster/storm.ts');
   let [accepted, raced, overtaken, invoked, moves] = [0, 0, 0, 0, 0];
   for (let seed = from; seed < from + count; seed++) {
     try {
-      const result = await (seed % 2 === 0 ? stormWithInstances : seed % 10 === 5 ? lostQuorum : storm)(
-        seed,
-        trace,
-      );
+      const special = { 5: lostQuorum, 7: sickNodes }[seed % 10];
+      const result = await (special ?? (seed % 2 === 0 ? stormWithInstances : storm))(seed, trace);
       invoked += result.invoked;
       moves += result.moves;
       accepted += result.accepted;

@@ -62,9 +62,14 @@ export const HANDLER_SETUP: readonly Command[] = [
   ),
 ];
 
+/** `library`: no handler loads. `database`: every call throws. */
+export type Sickness = 'library' | 'database';
+const NO_DATABASE = JSON.stringify({ type: 'ConnectionError', message: 'no database', stack: '' });
+
 /** The handler processes of one node. They compute for a while, echo their event, and sometimes crash. */
 export class SimulatedHandlers {
   readonly #processes: FakeResident[] = [];
+  #sickness: Sickness | null = null;
   readonly launch: NonNullable<Executor['launchResident']>;
 
   constructor(clock: Clock, random: Prng, onStart: (requestId: string) => void) {
@@ -78,13 +83,20 @@ export class SimulatedHandlers {
         clock.after(durationMs, () => {
           cpuMs += durationMs;
           if (random.chance(0.01)) process.exit();
+          else if (this.#sickness === 'database') process.write(id, 'exception', NO_DATABASE);
           else process.write(id, 'value', event);
         });
       };
-      process.write('-', 'ready');
+      if (this.#sickness === 'library') clock.after(5, () => process.exit());
+      else process.write('-', 'ready');
       this.#processes.push(process);
       return succeed(process);
     };
+  }
+
+  infect(sickness: Sickness | null): void {
+    this.#sickness = sickness;
+    if (sickness === 'library') for (const process of this.#processes) process.exit();
   }
 
   get alive(): number {
@@ -97,12 +109,16 @@ export interface EndedCall {
   readonly task: Task;
   /** Why the call did not start, or null if it did. */
   readonly refusal: string | null;
+  /** The kind of a failed call's failure, or `NodeLost`. */
+  readonly failure: string | null;
 }
 
 export class Callers {
   /** The number of calls that returned their own event. */
   answered = 0;
   violation: Violation | null = null;
+  /** The functions and nodes, as `NAME NODE`, for which a master has ever ejected the node. */
+  readonly ejections = new Set<string>();
   onEnd: (call: EndedCall) => void = () => {};
   readonly #random: Prng;
   readonly #nodes: () => readonly WholeNode[];
@@ -176,7 +192,9 @@ export class Callers {
       { next: () => 1 },
     );
     this.#open.delete(requestId);
-    this.onEnd({ node, task, refusal: answer.ok ? null : answer.error.message });
+    const failed = answer.ok && answer.value.result.type === 'error' ? answer.value.result : null;
+    const failure = failed && (failed.error.type === 'NodeLost' ? 'NodeLost' : failed.failure);
+    this.onEnd({ node, task, failure, refusal: answer.ok ? null : answer.error.message });
     if (!answer.ok) {
       if (this.#started.has(requestId)) this.#fail('a refused call never starts', requestId);
       this.#refused.add(requestId);
@@ -235,8 +253,12 @@ export class Callers {
     for (const task of HANDLERS) {
       const { id: taskId, maxRunning, settings } = task;
       const records = stateStore.blocks.ofTask(taskId);
-      // Draining blocks count too, because no simulated node is drained or fails to start a process.
-      if (sumProcesses(records) > (settings?.scaling?.maxInstances ?? 0)) this.#fail('budgets hold', taskId);
+      // Draining blocks count too, except on an ejected node, whose replacements do not wait for it.
+      const staying = records.filter(
+        ({ state, assignment }) =>
+          state !== 'draining' || !this.ejections.has(`${task.name} ${assignment.node}`),
+      );
+      if (sumProcesses(staying) > (settings?.scaling?.maxInstances ?? 0)) this.#fail('budgets hold', taskId);
       if (
         sumProcesses(counted.filter(({ spec }) => spec.taskId === taskId)) >
         (maxRunning ?? Number.POSITIVE_INFINITY)

@@ -6,6 +6,7 @@
 
 import type { Logger } from '../../../../node/base/lib/ports.ts';
 import { encodeCommand } from '../../../../node/cluster/state/commands.ts';
+import { NODE_EJECTED } from '../../../../node/master/budgets/function-ejector.ts';
 import { BUDGET_MOVES } from '../../../../node/master/budgets/function-spreader.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { isTerminal, MAX_ATTEMPTS, type Run } from '../../../../protocols/schema/run.ts';
@@ -23,6 +24,7 @@ import { WholeNode, type World } from './node.ts';
 import { playOutage } from './outage.ts';
 import { POISON } from './programs.ts';
 import { SHORT_TASK, ShortRuns } from './short-runs.ts';
+import { playSickness } from './sickness.ts';
 
 const STORM_MS = 20_000;
 const LONGEST_CALM_MS = 1_500;
@@ -97,6 +99,19 @@ export async function lostQuorum(
   return cluster.play(() => cluster.invokeWithoutQuorum());
 }
 
+/**
+ * Runs a simulation in which single nodes are sick or unreachable under direct calls. See `playSickness` for the checks.
+ * @throws Violation if an invariant is broken
+ */
+export async function sickNodes(
+  seed: number,
+  trace: (line: string) => void = () => {},
+): Promise<StormResult> {
+  const cluster = new Cluster(seed, trace);
+  await cluster.found();
+  return cluster.play(() => cluster.invokeOnSickNodes());
+}
+
 class Cluster {
   readonly #clock = new FakeClock(0);
   readonly #random: Prng;
@@ -127,6 +142,10 @@ class Cluster {
       ...silentLogger,
       debug: (_fields, message) => {
         if (message === BUDGET_MOVES) this.#moves += 1;
+      },
+      warn: (fields, message) => {
+        if (message === NODE_EJECTED && 'function' in fields && 'node' in fields)
+          this.#callers.ejections.add(`${fields.function} ${fields.node}`);
       },
       child: () => logger,
     };
@@ -204,6 +223,20 @@ class Cluster {
       crash: (node, awayMs) => this.#crash(node, awayMs, 'crash'),
       stopCalls: stop,
     });
+  }
+
+  async invokeOnSickNodes(): Promise<void> {
+    await this.#deployHandlers();
+    const stop = this.#callers.start(this.#clock);
+    const nodes = [...this.#nodes.values()];
+    await playSickness({
+      clock: this.#clock,
+      random: this.#random,
+      network: this.#network,
+      callers: this.#callers,
+      nodes,
+    });
+    stop();
   }
 
   async #storm(): Promise<void> {
