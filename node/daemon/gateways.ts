@@ -27,6 +27,7 @@ export function gatewayFactory(
   return (listeners) =>
     new GatewayPool(options, listeners, {
       ...{ ...ports, mesh, invocations, spawn: spawnGateway, logger: log('gateway') },
+      gatewayCalls: invocations.gateways,
       featureLevel: () => stateStore.featureLevel,
       expiryOf: (id) => stateStore.tokens.api(id)?.expiresAtMs ?? null,
       onChange(notify) {

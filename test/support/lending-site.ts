@@ -208,7 +208,7 @@ export async function lendingSite({
           return () => void shares.taken--;
         },
       },
-      invocations: {
+      gatewayCalls: {
         lend: (_id: string, to: SiteBorrower) => site.lend(to).then((loan) => loan && { task, loan }),
         recordLent: (_task, calls) => void recorded.push(...calls),
       },

@@ -10,13 +10,14 @@ import { RemoteClient } from '../../../protocols/stream/handler.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import { ApiError, INTERNAL_ERROR } from '../http/errors.ts';
+import type { GatewayCalls } from '../routing/gateway-calls.ts';
 import type { Invocations } from '../routing/invocations.ts';
 import type { Leases } from '../routing/types.ts';
 import type { CallPath, GatewayControl } from './handoff.ts';
-import { Lender, type LenderDependencies } from './loans/lender.ts';
+import { Lender } from './loans/lender.ts';
 import type { ChannelMessage, ChannelReply, Forward, PassedCall, Queries, Query } from './messages.ts';
 import { obtainPass } from './peers/link-passes.ts';
-import { type PlacementDependencies, Placements } from './peers/placements.ts';
+import { Placements } from './peers/placements.ts';
 
 /**
  * How long a gateway may use its cached answers without hearing from the daemon. State changes are pushed to gateways,
@@ -25,11 +26,10 @@ import { type PlacementDependencies, Placements } from './peers/placements.ts';
 export const LEASE_MS = 1000;
 
 export interface NodeDependencies {
-  readonly invocations: Pick<
-    Invocations,
-    'invoke' | 'serve' | 'describeHosted' | 'forPeers' | 'recordRefusal'
-  > & { readonly lease: Pick<Leases, 'remainingMs'> } & LenderDependencies['invocations'] &
-    PlacementDependencies['invocations'];
+  readonly invocations: Pick<Invocations, 'invoke' | 'serve' | 'resolveId' | 'recordRefusal'> & {
+    readonly lease: Pick<Leases, 'remainingMs'>;
+  };
+  readonly gatewayCalls: Omit<GatewayCalls, 'isSending' | 'drain'>;
   readonly mesh: Pick<Mesh, 'call' | 'peers'>;
   readonly featureLevel: () => number;
   /** Returns the wall-clock time at which a token expires, or null if it never expires. */
@@ -59,18 +59,19 @@ export class GatewayService {
   #isClosed = false;
 
   constructor(dependencies: ServiceDependencies) {
-    const { send, control, invocations, isForPeers, onCalls } = dependencies;
+    const { send, control, invocations, gatewayCalls, isForPeers, onCalls } = dependencies;
     this.#deps = dependencies;
     this.#lender = new Lender({
       ...dependencies,
       // The entry node holds the connections of calls from other nodes.
       shares: isForPeers ? { takeSpare: () => () => {} } : control.shares,
-      invocations: isForPeers ? invocations.forPeers : invocations,
+      gatewayCalls: isForPeers ? gatewayCalls.forPeers : gatewayCalls,
       send: (message) => send({ type: 'loan', message }),
       onCalls: (count) => onCalls(isForPeers ? 'received' : 'borrowed', count),
     });
     this.#placements = new Placements({
       invocations,
+      gatewayCalls,
       shares: control.shares,
       onCalls: (count) => onCalls('sent', count),
     });
@@ -137,7 +138,7 @@ export class GatewayService {
       case 'linkPass':
         return obtainPass(mesh, query.node, query.kind);
       case 'hosted':
-        return invocations.describeHosted(query.taskId);
+        return this.#deps.gatewayCalls.describeHosted(query.taskId);
       case 'serve':
         onCalls('received', 1);
         return this.#execute(query, (call) => invocations.serve(query.taskId, call));

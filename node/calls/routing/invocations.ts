@@ -8,11 +8,10 @@ import {
   type Call,
   type CallResult,
   type ExecutedCall,
-  type HostLoad,
   NO_INSTANCE,
 } from '../../../protocols/schema/invocation.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
-import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, type ApiFailure, fail } from '../../../protocols/schema/outcome.ts';
 import type { PreloadRequest } from '../../../protocols/schema/preload.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -24,20 +23,20 @@ import { changesFunctions } from '../../cluster/state/references.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { FunctionHost } from '../host/host.ts';
 import type { CallMaster } from '../host/placed-site.ts';
-import type { Borrower, HostedProcesses, Loan, Sites } from '../host/types.ts';
+import type { HostedProcesses, Sites } from '../host/types.ts';
 import { ClusterActivity } from './activity.ts';
 import { CallStats } from './call-stats.ts';
+import { GatewayCalls } from './gateway-calls.ts';
 import { HostedWork } from './hosted-work.ts';
 import { Lease, type LeaseDependencies, type LeaseOptions, NEWS_WAIT_MS, POLL_MS } from './lease.ts';
 import { type ActivityRequest, answerWithHistory, type LogRequest } from './node-activity.ts';
 import { type Destination, type NodeLinksOptions, PROBE_TASK } from './node-links.ts';
-import { callFor, type Policy, policyOf, TICK_MS } from './policy.ts';
+import { callFor, policyOf, TICK_MS } from './policy.ts';
 import { RefusalLog } from './refusal-log.ts';
 import { Relays } from './relays.ts';
 import { Resolver } from './resolver.ts';
 import { Router, type RouterDependencies } from './router.ts';
 import type {
-  CallGroup,
   CallHistory,
   DirectInvocations,
   DroppedLogs,
@@ -47,8 +46,6 @@ import type {
 } from './types.ts';
 import { UsableBlocks, type UsableBlocksDependencies } from './usable-blocks.ts';
 
-/** Each node to which a gateway sends calls needs a link, and a gateway of its own. */
-const MAX_LINKED_NODES = 16;
 const PRELOAD = { waitMs: 1_000, pollMs: 5 };
 
 export interface InvocationsDependencies
@@ -78,6 +75,7 @@ interface Changes {
 export class Invocations implements DirectInvocations {
   readonly activity: ClusterActivity;
   readonly lease: Lease;
+  readonly gateways: GatewayCalls;
   readonly #deps: InvocationsDependencies;
   readonly #blocks: UsableBlocks;
   readonly #host: FunctionHost;
@@ -91,9 +89,6 @@ export class Invocations implements DirectInvocations {
   #stops: Cancel[] = [];
   /** What the log entries since the last update have changed. Null if no update is due. */
   #changed: Changes | null = null;
-  #isDraining = false;
-  /** The number of open `beginSending` calls. */
-  #senders = 0;
 
   constructor(options: LeaseOptions, dependencies: InvocationsDependencies) {
     const { stateStore, mesh, leader } = dependencies;
@@ -149,6 +144,15 @@ export class Invocations implements DirectInvocations {
       blocksOf: (taskId) => this.#blocks.ofTask(taskId),
       send: (host, taskId, call) => this.#send(host, taskId, call),
     });
+    this.gateways = new GatewayCalls({
+      ...common,
+      lease: this.lease,
+      blocks: this.#blocks,
+      host: this.#host,
+      work: this.#work,
+      router: this.#router,
+      record: (call) => this.#record(call),
+    });
   }
 
   get hosted(): HostedProcesses {
@@ -194,7 +198,7 @@ export class Invocations implements DirectInvocations {
   /** Resolves when the calls in progress have finished, and routers no longer send calls to this node. */
   async drain(signal: AbortSignal): Promise<void> {
     const { stateStore, mesh, clock, leader } = this.#deps;
-    this.#isDraining = true;
+    this.gateways.drain();
     this.#host.leave();
     const untilMs = clock.monotonicMs() + NEWS_WAIT_MS;
     const isListed = (): boolean =>
@@ -202,7 +206,7 @@ export class Invocations implements DirectInvocations {
     while (!signal.aborted && (this.#host.isBusy || isListed())) await pause(clock, POLL_MS, signal);
     // Clients may keep this node busy forever, so wait only for the calls that are already in progress.
     const earlier = this.#router.inProgress();
-    while (!signal.aborted && (earlier() || this.#senders > 0)) await pause(clock, POLL_MS, signal);
+    while (!signal.aborted && (earlier() || this.gateways.isSending)) await pause(clock, POLL_MS, signal);
   }
 
   async stop(): Promise<void> {
@@ -223,95 +227,6 @@ export class Invocations implements DirectInvocations {
   resolveId(taskId: string, tenant: string): Answer<ResolvedTask> {
     const refusal = this.lease.refusal('calls');
     return refusal === null ? this.#resolver.resolveId(taskId, tenant) : fail(refusal);
-  }
-
-  /**
-   * Lends one of this node's processes to a gateway. Resolves with null if no process is available. A gateway cannot
-   * reach other nodes, so a loan is refused while the calls are better served there.
-   */
-  async lend(
-    taskId: string,
-    borrower: Borrower,
-  ): Promise<{ readonly task: Task; readonly loan: Loan } | null> {
-    const { stateStore } = this.#deps;
-    const task = stateStore.task(taskId);
-    if (task === undefined || this.#router.isBetterElsewhere(task)) return null;
-    const loan = await this.#host.lend(taskId, borrower);
-    return loan && { task, loan };
-  }
-
-  /**
-   * Records the calls that a gateway executed on a lent process, and recalls the function's loans if another node
-   * would serve better.
-   * @param callMs the time that finished and unfinished calls have spent in the process since the last report
-   */
-  recordLent(task: Task, groups: readonly CallGroup[], callMs: number): void {
-    const { calls, latencyMs } = this.#recordGroups(task, groups);
-    this.#work.addLent(task.id, callMs);
-    this.#router.countLent(task, { calls, callMs, demandMs: Math.max(callMs, latencyMs) });
-    if (this.#router.isBetterElsewhere(task)) this.#host.recallLoans(task.id);
-  }
-
-  /**
-   * Returns a function's blocks if a gateway may send its calls to their nodes. That is so while this node
-   * has none, since only this node's router can weigh them against its own, and until this node drains.
-   */
-  remotePlacement(task: Task): { readonly records: readonly BudgetBlock[]; readonly policy: Policy } | null {
-    if (this.#isDraining) return null;
-    const { stateStore, mesh } = this.#deps;
-    const [records, policy] = [this.#blocks.ofTask(task.id), policyOf(stateStore, task)];
-    const nodes = new Set(records.map(({ assignment }) => assignment.node));
-    const isAllowed = supports(stateStore.featureLevel, 'callLinks');
-    return isAllowed && nodes.size > 0 && nodes.size <= MAX_LINKED_NODES && !nodes.has(mesh.id)
-      ? { records, policy }
-      : null;
-  }
-
-  /** Makes `drain` wait until the returned function is called, because a gateway may have calls on other nodes. */
-  beginSending(): Cancel {
-    this.#senders += 1;
-    return () => void this.#senders--;
-  }
-
-  /** Records the calls that a gateway sent to other nodes. */
-  recordSent(
-    task: Task,
-    groups: readonly CallGroup[],
-    use: { readonly wayMs: number; readonly demandMs: number },
-  ): void {
-    const { calls, durationMs } = this.#recordGroups(task, groups);
-    this.#router.countLent(task, { ...use, calls, callMs: durationMs });
-  }
-
-  #recordGroups(
-    task: Task,
-    groups: readonly CallGroup[],
-  ): Record<'calls' | 'durationMs' | 'latencyMs', number> {
-    const sums = { calls: 0, durationMs: 0, latencyMs: 0 };
-    for (const group of groups) {
-      const { count, latencyMs, durationMs } = group;
-      sums.calls += count;
-      sums.durationMs += count * durationMs;
-      sums.latencyMs += count * latencyMs;
-      this.#record({ task, answer: succeed(group), latencyMs, count });
-    }
-    return sums;
-  }
-
-  /** The loans for calls that gateways of other nodes have sent. Their entry nodes keep the statistics. */
-  readonly forPeers: Pick<Invocations, 'lend' | 'recordLent'> = {
-    lend: async (taskId, borrower) => {
-      const task = this.#deps.stateStore.task(taskId);
-      const loan = task ? await this.#host.lend(taskId, borrower) : null;
-      return task && loan ? { task, loan } : null;
-    },
-    recordLent: (task, _calls, callMs) => this.#work.addLent(task.id, callMs),
-  };
-
-  /** Returns what `serve` adds to a call's span and result, or null if this node may not serve the version. */
-  describeHosted(taskId: string): { readonly name: string; readonly load: HostLoad } | null {
-    const task = this.lease.holds('calls') ? this.#deps.stateStore.task(taskId) : undefined;
-    return task ? { name: task.name, load: this.#work.loadFor(taskId) } : null;
   }
 
   async invoke(task: ResolvedTask, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {

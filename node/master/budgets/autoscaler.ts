@@ -72,7 +72,11 @@ export class Autoscaler {
       if (budget.policy.isReserved && budget.needed === 0) this.#deps.demands.arrive(tenantOf(task));
     this.#loads.report(from, report, this.#deps.clock.monotonicMs());
     for (const use of report.uses ?? []) this.#scalers.get(use.taskId)?.budget.candidates.observe(from, use);
-    this.reconsider(changed);
+    const cutOff = report.loads.flatMap(
+      ({ taskId, unreachable }) => (unreachable && this.scalerOf(taskId)) || [],
+    );
+    for (const { ejector } of cutOff) ejector.leaveUnreachable();
+    this.reconsider([...changed, ...cutOff]);
     return report.loads.flatMap(({ taskId }) => this.#scalers.get(taskId)?.shortage ?? []);
   }
 

@@ -35,17 +35,22 @@ export class FunctionEjector {
     return isEjected;
   }
 
+  /** Moves the version off the nodes that its entry nodes cannot reach, if another node can take it. */
+  leaveUnreachable(): void {
+    const budget = this.#budget;
+    const unreachable = this.#deps.loads.unreachable(budget.task.id);
+    // The instances there may still run, which a strict limit does not allow beside their replacements.
+    if (budget.policy.isLimited || budget.places([]).every(({ node }) => unreachable.includes(node))) return;
+    for (const node of unreachable) {
+      budget.avoid(node, UNREACHABLE);
+      this.#drain(node, UNREACHABLE);
+    }
+  }
+
   review(nowMs: number): void {
     const { loads, ledger } = this.#deps;
     const budget = this.#budget;
     const { outliers, task } = budget;
-    const unreachable = loads.unreachable(task.id);
-    // The instances there may still run, which a strict limit does not allow beside their replacements.
-    for (const node of unreachable.length > 0 && !budget.policy.isLimited ? unreachable : [])
-      if (budget.places([]).some((each) => !unreachable.includes(each.node))) {
-        budget.avoid(node, UNREACHABLE);
-        this.#drain(node, UNREACHABLE);
-      }
     if (outliers.isEmpty) return;
     outliers.expire(nowMs);
     // The other nodes may have left since the ejection.

@@ -6,14 +6,15 @@ export const IDLE_PER_REVIEW = 50;
 /** A function for which a review can do nothing soon is left alone for this long, unless it gets calls or changes. */
 export const REST_MS = 5000;
 
-type Budget = Pick<FunctionBudget, 'policy' | 'unfit'>;
+type Budget = Pick<FunctionBudget, 'policy' | 'unfit'> & { readonly outliers: { readonly isEmpty: boolean } };
 
 /**
  * Whether only a distant idle timeout can change the function's blocks. One call at a time needs no second process, and
  * the blocks of such a function take nothing from other work.
  */
-const mayRest = ({ policy, unfit }: Budget, concurrency: number): boolean =>
+const mayRest = ({ policy, unfit, outliers }: Budget, concurrency: number): boolean =>
   unfit.size === 0 &&
+  outliers.isEmpty &&
   concurrency <= 1 &&
   !policy.isLimited &&
   !policy.isReserved &&

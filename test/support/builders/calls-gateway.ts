@@ -24,23 +24,26 @@ export const NO_USE: LoanUse = {
   sample: null,
 };
 
-export type GatewayInvocations = NodeDependencies['invocations'];
+export type GatewayInvocations = NodeDependencies['invocations'] & NodeDependencies['gatewayCalls'];
 
-export const gatewayInvocations = (changes: Partial<GatewayInvocations> = {}): GatewayInvocations => ({
-  lease: { remainingMs: () => Number.POSITIVE_INFINITY },
-  invoke: unexpected,
-  serve: unexpected,
-  describeHosted: unexpected,
-  forPeers: { lend: unexpected, recordLent: unexpected },
-  recordRefusal: unexpected,
-  lend: unexpected,
-  recordLent: unexpected,
-  resolveId: unexpected,
-  remotePlacement: unexpected,
-  beginSending: unexpected,
-  recordSent: unexpected,
-  ...changes,
-});
+export function gatewayInvocations(changes: Partial<GatewayInvocations> = {}) {
+  const both: GatewayInvocations = {
+    lease: { remainingMs: () => Number.POSITIVE_INFINITY },
+    invoke: unexpected,
+    serve: unexpected,
+    describeHosted: unexpected,
+    forPeers: { lend: unexpected, recordLent: unexpected },
+    recordRefusal: unexpected,
+    lend: unexpected,
+    recordLent: unexpected,
+    resolveId: unexpected,
+    remotePlacement: unexpected,
+    beginSending: unexpected,
+    recordSent: unexpected,
+    ...changes,
+  };
+  return { invocations: both, gatewayCalls: both };
+}
 
 export const gatewayControl = (changes: Partial<GatewayControl> = {}): GatewayControl => ({
   authenticator: { bearer: unexpected, accessKey: unexpected, vouchFor: unexpected },

@@ -3,12 +3,12 @@ import type { Task } from '../../../../protocols/schema/task.ts';
 import type { Cancel, Logger } from '../../../base/lib/ports.ts';
 import type { Loan, LoanKind } from '../../host/types.ts';
 import { type ConnectionShares, holderOf } from '../../http/connection-shares.ts';
-import type { Invocations } from '../../routing/invocations.ts';
+import type { GatewayCalls } from '../../routing/gateway-calls.ts';
 import type { LoanReport, ToBorrower, ToLender } from './messages.ts';
 
 export interface LenderDependencies {
   readonly send: (message: ToBorrower) => void;
-  readonly invocations: Pick<Invocations, 'lend' | 'recordLent'>;
+  readonly gatewayCalls: Pick<GatewayCalls, 'lend' | 'recordLent'>;
   readonly shares: Pick<ConnectionShares, 'takeSpare'>;
   /** Called with the number of calls that the gateway has served on borrowed processes. */
   readonly onCalls: (count: number) => void;
@@ -79,10 +79,10 @@ export class Lender {
   }
 
   async #lend(loan: number, taskId: string, kind: LoanKind): Promise<void> {
-    const { invocations, shares, send, logger } = this.#deps;
+    const { gatewayCalls, shares, send, logger } = this.#deps;
     let early: ToBorrower[] | null = [];
     const post = (message: ToBorrower): void => void (early === null ? send(message) : early.push(message));
-    const lent = await invocations
+    const lent = await gatewayCalls
       .lend(taskId, {
         kind,
         onPause: (isPaused) => post({ type: 'paused', loan, isPaused }),
@@ -112,10 +112,10 @@ export class Lender {
   }
 
   #record({ task, loan }: OpenLoan, { groups, use }: LoanReport): void {
-    const { invocations, onCalls } = this.#deps;
+    const { gatewayCalls, onCalls } = this.#deps;
     loan.report(use);
     onCalls(use.calls);
-    invocations.recordLent(task, groups, use.callMs);
+    gatewayCalls.recordLent(task, groups, use.callMs);
   }
 
   #warnOnce(): void {

@@ -5,6 +5,7 @@
 import type { BudgetBlock } from '../../../../protocols/schema/budget.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import { type ConnectionShares, holderOf } from '../../http/connection-shares.ts';
+import type { GatewayCalls } from '../../routing/gateway-calls.ts';
 import type { Invocations } from '../../routing/invocations.ts';
 import type { Policy } from '../../routing/policy.ts';
 import type { CallGroup } from '../../routing/types.ts';
@@ -33,7 +34,8 @@ export interface Placement {
 }
 
 export interface PlacementDependencies {
-  readonly invocations: Pick<Invocations, 'resolveId' | 'remotePlacement' | 'beginSending' | 'recordSent'>;
+  readonly invocations: Pick<Invocations, 'resolveId'>;
+  readonly gatewayCalls: Pick<GatewayCalls, 'remotePlacement' | 'beginSending' | 'recordSent'>;
   readonly shares: Pick<ConnectionShares, 'takeSpare'>;
   readonly onCalls: (count: number) => void;
 }
@@ -61,15 +63,15 @@ export class Placements {
 
   /** Returns null if the gateway must leave new calls to the daemon. */
   review({ taskId, tenant, groups, wayMs, demandMs, calls, wanted }: PeerReport): Placement | null {
-    const { invocations, shares, onCalls } = this.#deps;
+    const { invocations, gatewayCalls, shares, onCalls } = this.#deps;
     const found = invocations.resolveId(taskId, tenant);
     const open: OpenPlacement | undefined =
       this.#open.get(taskId) ?? (found.ok ? { task: found.value, shares: [] } : undefined);
     if (open === undefined) return null;
     const { task } = open;
     for (const { count } of groups) onCalls(count);
-    if (demandMs > 0) invocations.recordSent(task, groups, { wayMs, demandMs });
-    const placement = found.ok && wanted > 0 ? invocations.remotePlacement(task) : null;
+    if (demandMs > 0) gatewayCalls.recordSent(task, groups, { wayMs, demandMs });
+    const placement = found.ok && wanted > 0 ? gatewayCalls.remotePlacement(task) : null;
     const needed = Math.max(calls, placement === null ? 0 : Math.min(MAX_PEER_CALLS, wanted));
     for (const release of open.shares.splice(needed)) release();
     while (open.shares.length < needed) {
@@ -77,7 +79,7 @@ export class Placements {
       if (release === null) break;
       open.shares.push(release);
     }
-    if (needed > 0) open.endSending ??= invocations.beginSending();
+    if (needed > 0) open.endSending ??= gatewayCalls.beginSending();
     else endSending(open);
     if (calls + wanted === 0) this.#open.delete(taskId);
     else this.#open.set(taskId, open);

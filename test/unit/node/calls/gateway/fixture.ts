@@ -77,7 +77,7 @@ export async function startNode(
     };
     return { exited, kill, send: post };
   };
-  const invocations = gatewayInvocations({
+  const { invocations, gatewayCalls } = gatewayInvocations({
     lease: backend.invoker.lease,
     resolveId: find,
     lend: async () => null,
@@ -102,6 +102,7 @@ export async function startNode(
                   logger,
                   spawn,
                   invocations,
+                  gatewayCalls,
                   mesh: NO_MESH,
                   featureLevel: () => 5,
                   expiryOf: () => world.expiresAtMs,

@@ -63,7 +63,7 @@ function lenderOf() {
         return () => world.shares--;
       },
     },
-    invocations: {
+    gatewayCalls: {
       lend: async () => (world.isFailing ? assert.fail() : { task: TASK, loan }),
       recordLent: (...values: unknown[]) => recorded.push(...values),
     },

@@ -18,7 +18,7 @@ function setUp() {
   const clock = new FakeClock();
   const link = new GatewayLink({
     clock,
-    invocations: gatewayInvocations(),
+    ...gatewayInvocations(),
     controls: { api: gatewayControl(), urls: gatewayControl() },
     mesh: NO_MESH,
     featureLevel: unexpected,

@@ -286,6 +286,8 @@ function routed(nodes = ['a', 'b']) {
     },
     invocations: {
       resolveId: () => (world.isDeleted ? fail({ code: 'NOT_FOUND', message: '' }) : succeed(TASK)),
+    },
+    gatewayCalls: {
       remotePlacement: () => (world.isPlaced ? { records, policy } : null),
       beginSending() {
         world.senders += 1;

@@ -61,7 +61,7 @@ async function setUp(gateways: number | 'auto' = 1, slots = 1, doesLoad = true, 
       expiryOf: () => null,
       mesh: NO_MESH,
       featureLevel: () => world.featureLevel,
-      invocations: gatewayInvocations({
+      ...gatewayInvocations({
         recordLent() {},
         lend: async () => ({
           task: main,
@@ -342,7 +342,7 @@ function lending() {
   const lender = new Lender({
     ...{ logger, onCalls() {}, shares: { takeSpare: () => () => {} } },
     send: (message) => void sent.push(message),
-    invocations: {
+    gatewayCalls: {
       recordLent() {},
       lend(_taskId, borrower) {
         asked.push(borrower);

@@ -39,7 +39,7 @@ function setUp({ control, invocations, isForPeers = false }: Changes) {
   const service = new GatewayService({
     clock,
     control: gatewayControl(control),
-    invocations: gatewayInvocations(invocations),
+    ...gatewayInvocations(invocations),
     mesh: NO_MESH,
     isForPeers,
     featureLevel: () => 5,

@@ -4,13 +4,13 @@ import { CEILING_MS, LOAN_WAIT_MS } from '../../../../../node/calls/host/site-lo
 import type { LoanEnd } from '../../../../../node/calls/host/types.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
-import { cluster } from '../routing/fixture.ts';
+import { cluster, LEASES } from '../routing/fixture.ts';
 
 const BORROWER = { kind: 'pipes', onPause: () => {}, onCache() {}, onUse() {}, onEnd() {} } as const;
 
 async function warm(scaling = {}) {
   const task = handlerTask('compute', scaling);
-  const world = cluster([task], { ids: [NODE_A] });
+  const world = cluster([task], { ids: [NODE_A], leases: { ...LEASES, serveStaleFor: 30_000 } });
   const node = world.nodes[0] ?? assert.fail();
   assert.equal(await world.within(300, world.call(task)), 'value');
   const lend = async (waitMs = 5) => {
@@ -20,7 +20,7 @@ async function warm(scaling = {}) {
       onRecall: () => void seen.recalls++,
       onEnd: (end: LoanEnd) => Object.assign(seen, { end }),
     };
-    const lent = await world.within(waitMs, node.lend(task.id, borrower));
+    const lent = await world.within(waitMs, node.gateways.lend(task.id, borrower));
     assert.ok(lent !== 'pending');
     return lent && Object.assign(lent.loan, { seen });
   };
@@ -79,7 +79,7 @@ test('a gateway is told when its borrowed process ends, and a process returned a
   assert.equal(broken.process.state, 'ended');
 });
 
-test('a lent process is recalled if its instance stops, or its node drains or loses the master', async () => {
+test('a lent process is recalled if its instance stops, or its node drains or its lease ends', async () => {
   for (const cause of ['stop', 'drain', 'lease']) {
     const { node, lend, pass, state } = await warm();
     const loan = await lend();
@@ -118,7 +118,7 @@ test("a gateway's calls count in statistics and usage, and keep the function's i
   });
   const calls = [{ type: 'value', durationMs: 1, latencyMs: 2, count: 100 } as const];
   for (let report = 0; report < 150; report++) {
-    node.recordLent(task, calls, 100);
+    node.gateways.recordLent(task, calls, 100);
     await pass(100);
   }
   assert.deepEqual([counted, loan?.seen.recalls, states().length > 0], [15_000, 0, true]);
@@ -132,13 +132,13 @@ test('lent processes count as work, and are recalled and refused while another n
   const node = nodes[0] ?? assert.fail();
   await pass(1000);
   let recalls = 0;
-  const lend = () => within(5, node.lend(task.id, { ...BORROWER, onRecall: () => void recalls++ }));
+  const lend = () => within(5, node.gateways.lend(task.id, { ...BORROWER, onRecall: () => void recalls++ }));
   const lent = await lend();
   assert.ok(lent !== null && lent !== 'pending');
-  const report = () => node.recordLent(task, [], 0);
+  const report = () => node.gateways.recordLent(task, [], 0);
   report();
   assert.equal(recalls, 0);
-  node.recordLent(task, [{ type: 'value', durationMs: 20, latencyMs: 20, count: 50 }], 1000);
+  node.gateways.recordLent(task, [{ type: 'value', durationMs: 20, latencyMs: 20, count: 50 }], 1000);
   await pass(1000);
   report();
   assert.deepEqual([recalls, await lend()], [1, null]);
@@ -151,10 +151,13 @@ test("a call from another node's gateway borrows a process only of a known versi
   const lend = (id: string) =>
     within(
       5,
-      node.forPeers
+      node.gateways.forPeers
         .lend(id, { ...BORROWER, onRecall() {} })
         .then((lent) => (lent === null ? null : lent.task.id)),
     );
   assert.deepEqual([await lend('unknown'), await lend(task.id), await lend(task.id)], [null, task.id, null]);
-  assert.deepEqual([node.describeHosted('unknown'), node.describeHosted(task.id)?.name], [null, task.name]);
+  assert.deepEqual(
+    [node.gateways.describeHosted('unknown'), node.gateways.describeHosted(task.id)?.name],
+    [null, task.name],
+  );
 });

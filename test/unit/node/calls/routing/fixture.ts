@@ -21,6 +21,7 @@ import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { lineageOf, NO_LIMITS, tenantOf } from '../../../../../protocols/schema/tenant.ts';
+import { A_FAULT } from '../../../../support/builders/calls.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
 import { invokeByName } from '../../../../support/invoke-by-name.ts';
@@ -59,8 +60,8 @@ export function cluster(
   });
   const state = { hasMaster: true, commits: 0, running: 0, peak: 0, started: 0, ids: 0 };
   const machine = { fetchMs: 0, loadMs: 20, memoryBytes: 64 * 1024 * MIB, processBytes: 10 * MIB };
-  /** `broken` nodes cannot start a process. On `crashing` nodes a process exits during its call. */
-  const faults = new Map<string, 'broken' | 'crashing'>();
+  /** `broken` nodes cannot start a process. A process exits while it loads on `damaged` nodes, and during its call on `crashing` ones. */
+  const faults = new Map<string, 'broken' | 'damaged' | 'crashing' | 'throwing'>();
   /** By function, the code that a call runs before it starts to wait or compute. */
   const bodies = new Map<string, (event: number) => Promise<unknown>>();
   const launched: { node: string; taskId: string; process: FakeResident }[] = [];
@@ -125,6 +126,8 @@ export function cluster(
       process.onCall = async (id, event) => {
         state.started += 1;
         if (faults.get(node) === 'crashing') return process.exit();
+        if (faults.get(node) === 'throwing')
+          return process.write(id, 'exception', JSON.stringify(A_FAULT.error));
         state.peak = Math.max(state.peak, ++state.running);
         await bodies.get(order.taskId)?.(Number(event));
         cpu.sinceMs = clock.monotonicMs();
@@ -133,7 +136,9 @@ export function cluster(
         state.running -= 1;
         process.write(id, 'value', '1');
       };
-      clock.after(machine.loadMs, () => process.write('-', 'ready'));
+      clock.after(machine.loadMs, () =>
+        faults.get(node) === 'damaged' ? process.exit() : process.write('-', 'ready'),
+      );
       return succeed(process);
     };
 

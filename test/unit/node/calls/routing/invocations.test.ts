@@ -183,10 +183,10 @@ test('a draining node lets its gateways send no more calls to other nodes, and w
   const { call, within, nodes } = cluster([f]);
   await within(100, call(f));
   const entry = nodes[1] ?? assert.fail();
-  assert.notEqual(entry.remotePlacement(f), null);
-  const endSending = entry.beginSending();
+  assert.notEqual(entry.gateways.remotePlacement(f), null);
+  const endSending = entry.gateways.beginSending();
   const draining = entry.drain(new AbortController().signal);
-  assert.deepEqual([entry.remotePlacement(f), await within(100, draining)], [null, 'pending']);
+  assert.deepEqual([entry.gateways.remotePlacement(f), await within(100, draining)], [null, 'pending']);
   endSending();
   assert.equal(await within(100, draining), undefined);
 });
@@ -194,20 +194,20 @@ test('a draining node lets its gateways send no more calls to other nodes, and w
 test('gateways send calls only to a function that runs elsewhere, also under a queue limit', async () => {
   const { call, within, nodes, tenant, stateStore } = cluster([f]);
   const [host = assert.fail(), entry = assert.fail()] = nodes;
-  assert.equal(entry.remotePlacement(f), null);
+  assert.equal(entry.gateways.remotePlacement(f), null);
   await within(100, call(f));
   assert.deepEqual(
-    [host.remotePlacement(f), entry.remotePlacement(f)?.records],
+    [host.gateways.remotePlacement(f), entry.gateways.remotePlacement(f)?.records],
     [null, stateStore.blocks.all()],
   );
   tenant('default', { queued: 4 });
-  assert.notEqual(entry.remotePlacement(f), null);
+  assert.notEqual(entry.gateways.remotePlacement(f), null);
 });
 
 test('gateways send no calls to other nodes while a member lacks call links', async () => {
   const { call, within, nodes } = cluster([f], { level: 4 });
   assert.equal(await within(100, call(f)), 'value');
-  assert.equal(nodes[1]?.remotePlacement(f), null);
+  assert.equal(nodes[1]?.gateways.remotePlacement(f), null);
 });
 
 test('calls between gateways are counted and charged by their entry node, and not by their host', async () => {
@@ -218,18 +218,21 @@ test('calls between gateways are counted and charged by their entry node, and no
   host.onCall(({ count }) => void counted.push(['host', count]));
   entry.onCall(({ count }) => void counted.push(['entry', count]));
   const calls = [{ type: 'value', durationMs: 2, latencyMs: 3, count: 50 } as const];
-  host.forPeers.recordLent(f, calls, 100);
-  entry.recordSent(f, calls, { wayMs: 200, demandMs: 150 });
+  host.gateways.forPeers.recordLent(f, calls, 100);
+  entry.gateways.recordSent(f, calls, { wayMs: 200, demandMs: 150 });
   await pass(6000);
   assert.deepEqual([counted, stateStore.tenants.account('default')?.calls], [[['entry', 50]], 51]);
 });
 
 test('a node describes a version to its gateways only while it may serve that version', () => {
   const { node, clock, world } = entryNode(LEASE_MS - 100);
-  assert.deepEqual([node.describeHosted('f')?.name, node.describeHosted('unknown')], ['f', null]);
+  assert.deepEqual(
+    [node.gateways.describeHosted('f')?.name, node.gateways.describeHosted('unknown')],
+    ['f', null],
+  );
   world.staleMs = null;
   clock.advance(100);
-  assert.equal(node.describeHosted('f'), null);
+  assert.equal(node.gateways.describeHosted('f'), null);
 });
 
 test('a node reports the calls that it received, and ends its processes when it stops', async () => {
@@ -272,7 +275,7 @@ test("a gateway's calls count in the statistics, the usage and the load of its n
     return answer(from, request);
   };
   const call = { type: 'value', durationMs: 1, latencyMs: 400, count: 1 } as const;
-  node.recordLent(f, [call, { ...call, count: 4 }], 7);
+  node.gateways.recordLent(f, [call, { ...call, count: 4 }], 7);
   await pass(5100);
   assert.partialDeepStrictEqual(await node.report({ type: 'function-stats', taskId: 'f' }), {
     intervals: [{ calls: 5 }],

@@ -6,9 +6,14 @@ import { DEFAULT_SCALING } from '../../../../../protocols/schema/function.ts';
 
 const PLAIN: Policy = { ...DEFAULT_SCALING, isLimited: false, isReserved: false, maxQueued: 1 };
 
-function reviewed(concurrency: number, policy: Partial<Policy> = {}) {
+function reviewed(concurrency: number, policy: Partial<Policy> = {}, isEmpty = true) {
   const turns = new ReviewTurns();
-  turns.noteReview('f', { policy: { ...PLAIN, ...policy }, unfit: new Map() }, concurrency, 0);
+  turns.noteReview(
+    'f',
+    { policy: { ...PLAIN, ...policy }, unfit: new Map(), outliers: { isEmpty } },
+    concurrency,
+    0,
+  );
   const isDue = (now: number | null, atMs = 250, isUrgent = false): boolean =>
     turns.due(['f'], () => now, atMs, isUrgent).length > 0;
   return { turns, isDue };
@@ -18,6 +23,7 @@ test('a light function rests until its load rises, its rest ends, or its blocks 
   const { isDue } = reviewed(1);
   assert.deepEqual([isDue(null), isDue(1), isDue(1, REST_MS - 1)], [false, false, false]);
   assert.deepEqual([isDue(2), isDue(null, REST_MS), isDue(null, 250, true)], [true, true, true]);
+  assert.ok(reviewed(1, {}, false).isDue(1), 'a sick node may be due for a probe');
   assert.deepEqual([reviewed(0).isDue(null), reviewed(0).isDue(1)], [false, true]);
 });
 

@@ -1,0 +1,92 @@
+/** Real routers, hosts and a master beside nodes on which a function fails, or which its calls cannot reach. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
+import { cluster } from './fixture.ts';
+
+const f = handlerTask('f');
+const single = handlerTask('f', { maxInstances: 1 });
+
+function setUp(task = f, options = {}) {
+  const world = cluster([task], options);
+  /** Makes two calls a second, and returns the first letters of their outcomes. */
+  const steady = async (seconds: number, via = 0) => {
+    const calls = [];
+    while (calls.length < 2 * seconds) {
+      calls.push(world.call(task, 10, via));
+      await world.pass(500);
+    }
+    const outcomes = await Promise.all(calls.map((each) => Promise.race([each, 'pending'])));
+    return outcomes.map((each) => each[0]).join('');
+  };
+  const hosts = () => world.stateStore.blocks.all().map(({ assignment }) => assignment.node);
+  return { ...world, steady, hosts };
+}
+
+test('no call fails on a node that cannot load the handler, which health names until a probe loads it', async () => {
+  const { faults, steady, master, launched, hosts } = setUp();
+  faults.set(NODE_A, 'damaged');
+  assert.equal(await steady(8), 'v'.repeat(16));
+  assert.match(master.healthWarning ?? '', /load on \S+, so .*\(f of tenant default on /);
+  const probes = launched.filter(({ node }) => node === NODE_A).length;
+  assert.ok(probes >= 2 && probes <= 4, `${probes} starts on the sick node`);
+  faults.clear();
+  assert.equal(await steady(9), 'v'.repeat(18));
+  assert.deepEqual([master.healthWarning, hosts()], [null, [NODE_B]]);
+});
+
+test('a function with one instance, a strict limit or reserved CPUs leaves such a node too', async () => {
+  for (const task of [single, { ...f, maxRunning: 1 }, { ...f, needs: { cpus: 1 } }])
+    for (const sick of [NODE_A, NODE_B]) {
+      const { faults, steady } = setUp(task);
+      faults.set(sick, 'damaged');
+      assert.equal(await steady(2), 'vvvv');
+    }
+});
+
+test('after five failed calls in a row, calls go elsewhere, and no node is blamed', async () => {
+  const { faults, steady, master, hosts, state } = setUp(single);
+  await steady(1);
+  faults.set(NODE_A, 'crashing');
+  assert.equal(await steady(5), 'eeeeevvvvv');
+  assert.deepEqual([master.healthWarning, hosts(), state.started], [null, [NODE_B], 12]);
+});
+
+test('a function that fails everywhere gets its own error, blames no node and gains no budget', async () => {
+  for (const fault of ['damaged', 'throwing'] as const) {
+    const { faults, steady, master, hosts, state } = setUp();
+    faults.set(NODE_A, fault).set(NODE_B, fault);
+    assert.equal(await steady(8), 'e'.repeat(16));
+    assert.deepEqual([master.healthWarning, new Set(hosts()).size], [null, 1]);
+    assert.ok(state.commits <= 6, `${state.commits} commits`);
+  }
+});
+
+test('an ejected node is used again when no other is left', async () => {
+  const { faults, silent, steady, pass, hosts } = setUp();
+  faults.set(NODE_A, 'crashing');
+  await steady(4);
+  faults.clear();
+  silent.add(NODE_B);
+  await pass(11_000);
+  assert.deepEqual([await steady(1), hosts()], ['vv', [NODE_A]]);
+});
+
+test('no node is ejected while a member runs an older release', async () => {
+  const { faults, steady } = setUp(f, { level: 5 });
+  faults.set(NODE_A, 'damaged');
+  assert.equal(await steady(1), 'ee');
+});
+
+test('a function leaves a node that its calls cannot reach, unless it has a strict limit', async () => {
+  for (const [task, outcomes, host] of [
+    [single, 'vv', NODE_B],
+    [{ ...f, maxRunning: 1 }, 'pp', NODE_A],
+  ] as const) {
+    const { unreachable, steady, hosts } = setUp(task);
+    await steady(1);
+    unreachable.add(NODE_A);
+    assert.deepEqual([await steady(1, 1), hosts()], [outcomes, [host]]);
+  }
+});
