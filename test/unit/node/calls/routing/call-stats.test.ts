@@ -138,3 +138,10 @@ test('the call overview sorts functions by rejections, call rate, call count and
     });
   }
 });
+
+test('a node retains the recent calls of a thousand functions', () => {
+  const stats = new CallStats();
+  for (let other = 0; other < 1000; other++)
+    stats.record(served({}, 1, { ...f, name: other ? `f${other}` : 'f' }), 0);
+  assert.equal(stats.read(KEY, 0)[0]?.calls, 1);
+});
