@@ -88,7 +88,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: [
       'node/calls/gateway/child/!(gateway-worker).ts',
       'node/calls/gateway/{demand,gateway-link,gateway-pool,gateway-service,message-batch}.ts',
-      'node/calls/gateway/{simple-request,tunnels}.ts',
+      'node/calls/gateway/{call-groups,short-queue,simple-request,tunnels}.ts',
       'node/calls/gateway/peers/!(peer-links).ts',
     ],
     moreTests: ['node/calls/gateway/!(handoff)'],
@@ -285,6 +285,27 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/calls/host/site-scaler',
       'node/calls/logs/{history,pages}',
       'node/master/budgets/*',
+    ],
+  },
+  queues: {
+    sources: ['node/calls/queue/*.ts'],
+    moreTests: ['node/calls/gateway/lent-routes', 'node/calls/host/site-queue', 'node/calls/routing/router'],
+  },
+  ejection: {
+    sources: ['node/calls/host/site-health.ts', 'node/master/budgets/{function-ejector,outliers}.ts'],
+    moreTests: ['node/calls/routing/ejection'],
+  },
+  outage: {
+    sources: ['node/daemon/stored-state.ts', 'node/master/budgets/local-starts.ts'],
+  },
+  clocks: {
+    sources: ['node/base/lib/guarded-clock.ts', 'node/master/cluster/clock-repair.ts'],
+  },
+  timers: {
+    sources: [
+      'node/base/lib/grid.ts',
+      'node/cluster/consensus/{quiet,ticker}.ts',
+      'node/master/budgets/review-turns.ts',
     ],
   },
   priority: {

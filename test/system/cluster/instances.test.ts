@@ -92,6 +92,23 @@ test('a failing call is found in the logs by its id, and the next call works', a
   }
 });
 
+test('a function whose calls keep failing moves to another node, and no node is blamed', async () => {
+  await deploy('moves', 'v1');
+  const hosts = async () =>
+    (await node.get('/instances')).json.instances.flatMap((each: Record<string, string>) =>
+      each.function_name === 'moves' ? each.node : [],
+    );
+  const [first] = await hosts();
+  await eventually('an instance on another node only', async () => {
+    assert.equal((await invoke('moves', { n: 0 })).status, 422);
+    const now = await hosts();
+    return now.length > 0 && !now.includes(first);
+  });
+  assert.equal((await invoke('moves')).status, 200);
+  await logged('moves', 'calls in a row failed');
+  assert.doesNotMatch(JSON.stringify((await node.get('/cluster')).json.health), /fail to load/);
+});
+
 test('--min-instances loads instances before any call, and a superseded version scales to zero', async () => {
   await deploy('ready', 'a', '--min-instances', '1', '--idle-timeout', '0', '--no-verify');
   await logged('ready', 'loaded');

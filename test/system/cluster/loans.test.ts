@@ -109,6 +109,15 @@ test('long calls in a gateway do not block the only instance of a handler', {
   for (const { body } of await waiting) assert.equal(body, '"done"');
 });
 
+test('single calls are lent too, also under a queue limit', { timeout: 300_000 }, async () => {
+  await user.ok('tenant', 'set', 'default', '--queued', '100');
+  await user.ok('deploy', 'f.js', '--name', 'rare');
+  for (const earlier = await borrowed(); (await borrowed()) === earlier; ) {
+    assert.equal((await call(`${node.rest}/functions/rare/invoke`, {})).body, '"done"');
+    await new Promise((resolve) => setTimeout(resolve, 20));
+  }
+});
+
 test('a guaranteed function is lent, and its calls report their ways', { timeout: 300_000 }, async () => {
   await user.ok('deploy', 'f.js', '--name', 'g', '--max-slowdown', '1.05', ...ONE);
   const url = `${node.rest}/functions/g/invoke`;
