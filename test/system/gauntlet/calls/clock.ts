@@ -1,7 +1,7 @@
 /** The scenario in which the master's clock jumps ahead and back. */
 import assert from 'node:assert/strict';
 import type { DaemonProcess } from '../../../support/daemon-process.ts';
-import { eventually } from '../../../support/eventually.ts';
+import { ShiftedClock } from '../../../support/shifted-clock.ts';
 import { sentIn } from './analysis.ts';
 import { expected, type Figure, noneFails, within, yesOrNo } from './report.ts';
 import type { Scenario } from './stage.ts';
@@ -10,22 +10,10 @@ import { PYTHON, startCalls, startThreeNodes, suffer, timeUntil } from './three-
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
 const SHIFT_MS = 30 * DAY_MS;
-const PRELOAD = new URL('./shifted-clock.mjs', import.meta.url);
 /** The call id in the schedule's event. */
 const SCHEDULED = 'scheduled';
 /** The time that a due run gets to start. */
 const START_MS = 10_000;
-
-/** Moves the daemon's clock ahead or back, and checks that it is then `offsetMs` ahead. */
-async function moveClock(node: DaemonProcess, offsetMs: number): Promise<void> {
-  const from = node.logs.length;
-  process.kill(node.pid, 'SIGURG');
-  const shown = await eventually(
-    'the new time',
-    () => /clock now shows (\S+)\n/.exec(node.logs.slice(from))?.[1],
-  );
-  assert.ok(Math.abs(Date.parse(shown) - Date.now() - offsetMs) < MINUTE_MS, `the clock shows ${shown}`);
-}
 
 async function create(node: DaemonProcess, path: string, body: object): Promise<Record<string, string>> {
   const { status, json } = await node.post(path, body);
@@ -37,9 +25,10 @@ export const clock: Scenario = {
   title: "the master's clock is 30 days ahead",
   seconds: 6,
   async play(stage, faultMs) {
+    const shifted = new ShiftedClock(`${stage.cluster.nextDataDir}.clock`);
     const roles = await startThreeNodes(stage, {
       master: {
-        command: ['env', `NODE_OPTIONS=--import=${PRELOAD}`, `CLOCK_SHIFT_MS=${SHIFT_MS}`],
+        command: shifted.command(),
         flags: ['--keep-runs-for', '7d'],
       },
     });
@@ -59,8 +48,8 @@ export const clock: Scenario = {
     });
     await startCalls(stage, roles);
     const fault = await suffer(stage, faultMs, {
-      inject: () => moveClock(master, SHIFT_MS),
-      repair: () => moveClock(master, 0),
+      inject: () => shifted.set(master, { aheadMs: SHIFT_MS }),
+      repair: () => shifted.set(master, {}),
     });
     await stage.caller.finish();
 
