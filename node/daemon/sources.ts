@@ -1,10 +1,20 @@
 /** Builds the runner of this node's event source consumers. */
+import type { Invoker, Leases } from '../calls/routing/types.ts';
 import { SourceRunner } from '../calls/sources/runner.ts';
 import { hostSpawner } from '../calls/sources/spawn-host.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { InvocationParts } from './invocations.ts';
 import type { WorkerParts } from './worker.ts';
+
+/** Resolves functions only under the lease for `exclusive` work, because other nodes may have taken the consumers over. */
+export const exclusiveInvoker = (invocations: Invoker & { readonly lease: Leases }): Invoker => ({
+  async resolve(reference, tenant) {
+    const lease = await invocations.lease.confirm('exclusive');
+    return lease.ok ? invocations.resolve(reference, tenant) : lease;
+  },
+  invoke: (...call) => invocations.invoke(...call),
+});
 
 export function createSourceRunner(
   { config, ports, log }: Context,
@@ -14,13 +24,7 @@ export function createSourceRunner(
     ...{
       ...ports,
       stateStore,
-      invoker: {
-        async resolve(reference, tenant) {
-          const lease = await invocations.lease.confirm('exclusive');
-          return lease.ok ? invocations.resolve(reference, tenant) : lease;
-        },
-        invoke: (...call) => invocations.invoke(...call),
-      },
+      invoker: exclusiveInvoker(invocations),
       spawn: hostSpawner(config.allowDial),
       logger: log('sources'),
     },
