@@ -57,6 +57,17 @@ test('a queue is bounded by its calls, and by the bytes of those that still wait
   assert.deepEqual(outcomes, { a: 'value', d: 'full', 9: 'full' });
 });
 
+test('a returned call counts against the bytes again, and a refused call no longer does', async () => {
+  const { queue, outcomes, submit, end } = setUp();
+  const half = { event: new Uint8Array(MAX_QUEUED_BYTES / 2) };
+  await submit('abc', half);
+  await end(null);
+  await submit('d');
+  queue.refuse(() => ({ cause: 'overload' }));
+  await submit('efg', half);
+  assert.deepEqual(outcomes, { b: 'overload', c: 'overload', d: 'full', g: 'full' });
+});
+
 test('a returned call keeps its place, and a target that throws fails only its own call', async () => {
   const { clock, running, outcomes, submit, end } = setUp();
   for (const id of 'abc') {

@@ -90,3 +90,31 @@ test('a function leaves a node that its calls cannot reach, unless it has a stri
     assert.deepEqual([await steady(1, 1), hosts()], [outcomes, [host]]);
   }
 });
+
+test('a function stays on a node that some calls cannot reach if no other node can run it', async () => {
+  const { silent, unreachable, steady, pass, launched } = setUp();
+  silent.add(NODE_B);
+  await pass(11_000);
+  await steady(1);
+  unreachable.add(NODE_A);
+  assert.deepEqual([await steady(1, 1), await steady(1), launched.length], ['pp', 'vv', 1]);
+});
+
+test('a node passes a relayed call on to its host', async () => {
+  const { nodes, steady, within, hosts } = setUp(single);
+  await steady(1);
+  const relay = { node: NODE_A, timeLimitMs: 1000 };
+  const served = nodes[1]?.serve(single.id, { requestId: 'r', event: Buffer.from('1'), relay });
+  const type = served?.then((result) => result.type) ?? assert.fail();
+  assert.deepEqual([await within(100, type), hosts()], ['value', [NODE_A]]);
+});
+
+test('a probe of a sick node does not exceed the maximum of instances', async () => {
+  const { faults, steady, launched } = setUp(single);
+  faults.set(NODE_A, 'damaged');
+  await steady(8);
+  assert.deepEqual(
+    launched.map(({ node }) => node),
+    [NODE_A, NODE_B],
+  );
+});

@@ -93,6 +93,20 @@ test('a call outlasts its time limit while its node answers probes, and ends soo
   assert.equal(sent.result, NODE_LOST);
 });
 
+test('a node that answers calls is not silent, however long its probe takes', async () => {
+  const { clock, node, calls, send } = setUp();
+  await send();
+  const overdue = await send();
+  node.state = 'paused';
+  await clock.pass(LIMIT_MS + 750);
+  calls[0]?.end(SERVED);
+  await settled();
+  await clock.pass(750);
+  assert.equal(overdue.result, undefined);
+  await clock.pass(250);
+  assert.equal(overdue.result, NODE_LOST);
+});
+
 test("a stall of the sender is not taken for its peer's", async () => {
   const { clock, node, calls, send, resume } = setUp();
   node.state = 'paused';

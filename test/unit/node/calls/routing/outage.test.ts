@@ -4,10 +4,17 @@ import { test } from 'node:test';
 import { sumProcesses } from '../../../../../node/calls/host/budget.ts';
 import { EXCLUSIVE_MS, OUTAGE_MS } from '../../../../../node/calls/routing/lease.ts';
 import { TICK_MS } from '../../../../../node/calls/routing/policy.ts';
-import { HANDOVER, provisionalSize, UNFIT_MS } from '../../../../../node/calls/routing/usable-blocks.ts';
+import {
+  HANDOVER,
+  provisionalSize,
+  UNFIT_MS,
+  UsableBlocks,
+} from '../../../../../node/calls/routing/usable-blocks.ts';
 import { keyOfFunction } from '../../../../../node/cluster/state/task-versions.ts';
+import { NO_INSTANCE } from '../../../../../protocols/schema/invocation.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { silentLogger } from '../../../../support/silent-logger.ts';
 import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';
 
@@ -61,6 +68,37 @@ test('a function at its maximum stays on its host while that serves, and moves i
     assert.equal(await world.within(2_000, world.call(f, 10, 1)), 'value', fault);
     assert.equal(world.alive(NODE_B), fault === 'none' ? 0 : 1, fault);
   }
+});
+
+test('a function at its maximum stays on a host that is only busy, or that refused for a moment', async () => {
+  for (const fault of ['busy', 'moment'] as const) {
+    const { call, within, pass, unreachable, granted } = await withoutMaster([f], [f]);
+    await pass(UNTIL_OUTAGE_MS);
+    if (fault === 'busy') void call(f, 3_500);
+    else unreachable.add(NODE_A);
+    const waiting = call(f, 10, 1);
+    await pass(100);
+    unreachable.clear();
+    assert.equal(await within(4_000, waiting), 'value', fault);
+    assert.deepEqual([await within(100, call(f, 10, 1)), granted()], ['value', [0, 0]], fault);
+  }
+});
+
+test('a host that refuses its own calls does not grant itself more than the maximum', async () => {
+  const { stateStore, statusCache, clock } = await withoutMaster([f], [f]);
+  const blocks = new UsableBlocks({
+    self: NODE_A,
+    stateStore,
+    statusCache,
+    clock,
+    lease: { isOutage: true, holds: () => true, refusal: () => null },
+    localStarts: { place: () => assert.fail('a block was placed'), order: () => assert.fail() },
+    onGrant: () => undefined,
+    logger: silentLogger,
+  });
+  blocks.noteResult(NODE_A, f.id, NO_INSTANCE);
+  await clock.pass(2_000);
+  assert.deepEqual(blocks.ofTask(f.id), stateStore.blocks.ofTask(f.id));
 });
 
 test('functions scale up without a master, within their maximum', async () => {

@@ -236,3 +236,27 @@ test('a router reports an unreachable node at once, and does not wait for a depo
   await answer(NODE_UNREACHABLE);
   assert.deepEqual(reports[0]?.loads[0]?.unreachable, [assignment().node]);
 });
+
+test('a tick drops a call whose client has left, even behind one that still waits', async () => {
+  const { call, tick, messages } = setUp();
+  for (const hasLeft of [false, false, true, false]) call(1, () => hasLeft);
+  await tick();
+  assert.deepEqual(messages, ['the client has disconnected']);
+});
+
+test('in an overload, a node gets few more calls than it can work on', async () => {
+  for (const [givingUp, expected] of [
+    [2, 9],
+    [3, 5],
+  ] as const) {
+    const { call, tick, answer, sent } = setUp(9);
+    const client = { hasLeft: false };
+    for (let count = 0; count < 9; count++) call();
+    for (let count = 0; count < givingUp; count++) call(1, () => client.hasLeft);
+    client.hasLeft = true;
+    await tick(500);
+    while (sent.length > 0) await answer({ ...SERVED, capacity: 4 });
+    for (let count = 0; count < 9; count++) call();
+    assert.equal(sent.length, expected);
+  }
+});

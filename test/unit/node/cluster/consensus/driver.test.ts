@@ -295,3 +295,15 @@ test('a proposal between two heartbeats ends the sleep of the leader', async () 
   await a?.propose('x');
   assert.ok(Math.min(...rig.clock.pending()) <= 20);
 });
+
+test('a leader does not sleep during a transfer of its leadership', async () => {
+  await using rig = new Rig();
+  const [a] = await rig.cluster(['a', 'b', 'c']);
+  await rig.clock.pass(500);
+  const { frames } = rig;
+  await rig.clock.until(() => rig.frames > frames);
+  rig.away.add('b');
+  assert.ok(Math.min(...rig.clock.pending()) > 20);
+  void a?.driver.transfer('b');
+  assert.ok(Math.min(...rig.clock.pending()) <= 20);
+});
