@@ -2,11 +2,12 @@
  * Makes a gateway borrow a process for every call, and wait for it. Whether a real gateway borrows depends on the call
  * rate, which a loaded machine cannot promise.
  *
- * Preloaded into a daemon, this module puts itself in place of the gateway's program. Run as that program, it changes
- * the two thresholds, and starts the gateway from its sources.
+ * Preloaded into a daemon, this module puts itself in place of the gateway's program. Run as that program, it offers
+ * each call to the borrower for up to a second, and starts the gateway from its sources.
  */
 import childProcess from 'node:child_process';
 import { enableCompileCache, flushCompileCache, syncBuiltinESMExports } from 'node:module';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 if (process.argv[1] === import.meta.filename) {
   // A gateway inherits no environment, and so no compile cache.
@@ -15,10 +16,14 @@ if (process.argv[1] === import.meta.filename) {
   const early = [];
   const hold = (messages) => early.push(messages);
   process.on('message', hold);
-  const { BUSY } = await import('../../../../node/calls/gateway/loans/borrower.ts');
-  const { WAIT_MS } = await import('../../../../node/calls/gateway/loans/local-route.ts');
-  BUSY.calls = 1;
-  Object.assign(WAIT_MS, { expected: 1000, longest: 1000 });
+  const { Borrower } = await import('../../../../node/calls/gateway/loans/borrower.ts');
+  const { invoke } = Borrower.prototype;
+  Borrower.prototype.invoke = async function (...call) {
+    for (const untilMs = performance.now() + 1000; ; await sleep(10)) {
+      const result = await invoke.apply(this, call);
+      if (result !== null || performance.now() > untilMs) return result;
+    }
+  };
   await import('../../../../node/calls/gateway/child/gateway-worker.ts');
   flushCompileCache();
   process.off('message', hold);

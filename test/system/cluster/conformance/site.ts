@@ -24,6 +24,7 @@ export interface Place {
 export type Metrics = (name: string, labels?: Readonly<Record<string, string>>) => number;
 
 const MIN_TOKEN_MS = 60_000;
+const PRELOADS = { daemon: [], forwarded: ['./no-loans.mjs'], borrowed: ['./eager.mjs'] };
 
 export class Site implements AsyncDisposable {
   readonly place: Place;
@@ -55,7 +56,7 @@ export class Site implements AsyncDisposable {
       this.collector = this.#stack.use(await TraceCollector.start());
       flags.push('--tls-cert', certFile, '--tls-key', keyFile, '--otlp-endpoint', this.collector.url);
     }
-    const modules = this.place.path === 'borrowed' ? [import.meta.resolve('./eager.mjs')] : [];
+    const modules = PRELOADS[this.place.path].map((file) => import.meta.resolve(file));
     this.#clock = new ShiftedClock(`${this.#files}.clock`);
     this.node = await cluster.add(flags, undefined, this.#clock.command(...modules));
     await this.#untilReady();
@@ -72,12 +73,7 @@ export class Site implements AsyncDisposable {
 
   async #deploy(tenant: string, witnessPort: number): Promise<void> {
     const api: Site['api'] = (method, url, content) => this.api(method, url, content, tenant);
-    // Gateways borrow no process of a tenant with a limit of queued calls.
-    await this.api(
-      'PUT',
-      `/tenants/${tenant}`,
-      this.place.path === 'forwarded' ? { limits: { queued: 1000 } } : {},
-    );
+    await api('PUT', `/tenants/${tenant}`, {});
     for (const [program, { source, settings }] of Object.entries(PROGRAMS)) {
       const { sha256 } = await api('POST', '/files', source);
       const common = {
