@@ -61,6 +61,8 @@ export class ServerCall implements StreamProducer, ResponseListener {
   #response: ResponseHead | undefined;
   /** The number of bytes received since the client left. Null while the client is connected. */
   #discardedBytes: number | null = null;
+  /** Whether the client left before the server had its whole request. */
+  #isBrokenOff = false;
   #sentAtMs = 0;
 
   /** Reserves the process. The caller must call `start`. */
@@ -99,7 +101,8 @@ export class ServerCall implements StreamProducer, ResponseListener {
     if (this.#state !== 'open' || this.#discardedBytes !== null) return;
     this.#discardedBytes = 0;
     if (this.#connection === undefined) return void this.#finish(null);
-    if (!this.#connection.isRequestSent) this.#connection.breakOffRequest();
+    this.#isBrokenOff = !this.#connection.isRequestSent;
+    if (this.#isBrokenOff) this.#connection.breakOffRequest();
     if (this.#response !== undefined) this.#discard(this.#response);
   }
 
@@ -164,10 +167,10 @@ export class ServerCall implements StreamProducer, ResponseListener {
   }
 
   #complete(): void {
-    if (this.#discardedBytes !== null) return void this.#finish(null);
     const status = this.#response?.status ?? 0;
-    this.#request.stream.end();
-    this.#finish(status >= 500 ? serverFailed(status) : null);
+    if (this.#discardedBytes === null) this.#request.stream.end();
+    // An error counts without a client too, or impatient clients would hide a sick node.
+    this.#finish(status >= 500 && !this.#isBrokenOff ? serverFailed(status) : null);
   }
 
   #onBroken(cause: string): void {

@@ -70,6 +70,8 @@ async function play(steps: string, changes: Partial<ServerProcess> = {}, leavesA
           ['a', 'text/event-stream'],
         ],
       }),
+    fail: () => call.onHead({ status: 500, headers: [] }),
+    upload: () => Object.assign(connection, { isRequestSent: false, breakOffRequest() {} }),
     upgrade: () => call.onHead({ status: 101, headers: [] }),
     data: () => call.onData(Buffer.alloc(MAX_DISCARDED_BYTES)),
     end: () => call.onEnd(false),
@@ -113,6 +115,12 @@ for (const [title, steps, expected, changes, leavesAt] of [
     'resume release value',
   ],
   ['is no error if it breaks after its client has left', 'leave break', 'release value'],
+  [
+    'is an error if it gets a 5xx after its client has left',
+    'leave fail end',
+    'resume release Server.Status500',
+  ],
+  ['is no error if a 5xx follows a broken upload', 'upload leave fail end', 'resume release value'],
   ['is an error if it breaks before its client leaves', 'head break drain leave exit', BROKEN],
   [
     'is an error if its body ends because the process was killed',
