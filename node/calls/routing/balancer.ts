@@ -21,6 +21,11 @@ const MAX_PIPELINE = 8;
 const RETRY: BackOffRange = { firstMs: 1, longestMs: 250 };
 /** After this many refusals in a row (about 130 ms), a node's call slots no longer count as capacity. */
 const UNUSABLE_AFTER = 7;
+/**
+ * A node that fails fast would take a whole backlog before the master ejects it. After `streak` failures in a row, each
+ * further one pauses it, provided that the latest call on another node succeeded.
+ */
+export const FAILING = { streak: 20, pauseMs: 100 };
 /** A gateway gives up its processes only if another node saves more than the relay through the daemon costs. */
 const RELAY_MS = 2;
 /** In an overload, a node is sent this multiple of the calls that it can work on. Its own queue is strictly FIFO. */
@@ -54,6 +59,8 @@ export interface Host {
   /** The work of `calls`, as last added to the node's load. */
   work: number;
   refusals: number;
+  /** The number of calls in a row that have failed. Null until one has ended. */
+  failures: number | null;
   isUnreachable: boolean;
   retryAtMs: number;
 }
@@ -102,6 +109,7 @@ export class Balancer {
           calls: 0,
           work: 0,
           refusals: 0,
+          failures: null,
           isUnreachable: false,
           retryAtMs: 0,
         };
@@ -178,8 +186,16 @@ export class Balancer {
     this.#count(host, -1);
     host.isUnreachable = isUnreachable(result);
     host.capacity = result.capacity ?? host.capacity;
+    if (result.type === 'not-started' && result.waitedFor === 'start')
+      this.#recent.setWarm(host.node, 0, nowMs + this.#idleTimeoutMs);
     if (result.type !== 'not-started') {
       host.refusals = 0;
+      host.failures = result.type === 'error' ? (host.failures ?? 0) + 1 : 0;
+      if (
+        host.failures >= FAILING.streak &&
+        this.#hosts.some((each) => each.failures === 0 && each.slots > 0)
+      )
+        host.retryAtMs = nowMs + FAILING.pauseMs;
       this.#meanDurationMs += (result.durationMs - this.#meanDurationMs) / 16;
       this.#learn(host, result, nowMs);
     } else if (host.retryAtMs <= nowMs) {

@@ -192,7 +192,9 @@ export class Route {
     const reason =
       this.#shortage?.reason ??
       this.#lastRefusal ??
-      (this.#sent > 0 ? 'its instances are busy' : 'the master has not started an instance');
+      (this.#sent + this.#balancer.slots > 0
+        ? 'its instances are busy'
+        : 'the master has not started an instance');
     return {
       code,
       message: `function ${this.#task.name} ${problem}: ${reason}; the call did not start, so it is safe to retry`,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Balancer } from '../../../../../node/calls/routing/balancer.ts';
+import { Balancer, FAILING } from '../../../../../node/calls/routing/balancer.ts';
 import { HALF_LIFE_MS, NodeLoads } from '../../../../../node/calls/routing/node-loads.ts';
 import { type Policy, policyOf } from '../../../../../node/calls/routing/policy.ts';
 import { RecentCalls } from '../../../../../node/calls/routing/recent-calls.ts';
@@ -262,4 +262,31 @@ test("a node is unreachable until a call reaches it, and its calls have their bl
   assert.deepEqual([balancer.unreachable, host.timeLimitMs], [['a'], 7]);
   balancer.release(take(1000), REFUSED, 1000);
   assert.deepEqual(balancer.unreachable, []);
+});
+
+test('a node whose calls all fail is paused, but only while another node succeeds', () => {
+  const failed = served(1, { type: 'error' });
+  for (const [other, streak, expected] of [
+    [served(1), FAILING.streak, 'b'],
+    [served(1), FAILING.streak - 1, 'ab'],
+    [failed, FAILING.streak, 'ab'],
+  ] as const) {
+    const { balancer, take, fill } = setUp([block('a', 1), block('b', 1)]);
+    const [a, b] = [take(), take()];
+    for (let count = 1; count < streak; count++) {
+      balancer.release(a, failed, 0);
+      assert.equal(take(), a);
+    }
+    balancer.release(b, other, 0);
+    balancer.release(a, failed, 0);
+    assert.equal([...fill()].sort().join(''), expected);
+    assert.equal(fill(FAILING.pauseMs), expected === 'b' ? 'a' : '');
+  }
+});
+
+test('a node that is still loading its first process counts as cold', () => {
+  const { balancer, take, next } = setUp([block('a', 1), block('s', 1, { processes: undefined })]);
+  const loading = take();
+  balancer.release(loading, { ...REFUSED, waitedFor: 'start' } as CallResult, 0);
+  assert.deepEqual([loading.node, next(1000)], ['s', 'a']);
 });

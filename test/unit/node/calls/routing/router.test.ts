@@ -260,3 +260,22 @@ test('in an overload, a node gets few more calls than it can work on', async () 
     assert.equal(sent.length, expected);
   }
 });
+
+test('a call that is shed between two calls of an instance is told that the instances are busy', async () => {
+  const { call, tick, answer, messages, clock } = setUp();
+  const client = { hasLeft: false };
+  call();
+  for (let count = 0; count < 3; count++) call(1, () => client.hasLeft);
+  client.hasLeft = true;
+  await tick(1000);
+  // Calls arrive faster than they are served, and are shed after twice the clients' patience.
+  for (let count = 0; count < 20; count++) {
+    const sinceMs = clock.monotonicMs();
+    for (let each = 0; each < 3; each++) call(1, () => clock.monotonicMs() - sinceMs >= 1000);
+    clock.advance(250);
+    await answer();
+  }
+  const shed = messages.filter((each) => each.includes('is overloaded'));
+  assert.ok(shed.length > 0);
+  for (const message of shed) assert.match(message, /: its instances are busy/);
+});
