@@ -104,7 +104,7 @@ export class Invocations implements DirectInvocations {
     this.#blocks = new UsableBlocks({
       ...common,
       lease: this.lease,
-      onGrant: (taskId) => this.#host.follow(new Set([taskId])),
+      onChange: (taskId) => this.#host.follow(new Set([taskId])),
     });
     this.#resolver = new Resolver(dependencies);
     this.#peers = new Relays(dependencies);
@@ -125,9 +125,14 @@ export class Invocations implements DirectInvocations {
         const weights = lineageOf(tenantOf(task)).map((name) => stateStore.tenants.get(name)?.weight);
         return { task, rules: policyOf(stateStore, task), revision: [task, measured.join(), weights.join()] };
       },
-      reportCondition: async (taskId, condition) =>
-        supports(stateStore.featureLevel, 'ejections') &&
-        (await callMaster({ type: 'instance-condition', taskId, ...condition }))?.type === 'ok',
+      reportCondition: async (taskId, condition) => {
+        if (condition.state === 'load-failed' && this.#blocks.noteLoadFailure(taskId, condition.reason)) {
+          this.#followSoon();
+          return true;
+        }
+        if (!supports(stateStore.featureLevel, 'ejections')) return false;
+        return (await callMaster({ type: 'instance-condition', taskId, ...condition }))?.type === 'ok';
+      },
       logWriterFor: (task) => dependencies.history?.writerFor(task) ?? (() => {}),
     });
     this.#work = new HostedWork({
@@ -330,9 +335,8 @@ export class Invocations implements DirectInvocations {
       this.#changed = changed;
       queueMicrotask(() => {
         this.#changed = null;
-        const hadProvisional = this.#blocks.provisional.length > 0;
         this.#blocks.review();
-        if (changed.isLocal || hadProvisional) this.#host.follow(changed.taskIds);
+        if (changed.isLocal) this.#host.follow(changed.taskIds);
         this.#router.follow(changed.taskIds);
       });
     }

@@ -39,8 +39,8 @@ export interface UsableBlocksDependencies {
   readonly statusCache: Pick<NodeStatusCache, 'fresh'>;
   readonly lease: Pick<Lease, 'isOutage' | 'holds' | 'refusal'>;
   readonly localStarts: LocalStarts;
-  /** Called when a function's provisional block has been granted or has grown, before any call is sent to it. */
-  readonly onGrant: (taskId: string) => void;
+  /** Called when a function's provisional block has changed or ended, and before any call is sent to a new one. */
+  readonly onChange: (taskId: string) => void;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly logger: Pick<Logger, 'info'>;
 }
@@ -125,8 +125,17 @@ export class UsableBlocks {
   /** Records that this node could not start a version. */
   noteUnfit(taskId: string, reason: string): void {
     const { lease, clock } = this.#deps;
-    this.#provisional.delete(taskId);
+    // The host may be in the middle of following the blocks.
+    if (this.#provisional.delete(taskId)) queueMicrotask(() => this.#deps.onChange(taskId));
     if (lease.isOutage) this.#unfit.set(taskId, { reason, untilMs: clock.monotonicMs() + UNFIT_MS });
+  }
+
+  /** Withdraws the provisional block of a version that this node cannot load, if another serves it. Returns whether it did. */
+  noteLoadFailure(taskId: string, reason: string): boolean {
+    const others = new Set([...this.#responsive()].filter((node) => node !== this.#deps.self));
+    if (!this.#provisional.has(taskId) || this.#held(taskId, others) === 0) return false;
+    this.noteUnfit(taskId, reason);
+    return true;
   }
 
   /** Records a host's result. A host may be responsive and yet unable to serve without a master. */
@@ -154,8 +163,10 @@ export class UsableBlocks {
     const responsive = this.#responsive();
     for (const [taskId, block] of this.#provisional) {
       const processes = Math.min(processesOf(block), this.#mostRetained(taskId, responsive));
+      if (processes === processesOf(block)) continue;
       if (processes <= 0) this.#provisional.delete(taskId);
       else this.#provisional.set(taskId, { ...block, processes });
+      this.#deps.onChange(taskId);
     }
   }
 
@@ -172,7 +183,7 @@ export class UsableBlocks {
   }
 
   #grant(taskId: string): void {
-    const { self, stateStore, localStarts, onGrant, logger } = this.#deps;
+    const { self, stateStore, localStarts, onChange, logger } = this.#deps;
     const task = stateStore.task(taskId);
     if (task === undefined || this.#unfit.has(taskId)) return;
     const policy = policyOf(stateStore, task);
@@ -198,7 +209,7 @@ export class UsableBlocks {
       processes,
     });
     logger.info({ function: task.name, task: taskId, processes }, 'instances allowed without a master');
-    onGrant(taskId);
+    onChange(taskId);
   }
 
   /** The number of processes in a version's blocks of the log that can serve this node's calls. */

@@ -93,7 +93,7 @@ test('a host that refuses its own calls does not grant itself more than the maxi
     clock,
     lease: { isOutage: true, holds: () => true, refusal: () => null },
     localStarts: { place: () => assert.fail('a block was placed'), order: () => assert.fail() },
-    onGrant: () => undefined,
+    onChange: () => undefined,
     logger: silentLogger,
   });
   blocks.noteResult(NODE_A, f.id, NO_INSTANCE);
