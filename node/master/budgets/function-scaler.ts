@@ -152,7 +152,7 @@ export class FunctionScaler {
     const minimum = isCurrent ? Math.min(policy.minInstances, nodes.mostIdle) : 0;
     const retained = new Set(this.budget.usable().filter(isPreloaded).slice(0, minimum));
     const [last] = isCurrent ? this.budget.usable() : [];
-    const used = new Set([...this.budget.used(), ...this.spreader.used()]);
+    const used = new Set([...this.budget.used(), ...this.spreader.used(), ...this.ejector.used()]);
     const isHeld = this.#holds > 0 || this.task.staged === true;
     const usedBefore = this.#usedAtMs;
     this.#usedAtMs = new Map();

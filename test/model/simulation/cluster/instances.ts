@@ -119,6 +119,8 @@ export class Callers {
   violation: Violation | null = null;
   /** The functions and nodes, as `NAME NODE`, for which a master has ever ejected the node. */
   readonly ejections = new Set<string>();
+  /** By the id of a block, the node whose blocks it is to replace. */
+  readonly replacements = new Map<string, string>();
   onEnd: (call: EndedCall) => void = () => {};
   readonly #random: Prng;
   readonly #nodes: () => readonly WholeNode[];
@@ -258,7 +260,12 @@ export class Callers {
         ({ state, assignment }) =>
           state !== 'draining' || !this.ejections.has(`${task.name} ${assignment.node}`),
       );
-      if (sumProcesses(staying) > (settings?.scaling?.maxInstances ?? 0)) this.#fail('budgets hold', taskId);
+      // One process may load beside the blocks that it is to replace.
+      const isMoving = staying.some(({ spec }) =>
+        staying.some(({ assignment }) => assignment.node === this.replacements.get(spec.id)),
+      );
+      if (sumProcesses(staying) > (settings?.scaling?.maxInstances ?? 0) + Number(isMoving))
+        this.#fail('budgets hold', taskId);
       if (
         sumProcesses(counted.filter(({ spec }) => spec.taskId === taskId)) >
         (maxRunning ?? Number.POSITIVE_INFINITY)

@@ -6,7 +6,7 @@
 
 import type { Logger } from '../../../../node/base/lib/ports.ts';
 import { encodeCommand } from '../../../../node/cluster/state/commands.ts';
-import { NODE_EJECTED } from '../../../../node/master/budgets/function-ejector.ts';
+import { MOVE_BEGINS, NODE_EJECTED } from '../../../../node/master/budgets/function-ejector.ts';
 import { BUDGET_MOVES } from '../../../../node/master/budgets/function-spreader.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { isTerminal, MAX_ATTEMPTS, type Run } from '../../../../protocols/schema/run.ts';
@@ -140,12 +140,16 @@ class Cluster {
     this.#shortRuns = new ShortRuns(prng(seed + 1).fork(), () => [...this.#nodes.values()]);
     const logger: Logger = {
       ...silentLogger,
-      debug: (_fields, message) => {
+      debug: (fields, message) => {
         if (message === BUDGET_MOVES) this.#moves += 1;
+        if (message !== MOVE_BEGINS || !('function' in fields && 'peer' in fields && 'block' in fields))
+          return;
+        this.#callers.ejections.add(`${fields.function} ${fields.peer}`);
+        this.#callers.replacements.set(String(fields.block), String(fields.peer));
       },
       warn: (fields, message) => {
-        if (message === NODE_EJECTED && 'function' in fields && 'node' in fields)
-          this.#callers.ejections.add(`${fields.function} ${fields.node}`);
+        if (message === NODE_EJECTED && 'function' in fields && 'peer' in fields)
+          this.#callers.ejections.add(`${fields.function} ${fields.peer}`);
       },
       child: () => logger,
     };

@@ -118,3 +118,48 @@ test('a probe of a sick node does not exceed the maximum of instances', async ()
     [NODE_A, NODE_B],
   );
 });
+
+/** Starts a function whose instance takes 20 s to load. `timed` makes a call through the other node. */
+async function slowToLoad() {
+  const task = handlerTask('f', { minInstances: 1, maxInstances: 1 });
+  const world = setUp(task);
+  world.machine.loadMs = 20_000;
+  await world.pass(21_000);
+  await world.steady(1);
+  const [host = assert.fail()] = world.hosts();
+  const timed = () => world.within(1500, world.call(task, 10, Number(host === NODE_A)));
+  return { ...world, host, timed };
+}
+
+test('bad events make no good call wait for a cold start, because the old instance serves until the new one has loaded', async () => {
+  const { faults, steady, host, hosts, timed, pass } = await slowToLoad();
+  faults.set(host, 'throwing');
+  await steady(2.5);
+  faults.clear();
+  assert.deepEqual([await timed(), await timed(), hosts().length], ['value', 'value', 2]);
+  await pass(20_000);
+  assert.deepEqual([await timed(), hosts()], ['value', [host === NODE_A ? NODE_B : NODE_A]]);
+});
+
+test('a node that is unreachable for a moment keeps its instance', async () => {
+  const { unreachable, host, hosts, timed, pass, launched } = await slowToLoad();
+  unreachable.add(host);
+  const call = timed();
+  await pass(200);
+  unreachable.clear();
+  assert.equal(await call, 'value');
+  await pass(2000);
+  assert.deepEqual([hosts(), launched.filter(({ node }) => node === host).length], [[host], 1]);
+});
+
+test('a damaged node without a master leaves its calls to a healthy host', async () => {
+  const { faults, steady, master, state, pass, call } = setUp();
+  faults.set(NODE_A, 'damaged');
+  await steady(3);
+  master.stop();
+  state.hasMaster = false;
+  await pass(5000);
+  const calls = [call(f, 800), call(f, 800), call(f, 800)];
+  await pass(4000);
+  assert.deepEqual(await Promise.all(calls), ['value', 'value', 'value']);
+});
