@@ -113,6 +113,8 @@ test('single calls are lent too, also under a queue limit', { timeout: 300_000 }
   await user.ok('tenants', 'set', 'default', '--queued', '100');
   await user.ok('deploy', 'f.js', '--name', 'rare');
   for (const earlier = await borrowed(); (await borrowed()) === earlier; ) {
+    // The connection that fetched the metrics stays with the daemon.
+    agent.destroy();
     assert.equal((await call(`${node.rest}/functions/rare/invoke`, {})).body, '"done"');
     await new Promise((resolve) => setTimeout(resolve, 20));
   }

@@ -7,7 +7,8 @@ childProcess.fork = (program, ...rest) => {
   const child = fork(program, ...rest);
   if (/gateway-worker\.js$/.test(program))
     child.on('message', (messages) => {
-      for (const { message } of messages) if (message?.type === 'borrow') message.taskId = 'unknown';
+      for (const { message } of messages)
+        if (message?.type === 'loan' && message.message.type === 'borrow') message.message.taskId = 'unknown';
     });
   return child;
 };
