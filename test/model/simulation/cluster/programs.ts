@@ -1,6 +1,6 @@
 /** Simulated programs that take a random time and print their run and attempt. */
-import type { Executor, LaunchedProcess } from '../../../../node/worker/exec/executor.ts';
-import { succeed } from '../../../../protocols/schema/outcome.ts';
+import { type Executor, KILLED, type LaunchedProcess } from '../../../../node/worker/exec/executor.ts';
+import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { FakeProgram } from '../../../unit/node/worker/fakes.ts';
 import type { Prng } from '../prng.ts';
 import type { NodeClock } from './node-clock.ts';
@@ -29,6 +29,7 @@ export class SimulatedPrograms {
   }
 
   launch: Executor['launch'] = async (order, kill) => {
+    if (kill.aborted) return fail(KILLED);
     const program = new FakeProgram(order, kill);
     const words = `${order.runId} ${order.attempt} on ${this.#node} at ${this.#clock.monotonicMs()}`;
     const random = this.#random;
