@@ -101,11 +101,10 @@ test("unknown names and the node's own names are not served", async () => {
     assert.deepEqual(await rest.statuses(name), [404, 404], name);
 });
 
-test('a node that is cut off serves no domain from its old state', async () => {
+test('a node whose lease has ended serves no domain from its old state', async () => {
   await using rest = await start();
-  Object.assign(rest.backend.invoker, {
-    resolve: async () => fail({ code: 'UNAVAILABLE', message: 'cut off' }),
-  });
+  const refuse = async () => fail({ code: 'UNAVAILABLE', message: 'cut off' });
+  Object.assign(rest.backend.invoker, { resolve: refuse, lease: { confirm: refuse } });
   for (const name of ['www.shop.test', 'new.shop.test'])
     assert.deepEqual(await rest.statuses(name), [503, 503]);
 });
