@@ -155,10 +155,11 @@ export const ACCESS: readonly Behaviour[] = [
         const token = await cell.site.newExpiringToken(leftMs);
         const flows = await startFlows(cell, token, streamed);
         const clients = await Promise.all(cell.entries.map((entry) => cell.client(entry)));
-        const results = await Promise.all(clients.map((client) => client.call({ token })));
+        const results = await Promise.all(clients.map((client) => client.call({ token, tag: cell.tag() })));
         const expiresAtMs = Date.parse(token.expires_at);
         if (Date.now() >= expiresAtMs) {
           for (const { client } of flows) client.connection.destroy();
+          cell.discardCalls();
           continue;
         }
         assert.ok(results.every(({ report }) => report) && flows.every(({ head }) => head.status <= 200));

@@ -39,6 +39,7 @@ export class Cell {
   #connections: Connection[] = [];
   #before = { served: 0, untagged: 0, forwarded: 0 };
   #wasInPlace: boolean | null = null;
+  #proofs: string[] = [];
 
   constructor(site: Site, entries: readonly Entry[]) {
     this.site = site;
@@ -48,6 +49,7 @@ export class Cell {
 
   /** Runs a check until its calls were served in the cell's place. */
   async inPlace(check: () => Promise<unknown>): Promise<void> {
+    this.#proofs = [];
     for (const untilMs = performance.now() + PATIENCE_MS; ; ) {
       const served = this.site.place.path === 'daemon' ? 0 : (await this.site.metrics())(CALLS);
       this.#before = { served, untagged: this.untagged, forwarded: 0 };
@@ -59,8 +61,16 @@ export class Cell {
         this.site.witness.releaseAll();
         for (const connection of this.#connections.splice(0)) connection.destroy();
       }
-      assert.ok(performance.now() < untilMs, 'the gateway forwards all of these calls');
+      if (performance.now() < untilMs) continue;
+      const log = this.site.node.logs.slice(-4000);
+      assert.fail(`the gateway forwards all of these calls: ${this.#proofs.join('; ')}\n${log}`);
     }
+  }
+
+  /** Leaves the calls so far out of the proof. Call this before a check starts again. */
+  discardCalls(): void {
+    this.#tags = [];
+    this.#before.forwarded = 0;
   }
 
   /** Asserts that a gateway has served the tagged calls so far, and returns whether it took the place's path. */
@@ -77,8 +87,9 @@ export class Cell {
     const served = metrics(CALLS) - this.#before.served;
     assert.ok(served >= made, `the gateway has served only ${served} of ${made} calls`);
     if (path === 'forwarded') assert.equal(metrics(CALLS, { path: 'borrowed' }), 0);
-    this.#wasInPlace =
-      path === 'forwarded' || metrics(CALLS, { path: 'forwarded' }) - this.#before.forwarded < own;
+    const forwarded = metrics(CALLS, { path: 'forwarded' }) - this.#before.forwarded;
+    this.#proofs.push(`${own} tagged, ${forwarded} forwarded`);
+    this.#wasInPlace = path === 'forwarded' || forwarded < own;
     return this.#wasInPlace;
   }
 
