@@ -6,10 +6,19 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { prng } from '../../model/simulation/prng.ts';
 import { AS_SHIPPED, type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { byTime, poisson } from './arrivals.ts';
-import { type Arrival, countProcesses, isServed, latencyAt, type Outcome, replay, tally } from './calls.ts';
+import {
+  type Arrival,
+  call,
+  countProcesses,
+  isServed,
+  latencyAt,
+  type Outcome,
+  replay,
+  tally,
+} from './calls.ts';
 import { type Figure, figure, type Scenario, type Settings, scaled } from './scenario.ts';
 import { deployCopies, firstCpus } from './testbed.ts';
-import { readCommitIndex, readIdleMs } from './usage.ts';
+import { readCommitIndex, readDaemonMs, readIdleMs } from './usage.ts';
 
 const FUNCTIONS = 6;
 const EVENT = { cpu_ms: 20, wait_ms: 60 };
@@ -56,6 +65,13 @@ async function measureIdle(cpus: readonly number[], durationMs: number): Promise
   return (100 * ((await readIdleMs(cpus)) - firstMs)) / durationMs / cpus.length;
 }
 
+async function measureDaemons(nodes: readonly DaemonProcess[], durationMs: number): Promise<number> {
+  const read = (): number => nodes.reduce((sum, { pid }) => sum + readDaemonMs(pid), 0);
+  const firstMs = read();
+  await sleep(durationMs);
+  return (read() - firstMs) / durationMs;
+}
+
 function shareOn(cpu: number | undefined, outcomes: readonly Outcome[]): number {
   const served = outcomes.filter(isServed);
   return served.filter(({ value }) => value.cpu === cpu).length / served.length;
@@ -76,25 +92,30 @@ const steadyFigures = (outcomes: readonly Outcome[], cpu: number | undefined, en
 export const twoNodes: Scenario = async (settings) => {
   const cpus = await firstCpus(2);
   const [one, other] = cpus;
-  const [warmUpMs, measuredMs] = [scaled(20_000, settings), scaled(30_000, settings)];
+  const warmUpMs = scaled(10_000, settings);
+  const measuredMs = scaled(20_000, settings);
   await using cluster = await TestCluster.create(AS_SHIPPED, settings.bundle);
   const entry = await cluster.add([], undefined, pinnedTo(one));
   await cluster.join([], undefined, pinnedTo(other));
   await cluster.untilVoters(1);
-  const arrivals = makeArrivals(settings, await deployCopies(entry, FUNCTIONS), 60, warmUpMs + measuredMs);
+  const names = await deployCopies(entry, FUNCTIONS);
+  for (const name of names) await call(entry, name, EVENT);
+  const arrivals = makeArrivals(settings, names, 60, warmUpMs + measuredMs);
 
-  const [outcomes, entries, idle] = await Promise.all([
+  const [outcomes, entries, idle, daemons] = await Promise.all([
     replayTimed(entry, arrivals),
     sleep(warmUpMs).then(() => measureEntries(entry, measuredMs)),
     sleep(warmUpMs).then(() => measureIdle(cpus, measuredMs)),
+    sleep(warmUpMs).then(() => measureDaemons(cluster.nodes, measuredMs)),
   ]);
   const steady = outcomes.filter(({ atMs }) => atMs >= warmUpMs);
   return {
-    setup: `${FUNCTIONS} functions (20 ms of CPU, 60 ms of waiting) get 60 calls a second through one of two nodes with one CPU each; ${measuredMs / 1000} s after a warm-up of ${warmUpMs / 1000} s`,
+    setup: `${FUNCTIONS} functions (20 ms of CPU, 60 ms of waiting) get 60 calls a second through one of two nodes with one CPU each, from one warm process per function; ${measuredMs / 1000} s after a warm-up of ${warmUpMs / 1000} s`,
     figures: [
       ...tally(outcomes),
       ...steadyFigures(steady, other, entries),
       figure('idle CPU time', idle, '%'),
+      figure('CPU of both daemons', daemons, 'CPUs'),
       figure('p95 with the warm-up', latencyAt(outcomes, 0.95) / SERVICE_MS, 'x'),
     ],
   };
