@@ -79,14 +79,15 @@ export class Caller implements Disposable {
       : { port, path: `/functions/${name}/invoke`, headers: { authorization: `Bearer ${node.apiToken}` } };
     const headers = { ...target.headers, 'content-type': 'application/json' };
     const signal = AbortSignal.timeout(patienceMs);
+    const sent = request({ ...target, hostname, headers, signal, method: 'POST', agent: this.#agent });
     try {
-      const sent = request({ ...target, hostname, headers, signal, method: 'POST', agent: this.#agent });
       // An error after the response has begun also fails the reading of the body.
       sent.on('error', () => undefined).end(JSON.stringify({ ...event, id }));
       const [response] = (await once(sent, 'response')) as [IncomingMessage];
       return { status: response.statusCode ?? null, body: await text(response) };
     } catch (error) {
-      return { status: null, body: signal.aborted ? `no response in ${patienceMs / 1000} s` : String(error) };
+      if (signal.aborted) return { status: null, body: `no response in ${patienceMs / 1000} s` };
+      return { status: null, body: `${error}, on a ${sent.reusedSocket ? 'reused' : 'new'} connection` };
     }
   }
 }
