@@ -1,6 +1,6 @@
 /**
  * Measures calls that are spread over many Python functions, through their URLs, beside calls to one function on the
- * same node. The functions belong to three tenants in turn, and the second tenant has a `queued` limit.
+ * same node and to Granian. The functions belong to three tenants in turn, and the second tenant has a `queued` limit.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { type DaemonProcess, TestCluster } from '../../support/daemon-process.ts
 import { deploySource } from '../traffic/testbed.ts';
 import { compare, type Durations, type System } from './compare.ts';
 import { FLAGS } from './setups.ts';
-import { callOnce, HANDLERS } from './systems.ts';
+import { callOnce, HANDLERS, startGranian } from './systems.ts';
 
 const TENANTS = { north: {}, south: { queued: 100 }, west: {} };
 const DEPLOYS_AT_A_TIME = 8;
@@ -81,7 +81,8 @@ export async function many(
   if (baseline !== undefined) builds.push([', baseline', join(baseline, 'dist/fsched.js')]);
   for (const { name, rates } of rows) {
     await using stack = new AsyncDisposableStack();
-    const systems: Record<string, System> = {};
+    const systems: Record<string, System> = { granian: await startGranian(stack) };
+    await callOnce(systems.granian ?? assert.fail());
     for (const [suffix, bundle] of builds) {
       const spread = await start(stack, rates.length, bundle);
       systems[`one${suffix}`] = spread([1]);
