@@ -31,10 +31,17 @@ export const openClock = (dataDir: string): GuardedClock =>
     uptimeMs: () => 1000 * uptime(),
   });
 
+const UNITS = [
+  ['days', 86_400_000],
+  ['h', 3_600_000],
+  ['min', 60_000],
+] as const;
+
 export function stepWarning(clock: Pick<GuardedClock, 'ignoredStep'>): string | null {
   const step = clock.ignoredStep();
   if (step === null) return null;
-  const size = `${Math.round(Math.abs(step.byMs) / 1000)} s ${step.byMs > 0 ? 'forwards' : 'backwards'}`;
+  const [unit, unitMs] = UNITS.find(([, ms]) => Math.abs(step.byMs) >= 2 * ms) ?? ['s', 1000];
+  const size = `${Math.round(Math.abs(step.byMs) / unitMs)} ${unit} ${step.byMs > 0 ? 'forwards' : 'backwards'}`;
   const minutes = Math.max(1, Math.ceil(step.confirmedInMs / 60_000));
   return `its system clock jumped ${size}, which is ignored for up to ${minutes} min more: if the new time is wrong, correct it`;
 }

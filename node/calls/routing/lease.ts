@@ -67,7 +67,7 @@ export class Lease implements Leases {
     this.#renew();
     if (leader() === null) this.#leaderlessSinceMs ??= clock.monotonicMs();
     else this.#leaderlessSinceMs = null;
-    const leaderlessMs = this.#leaderlessSinceMs === null ? 0 : clock.monotonicMs() - this.#leaderlessSinceMs;
+    const leaderlessMs = this.#leaderlessMs();
     this.#isOutage = leaderlessMs >= OUTAGE_MS;
     if (this.#hasNoState() && leaderlessMs >= RESTART_MS) this.#usesStoredState = isStoredStateWhole();
   }
@@ -89,9 +89,10 @@ export class Lease implements Leases {
     const since = Number.isFinite(this.#currentAtMs)
       ? `in the last ${this.#limitMs(ended) / 1000} s`
       : 'since it started';
+    const isStarting = this.#hasNoState() && this.#leaderlessMs() < RESTART_MS;
     return {
       code: 'UNAVAILABLE',
-      message: `this node has had no contact with a master ${since} and ${REFUSED[ended]}; use another node or restore the quorum`,
+      message: `this node has had no contact with a master ${since} and ${REFUSED[ended]}; use another node or ${isStarting ? 'retry in a few seconds' : 'restore the quorum'}`,
     };
   }
 
@@ -102,6 +103,10 @@ export class Lease implements Leases {
       if (!this.#hasNoState() || waitedMs >= NEWS_WAIT_MS) return fail(refusal);
       await pause(this.#deps.clock, POLL_MS);
     }
+  }
+
+  #leaderlessMs(): number {
+    return this.#leaderlessSinceMs === null ? 0 : this.#deps.clock.monotonicMs() - this.#leaderlessSinceMs;
   }
 
   #hasNoState(): boolean {

@@ -21,7 +21,7 @@ test('a step is reported while it is ignored, and saved only once it is accepted
   };
   machine.aheadMs = -7_200_000;
   assert.equal(await savedErrorAfter(10_000), 0);
-  assert.match(stepWarning(clock) ?? '', /7200 s backwards.* 5 min/);
+  assert.match(stepWarning(clock) ?? '', /2 h backwards.* 5 min/);
   assert.equal(await savedErrorAfter(CONFIRM_MS), -7_200_000);
   assert.equal(stepWarning(clock), null);
 });

@@ -66,6 +66,14 @@ test('a restarted node first looks for a master, and then has only the leases wi
   assert.deepEqual(setUp({ serveStaleFor: YEAR_MS }).after(RESTART_MS), []);
 });
 
+test('a restarted node asks for the quorum only once it has looked for a master', () => {
+  const { lease, after } = setUp({ serveStaleFor: YEAR_MS });
+  after(RESTART_MS - 1);
+  assert.match(lease.refusal('calls')?.message ?? '', /retry in a few seconds$/);
+  after(1);
+  assert.match(lease.refusal('calls')?.message ?? '', /restore the quorum$/);
+});
+
 test('a restarted node uses no stored state that lacks changes, or that a master is updating', () => {
   const lacking = setUp();
   lacking.world.isWhole = false;
