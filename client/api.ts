@@ -1144,6 +1144,10 @@ export type EventSource = {
     group?: string | undefined;
     /** Where a partition without a committed offset starts. Default: earliest. */
     start?: "earliest" | "latest" | undefined;
+    /** A partition without a committed offset starts at its first record from this time on. */
+    start_at?: string | undefined;
+    /** Whether a failed batch is halved even without a retry limit. */
+    bisect?: boolean | undefined;
     tls?: boolean | undefined;
     sasl?: "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512" | null | undefined;
     max_retries?: number | null | undefined;
@@ -1186,7 +1190,7 @@ export type EventSource = {
     } | null;
     blocked_partitions: Array<{
       partition: number;
-      /** The first record that has failed. */
+      /** The first record that has failed or cannot be read, or -1 if it is unknown. */
       offset: string;
       attempts: number;
       error: string;
@@ -1216,6 +1220,10 @@ export type EventSourceRequest = {
     group?: string | undefined;
     /** Where a partition without a committed offset starts. Default: earliest. */
     start?: "earliest" | "latest" | undefined;
+    /** A partition without a committed offset starts at its first record from this time on. */
+    start_at?: string | undefined;
+    /** Whether a failed batch is halved even without a retry limit. */
+    bisect?: boolean | undefined;
     tls?: boolean | undefined;
     sasl?: "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512" | null | undefined;
     max_retries?: number | null | undefined;
@@ -1236,7 +1244,7 @@ export type EventSourceRequest = {
   filters?: Array<{ [key: string]: unknown }> | undefined;
   max_concurrency?: number | null | undefined;
   paused?: boolean | undefined;
-  /** Sealed, and never returned: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN; KAFKA_USERNAME, KAFKA_PASSWORD and KAFKA_CA_CERTIFICATE; or AMQP_USERNAME and AMQP_PASSWORD. If it is empty, the function's variables of these names are used. If it is absent, an existing source keeps its credentials. */
+  /** Sealed, and never returned: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN; KAFKA_USERNAME, KAFKA_PASSWORD, KAFKA_CA_CERTIFICATE, KAFKA_CLIENT_CERTIFICATE and KAFKA_CLIENT_KEY; or AMQP_USERNAME and AMQP_PASSWORD. If it is empty, the function's variables of these names are used. If it is absent, an existing source keeps its credentials. */
   credentials?: { [key: string]: string } | undefined;
 };
 
@@ -2387,6 +2395,10 @@ export type ProjectRequest = {
       group?: string | undefined;
       /** Where a partition without a committed offset starts. Default: earliest. */
       start?: "earliest" | "latest" | undefined;
+      /** A partition without a committed offset starts at its first record from this time on. */
+      start_at?: string | undefined;
+      /** Whether a failed batch is halved even without a retry limit. */
+      bisect?: boolean | undefined;
       tls?: boolean | undefined;
       sasl?: "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512" | null | undefined;
       max_retries?: number | null | undefined;

@@ -18,9 +18,12 @@ export interface SourceFlags {
   readonly kafka?: string;
   readonly topic?: string;
   readonly group?: string;
-  readonly start?: Kafka['start'];
+  readonly start?: string;
+  readonly bisect?: true;
   readonly tls?: true;
   readonly brokerCa?: string;
+  readonly clientCert?: string;
+  readonly clientKey?: string;
   readonly sasl?: Kafka['sasl'];
   readonly maxRetries?: string;
   readonly deadLetter?: string;
@@ -45,7 +48,9 @@ const LOGIN = ['credentials', 'functionCredentials', 'reportBatchItemFailures'];
 export const SOURCE_FLAGS: Readonly<Record<BrokerKind, readonly string[]>> = {
   sqs: ['sqs', 'region', 'unwrap', ...BATCHES, ...LOGIN],
   kafka: [
-    ...'kafka topic group start tls brokerCa sasl maxRetries deadLetter'.split(' '),
+    ...'kafka topic group start bisect tls brokerCa clientCert clientKey sasl maxRetries deadLetter'.split(
+      ' ',
+    ),
     ...BATCHES,
     ...LOGIN,
   ],
@@ -67,14 +72,15 @@ export const withSourceOptions = (command: Command): Command =>
     .option('--kafka <brokers>', 'Kafka brokers, as HOST:PORT,HOST:PORT')
     .option('--topic <topic>', 'Kafka: the topic to consume; it must exist')
     .option('--group <id>', 'Kafka: the consumer group (default: fsched.TENANT.NAME)')
-    .addOption(
-      new Option('--start <position>', 'Kafka: where a new group starts (default: earliest)').choices([
-        'earliest',
-        'latest',
-      ]),
+    .option(
+      '--start <position>',
+      'Kafka: where a new group starts: earliest (default), latest, or an ISO 8601 time',
     )
+    .option('--bisect', 'Kafka: halve a failing batch, so that only the failing record blocks its partition')
     .option('--tls', 'Kafka: connect with TLS')
     .option('--broker-ca <file>', 'Kafka: connect with TLS, and trust this CA')
+    .option('--client-cert <file>', 'Kafka: connect with TLS, and present this certificate')
+    .option('--client-key <file>', 'Kafka: the key of --client-cert')
     .addOption(
       new Option('--sasl <mechanism>', 'Kafka: log in').choices(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512']),
     )
@@ -131,26 +137,50 @@ async function queueOf(flags: SourceFlags): Promise<Broker> {
 }
 
 async function topicOf(flags: SourceFlags): Promise<Broker> {
-  const { kafka = '', topic, group, start, sasl, brokerCa } = flags;
+  const { kafka = '', topic, group, sasl, bisect } = flags;
   if (topic === undefined) throw usage('--kafka needs --topic');
   if (flags.credentials !== undefined && sasl === undefined) throw usage('--credentials needs --sasl');
-  if (flags.functionCredentials && brokerCa !== undefined)
-    throw usage(
-      'with --function-credentials, give --tls, and put the CA into its variable KAFKA_CA_CERTIFICATE',
-    );
+  if ((flags.clientCert === undefined) !== (flags.clientKey === undefined))
+    throw usage('--client-cert and --client-key need each other');
   const login = sasl === undefined ? {} : await credentialsOf(flags, ['KAFKA_USERNAME', 'KAFKA_PASSWORD']);
-  const ca = brokerCa === undefined ? undefined : await readFile('--broker-ca', brokerCa);
-  if (ca?.includes('-----BEGIN CERTIFICATE-----') === false)
-    throw usage('--broker-ca needs a certificate in PEM');
+  const pems = await pemsOf(flags);
   return {
     kafka: {
-      ...{ brokers: kafka.split(',').map((broker) => broker.trim()), topic, group, start, sasl },
-      tls: flags.tls ?? ca !== undefined,
+      ...{ brokers: kafka.split(',').map((broker) => broker.trim()), topic, group, sasl, bisect },
+      ...startOf(flags.start),
+      tls: flags.tls ?? Object.keys(pems).length > 0,
       max_retries: flagOf('--max-retries', flags.maxRetries, wholeNumber),
       dead_letter_topic: flags.deadLetter,
     },
-    credentials: { ...login, ...(ca && { KAFKA_CA_CERTIFICATE: ca }) },
+    credentials: { ...login, ...pems },
   };
+}
+
+function startOf(start: string | undefined): Pick<Kafka, 'start' | 'start_at'> {
+  if (start === undefined || start === 'earliest' || start === 'latest') return { start };
+  const isTime = /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/.test(start) && !Number.isNaN(Date.parse(start));
+  if (!isTime)
+    throw usage('--start needs earliest, latest, or a time with its zone, such as 2026-01-31T12:00:00Z');
+  return { start_at: new Date(start).toISOString() };
+}
+
+const PEM_FILES = [
+  ['brokerCa', '--broker-ca', 'KAFKA_CA_CERTIFICATE', 'certificate'],
+  ['clientCert', '--client-cert', 'KAFKA_CLIENT_CERTIFICATE', 'certificate'],
+  ['clientKey', '--client-key', 'KAFKA_CLIENT_KEY', 'private key'],
+] as const;
+
+async function pemsOf(flags: SourceFlags): Promise<Record<string, string>> {
+  const pems: Record<string, string> = {};
+  for (const [key, flag, variable, kind] of PEM_FILES) {
+    const path = flags[key];
+    if (path === undefined) continue;
+    if (flags.functionCredentials)
+      throw usage(`with --function-credentials, give --tls, and put ${flag} into its variable ${variable}`);
+    pems[variable] = await readFile(flag, path);
+    if (!pems[variable].includes(`${kind.toUpperCase()}-----`)) throw usage(`${flag} needs a ${kind} in PEM`);
+  }
+  return pems;
 }
 
 /** Errors never quote the URL, because it contains the password. */

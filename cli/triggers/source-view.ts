@@ -9,7 +9,7 @@ export function describeSource({ status, sqs, kafka, ...source }: EventSource): 
     function: source.function_name,
     source: describeBroker({ sqs, kafka, rabbitmq: source.rabbitmq }),
     unwraps: sqs?.unwrap,
-    group: kafka && `${kafka.group}, from ${kafka.start}`,
+    group: kafka && `${kafka.group}, from ${kafka.start_at ?? kafka.start}`,
     security: [kafka?.tls && 'TLS', kafka?.sasl].filter(Boolean).join(', '),
     'dead letters':
       kafka?.dead_letter_topic && `${kafka.dead_letter_topic}, after ${kafka.max_retries} retries`,

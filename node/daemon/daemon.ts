@@ -6,7 +6,7 @@
 import { uptime } from 'node:os';
 import { SUPPORTED_LEVEL } from '../../protocols/schema/features.ts';
 import { systemClock } from '../base/os/adapters.ts';
-import type { SourceAccess } from '../calls/sources/host.ts';
+import type { Checked, SourceAccess } from '../calls/sources/host.ts';
 import type { ConsensusDriver } from '../cluster/consensus/driver.ts';
 import { LogStoreError } from '../cluster/consensus/log-store.ts';
 import { rebuild } from '../cluster/recovery/rebuild.ts';
@@ -113,7 +113,7 @@ async function buildParts(context: Context) {
   // admission cannot know this. The result is then false, which is safer because builds then use the proxy.
   const predatesProxy = (): boolean =>
     cluster.stateStore.foundedLevel === undefined && cluster.stateStore.member(cluster.mesh.id) !== undefined;
-  const checkSource = (access: SourceAccess): Promise<string | null> => sources.check(access);
+  const checkSource = (access: SourceAccess): Promise<Checked> => sources.check(access);
   const revisionOf = (taskId: string): number => cluster.stateStore.revisionOf(taskId);
 
   const storage = await openStorage(context, { ensureBlob, onOutput, predatesProxy, revisionOf });

@@ -18,6 +18,20 @@ const refuse = (problem: string): never => {
 export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
+class Lenient {
+  readonly content: unknown;
+
+  constructor(content: unknown) {
+    this.content = content;
+  }
+}
+
+/**
+ * Marks content that a pattern tests only if both are JSON objects, or both are plain text. Otherwise it passes, as
+ * Kafka's values do on Lambda. Undefined stands for content that is not text.
+ */
+export const lenient = (content: unknown): unknown => new Lenient(content);
+
 const isLeaf = (value: unknown): boolean => value === null || !['object', 'undefined'].includes(typeof value);
 
 /**
@@ -46,6 +60,10 @@ function compileObject(pattern: unknown, depth: number, fields?: readonly string
       : anyOf(listIn(key, rule).map(compileRule));
     return (value) => {
       const field = isRecord(value) && Object.hasOwn(value, key) ? value[key] : undefined;
+      if (field instanceof Lenient)
+        return (
+          field.content === undefined || isRecord(field.content) !== isRecord(rule) || matches(field.content)
+        );
       // An array matches if one of its items does.
       const items = Array.isArray(field) ? field.flat(MAX_DEPTH) : [field];
       return items.length === 0 ? matches(undefined) : items.some(matches);

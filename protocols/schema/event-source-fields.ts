@@ -30,6 +30,13 @@ export const SourceFields = Type.Object({
       topic: kafka.topic,
       group: Optional(kafka.group),
       start: Optional(kafka.start),
+      start_at: Optional(
+        Type.String({
+          format: 'date-time',
+          description: 'A partition without a committed offset starts at its first record from this time on.',
+        }),
+      ),
+      bisect: kafka.bisect,
       tls: Optional(kafka.tls),
       sasl: Optional(kafka.sasl),
       max_retries: Optional(kafka.maxRetries),
@@ -65,6 +72,11 @@ export const FILTER_FIELDS: Readonly<Record<BrokerKind, readonly string[]>> = {
 /** Lambda's defaults. */
 const BATCH = { sqs: [10, 0], kafka: [100, 0.5], rabbitmq: [100, 0.5] } as const;
 export const SQS_BATCH = 10;
+/**
+ * A stop waits for the polls in progress. SQS would still give messages to a cancelled poll, and count them as
+ * received.
+ */
+export const SQS_POLL_SECONDS = 5;
 
 export const isFifo = ({ queueUrl }: Pick<SqsQueue, 'queueUrl'>): boolean => /\.fifo\/?$/.test(queueUrl);
 
@@ -109,6 +121,8 @@ const toTopic = (given: SourceFields['kafka'] & object, { tenant, name }: Source
   topic: given.topic,
   group: given.group ?? `fsched.${tenant}.${name}`,
   start: given.start ?? 'earliest',
+  ...(given.start_at !== undefined && { startAtMs: Date.parse(given.start_at) }),
+  ...(given.bisect && { bisect: true }),
   tls: given.tls ?? false,
   sasl: given.sasl ?? null,
   maxRetries: given.max_retries ?? null,
@@ -140,13 +154,27 @@ function queueProblem(queue: SqsQueue, settings: SourceSettings): string | null 
     : null;
 }
 
-function topicProblem({ brokers, topic, maxRetries, deadLetterTopic }: KafkaTopic): string | null {
+function topicProblem({
+  brokers,
+  topic,
+  start,
+  startAtMs,
+  maxRetries,
+  deadLetterTopic,
+}: KafkaTopic): string | null {
+  if (startAtMs !== undefined && !(startAtMs >= 0)) return 'the start time must be a date from 1970 on';
+  if (startAtMs !== undefined && start === 'latest')
+    return 'a start time and the start "latest" exclude each other';
   if (brokers.some((broker) => parseBroker(broker) === null)) return 'each broker must be HOST:PORT';
   if (deadLetterTopic === topic) return 'the dead-letter topic must differ from the topic';
   return (maxRetries === null) === (deadLetterTopic === null)
     ? null
     : 'a retry limit and a dead-letter topic need each other, so that no record is lost';
 }
+
+/** Whether the settings need the feature `kafkaOptions`. */
+export const hasKafkaOptions = ({ kafka }: SourceSettings): boolean =>
+  kafka?.startAtMs !== undefined || kafka?.bisect !== undefined;
 
 export function parseBroker(text: string): { readonly host: string; readonly port: number } | null {
   const [, ipv6, name, digits] = /^(?:\[([\da-f:.]+)\]|([\w.-]+)):(\d{1,5})$/i.exec(text) ?? [];
@@ -156,7 +184,8 @@ export function parseBroker(text: string): { readonly host: string; readonly por
 
 /** The inverse of `toSourceSettings`. */
 export function toSourceFields({ sqs, kafka, rabbitmq, ...settings }: SourceSettings) {
-  const topic = ({ maxRetries, deadLetterTopic, brokers, ...rest }: KafkaTopic) => ({
+  const topic = ({ maxRetries, deadLetterTopic, brokers, startAtMs, ...rest }: KafkaTopic) => ({
+    ...(startAtMs !== undefined && { start_at: new Date(startAtMs).toISOString() }),
     ...{ ...rest, brokers: [...brokers], max_retries: maxRetries, dead_letter_topic: deadLetterTopic },
   });
   return {

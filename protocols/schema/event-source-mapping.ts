@@ -3,7 +3,7 @@ import Type from 'typebox';
 import { isRecord } from './event-filter.ts';
 import type { SourceSettings } from './event-source.ts';
 import { arnOfQueue, queueOfArn, type SourceFields } from './event-source-fields.ts';
-import { oneOf, type Value, whole } from './fields.ts';
+import { amount, oneOf, type Value, whole } from './fields.ts';
 import { fail, type Outcome, succeed } from './outcome.ts';
 
 const { Optional, Object: Fields, Array: List, String: Text } = Type;
@@ -22,6 +22,8 @@ export const MappingChanges = Fields({
   ScalingConfig: Optional(Fields({ MaximumConcurrency: Optional(whole({ minimum: 2, maximum: 1000 })) })),
   SourceAccessConfigurations: Optional(List(Fields({ Type: Text(), URI: Optional(Text()) }))),
   MaximumRetryAttempts: Optional(whole({ minimum: -1, maximum: 10_000 })),
+  MaximumRecordAgeInSeconds: Optional(whole({ minimum: -1, maximum: 604_800 })),
+  BisectBatchOnFunctionError: Optional(Type.Boolean()),
   DestinationConfig: Optional(Fields({ OnFailure: Optional(Fields({ Destination: Optional(Text()) })) })),
 });
 
@@ -34,6 +36,8 @@ export const Mapping = Fields({
   ),
   Topics: Optional(List(Text(), { minItems: 1, maxItems: 1 })),
   StartingPosition: Optional(Text()),
+  /** In seconds since 1970. */
+  StartingPositionTimestamp: Optional(amount({ maximum: 2 ** 33 })),
 });
 export type Mapping = Value<typeof Mapping>;
 
@@ -42,8 +46,9 @@ const SASL = {
   SASL_SCRAM_256_AUTH: 'SCRAM-SHA-256',
   BASIC_AUTH: 'PLAIN',
 } as const;
-const STARTS = { TRIM_HORIZON: 'earliest', LATEST: 'latest' } as const;
+const STARTS = { TRIM_HORIZON: 'earliest', LATEST: 'latest', AT_TIMESTAMP: 'earliest' } as const;
 const ROOT_CA = 'SERVER_ROOT_CA_CERTIFICATE';
+export const CLIENT_CERTIFICATE = 'CLIENT_CERTIFICATE_TLS_AUTH';
 const TOPIC_PREFIX = 'kafka://';
 
 const lookUp = <T>(table: Readonly<Record<string, T>>, key = ''): T | undefined =>
@@ -90,6 +95,9 @@ function queueOf(
   const { Topics, StartingPosition, MaximumRetryAttempts, SelfManagedKafkaEventSourceConfig } = mapping;
   const foreign = {
     ...{ Topics, StartingPosition, MaximumRetryAttempts, SelfManagedKafkaEventSourceConfig },
+    StartingPositionTimestamp: mapping.StartingPositionTimestamp,
+    MaximumRecordAgeInSeconds: mapping.MaximumRecordAgeInSeconds,
+    BisectBatchOnFunctionError: mapping.BisectBatchOnFunctionError,
     DestinationConfig: mapping.DestinationConfig?.OnFailure?.Destination,
     SourceAccessConfigurations: mapping.SourceAccessConfigurations?.[0],
   };
@@ -102,17 +110,26 @@ function topicOf(mapping: Mapping): Outcome<SourceFields, string> {
   const {
     Topics: [topic] = [],
     StartingPosition = 'TRIM_HORIZON',
+    StartingPositionTimestamp: startSeconds,
     MaximumRetryAttempts: retries = -1,
+    MaximumRecordAgeInSeconds: maxAge = -1,
   } = mapping;
   const types = (mapping.SourceAccessConfigurations ?? []).map(({ Type }) => Type);
-  const other = types.find((type) => !lookUp(SASL, type) && type !== ROOT_CA && !type.startsWith('VPC_'));
+  const needsTls = (type: string): boolean =>
+    type === ROOT_CA || type === CLIENT_CERTIFICATE || Boolean(lookUp(SASL, type));
+  const other = types.find((type) => !needsTls(type) && !type.startsWith('VPC_'));
   const [start, destination] = [
     lookUp(STARTS, StartingPosition),
     mapping.DestinationConfig?.OnFailure?.Destination,
   ];
   if (topic === undefined) return fail('a Kafka event source needs Topics');
-  if (other !== undefined) return fail(`the access type ${other} is not supported; use SASL`);
-  if (start === undefined) return fail('StartingPosition must be TRIM_HORIZON or LATEST');
+  if (other !== undefined)
+    return fail(`the access type ${other} is not supported; use SASL or a client certificate`);
+  if (start === undefined) return fail('StartingPosition must be TRIM_HORIZON, LATEST or AT_TIMESTAMP');
+  if ((StartingPosition === 'AT_TIMESTAMP') !== (startSeconds !== undefined))
+    return fail('StartingPosition AT_TIMESTAMP and StartingPositionTimestamp need each other');
+  if (maxAge !== -1)
+    return fail('MaximumRecordAgeInSeconds must be -1, because no record is dropped for its age');
   if (destination?.startsWith(TOPIC_PREFIX) === false)
     return fail(`the destination must be ${TOPIC_PREFIX}TOPIC`);
   const sasl = types.map((type) => lookUp(SASL, type)).find(Boolean) ?? null;
@@ -123,7 +140,9 @@ function topicOf(mapping: Mapping): Outcome<SourceFields, string> {
   return succeed({
     kafka: {
       brokers: mapping.SelfManagedEventSource?.Endpoints.KAFKA_BOOTSTRAP_SERVERS ?? [],
-      ...{ topic, start, sasl, tls: sasl !== null || types.includes(ROOT_CA), ...(group && { group }) },
+      ...{ topic, start, sasl, tls: types.some(needsTls), ...(group && { group }) },
+      ...(startSeconds !== undefined && { start_at: new Date(1000 * startSeconds).toISOString() }),
+      ...(mapping.BisectBatchOnFunctionError && { bisect: true }),
       // Lambda also retries ten times if there is a destination but no limit.
       max_retries: retries >= 0 ? retries : destination === undefined ? null : 10,
       dead_letter_topic: destination?.slice(TOPIC_PREFIX.length) ?? null,
@@ -148,6 +167,11 @@ export function toMapping({ sqs, kafka, filters, maxConcurrency, ...settings }: 
       SelfManagedKafkaEventSourceConfig: { ConsumerGroupId: kafka.group },
       Topics: [kafka.topic],
       StartingPosition: keyOf(STARTS, kafka.start) ?? '',
+      ...(kafka.startAtMs !== undefined && {
+        StartingPosition: 'AT_TIMESTAMP',
+        StartingPositionTimestamp: kafka.startAtMs / 1000,
+      }),
+      ...(kafka.bisect && { BisectBatchOnFunctionError: true }),
       ...(access && { SourceAccessConfigurations: [{ Type: access }] }),
       ...(kafka.maxRetries !== null && {
         MaximumRetryAttempts: kafka.maxRetries,

@@ -25,11 +25,18 @@ import { TenantName } from './tenant.ts';
 export const MAX_EVENT_SOURCES = 500;
 export const MAX_FILTERS = 5;
 export const MAX_BLOCKED_PARTITIONS = 16;
+export const MAX_ORIGIN_PARTITIONS = 4096;
 
 /** An event source without credentials of its own reads these variables of its function. */
 export const CREDENTIALS = {
   sqs: ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_SESSION_TOKEN'],
-  kafka: ['KAFKA_USERNAME', 'KAFKA_PASSWORD', 'KAFKA_CA_CERTIFICATE'],
+  kafka: [
+    'KAFKA_USERNAME',
+    'KAFKA_PASSWORD',
+    'KAFKA_CA_CERTIFICATE',
+    'KAFKA_CLIENT_CERTIFICATE',
+    'KAFKA_CLIENT_KEY',
+  ],
   rabbitmq: ['AMQP_USERNAME', 'AMQP_PASSWORD'],
 } as const;
 export type BrokerKind = keyof typeof CREDENTIALS;
@@ -62,6 +69,11 @@ export const KafkaTopic = Type.Object({
   start: oneOf(['earliest', 'latest'], {
     description: 'Where a partition without a committed offset starts. Default: earliest.',
   }),
+  /** With `earliest`, a partition without a committed offset skips the records before this time. */
+  startAtMs: Type.Optional(moment()),
+  bisect: Type.Optional(
+    Type.Boolean({ description: 'Whether a failed batch is halved even without a retry limit.' }),
+  ),
   tls: Type.Boolean(),
   sasl: nullable(oneOf(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'])),
   maxRetries: nullable(
@@ -101,6 +113,13 @@ export type SourceSettings = Value<typeof SourceSettings>;
 export const kindOf = ({ sqs, kafka }: { readonly sqs?: unknown; readonly kafka?: unknown }): BrokerKind =>
   sqs ? 'sqs' : kafka ? 'kafka' : 'rabbitmq';
 
+/** Where a topic ended when its trigger was created. An end is null if its partition had no leader. */
+export const TopicOrigin = Type.Object({
+  topicId: name(512),
+  ends: listOf(nullable(whole()), MAX_ORIGIN_PARTITIONS),
+});
+export type TopicOrigin = Value<typeof TopicOrigin>;
+
 const SourceId = id('event source');
 
 export const EventSource = Type.Object({
@@ -114,6 +133,9 @@ export const EventSource = Type.Object({
   project: nullable(Type.Object({ name: HostLabel, paused: Type.Boolean() })),
   /** Set through Lambda's API. */
   tags: Type.Optional(TagList),
+  /** These two are set when a Kafka source is created, and need the feature `kafkaOptions`. */
+  origin: Type.Optional(TopicOrigin),
+  hasSignedHeaders: Type.Optional(Type.Boolean()),
   createdAtMs: moment(),
   updatedAtMs: moment(),
   createdBy: name(255),
@@ -138,7 +160,9 @@ export type MessageCounts = Value<typeof MessageCounts>;
 
 export const BlockedPartition = Type.Object({
   partition: whole(),
-  offset: name(20, { description: 'The first record that has failed.' }),
+  offset: name(20, {
+    description: 'The first record that has failed or cannot be read, or -1 if it is unknown.',
+  }),
   attempts: whole(),
   error: Reason,
 });

@@ -64,6 +64,7 @@ export const FEATURES = {
   runtimeFallbacks: { level: 6, title: 'functions of runtime revision 4' },
   ejections: { level: 6, title: 'ejections of nodes on which a function fails' },
   clockSteps: { level: 6, title: 'repairs after a step of the clock' },
+  kafkaOptions: { level: 6, title: 'Kafka triggers with a start time, bisection or a client certificate' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 

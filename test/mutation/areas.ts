@@ -156,7 +156,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'cli/projects/deploy/removed-triggers.ts',
       'cli/triggers/dropped-flags.ts',
       'node/calls/sources/{batch-call,consumer,delivery,host,runner,tally,types,window}.ts',
-      'node/calls/sources/kafka/{commits,offsets,partition,records}.ts',
+      'node/calls/sources/kafka/{offsets,partition,records,start}.ts',
       'node/calls/sources/sqs/*.ts',
       'node/master/projects/project-sources.ts',
       'node/master/sources/*.ts',
@@ -166,7 +166,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   brokers: {
     sources: [
-      'node/calls/sources/kafka/{client,source}.ts',
+      'node/calls/sources/kafka/{assignment,membership,options,source}.ts',
       'node/calls/sources/rabbitmq/*.ts',
       'node/calls/sources/until-raised.ts',
     ],

@@ -5,7 +5,11 @@
 import { explain, isValid } from '../../../protocols/schema/check.ts';
 import type { SqsQueue } from '../../../protocols/schema/event-source.ts';
 import { SourceFields, toSourceSettings } from '../../../protocols/schema/event-source-fields.ts';
-import { fromMapping, type Mapping } from '../../../protocols/schema/event-source-mapping.ts';
+import {
+  CLIENT_CERTIFICATE,
+  fromMapping,
+  type Mapping,
+} from '../../../protocols/schema/event-source-mapping.ts';
 import { isMapping, ProjectError } from '../reading/document.ts';
 import { defined, type PlannedFunction, type PlannedSource } from '../reading/plan.ts';
 import type { Section } from '../reading/section.ts';
@@ -59,6 +63,8 @@ export function connect(event: Section, connection: Connection, read: ReadMappin
     : kafka?.sasl
       ? ['KAFKA_USERNAME', 'KAFKA_PASSWORD']
       : [];
+  if (mapping.SourceAccessConfigurations?.some(({ Type }) => Type === CLIENT_CERTIFICATE))
+    needed.push('KAFKA_CLIENT_CERTIFICATE', 'KAFKA_CLIENT_KEY');
   if (needed.some((variable) => !variables[variable]))
     return `not connected; give the function ${needed.join(' and ')} with --secret-env`;
   return { name, function_name: functionName, ...fields.value };
@@ -123,8 +129,18 @@ export function readSharedKeys(properties: Section): Mapping {
       at('MaximumRetryAttempts').settled() === '-1' ? -1 : at('MaximumRetryAttempts').number(),
     DestinationConfig: destination === undefined ? undefined : { OnFailure: { Destination: destination } },
     Topics: topics,
-    StartingPosition: at('StartingPosition').settled(),
+    ...readStart(at('StartingPosition'), at('StartingPositionTimestamp')),
+    // With a destination there is a retry limit, and so a failing batch is halved anyway.
+    BisectBatchOnFunctionError:
+      (at('BisectBatchOnFunctionError').flag() && topics && destination === undefined) || undefined,
   });
+}
+
+/** As on Lambda, the time counts only with AT_TIMESTAMP. */
+export function readStart(position: Section, timestamp: Section): Mapping {
+  const StartingPosition = position.settled();
+  const StartingPositionTimestamp = StartingPosition === 'AT_TIMESTAMP' ? timestamp.number() : undefined;
+  return defined({ StartingPosition, StartingPositionTimestamp });
 }
 
 export const kafkaKeys = (servers: Section, group: Section, mode?: Section): Mapping => ({

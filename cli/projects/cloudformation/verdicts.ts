@@ -150,18 +150,19 @@ export const MAPPING_KEYS: Table = {
   ...all(
     TRANSLATED,
     `Enabled BatchSize MaximumBatchingWindowInSeconds FunctionResponseTypes Topics MaximumRetryAttempts
-     StartingPosition`,
+     StartingPosition StartingPositionTimestamp`,
   ),
   FilterCriteria: keys({ Filters: keys({ Pattern: TRANSLATED }) }),
   ScalingConfig: keys({ MaximumConcurrency: TRANSLATED }),
   DestinationConfig: keys({ OnFailure: keys({ Destination: TRANSLATED, Type: NO_EFFECT }) }),
   SourceAccessConfigurations: keys({ Type: TRANSLATED, URI: listed(EFFECTS.brokerAccess) }),
-  ...all(
-    NO_EFFECT,
-    'KmsKeyArn MetricsConfig LoggingConfig ProvisionedPollerConfig StartingPositionTimestamp',
+  ...all(NO_EFFECT, 'KmsKeyArn MetricsConfig LoggingConfig ProvisionedPollerConfig'),
+  BisectBatchOnFunctionError: byValue((bisect) =>
+    bisect.flag() ? TRANSLATED : listed('a failing batch is still split if there is a retry limit'),
   ),
-  BisectBatchOnFunctionError: listed('a failing batch is split exactly if there is a retry limit'),
-  MaximumRecordAgeInSeconds: listed('records are delivered whatever their age'),
+  MaximumRecordAgeInSeconds: byValue(({ raw }) =>
+    String(raw) === '-1' ? NO_EFFECT : listed('records are delivered whatever their age'),
+  ),
 };
 
 /** The keys of SelfManagedKafkaEventSourceConfig, which SAM's event has among its own. */

@@ -7,6 +7,7 @@ import {
   isLongForm,
   isNotDisabled,
   kafkaKeys,
+  readStart,
 } from '../aws/event-sources.ts';
 import { defined, type PlannedSource } from '../reading/plan.ts';
 import type { Section } from '../reading/section.ts';
@@ -49,7 +50,7 @@ const readTopic = (event: Section): Mapping => ({
   ...readBatching(event),
   ...kafkaKeys(event.get('bootstrapServers'), event.get('consumerGroupId')),
   Topics: [event.get('topic').required()],
-  StartingPosition: event.get('startingPosition').settled() ?? 'TRIM_HORIZON',
+  ...readStart(event.get('startingPosition'), event.get('startingPositionTimestamp')),
   SourceAccessConfigurations: event
     .get('accessConfigurations')
     .keys()

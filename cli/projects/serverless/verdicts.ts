@@ -100,7 +100,7 @@ const EVENT = keys({
          serverRootCaCertificate`,
       ),
     ),
-    startingPositionTimestamp: NO_EFFECT,
+    startingPositionTimestamp: TRANSLATED,
   }),
   rabbitmq: listed(EFFECTS.queue),
   ...all(

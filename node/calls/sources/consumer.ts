@@ -4,12 +4,13 @@
  * broker, because more requests would only slow it down.
  *
  * A call that cannot start is retried with its batch in hand, and no lane fetches meanwhile. A throttled or missing
- * function therefore uses up no deliveries.
+ * function therefore uses up no deliveries. For the same reason, a stop delivers the messages in hand first.
  */
 import { setMaxListeners } from 'node:events';
 import { compileFilter, type Matcher } from '../../../protocols/schema/event-filter.ts';
 import {
   type Backlog,
+  type BrokerCredentials,
   type ConsumerReport,
   kindOf,
   type SourceSettings,
@@ -22,7 +23,7 @@ import { reasonOf } from '../../base/net/broker.ts';
 import { deliver } from './delivery.ts';
 import { Tally } from './tally.ts';
 import type { Batch, CallOutcome, Source } from './types.ts';
-import { CallWindow } from './window.ts';
+import { CallWindow, GROWTH } from './window.ts';
 
 export const RETRY: BackOffRange = { firstMs: 250, longestMs: 10_000 };
 /** Some brokers charge per request, so an idle source is asked less often. */
@@ -32,7 +33,8 @@ const POLL_MS = 100;
 export const SLOW_FETCH_MS = 250;
 
 export interface ConsumerDependencies {
-  readonly connect: (onProblem: (message: string) => void) => Promise<Source>;
+  readonly connect: (credentials: BrokerCredentials, onProblem: (message: string) => void) => Promise<Source>;
+  readonly credentials: BrokerCredentials;
   readonly call: (event: string) => Promise<CallOutcome>;
   readonly clock: Clock;
   readonly random: Random;
@@ -59,6 +61,10 @@ export class Consumer {
   readonly #refusals = new Map<object, string>();
   /** The fetches in progress, oldest first. */
   readonly #fetches = new Set<{ readonly startedAtMs: number }>();
+  #credentials: BrokerCredentials;
+  /** Ends the current connection without an error. */
+  #replaced = new AbortController();
+  #calls = 0;
   #source: Source | null = null;
   #backlog: Backlog | null = null;
   #error: string | null = null;
@@ -66,6 +72,7 @@ export class Consumer {
   constructor(settings: SourceSettings, concurrency: number, dependencies: ConsumerDependencies) {
     this.#settings = settings;
     this.#deps = dependencies;
+    this.#credentials = dependencies.credentials;
     this.window = new CallWindow(concurrency);
     this.#tally = new Tally(dependencies);
     this.#filters = settings.filters.map((text) => {
@@ -82,7 +89,19 @@ export class Consumer {
       const startedAtMs = clock.monotonicMs();
       await this.#consume();
       if (clock.monotonicMs() - startedAtMs > 6 * RETRY.longestMs) failures = 0;
-      await pause(clock, withJitter(backOff(RETRY, failures), random), signal);
+      const ended = AbortSignal.any([signal, this.#replaced.signal]);
+      await pause(clock, withJitter(backOff(RETRY, failures), random), ended);
+    }
+  }
+
+  setCredentials(credentials: BrokerCredentials): void {
+    this.#credentials = credentials;
+    try {
+      if (this.#source?.setCredentials) this.#source.setCredentials(credentials);
+      else this.#replaced.abort();
+    } catch {
+      // The next connection reports what the credentials lack.
+      this.#replaced.abort();
     }
   }
 
@@ -117,7 +136,8 @@ export class Consumer {
 
   async #consume(): Promise<void> {
     const failed = new AbortController();
-    const signal = AbortSignal.any([failed.signal, this.#stopping.signal]);
+    this.#replaced = new AbortController();
+    const signal = AbortSignal.any([failed.signal, this.#replaced.signal, this.#stopping.signal]);
     setMaxListeners(0, signal);
     const fail = (error: unknown): void => {
       if (!signal.aborted) this.#error = reasonOf(error);
@@ -126,17 +146,28 @@ export class Consumer {
     };
     let source: Source | undefined;
     try {
-      source = await this.#deps.connect((message) => this.#tally.noteFailure(message));
+      source = await this.#deps.connect(this.#credentials, (message) => this.#tally.noteFailure(message));
       await source.check();
-      this.#source = source;
-      this.#addLane({ source, signal, fail });
-      await this.#watchBacklog(source, signal);
+      await this.#use({ source, signal, fail });
     } catch (error) {
       fail(error);
     }
-    await Promise.all(this.#lanes);
     this.#source = null;
     await source?.close();
+  }
+
+  async #use(connection: Connection): Promise<void> {
+    const { source, signal, fail } = connection;
+    this.#source = source;
+    this.#addLane(connection);
+    const stopGrowing = this.#deps.clock.every(GROWTH.periodMs, () => {
+      if (!signal.aborted && this.#stall === null && this.window.tick(this.#calls)) this.#addLane(connection);
+    });
+    await this.#watchBacklog(source, signal).catch(fail);
+    stopGrowing();
+    await Promise.all(this.#lanes);
+    for (let rest = await source.takeRest?.(signal); rest; rest = await source.takeRest?.(signal))
+      await this.#process(rest, connection);
   }
 
   async #watchBacklog(source: Source, signal: AbortSignal): Promise<void> {
@@ -192,17 +223,19 @@ export class Consumer {
       onProblem: (message) => this.#tally.noteFailure(message),
       ...(source.maxPerCall && { maxPerCall: source.maxPerCall }),
       eventOf: (messages) => source.eventOf(messages),
-      call: (event) => this.#call(event, signal),
+      call: (event) => this.#call(event, batch, signal),
     });
     this.#tally.add(delivered, await batch.settle(delivered.failure));
   }
 
-  async #call(event: string, signal: AbortSignal): Promise<CallOutcome> {
+  async #call(event: string, batch: Batch, signal: AbortSignal): Promise<CallOutcome> {
     const { call, clock, random } = this.#deps;
     const key = {};
     try {
-      for (let refusals = 0; !signal.aborted; refusals++) {
+      for (let refusals = 0; !batch.isRevoked?.() && (refusals === 0 || !signal.aborted); refusals++) {
+        this.#calls += 1;
         const outcome = await call(event);
+        this.#calls -= 1;
         this.window.record(outcome, this.#lanes.size);
         if (outcome.type !== 'not-started') return outcome;
         this.#refusals.set(key, outcome.message);

@@ -11,7 +11,7 @@ export interface DeliveryOptions extends Pick<Source, 'maxPerCall' | 'eventOf'> 
   readonly filters: readonly Matcher[];
   readonly reportsFailures: boolean;
   readonly onProblem: (message: string) => void;
-  /** Resolves with `not-started` only if the consumer is stopping. */
+  /** Resolves with `not-started` only if the consumer is stopping, or has lost the batch. */
   readonly call: (event: string) => Promise<CallOutcome>;
 }
 

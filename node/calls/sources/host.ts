@@ -1,13 +1,34 @@
 /** The consumers of one node. It runs in the event source thread, and talks to the daemon only by messages. */
 import { isDeepStrictEqual } from 'node:util';
-import type { ConsumerReport } from '../../../protocols/schema/event-source.ts';
+import type { ConsumerReport, EventSource, TopicOrigin } from '../../../protocols/schema/event-source.ts';
+import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import { reasonOf } from '../../base/net/broker.ts';
 import { Consumer } from './consumer.ts';
 import type { CallOutcome, Source, SourceContext } from './types.ts';
 
-/** A change to any of this restarts the consumer. */
-export type SourceAccess = Pick<SourceContext, 'settings' | 'credentials' | 'createdAtMs'>;
+export type SourceAccess = Omit<SourceContext, 'onProblem' | 'clock'>;
+
+/** Why a broker cannot be used, or else where its topic ends. */
+export type Checked = Outcome<TopicOrigin | null, string>;
+
+export const accessOf = ({
+  settings,
+  createdAtMs,
+  origin,
+  hasSignedHeaders,
+}: EventSource): Omit<SourceAccess, 'credentials'> => ({
+  settings,
+  createdAtMs,
+  ...(origin && { origin }),
+  ...(hasSignedHeaders && { hasSignedHeaders }),
+});
+
+/** Whether a consumer can go on with the other access, which is the same except for its credentials. */
+export const isSameSource = (
+  one: Omit<SourceAccess, 'credentials'>,
+  other: Omit<SourceAccess, 'credentials'>,
+): boolean => isDeepStrictEqual({ ...one, credentials: null }, { ...other, credentials: null });
 
 export interface Assignment {
   readonly id: string;
@@ -24,7 +45,7 @@ export type ToHost =
 
 export type FromHost =
   | { readonly type: 'reports'; readonly reports: readonly ConsumerReport[] }
-  | { readonly type: 'checked'; readonly request: number; readonly error: string | null }
+  | { readonly type: 'checked'; readonly request: number; readonly result: Checked }
   | { readonly type: 'call'; readonly request: number; readonly id: string; readonly event: Uint8Array };
 
 export interface HostDependencies {
@@ -36,7 +57,7 @@ export interface HostDependencies {
 
 interface Hosted {
   readonly consumer: Consumer;
-  readonly access: SourceAccess;
+  access: SourceAccess;
   hasEnded: boolean;
 }
 
@@ -62,10 +83,16 @@ export class SourceHost {
   /** A consumer's successor starts only after it has ended, and its last counts have been reported. */
   #assign(assignments: readonly Assignment[]): void {
     for (const assignment of assignments) if (!this.#hosted.has(assignment.id)) this.#start(assignment);
-    const reports = [...this.#hosted].map(([id, { consumer, access, hasEnded }]) => {
+    const reports = [...this.#hosted].map(([id, hosted]) => {
+      const { consumer, access, hasEnded } = hosted;
       const wanted = assignments.find((each) => each.id === id);
-      if (wanted === undefined || !isDeepStrictEqual(wanted.access, access)) consumer.stop();
-      else [consumer.window.limit, consumer.obstacle] = [wanted.concurrency, wanted.obstacle];
+      if (wanted === undefined || !isSameSource(wanted.access, access)) consumer.stop();
+      else {
+        consumer.window.limit = wanted.concurrency;
+        consumer.obstacle = wanted.obstacle;
+        if (!isDeepStrictEqual(wanted.access, access)) consumer.setCredentials(wanted.access.credentials);
+        hosted.access = wanted.access;
+      }
       if (hasEnded) this.#hosted.delete(id);
       return { id, ...consumer.report() };
     });
@@ -75,7 +102,10 @@ export class SourceHost {
   #start({ id, access, concurrency }: Assignment): void {
     const { connect, send, clock, random } = this.#deps;
     const consumer = new Consumer(access.settings, concurrency, {
-      ...{ clock, random, connect: (onProblem) => connect({ ...access, onProblem, clock }) },
+      clock,
+      random,
+      credentials: access.credentials,
+      connect: (credentials, onProblem) => connect({ ...access, credentials, onProblem, clock }),
       call: (event) =>
         new Promise((resolve) => {
           this.#calls.set(++this.#requests, resolve);
@@ -91,14 +121,16 @@ export class SourceHost {
 
   async #check(request: number, access: SourceAccess): Promise<void> {
     const { connect, send, clock } = this.#deps;
-    let [source, error]: [Source | null, string | null] = [null, null];
+    let source: Source | undefined;
+    let result: Checked;
     try {
       source = await connect({ ...access, onProblem: () => undefined, clock });
       await source.check();
+      result = succeed((await source.origin?.()) ?? null);
     } catch (cause) {
-      error = reasonOf(cause);
+      result = fail(reasonOf(cause));
     }
-    send({ type: 'checked', request, error });
+    send({ type: 'checked', request, result });
     await source?.close();
   }
 }

@@ -11,12 +11,21 @@ import type {
   ConsumerReport,
 } from '../../../protocols/schema/event-source.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
+import { fail } from '../../../protocols/schema/outcome.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { reasonOf } from '../../base/net/broker.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type CallDependencies, callWithBatch } from './batch-call.ts';
-import type { Assignment, FromHost, SourceAccess, ToHost } from './host.ts';
+import {
+  type Assignment,
+  accessOf,
+  type Checked,
+  type FromHost,
+  isSameSource,
+  type SourceAccess,
+  type ToHost,
+} from './host.ts';
 import type { CallOutcome } from './types.ts';
 
 export const SYNC_MS = 1000;
@@ -50,10 +59,12 @@ export interface RunnerDependencies extends CallDependencies {
 
 export class SourceRunner {
   readonly #deps: RunnerDependencies;
-  readonly #checks = new Map<number, (error: string | null) => void>();
+  readonly #checks = new Map<number, (result: Checked) => void>();
   #orders: readonly ConsumerOrder[] = [];
   /** What each consumer was last given. A stopping consumer still makes calls. */
   readonly #assigned = new Map<string, SourceAccess>();
+  /** The ids in the last `assign`. A report can still be the reply to an earlier one. */
+  #wanted = new Set<string>();
   #reports: readonly ConsumerReport[] = [];
   #thread: HostThread | null = null;
   #usedAtMs = 0;
@@ -93,11 +104,13 @@ export class SourceRunner {
     await this.#endThread();
   }
 
-  /** Connects to a broker. Resolves with the reason why it cannot be used, or with null. */
-  readonly check = (access: SourceAccess): Promise<string | null> => {
-    const { promise, resolve } = Promise.withResolvers<string | null>();
+  /** Connects to a broker. */
+  readonly check = (access: SourceAccess): Promise<Checked> => {
+    const { promise, resolve } = Promise.withResolvers<Checked>();
     const request = ++this.#requests;
-    const cancel = this.#deps.clock.after(CHECK_MS, () => resolve(`no response within ${CHECK_MS / 1000} s`));
+    const cancel = this.#deps.clock.after(CHECK_MS, () =>
+      resolve(fail(`no response within ${CHECK_MS / 1000} s`)),
+    );
     this.#checks.set(request, resolve);
     this.#use().send({ type: 'check', request, access });
     return promise.finally(() => {
@@ -132,6 +145,7 @@ export class SourceRunner {
       if (clock.monotonicMs() - this.#usedAtMs >= IDLE_MS) await this.#endThread();
     } else if (clock.monotonicMs() >= this.#restartAtMs) {
       for (const { id, access } of wanted) this.#assigned.set(id, access);
+      this.#wanted = new Set(wanted.map(({ id }) => id));
       this.#use().send({ type: 'assign', assignments: wanted });
     }
   }
@@ -140,13 +154,17 @@ export class SourceRunner {
   async #assignmentOf({ id, revision, concurrency, credentials }: ConsumerOrder): Promise<Assignment[]> {
     const { stateStore, invoker } = this.#deps;
     const source = stateStore.eventSources.get(id);
-    if (source === undefined || source.paused || source.revision !== revision) return [];
-    const { settings, createdAtMs } = source;
-    const known = credentials === null ? this.#assigned.get(id)?.credentials : textsOf(credentials);
+    if (source === undefined || source.paused) return [];
+    const { settings } = source;
+    const running = this.#assigned.get(id);
+    const isCurrent = source.revision === revision;
+    // The credentials of another revision may be meant for another broker. An unchanged consumer keeps its own.
+    if (!isCurrent && !(running && isSameSource(running, accessOf(source)))) return [];
+    const known = credentials === null || !isCurrent ? running?.credentials : textsOf(credentials);
     if (known === undefined) return [];
     const found = await invoker.resolve(settings.functionName, settings.tenant);
     const obstacle = found.ok ? null : reasonOf(found.error.message);
-    return [{ id, concurrency, obstacle, access: { settings, createdAtMs, credentials: known } }];
+    return [{ id, concurrency, obstacle, access: { ...accessOf(source), credentials: known } }];
   }
 
   #use(): HostThread {
@@ -165,7 +183,7 @@ export class SourceRunner {
           error,
           inProgress: 0,
         }));
-        for (const resolve of this.#checks.values()) resolve(error);
+        for (const resolve of this.#checks.values()) resolve(fail(error));
         this.#thread = null;
         this.#restartAtMs = clock.monotonicMs() + RESTART_MS;
       },
@@ -181,13 +199,14 @@ export class SourceRunner {
   }
 
   async #receive(message: FromHost, thread: HostThread): Promise<void> {
-    if (message.type === 'checked') this.#checks.get(message.request)?.(message.error);
+    if (message.type === 'checked') this.#checks.get(message.request)?.(message.result);
     else if (message.type === 'call')
       thread.send({ type: 'result', request: message.request, outcome: await this.#call(message) });
     else {
       this.#reports = message.reports;
       for (const id of this.#assigned.keys())
-        if (!message.reports.some((report) => report.id === id)) this.#assigned.delete(id);
+        if (!this.#wanted.has(id) && !message.reports.some((report) => report.id === id))
+          this.#assigned.delete(id);
     }
   }
 

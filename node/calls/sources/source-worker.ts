@@ -4,12 +4,16 @@ import { DialRules } from '../../base/net/dial-rules.ts';
 import { systemClock as clock, systemRandom as random } from '../../base/os/adapters.ts';
 import { guardSockets } from './dial-guard.ts';
 import { SourceHost, type ToHost } from './host.ts';
+import { KafkaSource } from './kafka/source.ts';
 import type { Source, SourceContext } from './types.ts';
 
 async function connect(context: SourceContext): Promise<Source> {
   const { sqs, kafka, rabbitmq } = context.settings;
   if (sqs) return (await import('./sqs/source.ts')).connectSqs(sqs, context);
-  if (kafka) return new (await import('./kafka/source.ts')).KafkaSource(kafka, context);
+  if (kafka) {
+    const { KafkaClient } = await import('./kafka/client.ts');
+    return new KafkaSource(kafka, context, new KafkaClient(kafka, context.credentials, clock));
+  }
   if (rabbitmq) return (await import('./rabbitmq/source.ts')).connectRabbit(rabbitmq, context);
   throw new Error('this node does not know the broker; upgrade it');
 }

@@ -3,7 +3,8 @@ import type {
   Backlog,
   BlockedPartition,
   BrokerCredentials,
-  SourceSettings,
+  EventSource,
+  TopicOrigin,
 } from '../../../protocols/schema/event-source.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 
@@ -16,7 +17,7 @@ export interface Message {
   readonly json: string | null;
   /** Why the message cannot be delivered. It then counts as failed. */
   readonly problem?: string;
-  /** The record as a filter sees it, or null if filters do not apply to its content. */
+  /** The record as a filter sees it, or null if filters do not apply to it. */
   fields(): object | null;
 }
 
@@ -35,6 +36,8 @@ export interface Batch {
   readonly messages: readonly Message[];
   /** Whether more messages are probably waiting. */
   readonly isFull: boolean;
+  /** Whether another consumer may have been given these messages, and later ones. No call may then start. */
+  isRevoked?(): boolean;
   /** Deletes or commits all but the failed messages. Resolves with the number that went to a dead-letter topic. */
   settle(failure: Failure | null): Promise<number>;
 }
@@ -46,22 +49,27 @@ export interface Source {
   readonly blocked?: readonly BlockedPartition[];
   /** Rejects if the queue or topic cannot be used. Takes no message. */
   check(): Promise<void>;
+  /** Reads where the topic ends now. */
+  origin?(): Promise<TopicOrigin | null>;
   backlog(): Promise<Backlog>;
   /**
-   * Waits for a batch. Resolves with null after some seconds without one, or when `signal` aborts. Calls may overlap.
-   * The adapter fetches only a bounded amount ahead of these calls.
+   * Waits for a batch. Resolves with null after some seconds without one. Once `signal` aborts, it soon resolves with
+   * null or with the messages that it has. Calls may overlap. The adapter fetches only a bounded amount ahead of them.
    */
   next(signal: AbortSignal): Promise<Batch | null>;
+  /** Stops fetching, and returns a batch of the messages that the broker already counts as delivered. */
+  takeRest?(signal: AbortSignal): Promise<Batch | null>;
+  /** Absent if new credentials need a new connection. */
+  setCredentials?(credentials: BrokerCredentials): void;
   /** Returns the event for some messages' `json`. */
   eventOf(messages: readonly Message[]): string;
   /** Never rejects. */
   close(): Promise<void>;
 }
 
-export interface SourceContext {
-  readonly settings: SourceSettings;
+export interface SourceContext
+  extends Pick<EventSource, 'settings' | 'createdAtMs' | 'origin' | 'hasSignedHeaders'> {
   readonly credentials: BrokerCredentials;
-  readonly createdAtMs: number;
   /** Reports a problem that does not end the connection. */
   readonly onProblem: (message: string) => void;
   readonly clock: Clock;

@@ -5,6 +5,8 @@
  */
 
 import pMap from 'p-map';
+import type { EventSource } from '../../../protocols/schema/event-source.ts';
+import { hasKafkaOptions } from '../../../protocols/schema/event-source-fields.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Project } from '../../../protocols/schema/project.ts';
 import { calleesOf, newestFeatureOf } from '../../../protocols/schema/route-set.ts';
@@ -47,14 +49,17 @@ export class ProjectService {
 
   async deploy(request: ProjectRequest, onProgress?: OnProgress): Promise<Answer<DeployedProject>> {
     const { stateStore, deploys, clock } = this.#deps;
-    const feature =
-      newestFeatureOf(request.http ?? {}) ?? (request.eventSources?.length ? 'eventSources' : undefined);
+    const { eventSources = [] } = request;
+    const feature = eventSources.some(({ settings }) => hasKafkaOptions(settings))
+      ? 'kafkaOptions'
+      : (newestFeatureOf(request.http ?? {}) ?? (eventSources.length > 0 ? 'eventSources' : undefined));
     const supported = requireFeature(feature ?? 'projects', this.#deps);
     const valid = supported.ok ? checkProject(request, stateStore, clock.nowMs()) : supported;
     if (!valid.ok) return valid;
     const audited = await request.audit?.();
     if (audited?.ok === false) return audited;
     const previous = stateStore.projects.named(request);
+    const previousSources = stateStore.eventSources.ofProject(request);
     await using uncommitted = new AsyncDisposableStack();
     const prepared = await this.#prepare(request, uncommitted, onProgress);
     if (!prepared.ok) return prepared;
@@ -74,17 +79,18 @@ export class ProjectService {
       warnings: [
         ...changes,
         ...leftBehind(previous, request, stateStore),
-        ...(await this.#checkSources(request)),
+        ...(await this.#checkSources(request, previousSources)),
       ],
     });
   }
 
   /** A broker that is down must not stop a deploy, so its problem is only a warning. */
-  async #checkSources(project: QualifiedName): Promise<string[]> {
+  async #checkSources(project: QualifiedName, earlier: readonly EventSource[]): Promise<string[]> {
     const { stateStore, sources } = this.#deps;
-    const active = stateStore.eventSources.ofProject(project).filter(({ paused }) => !paused);
-    const problems = await Promise.all(active.map((source) => sources.problemOf(source)));
-    return active.flatMap(({ settings }, at) =>
+    const own = stateStore.eventSources.ofProject(project);
+    const isNew = (source: EventSource): boolean => !earlier.some(({ id }) => id === source.id);
+    const problems = await Promise.all(own.map((source) => sources.problemOf(source, isNew(source))));
+    return own.flatMap(({ settings }, at) =>
       problems[at] ? `trigger ${settings.name}: ${problems[at]}` : [],
     );
   }

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type EventSource, MAX_EVENT_SOURCES } from '../../../protocols/schema/event-source.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { eventFormat } from '../sources/kafka-options.ts';
 import type { ProjectRequest } from './types.ts';
 
 type Tables = Pick<StateStore, 'eventSources' | 'triggers'>;
@@ -26,15 +27,21 @@ export function sourceConflictOf(
 /** An operator's pause lasts until the file changes whether the source is paused. */
 export function projectSources(
   { name, by, eventSources: wanted = [] }: ProjectRequest,
-  { eventSources }: Pick<Tables, 'eventSources'>,
+  stateStore: Pick<StateStore, 'eventSources' | 'featureLevel'>,
   { nowMs, newId }: { readonly nowMs: number; readonly newId: () => string },
 ): EventSource[] {
   return wanted.map(({ settings, paused }) => {
-    const stored = eventSources.named(settings);
+    const stored = stateStore.eventSources.named(settings);
     const isKept = stored?.project?.paused === paused;
     if (isKept && isDeepStrictEqual(stored.settings, settings)) return stored;
     return {
-      ...(stored ?? { id: newId(), secrets: [], createdAtMs: nowMs, createdBy: by }),
+      ...(stored ?? {
+        id: newId(),
+        secrets: [],
+        createdAtMs: nowMs,
+        createdBy: by,
+        ...eventFormat(settings, stateStore),
+      }),
       ...{ settings, paused: isKept ? stored.paused : paused, project: { name, paused } },
       ...{ revision: (stored?.revision ?? 0) + 1, updatedAtMs: nowMs },
     };

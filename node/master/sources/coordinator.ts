@@ -69,6 +69,10 @@ export class SourceCoordinator {
     return { type: 'source-sync', orders };
   }
 
+  hasConsumers(id: string): boolean {
+    return this.#live().some(([, { reports, granted }]) => reports.has(id) || granted.has(id));
+  }
+
   statusOf(source: EventSource): SourceStatus {
     const { stateStore } = this.#deps;
     const { id, paused, settings } = source;

@@ -7,12 +7,19 @@ import {
   MAX_EVENT_SOURCES,
   type SourceSettings,
 } from '../../../protocols/schema/event-source.ts';
-import { describeBroker, toSourceFields } from '../../../protocols/schema/event-source-fields.ts';
+import {
+  describeBroker,
+  hasKafkaOptions,
+  SQS_POLL_SECONDS,
+  toSourceFields,
+} from '../../../protocols/schema/event-source-fields.ts';
+import { supports } from '../../../protocols/schema/features.ts';
 import type { TagList } from '../../../protocols/schema/lambda.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { isWithin, type QualifiedName } from '../../../protocols/schema/tenant.ts';
+import { pause } from '../../base/lib/pause.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
-import type { SourceAccess } from '../../calls/sources/host.ts';
+import { accessOf, type Checked, type SourceAccess } from '../../calls/sources/host.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
@@ -20,6 +27,7 @@ import { resolveFunction, unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { SourceCoordinator } from './coordinator.ts';
 import { credentialsOf, toSecrets, type Variables, variablesOf } from './credentials.ts';
+import { eventFormat, optionsProblem } from './kafka-options.ts';
 import type { SourceStatus } from './status.ts';
 
 export interface SourceRequest {
@@ -40,12 +48,15 @@ export interface SourceView {
 export interface SourceServiceDependencies extends Pick<ClusterState, 'statusCache'> {
   readonly stateStore: StateStore;
   readonly secretService: Pick<SecretService, 'seal' | 'open'>;
-  /** Resolves with the reason why the broker cannot be used, or with null. */
-  readonly checkSource: (access: SourceAccess) => Promise<string | null>;
+  readonly checkSource: (access: SourceAccess) => Promise<Checked>;
   readonly propose: Propose;
   readonly clock: Clock;
   readonly random: Pick<Random, 'id'>;
 }
+
+/** Leaves a node 2 s to learn of a stop. After that only calls in progress can remain. */
+export const STOP_MS = 2000 + 1000 * SQS_POLL_SECONDS;
+const STOP_POLL_MS = 100;
 
 const conflict = (message: string): Answer<never> => fail({ code: 'CONFLICT', message });
 const brokerOf = (settings: SourceSettings): string => describeBroker(toSourceFields(settings));
@@ -94,25 +105,50 @@ export class SourceService {
     const sealed = credentials && (await secretService.seal(`trigger ${id}`, toSecrets(credentials)));
     if (sealed?.ok === false) return sealed;
     const source: EventSource = {
-      ...{ id, project: null, createdAtMs: nowMs, createdBy: by, ...stored, settings, updatedAtMs: nowMs },
+      ...(stored ?? {
+        id,
+        project: null,
+        createdAtMs: nowMs,
+        createdBy: by,
+        ...eventFormat(settings, stateStore),
+      }),
+      settings,
+      updatedAtMs: nowMs,
       paused: paused ?? stored?.paused ?? false,
       secrets: sealed?.value ?? stored?.secrets ?? [],
       revision: (stored?.revision ?? 0) + 1,
       ...(tags && { tags }),
     };
-    const problem = stored && source.paused ? null : await this.problemOf(source);
-    return problem === null ? this.#write(source, stored) : fail({ code: 'UNPROCESSABLE', message: problem });
+    const checked = stored && source.paused ? succeed(source) : await this.#check(source, !stored);
+    return checked.ok
+      ? this.#write(checked.value, stored)
+      : fail({ code: 'UNPROCESSABLE', message: checked.error });
   }
 
-  /** Connects to the broker, and returns why it cannot be used. */
-  async problemOf(source: EventSource): Promise<string | null> {
-    const { settings, createdAtMs } = source;
+  /** Connects to the broker of a source that a project has just stored, and returns why it cannot be used. */
+  async problemOf(source: EventSource, isNew: boolean): Promise<string | null> {
+    if (source.paused && !(isNew && this.#needsOrigin(source))) return null;
+    const checked = await this.#check(source, isNew);
+    if (checked.ok && checked.value !== source)
+      await this.#write({ ...checked.value, revision: source.revision + 1 }, source);
+    return checked.ok || source.paused ? null : checked.error;
+  }
+
+  /** Connects to the broker. Resolves with the source, to which it may have added where its topic ends. */
+  async #check(source: EventSource, isNew: boolean): Promise<Outcome<EventSource, string>> {
     const credentials = credentialsOf(source, this.#deps);
-    const reason =
+    const checked =
       credentials === null
-        ? 'the credentials cannot be unsealed; give them again'
-        : await this.#deps.checkSource({ settings, credentials, createdAtMs });
-    return reason === null ? null : `the master cannot use ${brokerOf(settings)}: ${reason}`;
+        ? fail('the credentials cannot be unsealed; give them again')
+        : await this.#deps.checkSource({ ...accessOf(source), credentials });
+    if (!checked.ok) return fail(`the master cannot use ${brokerOf(source.settings)}: ${checked.error}`);
+    // Only at the creation does the end of a topic tell new records from old ones.
+    const origin = isNew && this.#needsOrigin(source) ? checked.value : null;
+    return succeed(origin ? { ...source, origin } : source);
+  }
+
+  #needsOrigin({ settings }: EventSource): boolean {
+    return settings.kafka?.start === 'latest' && supports(this.#deps.stateStore.featureLevel, 'kafkaOptions');
   }
 
   async pause(name: QualifiedName, paused: boolean): Promise<Answer<SourceView>> {
@@ -132,7 +168,17 @@ export class SourceService {
     if (stored === undefined) return unknownName('event source', name);
     const view = this.#view(stored);
     const outcome = await this.#deps.propose({ type: 'event-source-delete', id: stored.id });
-    return outcome.ok ? succeed(view) : unavailable(outcome.error);
+    if (!outcome.ok) return unavailable(outcome.error);
+    await this.#untilStopped(stored);
+    return succeed(view);
+  }
+
+  /** Waits for the last polls of a queue, so that no message that is sent after the response is consumed. */
+  async #untilStopped({ id, settings }: EventSource): Promise<void> {
+    const { clock } = this.#deps;
+    const untilMs = clock.monotonicMs() + STOP_MS;
+    while (settings.sqs && this.coordinator.hasConsumers(id) && clock.monotonicMs() < untilMs)
+      await pause(clock, STOP_POLL_MS);
   }
 
   #view(source: EventSource): SourceView {
@@ -146,8 +192,11 @@ export class SourceService {
   ): Answer<unknown> {
     const { stateStore } = this.#deps;
     const { name, tenant, functionName } = settings;
-    const supported = requireFeature('eventSources', this.#deps);
+    const isNewer = hasKafkaOptions(settings) || 'KAFKA_CLIENT_KEY' in credentials;
+    const supported = requireFeature(isNewer ? 'kafkaOptions' : 'eventSources', this.#deps);
     if (!supported.ok) return supported;
+    const problem = optionsProblem(settings, credentials, this.#deps.clock.nowMs());
+    if (problem !== null) return fail({ code: 'BAD_REQUEST', message: problem });
     const known: readonly string[] = CREDENTIALS[kindOf(settings)];
     if (Object.keys(credentials).some((key) => !known.includes(key)))
       return fail({ code: 'BAD_REQUEST', message: `the credentials of this broker are ${known.join(', ')}` });
@@ -173,7 +222,9 @@ export class SourceService {
     const replaces = stored?.revision ?? null;
     const outcome = await this.#deps.propose({ type: 'event-source-put', source, replaces });
     if (!outcome.ok) return unavailable(outcome.error);
-    if (outcome.value.ok) return succeed(this.#view(source));
-    return conflict(`another request changed trigger ${source.settings.name} or its function; try again`);
+    if (!outcome.value.ok)
+      return conflict(`another request changed trigger ${source.settings.name} or its function; try again`);
+    if (source.paused && stored?.paused === false) await this.#untilStopped(source);
+    return succeed(this.#view(source));
   }
 }

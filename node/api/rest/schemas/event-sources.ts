@@ -30,7 +30,7 @@ export const SourceBody = Type.Object(
     credentials: Type.Optional(
       Type.Record(Type.String(), Type.String({ minLength: 1, maxLength: 16_384 }), {
         description:
-          "Sealed, and never returned: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN; KAFKA_USERNAME, KAFKA_PASSWORD and KAFKA_CA_CERTIFICATE; or AMQP_USERNAME and AMQP_PASSWORD. If it is empty, the function's variables of these names are used. If it is absent, an existing source keeps its credentials.",
+          "Sealed, and never returned: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN; KAFKA_USERNAME, KAFKA_PASSWORD, KAFKA_CA_CERTIFICATE, KAFKA_CLIENT_CERTIFICATE and KAFKA_CLIENT_KEY; or AMQP_USERNAME and AMQP_PASSWORD. If it is empty, the function's variables of these names are used. If it is absent, an existing source keeps its credentials.",
       }),
     ),
   },

@@ -1,5 +1,9 @@
 /** The fetched records of one partition. It has one batch in progress at a time, which keeps their order. Pure. */
-import type { BlockedPartition, SourceSettings } from '../../../../protocols/schema/event-source.ts';
+import type {
+  BlockedPartition,
+  KafkaTopic,
+  SourceSettings,
+} from '../../../../protocols/schema/event-source.ts';
 import { type BackOffRange, backOff } from '../../../base/lib/back-off.ts';
 import type { Failure } from '../types.ts';
 import type { FetchedRecord } from './records.ts';
@@ -8,12 +12,13 @@ export const RETRY: BackOffRange = { firstMs: 100, longestMs: 10_000 };
 /** About what fits into one event as base64. */
 export const MAX_BATCH_BYTES = 4 * 1024 ** 2;
 
-type Options = Pick<SourceSettings, 'batchSize' | 'batchWindowMs'> & { readonly maxRetries: number | null };
+export type PartitionOptions = Pick<SourceSettings, 'batchSize' | 'batchWindowMs'> &
+  Pick<KafkaTopic, 'maxRetries' | 'bisect'>;
 
 export class Partition {
   readonly index: number;
   fetchOffset: bigint;
-  readonly #options: Options;
+  readonly #options: PartitionOptions;
   #records: FetchedRecord[] = [];
   #bytes = 0;
   /** When the oldest record arrived, or a little later. */
@@ -21,8 +26,10 @@ export class Partition {
   #isTaken = false;
   /** Set while the first record has failed. `size` limits the next batch. */
   #retry: { attempts: number; blamed: number; atMs: number; size: number; cause: string } | null = null;
+  /** Set while fetches fail. */
+  #unread: { readonly attempts: number; readonly cause: string; isWaiting: boolean } | null = null;
 
-  constructor(index: number, offset: bigint, options: Options) {
+  constructor(index: number, offset: bigint, options: PartitionOptions) {
     this.index = index;
     this.fetchOffset = offset;
     this.#options = options;
@@ -37,8 +44,14 @@ export class Partition {
     return this.#isTaken;
   }
 
+  /** Whether it waits for `retryRead`. */
+  get isUnreadable(): boolean {
+    return this.#unread?.isWaiting === true;
+  }
+
   /** One batch is fetched ahead of the one in progress. */
   get wantsRecords(): boolean {
+    if (this.isUnreadable) return false;
     return this.#records.length < 2 * this.#options.batchSize && this.#bytes < MAX_BATCH_BYTES;
   }
 
@@ -51,9 +64,11 @@ export class Partition {
     return this.#sinceMs + (isFull ? 0 : batchWindowMs);
   }
 
-  get blocked(): BlockedPartition | null {
-    if (this.#retry === null) return null;
-    const { attempts, cause } = this.#retry;
+  /** @param failedReads the failed fetches in a row that count as a blockage */
+  blocked(failedReads = 1): BlockedPartition | null {
+    const failure = this.#retry ?? ((this.#unread?.attempts ?? 0) >= failedReads ? this.#unread : null);
+    if (failure === null) return null;
+    const { attempts, cause } = failure;
     return { partition: this.index, offset: String(this.position), attempts, error: cause.slice(0, 1000) };
   }
 
@@ -65,9 +80,18 @@ export class Partition {
 
   append(records: readonly FetchedRecord[], next: bigint, nowMs: number): void {
     if (this.#records.length === 0) this.#sinceMs = nowMs;
-    this.#records = this.#records.concat(records);
+    if (records.length > 0) this.#records = this.#records.concat(records);
     for (const { length } of records) this.#bytes += length;
     this.fetchOffset = next;
+    this.#unread = null;
+  }
+
+  noteUnreadable(cause: string): void {
+    this.#unread = { attempts: (this.#unread?.attempts ?? 0) + 1, cause, isWaiting: true };
+  }
+
+  retryRead(): void {
+    if (this.#unread !== null) this.#unread.isWaiting = false;
   }
 
   take(): readonly FetchedRecord[] {
@@ -96,13 +120,13 @@ export class Partition {
   }
 
   /**
-   * Schedules a retry from the first record. With a retry limit, a failed call of several records is halved until the
-   * failing record is known, so that only that one becomes a dead letter.
+   * Schedules a retry from the first record. With a retry limit or `bisect`, a failed call of several records is halved
+   * until the failing record is known, so that only that one becomes a dead letter or blocks the partition.
    */
   fail({ ids, cause, blame }: Failure, nowMs: number): void {
     if (blame === 'nobody') return;
     const { attempts = 0, blamed = 0, size = this.#options.batchSize } = this.#retry ?? {};
-    const isSplit = blame === 'call' && this.#options.maxRetries !== null;
+    const isSplit = blame === 'call' && (this.#options.maxRetries !== null || this.#options.bisect === true);
     this.#retry = {
       attempts: attempts + 1,
       blamed: blamed + Number(blame === 'message'),

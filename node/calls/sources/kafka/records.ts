@@ -1,6 +1,7 @@
 /** Turns fetched Kafka records into the records of Lambda's events. Pure. */
 import { isUtf8 } from 'node:buffer';
 import type { KafkaRecord, RecordsBatch } from '@platformatic/kafka';
+import { lenient } from '../../../../protocols/schema/event-filter.ts';
 import { contentOf, type Message } from '../types.ts';
 
 /** Bits of a record batch's attributes. */
@@ -34,10 +35,19 @@ export function recordsOf(
   return { records, next };
 }
 
-export function toMessage(topic: string, partition: number, record: FetchedRecord): Message {
+interface Place {
+  readonly topic: string;
+  readonly partition: number;
+  /** Lambda gives the bytes of a header from -128 to 127. */
+  readonly hasSignedHeaders: boolean;
+}
+
+export function toMessage(record: FetchedRecord, { topic, partition, hasSignedHeaders }: Place): Message {
   const { key, value, timestampType } = record;
   const [offset, timestamp] = [Number(record.offset), Number(record.timestamp)];
-  const headers = record.headers.map(([name, bytes]) => ({ [String(name ?? '')]: [...(bytes ?? [])] }));
+  const headers = record.headers.map(([name, bytes]) => ({
+    [String(name ?? '')]: [...(hasSignedHeaders ? new Int8Array(bytes ?? []) : (bytes ?? []))],
+  }));
   const orderKey = `${topic}-${partition}`;
   return {
     id: `${orderKey}-${offset}`,
@@ -52,13 +62,10 @@ export function toMessage(topic: string, partition: number, record: FetchedRecor
       value: value?.toString('base64'),
       headers,
     }),
-    fields: () =>
-      value !== null && !isUtf8(value)
-        ? null
-        : {
-            ...{ topic, partition, offset, timestamp, timestampType },
-            key: key === null ? undefined : contentOf(String(key)),
-            value: value === null ? undefined : contentOf(String(value)),
-          },
+    fields: () => ({
+      ...{ topic, partition, offset, timestamp, timestampType },
+      key: key === null ? undefined : contentOf(String(key)),
+      value: value === null ? undefined : lenient(isUtf8(value) ? contentOf(String(value)) : undefined),
+    }),
   };
 }

@@ -1,16 +1,18 @@
 /**
- * A Kafka topic, as one member of a consumer group. The client's message stream cannot hold back a single partition,
- * so this adapter fetches by itself, and only for partitions that have room.
+ * A Kafka topic, as one member of a consumer group. It carries out the decisions of `Assignment` and `Partition`, and
+ * fetches only for partitions that have room.
  */
-import { ConnectionPool, Consumer, Producer } from '@platformatic/kafka';
 import {
   type Backlog,
   type BlockedPartition,
+  type BrokerCredentials,
   type KafkaTopic,
   MAX_BLOCKED_PARTITIONS,
+  MAX_ORIGIN_PARTITIONS,
+  type TopicOrigin,
 } from '../../../../protocols/schema/event-source.ts';
-import { pause } from '../../../base/lib/pause.ts';
-import { Signal } from '../../../base/lib/signal.ts';
+import { sumOf } from '../../../../protocols/schema/statistics.ts';
+import { reasonOf } from '../../../base/net/broker.ts';
 import {
   type Batch,
   type Failure,
@@ -20,97 +22,71 @@ import {
   type SourceContext,
 } from '../types.ts';
 import { untilRaised } from '../until-raised.ts';
-import { clientOptions, explain, explained } from './client.ts';
-import { Commits } from './commits.ts';
-import { Offsets } from './offsets.ts';
-import { Partition } from './partition.ts';
-import { type FetchedRecord, recordsOf, toMessage } from './records.ts';
+import type { Assignment } from './assignment.ts';
+import { Membership } from './membership.ts';
+import type { Partition } from './partition.ts';
+import { toMessage } from './records.ts';
+import { NO_LEADER, type TopicClient } from './types.ts';
 
-/** The session timeout is how long the partitions of a lost node wait. */
-const GROUP = { sessionTimeout: 12_000, heartbeatInterval: 1500, rebalanceTimeout: 30_000 };
-/** A rebalance waits this long for calls in progress. No heartbeat is sent meanwhile. */
-const HANDOVER_MS = 8000;
-const FLUSH_MS = 1000;
-const FETCH = { maxBytes: 8 * 1024 ** 2, partitionMaxBytes: 256 * 1024, idleMs: 500, busyMs: 20 };
+const FETCH_WAIT_MS = { idle: 500, busy: 20 };
 const IDLE_MS = 20_000;
 
 export class KafkaSource implements Source {
   readonly #topic: KafkaTopic;
   readonly #context: SourceContext;
-  readonly #consumer: Consumer;
-  readonly #producer: Producer | null;
-  /** A broker answers the requests of a connection in order, so a waiting fetch would delay commits. */
-  readonly #fetchPool: ConnectionPool;
-  readonly #offsets: Offsets;
-  readonly #commits: Commits;
-  readonly #changed = new Signal();
-  /** Empty during a rebalance. */
-  #partitions: readonly Partition[] = [];
-  /** The partitions that had a call in progress at a rebalance. A call can outlast several. */
-  #revoked: readonly Partition[] = [];
+  readonly #client: TopicClient;
+  readonly #group: Membership;
   /** The brokers with a fetch in progress. */
   readonly #fetching = new Set<number>();
-  #hasJoined = false;
-  #rebalances = 0;
-  #partitionCount: number | null = null;
-  #error: Error | null = null;
 
-  constructor(topic: KafkaTopic, context: SourceContext) {
-    const options = clientOptions(topic, context.credentials);
+  constructor(topic: KafkaTopic, context: SourceContext, client: TopicClient) {
     this.#topic = topic;
     this.#context = context;
-    this.#consumer = new Consumer({
-      ...{ ...options, ...GROUP, groupId: topic.group },
-      // The client awaits this before each join.
-      protocolsMetadata: () => this.#revoke().then(() => Buffer.alloc(0)),
-    });
-    this.#consumer.on('error', this.#fail).on('consumer:heartbeat:error', ({ error }) => this.#fail(error));
-    this.#consumer.on('consumer:group:join', () => void this.#assign().catch(this.#fail));
-    this.#consumer.topics.track(topic.topic);
-    this.#producer = topic.deadLetterTopic === null ? null : new Producer(options).on('error', this.#fail);
-    this.#fetchPool = new ConnectionPool(options.clientId, options);
-    this.#offsets = new Offsets(topic, context, this.#consumer);
-    this.#commits = new Commits(topic.topic, {
-      client: this.#consumer,
-      clock: context.clock,
-      onError: this.#fail,
-    });
+    this.#client = client;
+    this.#group = new Membership(topic, { ...context, client, onReadable: () => this.#fetchSoon() });
   }
 
   get blocked(): readonly BlockedPartition[] {
-    return this.#partitions.flatMap(({ blocked }) => blocked ?? []).slice(0, MAX_BLOCKED_PARTITIONS);
+    return this.#group.assignment?.blocked.slice(0, MAX_BLOCKED_PARTITIONS) ?? [];
   }
 
   async check(): Promise<void> {
     await this.backlog();
-    const { deadLetterTopic } = this.#topic;
-    if (deadLetterTopic === null) return;
-    await this.#producer?.metadata({ topics: [deadLetterTopic] }).catch((error: unknown) => {
-      throw new Error(`dead-letter topic ${deadLetterTopic}: ${explain(error).message}`);
-    });
+    await this.#client.checkDeadLetterTopic();
+  }
+
+  async origin(): Promise<TopicOrigin | null> {
+    const topic = await this.#group.describe();
+    const all = [...topic.leaders.keys()];
+    if (all.length > MAX_ORIGIN_PARTITIONS) return null;
+    const ends = await this.#client.listOffsets(topic, all, 'stable');
+    return {
+      topicId: topic.id,
+      ends: all.map((index) => (ends.has(index) ? Number(ends.get(index)) : null)),
+    };
   }
 
   async backlog(): Promise<Backlog> {
-    const backlog = await explained(this.#offsets.backlog());
-    // Only a new join assigns new partitions.
-    if (this.#hasJoined && backlog.partitions !== this.#partitionCount)
-      throw new Error('the number of partitions has changed');
-    this.#partitionCount = backlog.partitions;
-    return backlog;
+    const topic = await this.#group.describe();
+    const starts = await this.#group.readStarts(topic, [...topic.leaders.keys()]);
+    const messages = sumOf([...starts.values()], ({ offset, stable }) =>
+      Math.max(0, Number(stable - offset)),
+    );
+    return { messages, partitions: topic.leaders.length };
   }
 
   async next(signal: AbortSignal): Promise<Batch | null> {
     const { clock } = this.#context;
-    if (!this.#hasJoined) this.#consumer.joinGroup({}).catch(this.#fail);
-    this.#hasJoined = true;
+    const group = this.#group;
+    group.join();
     for (const untilMs = clock.monotonicMs() + IDLE_MS; !signal.aborted; ) {
-      if (this.#error !== null) throw this.#error;
+      if (group.error !== null) throw group.error;
+      const { assignment } = group;
       const nowMs = clock.monotonicMs();
-      const dueAtMs = Math.min(...this.#partitions.map((partition) => partition.dueAtMs));
-      const due = this.#partitions.find((partition) => partition.dueAtMs === dueAtMs);
-      if (due !== undefined && dueAtMs <= nowMs) return this.#take(due);
+      const due = assignment?.next(nowMs);
+      if (assignment && due && due.dueAtMs <= nowMs) return this.#take(assignment, due);
       if (nowMs >= untilMs) break;
-      await untilRaised(this.#changed, clock, Math.min(dueAtMs, untilMs) - nowMs, signal);
+      await untilRaised(group.changed, clock, Math.min(due?.dueAtMs ?? untilMs, untilMs) - nowMs, signal);
     }
     return null;
   }
@@ -122,134 +98,82 @@ export class KafkaSource implements Source {
     return `{"eventSource":"SelfManagedKafka","bootstrapServers":${servers},"records":{${key}:${jsonList(messages)}}}`;
   }
 
+  setCredentials(credentials: BrokerCredentials): void {
+    this.#client.setCredentials(credentials);
+  }
+
   async close(): Promise<void> {
-    this.#fail(new Error('the consumer has stopped'));
-    await Promise.allSettled([this.#fetchPool.close(), this.#producer?.close(), this.#closeConsumer()]);
-  }
-
-  /** If leaving the group fails, the client stays open and goes on sending heartbeats. */
-  async #closeConsumer(): Promise<void> {
-    await this.#commits.flush();
-    await new Promise((resolve) => this.#consumer.leaveGroup(true, resolve));
-    await this.#consumer.close(true);
-  }
-
-  readonly #fail = (error: unknown): void => {
-    this.#error ??= explain(error);
-    this.#partitions = [];
-    this.#changed.raise();
-  };
-
-  /** Lets the calls in progress finish and commit, so that the next owner does not repeat or overtake them. */
-  async #revoke(): Promise<void> {
-    const { clock } = this.#context;
-    this.#rebalances += 1;
-    this.#revoked = [...this.#revoked, ...this.#partitions].filter(({ isTaken }) => isTaken);
-    this.#partitions = [];
-    const untilMs = clock.monotonicMs() + HANDOVER_MS;
-    while (this.#revoked.some(({ isTaken }) => isTaken) && clock.monotonicMs() < untilMs)
-      await untilRaised(this.#changed, clock, untilMs - clock.monotonicMs());
-    // The client may need this join before it can commit.
-    await Promise.race([this.#commits.flush(), pause(clock, FLUSH_MS)]);
-  }
-
-  async #assign(): Promise<void> {
-    const { clock, settings } = this.#context;
-    const rebalance = this.#rebalances;
-    const own =
-      this.#consumer.assignments?.find(({ topic }) => topic === this.#topic.topic)?.partitions ?? [];
-    // A call that has outlasted the handover must not run beside this node's next call for its partition.
-    while (this.#revoked.some(({ index, isTaken }) => isTaken && own.includes(index)))
-      await untilRaised(this.#changed, clock, IDLE_MS);
-    await this.#commits.flush();
-    const starts = await this.#offsets.startsOf(own);
-    if (rebalance !== this.#rebalances || this.#error !== null) return;
-    const options = { ...settings, maxRetries: this.#topic.maxRetries };
-    this.#partitions = [...starts].map(([index, offset]) => new Partition(index, offset, options));
-    this.#fetchSoon();
+    await this.#group.stop();
+    await this.#client.close();
   }
 
   #fetchSoon(): void {
-    if (this.#partitions.some(({ wantsRecords }) => wantsRecords)) this.#fetchAll().catch(this.#fail);
+    const { assignment, topic } = this.#group;
+    if (assignment === null || topic === null) return;
+    for (const [leader, led] of Map.groupBy(
+      assignment.open,
+      ({ index }) => topic.leaders[index] ?? NO_LEADER,
+    ))
+      if (!this.#fetching.has(leader) && led.some(({ wantsRecords }) => wantsRecords))
+        this.#fetch(topic.id, leader, led).catch(this.#group.fail);
   }
 
-  async #fetchAll(): Promise<void> {
-    const { topic } = this.#topic;
-    const metadata = (await this.#consumer.metadata({ topics: [topic] })).topics.get(topic);
-    const byLeader = Map.groupBy(this.#partitions, ({ index }) => metadata?.partitions[index]?.leader ?? -1);
-    for (const [leader, partitions] of byLeader)
-      if (!this.#fetching.has(leader) && partitions.some(({ wantsRecords }) => wantsRecords))
-        this.#fetch(leader, metadata?.id ?? '', partitions).catch(this.#fail);
-  }
-
-  async #fetch(node: number, topicId: string, led: readonly Partition[]): Promise<void> {
+  async #fetch(topicId: string, leader: number, led: readonly Partition[]): Promise<void> {
     const wanting = led.filter(({ wantsRecords }) => wantsRecords);
-    const partitions = wanting.map(({ index: partition, fetchOffset }) => ({
-      ...{ partition, fetchOffset, partitionMaxBytes: FETCH.partitionMaxBytes },
-      ...{ currentLeaderEpoch: -1, lastFetchedEpoch: -1 },
-    }));
+    const offsets = new Map(wanting.map(({ index, fetchOffset }) => [index, fetchOffset]));
     // A partition that is left out may soon need the next fetch.
-    const isBusy = led.some((partition) => !partition.wantsRecords && partition.blocked === null);
-    this.#fetching.add(node);
-    const { responses } = await this.#consumer.fetch({
-      ...{ node, topics: [{ topicId, partitions }], connectionPool: this.#fetchPool },
-      ...{ maxBytes: FETCH.maxBytes, maxWaitTime: isBusy ? FETCH.busyMs : FETCH.idleMs },
-    });
-    this.#fetching.delete(node);
-    for (const { partitionIndex, records: batches } of responses.flatMap((response) => response.partitions)) {
-      const partition = wanting.find(({ index }) => index === partitionIndex);
-      if (partition === undefined) continue;
-      const { records, next } = recordsOf(batches ?? [], partition.fetchOffset);
-      partition.append(records, next, this.#context.clock.monotonicMs());
+    const isBusy = led.some((partition) => !partition.wantsRecords && partition.blocked() === null);
+    this.#fetching.add(leader);
+    const replies = await (leader === NO_LEADER
+      ? wanting.map(({ index }) => ({ partition: index, problem: 'it has no leader' }))
+      : this.#client.fetch(topicId, leader, offsets, isBusy ? FETCH_WAIT_MS.busy : FETCH_WAIT_MS.idle));
+    this.#fetching.delete(leader);
+    const nowMs = this.#context.clock.monotonicMs();
+    const byIndex = new Map(replies.map((reply) => [reply.partition, reply]));
+    for (const partition of wanting) {
+      // A broker leaves out the partitions that have nothing new.
+      const reply = byIndex.get(partition.index) ?? { records: [], next: partition.fetchOffset };
+      if ('problem' in reply) partition.noteUnreadable(reply.problem);
+      else partition.append(reply.records, reply.next, nowMs);
     }
-    this.#changed.raise();
+    this.#group.review();
     this.#fetchSoon();
   }
 
-  #take(partition: Partition): Batch {
-    const messages = partition.take().map((record) => toMessage(this.#topic.topic, partition.index, record));
+  #take(assignment: Assignment, partition: Partition): Batch {
+    const { clock, hasSignedHeaders = false } = this.#context;
+    const place = { topic: this.#topic.topic, partition: partition.index, hasSignedHeaders };
+    const messages = partition.take().map((record) => toMessage(record, place));
     return {
       messages,
-      isFull: this.#partitions.some(({ dueAtMs }) => Number.isFinite(dueAtMs)),
+      isFull: assignment.next(clock.monotonicMs()) !== null,
+      isRevoked: () => !assignment.isHeld(clock.monotonicMs()),
       settle: (failure) =>
-        explained(this.#settle(partition, messages.length, failure)).finally(() => {
+        this.#settle(partition, messages.length, failure).finally(() => {
           partition.release();
-          this.#changed.raise();
+          this.#group.review();
           this.#fetchSoon();
         }),
     };
   }
 
   async #settle(partition: Partition, count: number, failure: Failure | null): Promise<number> {
-    const [before, nowMs] = [partition.position, this.#context.clock.monotonicMs()];
+    const nowMs = this.#context.clock.monotonicMs();
     partition.settle(count, failure, nowMs);
-    const { exhausted } = partition;
-    let deadLetters = 0;
-    if (exhausted !== undefined && failure?.blame === 'message')
-      try {
-        await this.#deadLetter(exhausted, partition.index, failure.cause);
-        partition.advance(++deadLetters, nowMs);
-      } catch (error) {
-        // Rejecting would close the connection, and so stop the other partitions too.
-        partition.keepExhausted(explain(error).message);
-      }
-    if (partition.position !== before) this.#commits.add(partition.index, partition.position);
-    return deadLetters;
-  }
-
-  async #deadLetter(
-    { key, value, headers, offset }: FetchedRecord,
-    partition: number,
-    cause: string,
-  ): Promise<void> {
-    const { topic, deadLetterTopic } = this.#topic;
-    const added = { 'fsched-error': cause, 'fsched-origin': `${topic}-${partition}-${offset}` };
-    const pairs = [...headers, ...Object.entries(added).map((pair) => pair.map((text) => Buffer.from(text)))];
-    const copy = { topic: deadLetterTopic ?? '', ...(key && { key }), ...(value && { value }) };
-    // The keys are buffers, so the map keeps headers that have the same name.
-    await this.#producer?.send({
-      messages: [{ ...copy, headers: new Map(pairs as [Buffer, Buffer][]) }],
-      acks: -1,
-    });
+    const { exhausted, index } = partition;
+    if (exhausted === undefined || failure?.blame !== 'message') return 0;
+    const origin = `${this.#topic.topic}-${index}-${exhausted.offset}`;
+    try {
+      await this.#client.sendDeadLetter(exhausted, {
+        'fsched-error': failure.cause,
+        'fsched-origin': origin,
+      });
+      partition.advance(1, nowMs);
+      return 1;
+    } catch (error) {
+      // Rejecting would close the connection, and so stop the other partitions too.
+      partition.keepExhausted(reasonOf(error));
+      return 0;
+    }
   }
 }

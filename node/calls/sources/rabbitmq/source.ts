@@ -40,7 +40,8 @@ export class RabbitSource implements Source {
   readonly #link: Link;
   readonly #changed = new Signal();
   readonly #waiting: { readonly message: AmqpMessage; readonly atMs: number }[] = [];
-  #consuming: Promise<void> | undefined;
+  /** Resolves with the consumer's tag. */
+  #consuming: Promise<string> | undefined;
   #failures = 0;
 
   constructor(queue: RabbitQueue, context: SourceContext, link: Link) {
@@ -68,18 +69,20 @@ export class RabbitSource implements Source {
       this.#link.closed.throwIfAborted();
       const [nowMs, isFull] = [clock.monotonicMs(), this.#waiting.length >= settings.batchSize];
       const dueAtMs = (this.#waiting[0]?.atMs ?? Number.POSITIVE_INFINITY) + settings.batchWindowMs;
-      if (isFull || dueAtMs <= nowMs) {
-        const taken = this.#waiting.splice(0, settings.batchSize).map(({ message }) => message);
-        return {
-          messages: taken.map(toMessage),
-          isFull,
-          settle: (failure) => this.#settle(taken, failure, signal),
-        };
-      }
+      if (isFull || dueAtMs <= nowMs) return this.#take(signal);
       if (nowMs >= untilMs) break;
       await untilRaised(this.#changed, clock, Math.min(dueAtMs, untilMs) - nowMs, signal);
     }
     return null;
+  }
+
+  /** A quorum queue would count the return of a prefetched message as a failed delivery. */
+  async takeRest(signal: AbortSignal): Promise<Batch | null> {
+    const tag = await this.#consuming;
+    if (this.#link.closed.aborted) return null;
+    this.#consuming = undefined;
+    if (tag !== undefined) await this.#link.channel.cancel(tag);
+    return this.#waiting.length > 0 ? this.#take(signal) : null;
   }
 
   eventOf(messages: readonly Message[]): string {
@@ -92,16 +95,28 @@ export class RabbitSource implements Source {
     this.#link.close();
   }
 
+  #take(signal: AbortSignal): Batch {
+    const { batchSize } = this.#context.settings;
+    const taken = this.#waiting.splice(0, batchSize).map(({ message }) => message);
+    return {
+      messages: taken.map(toMessage),
+      isFull: taken.length === batchSize,
+      isRevoked: () => this.#link.closed.aborted,
+      settle: (failure) => this.#settle(taken, failure, signal),
+    };
+  }
+
   /** With one call at a time, nothing is fetched beyond its batch, so a requeued message keeps its place. */
-  async #consume(): Promise<void> {
+  async #consume(): Promise<string> {
     const [{ channel, close }, { queue }, { clock, settings }] = [this.#link, this.#queue, this.#context];
     const { batchSize, maxConcurrency } = settings;
     await channel.prefetch(Math.min(MAX_PREFETCH, batchSize * (maxConcurrency ?? 1)));
-    await channel.consume(queue, (message) => {
+    const { consumerTag } = await channel.consume(queue, (message) => {
       if (message === null) return close(new Error(`queue ${queue} was deleted or became unavailable`));
       const count = this.#waiting.push({ message, atMs: clock.monotonicMs() });
       if (count === 1 || count >= batchSize) this.#changed.raise();
     });
+    return consumerTag;
   }
 
   async #settle(

@@ -9,8 +9,13 @@ import {
   type Message as SqsMessage,
 } from '@aws-sdk/client-sqs';
 import pMap from 'p-map';
-import type { Backlog, SqsQueue } from '../../../../protocols/schema/event-source.ts';
-import { arnOfQueue, SQS_BATCH } from '../../../../protocols/schema/event-source-fields.ts';
+import type { Backlog, BrokerCredentials, SqsQueue } from '../../../../protocols/schema/event-source.ts';
+import {
+  arnOfQueue,
+  isFifo,
+  SQS_BATCH,
+  SQS_POLL_SECONDS,
+} from '../../../../protocols/schema/event-source-fields.ts';
 import { MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
 import { pause } from '../../../base/lib/pause.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
@@ -25,31 +30,41 @@ import {
 } from '../types.ts';
 import { toMessage } from './records.ts';
 
-const LONG_POLL_SECONDS = 20;
 /** A shorter visibility timeout could end between two extensions. */
 export const MIN_VISIBILITY_SECONDS = 3;
 /** A long poll may end early without a message. */
 const EMPTY_PAUSE_MS = 50;
 const REQUESTS_PER_BATCH = 4;
+const ENTRY_TRIES = 3;
 
 export type Client = Pick<SQSClient, 'send' | 'destroy'>;
 
-export function connectSqs(queue: SqsQueue, context: SourceContext): Source {
-  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = context.credentials;
+function identityOf(credentials: BrokerCredentials) {
+  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = credentials;
   if (!accessKeyId || !secretAccessKey)
     throw new Error('neither the trigger nor its function has AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY');
-  const { AWS_SESSION_TOKEN: sessionToken } = context.credentials;
+  const { AWS_SESSION_TOKEN: sessionToken } = credentials;
+  // The SDK asks again for credentials that have expired.
+  return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }), expiration: new Date(0) };
+}
+
+export function connectSqs(queue: SqsQueue, context: SourceContext): Source {
+  let identity = identityOf(context.credentials);
   const agent = { maxSockets: Number.POSITIVE_INFINITY };
   const client = new SQSClient({
     region: queue.region,
     endpoint: new URL(queue.queueUrl).origin,
-    credentials: { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) },
+    credentials: async () => ({ ...identity }),
     requestHandler: {
-      ...{ connectionTimeout: 5000, socketTimeout: 1000 * (LONG_POLL_SECONDS + 10) },
+      ...{ connectionTimeout: 5000, socketTimeout: 30_000 },
       ...{ httpAgent: agent, httpsAgent: agent },
     },
   });
-  return new SqsSource(queue, context, client);
+  return Object.assign(new SqsSource(queue, context, client), {
+    setCredentials(credentials: BrokerCredentials): void {
+      identity = identityOf(credentials);
+    },
+  });
 }
 
 export class SqsSource implements Source {
@@ -92,19 +107,24 @@ export class SqsSource implements Source {
   async next(signal: AbortSignal): Promise<Batch | null> {
     const { clock, settings } = this.#context;
     const seconds = this.#visibilitySeconds;
-    const first = await this.#receive(settings.batchSize, LONG_POLL_SECONDS, seconds, signal);
+    if (signal.aborted) return null;
+    const askedAtMs = clock.monotonicMs();
+    const first = await this.#receive(settings.batchSize, SQS_POLL_SECONDS, seconds);
     if (first.length === 0) return null;
+    // SQS has hidden the messages at some time during the poll. Only a poll that took too long must have had a pause.
+    const hiddenAtMs = Math.min(clock.monotonicMs(), askedAtMs + 1000 * SQS_POLL_SECONDS);
+    const lease = { untilMs: hiddenAtMs + 1000 * seconds };
     // A standard queue can deliver a message twice, and only its latest receipt handle is sure to work.
     const held = new Map(first.map((message) => [message.MessageId, message]));
-    const stopExtending = this.#keepHidden(held, seconds);
+    const stopExtending = this.#keepHidden(held, seconds, lease);
     const untilMs = clock.monotonicMs() + settings.batchWindowMs;
     let bytes = bytesOf(first);
     while (held.size < settings.batchSize && bytes < MAX_EVENT_BYTES && !signal.aborted) {
       const leftMs = untilMs - clock.monotonicMs();
       if (leftMs <= 0) break;
-      const waitSeconds = Math.min(LONG_POLL_SECONDS, Math.floor(leftMs / 1000));
+      const waitSeconds = Math.min(SQS_POLL_SECONDS, Math.floor(leftMs / 1000));
       // The next fetch reports a lasting error. The messages in hand are delivered first.
-      const more = await this.#receive(settings.batchSize - held.size, waitSeconds, seconds, signal).catch(
+      const more = await this.#receive(settings.batchSize - held.size, waitSeconds, seconds).catch(
         () => null,
       );
       if (more === null) break;
@@ -113,10 +133,13 @@ export class SqsSource implements Source {
       bytes += bytesOf(more);
     }
     const received = [...held.values()];
+    const hasLapsed = (): boolean => clock.monotonicMs() >= lease.untilMs;
     return {
       messages: received.map((message) => toMessage(message, this.#queue, this.#arn)),
       isFull: received.length >= Math.min(SQS_BATCH, settings.batchSize),
-      settle: (failure) => this.#settle(received, failure).finally(stopExtending),
+      // In a standard queue, a late call breaks no order, and may be the only one that a message gets.
+      isRevoked: () => isFifo(this.#queue) && hasLapsed(),
+      settle: (failure) => this.#settle(received, failure, hasLapsed).finally(stopExtending),
     };
   }
 
@@ -128,12 +151,7 @@ export class SqsSource implements Source {
     this.#client.destroy();
   }
 
-  async #receive(
-    most: number,
-    waitSeconds: number,
-    hideSeconds: number,
-    signal: AbortSignal,
-  ): Promise<SqsMessage[]> {
+  async #receive(most: number, waitSeconds: number, hideSeconds: number): Promise<SqsMessage[]> {
     const command = new ReceiveMessageCommand({
       QueueUrl: this.#queue.queueUrl,
       MaxNumberOfMessages: Math.min(SQS_BATCH, most),
@@ -142,24 +160,23 @@ export class SqsSource implements Source {
       MessageSystemAttributeNames: ['All'],
       MessageAttributeNames: ['All'],
     });
-    try {
-      return (
-        (await explained('ReceiveMessage', this.#client.send(command, { abortSignal: signal }))).Messages ??
-        []
-      );
-    } catch (error) {
-      if (signal.aborted) return [];
-      throw error;
-    }
+    return (await explained('ReceiveMessage', this.#client.send(command))).Messages ?? [];
   }
 
-  #keepHidden(held: ReadonlyMap<unknown, SqsMessage>, seconds: number): Cancel {
+  /** A lease that has lapsed is never renewed, because another consumer may have had the messages meanwhile. */
+  #keepHidden(held: ReadonlyMap<unknown, SqsMessage>, seconds: number, lease: { untilMs: number }): Cancel {
     const { clock, onProblem } = this.#context;
     let isHeld = true;
     const cancel = clock.every((1000 * seconds) / 3, () => {
-      this.#hide([...held.values()], seconds).catch((error: unknown) => {
-        if (isHeld) onProblem(`messages in progress may be delivered again: ${reasonOf(error)}`);
-      });
+      const sentAtMs = clock.monotonicMs();
+      this.#hide([...held.values()], seconds).then(
+        () => {
+          if (clock.monotonicMs() < lease.untilMs) lease.untilMs = sentAtMs + 1000 * seconds;
+        },
+        (error: unknown) => {
+          if (isHeld) onProblem(`messages in progress may be delivered again: ${reasonOf(error)}`);
+        },
+      );
     });
     return () => {
       isHeld = false;
@@ -167,14 +184,24 @@ export class SqsSource implements Source {
     };
   }
 
-  async #settle(received: readonly SqsMessage[], failure: Failure | null): Promise<number> {
+  async #settle(
+    received: readonly SqsMessage[],
+    failure: Failure | null,
+    hasLapsed: () => boolean,
+  ): Promise<number> {
     const hasFailed = ({ MessageId = '' }: SqsMessage): boolean => failure?.ids.has(MessageId) === true;
-    await this.#delete(received.filter((message) => !hasFailed(message))).catch((error: Error) => {
-      // The connection works, but a receipt handle has expired.
+    // If the connection works, a receipt handle has expired.
+    const tolerate = (consequence: string) => (error: Error) => {
       if (error.cause !== undefined) throw error;
-      this.#context.onProblem(`messages that succeeded will be delivered again: ${error.message}`);
-    });
-    if (failure?.blame === 'nobody') await this.#hide(received.filter(hasFailed), 0);
+      this.#context.onProblem(`${consequence}: ${error.message}`);
+    };
+    await this.#delete(received.filter((message) => !hasFailed(message))).catch(
+      tolerate('messages that succeeded will be delivered again'),
+    );
+    if (failure?.blame === 'nobody' && !hasLapsed())
+      await this.#hide(received.filter(hasFailed), 0).catch(
+        tolerate('messages return only after their timeout'),
+      );
     return 0;
   }
 
@@ -207,10 +234,21 @@ async function inBatches(
 ): Promise<void> {
   const entries = messages.map(({ ReceiptHandle }, index) => ({ Id: String(index), ReceiptHandle }));
   const batches = Map.groupBy(entries, (_, index) => Math.floor(index / SQS_BATCH)).values();
-  const replies = await pMap(batches, (batch) => explained(action, send(batch)), {
-    concurrency: REQUESTS_PER_BATCH,
-  });
-  const [refusal] = replies.flatMap(({ Failed = [] }) => Failed);
+  const failuresOf = async (batch: Entries, tries = 1): Promise<BatchResultErrorEntry[]> => {
+    const { Failed = [] } = await explained(action, send(batch));
+    // The SDK repeats a request that SQS has failed, but not the single entries that it has failed.
+    const again = batch.filter(({ Id }) =>
+      Failed.some((each) => each.Id === Id && each.SenderFault === false),
+    );
+    if (again.length === 0 || tries === ENTRY_TRIES) return Failed;
+    return [
+      ...Failed.filter(({ SenderFault }) => SenderFault !== false),
+      ...(await failuresOf(again, tries + 1)),
+    ];
+  };
+  const [refusal] = (
+    await pMap(batches, (batch) => failuresOf(batch), { concurrency: REQUESTS_PER_BATCH })
+  ).flat();
   if (refusal !== undefined) throw new Error(`sqs:${action} failed with ${refusal.Code}`);
 }
 

@@ -141,7 +141,7 @@ export class WholeNode implements Listener {
         random: dice,
         keys: NO_KEYS,
         images: NO_IMAGES,
-        checkSource: async () => 'brokers are not simulated',
+        checkSource: async () => ({ ok: false, error: 'brokers are not simulated' }),
         bundles: { acquire: async () => fail({ code: 'MISSING', message: 'bundles are not simulated' }) },
         watch,
         history: new RunHistory({

@@ -83,7 +83,7 @@ export async function startManaged(servesUrls = false, level = SUPPORTED_LEVEL) 
       ...common,
       secretService: { seal: async () => succeed([]), open: () => succeed([]) },
       checkSource: async ({ settings }) =>
-        settings.sqs?.queueUrl.endsWith('missing') ? 'no such queue' : null,
+        settings.sqs?.queueUrl.endsWith('missing') ? fail('no such queue') : succeed(null),
     }),
     aliases: new AliasService({ ...common, load: async () => undefined }),
     deploys: { deploy, secretsOf: ({ name }) => succeed(secrets.get(name) ?? []) },

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BACKLOG_MS, Consumer, RETRY, SLOW_FETCH_MS } from '../../../../../node/calls/sources/consumer.ts';
 import type { Batch, CallOutcome, Source } from '../../../../../node/calls/sources/types.ts';
-import { CallWindow, FIRST_WINDOW } from '../../../../../node/calls/sources/window.ts';
+import { CallWindow, FIRST_WINDOW, GROWTH } from '../../../../../node/calls/sources/window.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { aMessage, returns, SQS, settingsOf } from './fixtures.ts';
 
@@ -43,7 +43,7 @@ async function start(waiting: number, concurrency = 64, fields = {}) {
     },
   };
   const consumer = new Consumer(settingsOf({ sqs: SQS, ...fields }), concurrency, {
-    ...{ clock, random: { id: () => 'id', next: () => 1 }, connect: async () => source },
+    ...{ clock, random: { id: () => 'id', next: () => 1 }, credentials: {}, connect: async () => source },
     call: () => new Promise((resolve) => calls.push(resolve)),
   });
   void consumer.run().then(() => world.log.push('ended'));
@@ -91,6 +91,44 @@ test('a backlog gets more calls up to the limit, and nothing is fetched beyond t
   assert.deepEqual([calls.length, consumer.report().concurrency], [2, 2]);
   for (const _ of [1, 2]) await clock.pass(5000).then(() => consumer.report());
   assert.equal(consumer.report().messagesPerSecond, 0);
+});
+
+test('calls that take long gain five a second up to the limit, but not after a failure or without a backlog', async () => {
+  const [long, idle, failing] = [await start(1000, 100), await start(3, 100), await start(1000, 100)];
+  await failing.answer({ type: 'error', message: 'raised' });
+  const counts = () => [long, idle, failing].map(({ consumer }) => consumer.window.size);
+  for (const { clock } of [long, idle, failing]) await clock.pass(2 * GROWTH.periodMs);
+  assert.deepEqual([counts(), long.calls.length], [[15, 5, 1], 15]);
+  for (let second = 0; second < 18; second++) await long.clock.block(GROWTH.periodMs);
+  assert.equal(long.calls.length, 100);
+});
+
+test('a stop delivers the batches that are in hand, unless another consumer may have them', async () => {
+  const { source, world, calls, consumer, answer } = await start(1, 1);
+  const batchOf = (isRevoked: boolean): Batch => ({
+    ...{ messages: [aMessage('held')], isFull: false, isRevoked: () => isRevoked },
+    settle: async (failure) => 0 * world.log.push(failure?.blame ?? 'delivered'),
+  });
+  const rest = [batchOf(true), batchOf(false)];
+  source.next = (signal) =>
+    new Promise((resolve) => signal.addEventListener('abort', () => resolve(batchOf(false))));
+  source.takeRest = async () => rest.shift() ?? null;
+  await answer(returns(null));
+  consumer.stop();
+  await settled();
+  while (calls.length > 0) await answer(returns(null));
+  assert.deepEqual(world.log, ['deleted', 'delivered', 'nobody', 'delivered', 'closed', 'ended']);
+});
+
+test('new credentials go to the connection if it takes them, and otherwise replace it at once', async () => {
+  const { source, world, consumer } = await start(0, 1);
+  source.setCredentials = ({ AMQP_PASSWORD }) => void world.log.push(AMQP_PASSWORD ?? assert.fail());
+  consumer.setCredentials({ AMQP_PASSWORD: 'new' });
+  await settled();
+  assert.deepEqual([world.log, world.longPolls], [['new'], 1]);
+  consumer.setCredentials({});
+  await settled();
+  assert.deepEqual([world.log, world.longPolls, consumer.report().error], [['new', 'closed'], 2, null]);
 });
 
 test('a lane does not fetch while another one has long waited for the broker', async () => {

@@ -110,6 +110,28 @@ test('a mapping comes back as it was given', () => {
   }
 });
 
+test('a mapping can start at a time, bisect, keep records of any age, and present a certificate', () => {
+  const kept = {
+    StartingPosition: 'AT_TIMESTAMP',
+    StartingPositionTimestamp: 1.5,
+    BisectBatchOnFunctionError: true,
+  };
+  const SourceAccessConfigurations = [{ Type: 'CLIENT_CERTIFICATE_TLS_AUTH' }];
+  const fields = fromMapping(
+    { ...SERVERS, ...kept, MaximumRecordAgeInSeconds: -1, SourceAccessConfigurations },
+    {},
+  );
+  const settings = settingsOf(fields.ok ? fields.value : assert.fail(fields.error));
+  assert.partialDeepStrictEqual(settings.kafka, {
+    start: 'earliest',
+    startAtMs: 1500,
+    bisect: true,
+    tls: true,
+  });
+  assert.partialDeepStrictEqual(toMapping(settings), kept);
+  assert.deepEqual(settingsOf(toSourceFields(settings)), settings);
+});
+
 test('what a mapping cannot have here is refused by name', () => {
   for (const [mapping, name] of [
     [{ EventSourceArn: 'arn:aws:kinesis:eu-west-1:1:stream/a' }, /not supported/],
@@ -117,10 +139,10 @@ test('what a mapping cannot have here is refused by name', () => {
     [{ EventSourceArn: ARN, FilterCriteria: { Filters: [{ Pattern: '{' }] } }, /Pattern/],
     [{ SelfManagedEventSource: SERVERS.SelfManagedEventSource }, /Topics/],
     [{ ...SERVERS, StartingPosition: 'AT_TIMESTAMP' }, /StartingPosition/],
-    [
-      { ...SERVERS, SourceAccessConfigurations: [{ Type: 'CLIENT_CERTIFICATE_TLS_AUTH' }] },
-      /CLIENT_CERTIFICATE/,
-    ],
+    [{ ...SERVERS, StartingPositionTimestamp: 1 }, /AT_TIMESTAMP/],
+    [{ ...SERVERS, MaximumRecordAgeInSeconds: 60 }, /MaximumRecordAgeInSeconds/],
+    [{ EventSourceArn: ARN, BisectBatchOnFunctionError: true }, /Bisect/],
+    [{ ...SERVERS, SourceAccessConfigurations: [{ Type: 'IAM_AUTH' }] }, /IAM_AUTH/],
     [{ ...SERVERS, DestinationConfig: { OnFailure: { Destination: ARN } } }, /kafka:/],
   ] as const) {
     const outcome = fromMapping(mapping, {});

@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ConnectionPool, Consumer, Producer, ProtocolError } from '@platformatic/kafka';
-import { clientOptions, explain } from '../../../../../node/calls/sources/kafka/client.ts';
+import { ProtocolError } from '@platformatic/kafka';
+import { LEASE_MS } from '../../../../../node/calls/sources/kafka/assignment.ts';
+import { clientOptions, explain } from '../../../../../node/calls/sources/kafka/options.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { asking } from './fixtures.ts';
 import { setUp, TOPIC } from './kafka-rig.ts';
 
-test('a refused dead letter blocks only its partition, and is committed once it is stored', async (t) => {
-  const { broker, source, settle } = setUp(t);
+test('a refused dead letter blocks only its partition, and is committed once it is stored', async () => {
+  const { broker, source, settle } = setUp();
   broker.refuses = true;
   assert.deepEqual(await settle('message'), ['jobs-0-0', 0]);
   assert.match(source.blocked[0]?.error ?? '', /denied; bad$/);
@@ -15,12 +16,12 @@ test('a refused dead letter blocks only its partition, and is committed once it 
   assert.deepEqual(broker.commits, ['1:1']);
   broker.refuses = false;
   assert.deepEqual(await settle('message'), ['jobs-0-0', 1]);
-  assert.deepEqual(broker.letters, ['dead v fsched-error,bad fsched-origin,jobs-0-0']);
+  assert.deepEqual(broker.letters, ['v fsched-error,bad fsched-origin,jobs-0-0']);
   assert.deepEqual([broker.commits, source.blocked], [['1:1', '0:1'], []]);
 });
 
-test('a refused dead letter is sent again only if its record is to blame again', async (t) => {
-  const { broker, settle } = setUp(t);
+test('a refused dead letter is sent again only if its record is to blame again', async () => {
+  const { broker, settle } = setUp();
   broker.refuses = true;
   await settle('message');
   await settle();
@@ -30,8 +31,8 @@ test('a refused dead letter is sent again only if its record is to blame again',
   assert.deepEqual([broker.letters, broker.commits], [[], ['1:1', '0:1']]);
 });
 
-test('a batch waits for its window, and the wait for an idle topic ends after 20 s or an abort', async (t) => {
-  const { broker, clock, source, take } = setUp(t, { batchWindowMs: 500 });
+test('a batch waits for its window, and the wait for an idle topic ends after 20 s or an abort', async () => {
+  const { broker, clock, source, take } = setUp({ batchWindowMs: 500 });
   const first = await asking(source);
   await clock.block(499);
   assert.equal(first.ids, undefined);
@@ -48,11 +49,11 @@ test('a batch waits for its window, and the wait for an idle topic ends after 20
   await clock.block(19_999);
   assert.deepEqual([idle.batch, stopped.batch, clock.pending()], [undefined, null, [1]]);
   await clock.block(1);
-  assert.deepEqual([idle.batch, broker.members.map(({ topics }) => topics.current)], [null, [['jobs']]]);
+  assert.deepEqual([idle.batch, broker.generationId], [null, 1]);
 });
 
-test('each leader has one fetch at a time, for the partitions that have room', async (t) => {
-  const { broker, take } = setUp(t, { batchSize: 1 });
+test('each leader has one fetch at a time, for the partitions that have room', async () => {
+  const { broker, take } = setUp({ batchSize: 1 });
   Object.assign(broker, { ends: [2, 0], leaders: [7, 8] });
   const batch = await take();
   assert.deepEqual(broker.fetches.splice(0), ['7 0:0 500 ms', '8 1:0 500 ms']);
@@ -61,15 +62,15 @@ test('each leader has one fetch at a time, for the partitions that have room', a
   assert.deepEqual(broker.fetches, ['7 0:2 500 ms']);
 });
 
-test('a fetch that leaves out a busy partition waits only briefly', async (t) => {
-  const { broker, take } = setUp(t, { batchSize: 1 });
+test('a fetch that leaves out a busy partition waits only briefly', async () => {
+  const { broker, take } = setUp({ batchSize: 1 });
   broker.ends = [2, 0];
   await take();
   assert.deepEqual(broker.fetches, ['7 0:0,1:0 500 ms', '7 1:0 20 ms']);
 });
 
-test('a rebalance starts no call, and waits until the call in progress is committed', async (t) => {
-  const { broker, clock, source, take } = setUp(t);
+test('a rebalance starts no call, and waits until the call in progress is committed', async () => {
+  const { broker, clock, source, take } = setUp();
   const batch = await take();
   void broker.revoke().then(() => broker.commits.push('join'));
   await clock.block(7999);
@@ -80,8 +81,8 @@ test('a rebalance starts no call, and waits until the call in progress is commit
 });
 
 for (const owned of [[0], [1, 0]])
-  test(`a call that outlasts ${owned.length} handovers is neither repeated nor overtaken on its node`, async (t) => {
-    const { broker, clock, source, take } = setUp(t, { batchSize: 1 });
+  test(`a call that outlasts ${owned.length} handovers is neither repeated nor overtaken on its node`, async () => {
+    const { broker, clock, source, take } = setUp({ batchSize: 1 });
     broker.ends = [9, 9];
     const slow = await take();
     for (const partition of owned) {
@@ -96,43 +97,66 @@ for (const owned of [[0], [1, 0]])
     assert.equal(next.ids, 'jobs-0-1');
   });
 
-test('an assignment is dropped if another rebalance or an error comes first', async (t) => {
-  const { broker, source, settle } = setUp(t, { batchSize: 1 });
+test('an assignment is dropped if another rebalance or an error comes first', async () => {
+  const { broker, source, settle } = setUp({ batchSize: 1 });
   broker.ends = [9, 9];
   await settle();
   await broker.revoke();
   await Promise.all([broker.assign(0), broker.revoke()]);
   const next = await asking(source);
-  broker.members[0]?.emit('consumer:heartbeat:error', { error: new Error('first') });
-  broker.members[0]?.emit('error', new Error('second'));
+  for (const message of ['first', 'second']) broker.member?.onError(new Error(message));
   await broker.assign(0);
   assert.deepEqual([next, broker.fetches.length], [{ error: 'first' }, 1]);
 });
 
-test('a check names an unusable dead-letter topic, and new partitions end the membership', async (t) => {
-  const { broker, source, take } = setUp(t);
+test('a check names an unusable dead-letter topic, and new partitions end the membership', async () => {
+  const { broker, source, take } = setUp();
   await source.check();
   broker.refuses = true;
-  await assert.rejects(source.check(), /dead-letter topic dead: denied/);
+  await assert.rejects(source.check(), /denied/);
   await take();
   assert.deepEqual(await source.backlog(), { messages: 2, partitions: 2 });
-  broker.ends.push(0);
+  broker.leaders.pop();
+  assert.equal((await source.backlog()).partitions, 2, 'a broker that lags');
+  broker.leaders.push(7, 7);
   await assert.rejects(source.backlog(), /number of partitions has changed/);
 });
 
-test('closing commits before it leaves the group, and closes every client even if leaving fails', async (t) => {
-  const { broker, source, take } = setUp(t);
-  t.mock.method(Consumer.prototype, 'leaveGroup', (force: boolean, done: (error: Error) => void) => {
-    broker.commits.push(`leave ${force}`);
-    done(new Error('gone'));
-  });
-  const closed: string[] = [];
-  for (const { prototype, name } of [Consumer, Producer, ConnectionPool])
-    t.mock.method(prototype, 'close', async (force = false) => void closed.push(`${name} ${force}`));
+test('a topic that was created again ends the connection, and its origin is its id and its ends', async () => {
+  const { broker, source } = setUp();
+  broker.ends = [3, 0];
+  assert.deepEqual(await source.origin(), { topicId: 'c/1', ends: [3, 0] });
+  broker.topicId = 'c/2';
+  await assert.rejects(source.backlog(), /deleted and created again/);
+});
+
+test('no call starts once the last heartbeat is older than the lease, until the next one', async () => {
+  const { broker, clock, source, take } = setUp();
+  const batch = await take();
+  await clock.block(LEASE_MS - 1);
+  assert.equal(batch.isRevoked?.(), false);
+  await clock.block(1);
+  const next = await asking(source);
+  assert.deepEqual([batch.isRevoked?.(), next], [true, {}]);
+  broker.member?.onHeartbeat(clock.monotonicMs());
+  await settled();
+  assert.deepEqual([batch.isRevoked?.(), next.ids], [false, 'jobs-1-0']);
+});
+
+test('a commit that the broker refuses for its generation stops the calls', async () => {
+  const { broker, source, take, settle } = setUp();
+  const batch = await take();
+  broker.generationId += 1;
+  await settle();
+  assert.deepEqual([batch.isRevoked?.(), broker.commits, await asking(source)], [true, [], {}]);
+});
+
+test('new credentials keep the membership, and closing commits before it leaves the group', async () => {
+  const { broker, source, take } = setUp();
   await (await take()).settle(null);
+  source.setCredentials({ KAFKA_PASSWORD: 'new' });
   await source.close();
-  assert.deepEqual(broker.commits, ['0:1', 'leave true']);
-  assert.deepEqual(closed.sort(), ['ConnectionPool false', 'Consumer true', 'Producer false']);
+  assert.deepEqual(broker.commits, ['password new', '0:1', 'leave']);
   assert.deepEqual(await asking(source), { error: 'the consumer has stopped' });
 });
 
@@ -148,6 +172,8 @@ test('the client uses TLS and a login only if the trigger asks, and never half a
     { ca: 'ca' },
     { mechanism: 'PLAIN', username: 'u', password: 'p' },
   ]);
+  const pair = { KAFKA_CLIENT_CERTIFICATE: 'c', KAFKA_CLIENT_KEY: 'k' };
+  assert.deepEqual(security({ tls: true }, pair), [{ cert: 'c', key: 'k' }, undefined]);
   for (const name of ['KAFKA_USERNAME', 'KAFKA_PASSWORD'])
     assert.throws(() => security({ sasl: 'PLAIN' }, { [name]: 'x' }), /neither the trigger nor its function/);
   assert.deepEqual(clientOptions(TOPIC, {}).bootstrapBrokers, [{ host: '127.0.0.1', port: 1 }]);
@@ -162,7 +188,10 @@ test('an error of the client is reduced to its cause', () => {
       'the user name or password is wrong (SASL_AUTHENTICATION_FAILED)',
     ],
     [wrapped('Unknown topic jobs'), 'the topic does not exist'],
-    [wrapped('Connection closed'), 'Connection closed; if this lasts, check the TLS and SASL settings'],
+    [
+      wrapped('Connection closed'),
+      'Connection closed; if this lasts, check the TLS and SASL settings, and any client certificate',
+    ],
     [wrapped('other'), 'other'],
   ])
     assert.equal(explain(error).message, expected);

@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { RecordsBatch } from '@platformatic/kafka';
-import { COMMIT_DELAY_MS, Commits } from '../../../../../node/calls/sources/kafka/commits.ts';
-import { Offsets } from '../../../../../node/calls/sources/kafka/offsets.ts';
+import { assignBySubscription } from '../../../../../node/calls/sources/kafka/group-consumer.ts';
+import { readStarts } from '../../../../../node/calls/sources/kafka/offsets.ts';
 import { MAX_BATCH_BYTES, Partition, RETRY } from '../../../../../node/calls/sources/kafka/partition.ts';
 import { type FetchedRecord, recordsOf, toMessage } from '../../../../../node/calls/sources/kafka/records.ts';
-import { FakeClock, settled } from '../../../../support/fake-clock.ts';
-import { KAFKA, settingsOf } from './fixtures.ts';
+import { type StartRule, wishOf } from '../../../../../node/calls/sources/kafka/start.ts';
+import type { Position } from '../../../../../node/calls/sources/kafka/types.ts';
+import { compileFilter } from '../../../../../protocols/schema/event-filter.ts';
+import { FILTER_FIELDS } from '../../../../../protocols/schema/event-source-fields.ts';
+import { aRecord } from './kafka-rig.ts';
 
-const aRecord = (offset: number, changes = {}): FetchedRecord => ({
-  ...{ offset: BigInt(offset), key: null, value: null, headers: [], length: 1, timestamp: 5n },
-  ...{ timestampType: 'CREATE_TIME', ...changes },
-});
+const PLACE = { topic: 't', partition: 3, hasSignedHeaders: false };
 const offsetsOf = (records: readonly FetchedRecord[]) => records.map(({ offset }) => offset).join();
 const failure = (count: number, blame: 'call' | 'message' | 'nobody') => ({
   ids: new Set(Array.from({ length: count }, (_, at) => `${at}`)),
@@ -70,32 +70,39 @@ test('a fetch skips earlier records and control batches, and moves past them', (
   assert.equal(recordsOf([batch(0n, 0, 3)], 9n).next, 9n);
 });
 
-test("a record has Lambda's fields, and filters see its decoded value unless it is binary", () => {
-  const [key, value] = [Buffer.from('k'), Buffer.from('{"a":1}')];
-  const message = toMessage(
-    't',
-    3,
-    aRecord(9, {
-      key,
-      value,
-      headers: [
-        [key, Buffer.from([255])],
-        [key, null],
-      ],
-    }),
-  );
-  const fields = { topic: 't', partition: 3, offset: 9, timestamp: 5, timestampType: 'CREATE_TIME' };
+test("a record has Lambda's fields, and only newer triggers have its signed header bytes", () => {
+  const key = Buffer.from('k');
+  const headers = [
+    [key, Buffer.from('ë')],
+    [key, null],
+  ];
+  const record = aRecord(9, { key, value: Buffer.from('{"a":1}'), headers });
+  const message = toMessage(record, PLACE);
   assert.deepEqual(JSON.parse(String(message.json)), {
-    ...fields,
-    key: 'aw==',
-    value: 'eyJhIjoxfQ==',
-    headers: [{ k: [255] }, { k: [] }],
+    ...{ topic: 't', partition: 3, offset: 9, timestamp: 5, timestampType: 'CREATE_TIME' },
+    ...{ key: 'aw==', value: 'eyJhIjoxfQ==', headers: [{ k: [195, 171] }, { k: [] }] },
   });
+  assert.deepEqual([message.id, message.orderKey], ['t-3-9', 't-3']);
+  const { json } = toMessage(record, { ...PLACE, hasSignedHeaders: true });
+  assert.deepEqual(JSON.parse(String(json)).headers, [{ k: [-61, -85] }, { k: [] }]);
+});
+
+test('a filter tests a value only if both are JSON or both are text, and always tests the metadata', () => {
+  const passes = (pattern: object): string => {
+    const compiled = compileFilter(pattern, FILTER_FIELDS.kafka);
+    const values = ['{"a":1}', '{"a":2}', 'yes', 'no', Buffer.of(255)].map((value) => Buffer.from(value));
+    const fields = values.map((value) => toMessage(aRecord(9, { value }), PLACE).fields());
+    return fields.map((each) => (compiled.ok && compiled.value(each) ? '+' : '-')).join('');
+  };
   assert.deepEqual(
-    [message.id, message.orderKey, message.fields()],
-    ['t-3-9', 't-3', { ...fields, key: 'k', value: { a: 1 } }],
+    [
+      { value: { a: [1] } },
+      { value: ['yes'] },
+      { value: { a: [1] }, partition: [0] },
+      { partition: [3] },
+    ].map(passes),
+    ['+-+++', '+++-+', '-----', '+++++'],
   );
-  assert.equal(toMessage('t', 3, aRecord(9, { value: Buffer.from([255]) })).fields(), null);
 });
 
 test('a batch closes by size, window or bytes, and a partition has one at a time', () => {
@@ -130,24 +137,24 @@ test('a batch closes by size, window or bytes, and a partition has one at a time
 test('a batch moves the position only to its first failed record', () => {
   const partition = partitionOf(9);
   partition.settle(4, failure(3, 'message'), 0);
-  assert.partialDeepStrictEqual(partition.blocked, { offset: '1', attempts: 1 });
+  assert.partialDeepStrictEqual(partition.blocked(), { offset: '1', attempts: 1 });
   partition.settle(4, null, 0);
-  assert.deepEqual([partition.position, partition.blocked], [5n, null]);
+  assert.deepEqual([partition.position, partition.blocked()], [5n, null]);
 });
 
 test('without a limit, a failed batch is retried whole and ever more slowly', () => {
   const partition = partitionOf(9);
   partition.fail(failure(4, 'nobody'), 0);
-  assert.equal(partition.blocked, null);
+  assert.equal(partition.blocked(), null);
   for (const _ of [1, 2, 3]) partition.fail(failure(4, 'call'), 5000);
   partition.advance(0, 0);
-  assert.deepEqual(partition.blocked, { partition: 3, offset: '0', attempts: 3, error: 'bad' });
+  assert.deepEqual(partition.blocked(), { partition: 3, offset: '0', attempts: 3, error: 'bad' });
   assert.deepEqual(
     [partition.dueAtMs, offsetsOf(partition.take()), partition.exhausted],
     [5000 + 4 * RETRY.firstMs, '0,1,2,3', undefined],
   );
   partition.advance(1, 0);
-  assert.equal(partition.blocked, null);
+  assert.equal(partition.blocked(), null);
 });
 
 test('with a limit, a failed batch is halved, and only a record that fails by itself uses up its retries', () => {
@@ -171,87 +178,98 @@ test('a record whose dead letter is refused stays, and the status has both cause
     partition.fail(failure(1, 'message'), 0);
     partition.keepExhausted('denied');
     const error = 'its dead letter was not stored: denied; bad';
-    assert.deepEqual(partition.blocked, { partition: 3, offset: '0', attempts, error });
+    assert.deepEqual(partition.blocked(), { partition: 3, offset: '0', attempts, error });
   }
 });
 
-test('a partition starts at its committed offset if the topic still has it, and otherwise as the trigger says', async () => {
-  const committed = [15n, 3n, 99n, -1n, -1n];
-  const byTime = new Map([
-    [-2n, Array(5).fill(10n)],
-    [-1n, Array(5).fill(20n)],
-    [77n, [0n, 0n, 0n, 12n, -1n]],
-  ]);
-  const client = {
-    listOffsets: async ({ timestamp = 0n }) => new Map([['jobs', byTime.get(timestamp) ?? []]]),
-    listCommittedOffsets: async () => new Map([['jobs', committed]]),
-  };
-  for (const [start, starts, messages] of [
-    ['earliest', [15n, 10n, 10n, 10n, 10n], 45],
-    ['latest', [15n, 10n, 10n, 12n, 20n], 33],
-  ] as const) {
-    const problems: string[] = [];
-    const topic = settingsOf({ kafka: { ...KAFKA, start } }).kafka ?? assert.fail();
-    const offsets = new Offsets(topic, { createdAtMs: 77, onProblem: (text) => problems.push(text) }, client);
-    assert.deepEqual([...(await offsets.startsOf([0, 1, 2, 3, 4])).values()], starts);
-    assert.deepEqual(
-      [await offsets.backlog(), [...(await offsets.startsOf([2])).keys()]],
-      [{ messages, partitions: 5 }, [2]],
-    );
-    assert.match(problems.join('|'), /^[^|]*offsets 3 to 9 of partition 1[^|]*$/);
-  }
-});
-
-test('one commit at a time has the latest offsets of the partitions that the node still owns', async () => {
-  const [clock, log, replies] = [new FakeClock(), [] as string[], [] as PromiseWithResolvers<void>[]];
-  const client = {
-    assignments: [{ topic: 'jobs', partitions: [0, 1] }],
-    async commit({ offsets }: { offsets: { partition: number; offset: bigint }[] }) {
-      log.push(offsets.map(({ partition, offset }) => `${partition}@${offset}`).join());
-      return replies[replies.push(Promise.withResolvers()) - 1]?.promise;
-    },
-  };
-  const commits = new Commits('jobs', {
-    client,
-    clock,
-    onError: (error) => log.push(`${error}`),
-  });
-  for (const [partition, offset] of [
-    [0, 5n],
-    [2, 6n],
-    [0, 7n],
-  ] as const)
-    commits.add(partition, offset);
-  await clock.pass(COMMIT_DELAY_MS - 1);
-  assert.equal(log.length, 0);
-  await clock.pass(1);
-  commits.add(1, 8n);
-  void commits.flush().then(() => log.push('flushed'));
-  await settled();
-  assert.equal(log.join(' '), '0@7');
-  replies[0]?.reject('refused');
-  await settled();
-  assert.equal(log.join(' '), '0@7 refused 1@8');
-  replies[1]?.resolve();
-  await clock.pass(COMMIT_DELAY_MS);
-  assert.equal(log.join(' '), '0@7 refused 1@8 flushed');
-});
-
-test('a committed offset at either end of its partition is kept, and a start never passes the end', async () => {
-  const byTime = new Map([
-    [-2n, [0n, 0n, 0n]],
-    [-1n, [20n, 20n, 20n]],
-    [77n, [12n, 12n, 21n]],
-  ]);
-  const offsets = new Offsets(
-    settingsOf({ kafka: { ...KAFKA, start: 'latest' } }).kafka ?? assert.fail(),
-    { createdAtMs: 77, onProblem: assert.fail },
-    {
-      listOffsets: async ({ timestamp = 0n }) => new Map([['jobs', byTime.get(timestamp) ?? []]]),
-      listCommittedOffsets: async () => new Map([['jobs', [0n, 20n, -1n]]]),
-    },
+test('without a limit, bisection halves a failed batch, and then retries the record for ever', () => {
+  const partition = new Partition(3, 0n, { batchSize: 4, batchWindowMs: 0, maxRetries: null, bisect: true });
+  partition.append(
+    [0, 1, 2, 3].map((offset) => aRecord(offset)),
+    4n,
+    0,
   );
-  assert.deepEqual([...(await offsets.startsOf([0, 1, 2])).values()], [0n, 20n, 20n]);
+  const sizes = Array.from({ length: 5 }, () => {
+    const { length } = partition.take();
+    partition.fail(failure(length, length === 1 ? 'message' : 'call'), 0);
+    return length;
+  });
+  assert.deepEqual([sizes, partition.exhausted], [[4, 2, 1, 1, 1], undefined]);
+});
+
+test('a partition wants its committed offset, unless that is from an earlier topic of the same cluster', () => {
+  const wishes = ['c/1', null, 'mirror/0', 'c/0'].map((topicId) =>
+    wishOf(0, 'c/1', { offset: 7n, topicId }, { start: 'latest', createdAtMs: 77 }),
+  );
+  assert.deepEqual(wishes, [7n, 7n, 7n, 'first']);
+});
+
+test('without a committed offset, "latest" is where the topic ended when the trigger was created', () => {
+  const wishes = (rule: Partial<StartRule>) =>
+    [0, 1, 2].map((index) => wishOf(index, 'c/1', undefined, { start: 'latest', createdAtMs: 77, ...rule }));
+  const originIn = (topicId: string) => ({ origin: { topicId, ends: [5, null] } });
+  const created = { atMs: 77 };
+  assert.deepEqual(wishes(originIn('c/1')), [5n, created, 'first']);
+  for (const [rule, wish] of [
+    [originIn('c/0'), 'first'],
+    [originIn('mirror/0'), created],
+    [{}, created],
+    [{ start: 'earliest', ...originIn('c/1') }, 'first'],
+    [{ start: 'earliest', startAtMs: 9 }, { atMs: 9 }],
+  ] as const)
+    assert.deepEqual(wishes(rule), [wish, wish, wish]);
+});
+
+test('a start lies within the log, also inside an open transaction, and a deleted or missing offset is reported', async () => {
+  const committed = [10n, 20n, 17n, 3n, 21n];
+  const listed = new Map<Position, (bigint | undefined)[]>([
+    ['first', Array(9).fill(10n)],
+    ['stable', [...Array(8).fill(15n), undefined]],
+    ['end', Array(9).fill(20n)],
+    [77, [0n, 0n, 0n, 0n, 0n, 12n, -1n, undefined, 12n]],
+  ]);
+  const client = {
+    listOffsets: async (_topic: unknown, partitions: readonly number[], at: Position) =>
+      new Map(
+        partitions.flatMap((index) =>
+          [listed.get(at)?.[index] ?? []].flat().map((offset) => [index, offset] as const),
+        ),
+      ),
+    readCommitted: async () => new Map(committed.map((offset, index) => [index, { offset, topicId: null }])),
+  };
+  const all = [...Array(9).keys()];
+  const starts = [
+    ...(
+      await readStarts(client, { id: 'c/1', leaders: all }, all, { start: 'latest', createdAtMs: 77 })
+    ).values(),
+  ];
+  assert.deepEqual(
+    starts.map(({ offset }) => offset),
+    [10n, 20n, 17n, 10n, 10n, 12n, 15n],
+  );
+  assert.match(
+    starts.flatMap(({ problem }) => problem ?? []).join('|'),
+    /^[^|]*offsets 3 to 9 of partition 3[^|]*\|partition 4 ends at offset 20, before the group's offset 21[^|]*$/,
+  );
+});
+
+test('each topic of a group is divided among its own subscribers', () => {
+  const member = (memberId: string, ...topics: string[]) =>
+    [memberId, { memberId, version: 1, topics }] as const;
+  const topic = (partitionsCount: number) => ({ id: '', partitions: [], partitionsCount, lastUpdate: 0 });
+  const topics = new Map([
+    ['a', topic(3)],
+    ['b', topic(2)],
+  ]);
+  const members = new Map([member('x', 'a'), member('y', 'b'), member('z', 'a')]);
+  const metadata = { id: '', brokers: new Map(), topics, lastUpdate: 0, controllerId: 0 };
+  assert.deepEqual(
+    assignBySubscription('x', members, new Set(['a']), metadata).map(
+      ({ memberId, assignments }) =>
+        `${memberId} ${[...assignments.values()].map((each) => `${each.topic}:${each.partitions}`)}`,
+    ),
+    ['x a:0,2', 'y b:0,1', 'z a:1'],
+  );
 });
 
 test('a partition that is full by size fetches again once its records are handled', () => {

@@ -20,6 +20,10 @@ function setUp(changes = {}, url = 'amqp://broker') {
       consumers.push(consumer);
       return { consumerTag: 'c' };
     },
+    async cancel(consumerTag) {
+      sent.push(`cancel ${consumerTag}`);
+      return { consumerTag };
+    },
     ack: ({ fields }) => sent.push(`ack ${fields.deliveryTag}`),
     nack: ({ fields }, isAll, requeues) =>
       sent.push(`${requeues ? 'requeue' : 'drop'} ${isAll ? 'up to ' : ''}${fields.deliveryTag}`),
@@ -70,6 +74,19 @@ test('a batch ends when it is full, or a window after its first message', async 
   assert.deepEqual(
     [idle.batch, (await asking(source, AbortSignal.abort())).batch, sent],
     [null, null, ['prefetch 6']],
+  );
+});
+
+test('a stop cancels the subscription, and hands out the prefetched messages', async () => {
+  const { sent, source, deliver } = setUp({ maxConcurrency: 3 });
+  const stopping = new AbortController();
+  await asking(source, stopping.signal);
+  stopping.abort();
+  await deliver(1, 2, 3);
+  const take = async () => (await source.takeRest(stopping.signal))?.messages.map(({ id }) => id).join();
+  assert.deepEqual(
+    [await take(), await take(), await take(), sent],
+    ['1,2', '3', undefined, ['prefetch 6', 'cancel c']],
   );
 });
 

@@ -105,19 +105,21 @@ test("a stopped runner has no timer, starts nothing for a late reply, and ignore
   const { runner, world, after, reply, tick, clock } = setUp();
   await tick();
   const checked = runner.check(ACCESS);
-  world.tell({ type: 'checked', request: 1, error: null });
-  assert.deepEqual([await checked, await after(runner.stop())], [null, 'check,end']);
+  world.tell({ type: 'checked', request: 1, result: succeed(null) });
+  assert.deepEqual([await checked, await after(runner.stop())], [succeed(null), 'check,end']);
   assert.deepEqual([await after(reply()), await after(world.crash('exit')), clock.pending()], ['', '', []]);
 });
 
 test('a check fails with the crash of its thread', async () => {
   const { runner, world, log, after } = setUp();
-  void runner.check(ACCESS).then((error) => log.push(`${error}`));
+  void runner.check(ACCESS).then((result) => log.push(result.ok ? '' : result.error));
   assert.match(await after(world.crash('out of memory')), /crashed.*out of memory$/);
 });
 
 test('a call of an unknown consumer does not start, and one that throws is an error', async () => {
   const { world, after } = await consuming();
+  // This late reply is to an assignment from before the consumer's.
+  world.tell({ type: 'reports', reports: [] });
   for (const [id, outcome] of [
     ['other', { type: 'not-started', message: 'the consumer is not assigned' }],
     ['jobs', { type: 'error', message: 'bug' }],

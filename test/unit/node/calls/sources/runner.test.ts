@@ -109,6 +109,10 @@ test('new credentials replace the consumer after its call, and old ones never me
   world.password = 'two';
   assert.equal(await pass(5, true), 'settled,closed,open two');
   world.source = aSource({ revision: 2 });
+  world.password = 'for another broker';
+  assert.equal(await pass(5, true), 'settled', 'an unchanged consumer goes on until its order arrives');
+  world.password = 'two';
+  world.source = aSource({ revision: 2, settings: { ...settingsOf(), batchSize: 3 } });
   assert.equal(await pass(5, true), 'settled,closed');
   world.revision = 2;
   assert.equal(await pass(1), 'open two');
@@ -130,7 +134,11 @@ test('a drain waits for the batch in progress, and a crashed thread is reported 
   );
   await settled();
   await clock.pass(CHECK_MS);
-  assert.deepEqual(await Promise.all(checks), [null, 'refused', 'no response within 20 s']);
+  assert.deepEqual(await Promise.all(checks), [
+    succeed(null),
+    fail('refused'),
+    fail('no response within 20 s'),
+  ]);
   assert.equal(await pass(0), 'open a,closed,closed');
 });
 

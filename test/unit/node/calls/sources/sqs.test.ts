@@ -73,6 +73,26 @@ test('a batch stays hidden until it is settled, and only its successes are delet
   }
 });
 
+test('an entry that SQS itself has failed is sent three times', async () => {
+  const { world, source } = await open(2);
+  world.Failed = [{ Id: '1', Code: 'InternalError', SenderFault: false }];
+  await (await source.next(NEVER))?.settle(null);
+  assert.deepEqual([world.log, world.problems.length], [['delete: 0,1', 'delete: 1', 'delete: 1'], 1]);
+});
+
+test('after a pause beyond the visibility timeout, only a FIFO batch is revoked, and no message is touched', async () => {
+  for (const suffix of ['', '.fifo']) {
+    const { clock, world, source } = await open(1, { sqs: { queue_url: SQS.queue_url + suffix } });
+    const batch = (await source.next(NEVER)) ?? assert.fail();
+    for (const pauseMs of [29_000, 29_000]) await clock.block(pauseMs);
+    assert.equal(batch.isRevoked?.(), false);
+    await clock.block(30_000);
+    assert.equal(batch.isRevoked?.(), suffix !== '');
+    await batch.settle({ ids: new Set(['m0']), cause: '', blame: 'nobody' });
+    assert.ok(!world.log.includes('hide 0: 0'));
+  }
+});
+
 test('a window collects several receives, up to the batch size or its end', async () => {
   const { clock, world, source } = await open(27, { batch_size: 25, batch_window_seconds: 1 });
   const batch = (await source.next(NEVER)) ?? assert.fail();
@@ -190,8 +210,11 @@ test("a request is signed for the queue's region, with the given key and session
     clock: new FakeClock(),
   };
   const source = connectSqs({ queueUrl, region: 'eu-north-1', unwrap: null }, context);
-  await source.backlog().finally(() => source.close());
+  await source.backlog();
   assert.match(seen, /^session AWS4-HMAC-SHA256 Credential=id\/\d+\/eu-north-1\/sqs\//);
+  source.setCredentials?.({ AWS_ACCESS_KEY_ID: 'next', AWS_SECRET_ACCESS_KEY: 'key' });
+  await source.backlog().finally(() => source.close());
+  assert.match(seen, /^undefined AWS4-HMAC-SHA256 Credential=next\//);
 });
 
 test('no poll outlasts the window, and its last second is polled once', async () => {
@@ -200,7 +223,7 @@ test('no poll outlasts the window, and its last second is polled once', async ()
   await settled();
   await clock.block(50);
   await clock.pass(950);
-  assert.deepEqual([(await batch)?.messages.length, world.polls], [1, ['0:20', '0:1', '50:0']]);
+  assert.deepEqual([(await batch)?.messages.length, world.polls], [1, ['0:5', '0:1', '50:0']]);
 });
 
 test('a window ends early once its messages fill an event, or a receive fails', async () => {

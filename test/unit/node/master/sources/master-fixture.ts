@@ -27,6 +27,7 @@ export function setUp(level = 5) {
   );
   const world = {
     problem: null as string | null,
+    origin: { topicId: 'c/1', ends: [5] },
     hasKey: true,
     drained: '',
     removed: '',
@@ -44,7 +45,7 @@ export function setUp(level = 5) {
     propose: async (command: Parameters<typeof state.apply>[0]) => succeed(state.apply(command)),
     async checkSource({ credentials }: { credentials: object }) {
       world.checked.push(credentials);
-      return world.problem;
+      return world.problem === null ? succeed(world.origin) : fail(world.problem);
     },
     secretService: {
       seal: async (_: string, secrets: readonly { name: string }[]) =>
