@@ -8,7 +8,7 @@ export const ROOT = join(import.meta.dirname, '..');
 export const RULES: readonly (readonly [pattern: string, suite: string | null])[] = [
   // `test:install` and `test:upgrade` run these.
   ['release/{install/routes,compat/*-upgrade}', null],
-  ['{**/*.slow,model/simulation/*}', 'slow'],
+  ['{**/*.slow,model/{brokers,simulation}/*}', 'slow'],
   ['{unit/**/*,system/cluster/three-nodes}', 'quick'],
   ['system/long/{python-builds,valgrind/*}', 'toolchains'],
   ['system/long/**/*', 'tools'],

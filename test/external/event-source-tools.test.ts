@@ -7,10 +7,11 @@ import { SourceSite } from '../support/event-sources.ts';
 import { eventually } from '../support/eventually.ts';
 import { NO_MAVEN } from '../support/java-server.ts';
 import { Kafka } from '../support/kafka.ts';
-import { Boto3, installClients } from '../support/lambda/clients.ts';
+import { Boto3, buildBootstrap, installClients } from '../support/lambda/clients.ts';
 import { startMoto } from '../support/moto.ts';
 
 const HANDLERS = join(import.meta.dirname, '../support/powertools');
+const KAFKA_HANDLERS = join(import.meta.dirname, '../support/kafka-handlers');
 const ARN = 'arn:aws:sqs:us-east-1:123456789012';
 
 test("event sources work with AWS's tools", async (t) => {
@@ -120,23 +121,30 @@ events.put_events(Entries=[{"Source": "shop", "DetailType": "order", "Detail": '
     }
   });
 
-  await t.test('the parsers accept a Kafka event', { skip: NO_MAVEN }, async () => {
-    await using kafka = await new Kafka().start();
-    const record = {
-      key: Buffer.from('key'),
-      value: Buffer.from('{"word": "é"}'),
-      headers: new Map([[Buffer.from('tag'), Buffer.from('new')]]),
-    };
-    await kafka.send(await kafka.topic('words'), [record]);
-    await deploy('kafka');
-    await user.ok('trigger', 'add', 'kafka', 'kafka', '--kafka', kafka.broker, '--topic', 'words');
-    assert.equal(
-      (await site.status('kafka', ({ succeeded, failed }) => succeeded + failed > 0)).last_failure,
-      null,
-    );
-    assert.deepEqual(await parsedBy('kafka'), ['é new key']);
-    await site.remove('kafka');
-  });
+  await t.test(
+    "AWS's libraries for Python, Go and Java decode a Kafka event",
+    { skip: NO_MAVEN },
+    async () => {
+      await using kafka = await new Kafka().start();
+      const record = {
+        key: Buffer.from('key'),
+        value: Buffer.from('{"word": "é"}'),
+        headers: new Map([[Buffer.from('tag'), Buffer.from('në')]]),
+      };
+      await kafka.send(await kafka.topic('words'), [record]);
+      await deploy('kafka');
+      await buildBootstrap(join(user.directory, 'go'), join(KAFKA_HANDLERS, 'main.go'));
+      await user.ok('deploy', 'go/bootstrap', '--name', 'go');
+      await user.ok('deploy', join(KAFKA_HANDLERS, 'java'), '--name', 'java', '--handler', 'demo.App');
+      for (const name of ['kafka', 'go', 'java']) {
+        await user.ok('trigger', 'add', name, name, '--kafka', kafka.broker, '--topic', 'words');
+        const status = await site.status(name, ({ succeeded, failed }) => succeeded + failed > 0);
+        assert.equal(status.last_failure, null);
+        assert.deepEqual(await parsedBy(name), [name === 'kafka' ? 'é në key' : '6ec3ab']);
+        await site.remove(name);
+      }
+    },
+  );
 
   await t.test('a wrong secret key and each denied permission are named, and the message stays', async () => {
     const actions = [

@@ -43,7 +43,11 @@ test('a Kafka topic', { skip: NO_MAVEN }, async (t) => {
     await site.user.ok('trigger', 'add', topic, 'relay', '--kafka', broker.broker, '--topic', topic);
     await site.status(topic, ({ succeeded, backlog }) => succeeded === 6 && backlog === 0);
     const common = { topic, partition: 0, timestampType: 'CREATE_TIME', key: bytes.toString('base64') };
-    const full = { ...common, value: common.key, headers: [{ twice: [...bytes] }, { twice: [] }] };
+    const full = {
+      ...common,
+      value: common.key,
+      headers: [{ twice: [...new Int8Array(bytes)] }, { twice: [] }],
+    };
     assert.deepEqual(
       records.map(({ timestamp: _, ...record }) => record),
       [...[0, 1, 2, 3, 4].map((offset) => ({ ...full, offset })), { ...common, offset: 5, headers: [] }],

@@ -3,7 +3,12 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { AWS_KEYS, ElasticMq } from '../support/elasticmq.ts';
-import { consumeUnderKills, type Json, SourceSite } from '../support/event-sources.ts';
+import {
+  consumeThroughOperations,
+  consumeUnderKills,
+  type Json,
+  SourceSite,
+} from '../support/event-sources.ts';
 import { eventually } from '../support/eventually.ts';
 import { NO_MAVEN } from '../support/java-server.ts';
 
@@ -133,6 +138,52 @@ test('an SQS queue', { skip: NO_MAVEN }, async (t) => {
     await site.remove('large');
   });
 
+  await t.test(
+    'with one receive allowed, a change of credentials or settings loses no held message',
+    async () => {
+      const dead = await broker.queue('unseen');
+      const policy = { deadLetterTargetArn: 'arn:aws:sqs:us-east-1:000000000000:unseen', maxReceiveCount: 1 };
+      const url = await broker.queue('held', { RedrivePolicy: JSON.stringify(policy) });
+      const seen: string[] = [];
+      site.handle = (event) => void seen.push(...bodiesOf(event));
+      const window = { batch_size: 100, batch_window_seconds: 300 };
+      await site.add('held', fields(url, window));
+      await broker.send(
+        url,
+        Array.from({ length: 30 }, (_, at) => `${at}`),
+      );
+      await site.status('held', ({ state, backlog }) => state === 'consuming' && backlog === 0);
+      await site.add(
+        'held',
+        fields(url, { ...window, credentials: { ...AWS_KEYS, AWS_ACCESS_KEY_ID: 'next' } }),
+      );
+      await site.add('held', fields(url));
+      await broker.send(url, ['during the stop']);
+      await emptied(url);
+      assert.deepEqual([seen.length, new Set(seen).size, await broker.count(dead)], [31, 31, 0]);
+      await site.remove('held');
+    },
+  );
+
+  await t.test('long jobs reach the maximum concurrency before the first one ends', async () => {
+    const url = await broker.queue('jobs');
+    await broker.send(
+      url,
+      Array.from({ length: 200 }, (_, at) => `${at}`),
+    );
+    const { promise, resolve } = Promise.withResolvers<void>();
+    let started = 0;
+    site.handle = () => promise.then(void started++);
+    const fromMs = performance.now();
+    await site.add('jobs', fields(url, { batch_size: 1, max_concurrency: 100 }));
+    await eventually('100 calls', () => started === 100);
+    t.diagnostic(`100 calls after ${Math.round(performance.now() - fromMs)} ms`);
+    resolve();
+    await emptied(url);
+    assert.equal(started, 200);
+    await site.remove('jobs');
+  });
+
   await t.test('a queue that cannot be used is refused with the cause', async () => {
     const url = await broker.queue('exists');
     for (const [body, cause] of [
@@ -216,5 +267,32 @@ test('a FIFO queue loses nothing and keeps its order while nodes and the broker 
   });
   await emptied(url);
   assert.deepEqual(ledger.disorder, []);
+  t.diagnostic(`${ledger.duplicates} duplicates`);
+});
+
+test('a FIFO queue loses nothing through seeded operations and a paused node', {
+  skip: NO_MAVEN,
+}, async (t) => {
+  await using site = await new SourceSite().start(3);
+  const [url, total] = [await broker.queue('operated.fifo', { VisibilityTimeout: '15' }), 10_000];
+  await broker.send(
+    url,
+    Array.from({ length: total }, (_, at) => ({ MessageBody: `${at}`, MessageGroupId: `g${at % 200}` })),
+  );
+  const fieldsOf = (round: number) =>
+    fields(url, {
+      max_concurrency: 8 + (round >> 1),
+      credentials: { ...AWS_KEYS, AWS_ACCESS_KEY_ID: `key${round}` },
+    });
+  const { ledger, plannedDuplicates } = await consumeThroughOperations(
+    site,
+    { name: 'operated', total, fieldsOf },
+    (event, each) => {
+      for (const { body, attributes } of event.Records) each.record(Number(body), attributes.MessageGroupId);
+    },
+  );
+  await emptied(url);
+  assert.deepEqual([ledger.disorder, plannedDuplicates], [[], 0]);
+  assert.ok(ledger.duplicates <= 10 * 10, `${ledger.duplicates} duplicates`);
   t.diagnostic(`${ledger.duplicates} duplicates`);
 });

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
+import { prng } from '../model/simulation/prng.ts';
 import { TestCluster } from './daemon-process.ts';
 import { eventually } from './eventually.ts';
 import { FunctionUser } from './function-user.ts';
@@ -150,4 +151,75 @@ export async function consumeUnderKills(
   await eventually('every message', () => ledger.seen.size === total);
   await site.status(name, ({ state, backlog }) => state === 'consuming' && backlog === 0);
   return ledger;
+}
+
+interface Operated {
+  readonly name: string;
+  readonly total: number;
+  /** Returns the trigger's fields. Each round should change a setting or the credentials. */
+  readonly fieldsOf: (round: number) => object;
+}
+
+/** The unit of progress between operations, as a share of the messages. */
+const STEP_SHARE = 1 / 12;
+
+/**
+ * Consumes `total` messages through a seeded series of planned operations, and then stops the consuming node with
+ * SIGSTOP. Each step happens while calls are in progress.
+ */
+export async function consumeThroughOperations(
+  site: SourceSite,
+  { name, total, fieldsOf }: Operated,
+  record: (event: Json, ledger: Ledger) => void,
+): Promise<{ ledger: Ledger; plannedDuplicates: number }> {
+  const { cluster, user } = site;
+  const ledger = new Ledger();
+  const random = prng(Number(process.env.SEED ?? 1));
+  const consumer = async () => {
+    const { nodes } = await site.status(name, (status) => status.nodes.length > 0);
+    return cluster.nodes.find((node) => node.name === nodes[0]) ?? assert.fail();
+  };
+  let limit = STEP_SHARE * total;
+  let gate = Promise.withResolvers<void>();
+  const advance = (share: number): Promise<unknown> => {
+    limit = Math.min(total + 1, ledger.seen.size + share * total);
+    gate.resolve();
+    gate = Promise.withResolvers();
+    return eventually(`${limit} messages`, () => ledger.seen.size >= Math.min(total, limit));
+  };
+  site.handle = async (event) => {
+    record(event, ledger);
+    while (ledger.seen.size >= limit) await gate.promise;
+  };
+  let round = 0;
+  let drained = '';
+  const operations = [
+    () => site.add(name, fieldsOf(++round)),
+    () => user.ok('trigger', 'pause', name).then(() => user.ok('trigger', 'resume', name)),
+    () => site.deploy('relay', '--env', `ROUND=${++round}`),
+    async () => {
+      if (drained !== '') await user.ok('undrain', drained);
+      drained = (await consumer()).name;
+      await cluster.first.post(`/cluster/workers/${(await consumer()).peer}/drain`, { drained: true });
+    },
+  ];
+  await site.add(name, fieldsOf(round));
+  await advance(STEP_SHARE);
+  for (const series = [...operations, ...operations]; series.length > 0; await advance(STEP_SHARE / 2))
+    await series.splice(random.between(0, series.length - 1), 1)[0]?.();
+  await user.ok('undrain', drained);
+  const { duplicates: plannedDuplicates } = ledger;
+  const { pid } = await consumer();
+  process.kill(pid, 'SIGSTOP');
+  try {
+    await advance(4 * STEP_SHARE);
+  } finally {
+    process.kill(pid, 'SIGCONT');
+  }
+  await advance(1);
+  await site.status(
+    name,
+    ({ state, backlog, in_progress }) => state === 'consuming' && backlog + in_progress === 0,
+  );
+  return { ledger, plannedDuplicates };
 }
