@@ -4,7 +4,7 @@ import { COMMIT_DELAY_MS } from '../../../../../node/calls/sources/kafka/members
 import { RETRY } from '../../../../../node/calls/sources/kafka/partition.ts';
 import type { FetchedRecord } from '../../../../../node/calls/sources/kafka/records.ts';
 import { KafkaSource } from '../../../../../node/calls/sources/kafka/source.ts';
-import type { Member, TopicClient } from '../../../../../node/calls/sources/kafka/types.ts';
+import { type Member, NO_LEADER, type TopicClient } from '../../../../../node/calls/sources/kafka/types.ts';
 import type { Failure } from '../../../../../node/calls/sources/types.ts';
 import type { KafkaTopic } from '../../../../../protocols/schema/event-source.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
@@ -36,7 +36,11 @@ function fakeBroker() {
   const client: TopicClient = {
     describe: async () => ({ id: broker.topicId, leaders: [...broker.leaders] }),
     listOffsets: async (_topic, partitions, at) =>
-      new Map(partitions.map((index) => [index, at === 'first' ? 0n : BigInt(broker.ends[index] ?? 0)])),
+      new Map(
+        partitions
+          .filter((index) => broker.leaders[index] !== NO_LEADER)
+          .map((index) => [index, at === 'first' ? 0n : BigInt(broker.ends[index] ?? 0)]),
+      ),
     readCommitted: async () =>
       new Map(broker.starts.map((offset, index) => [index, { offset, topicId: null }])),
     async commit({ generationId }, _topicId, offsets) {

@@ -2,7 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ProtocolError } from '@platformatic/kafka';
 import { LEASE_MS } from '../../../../../node/calls/sources/kafka/assignment.ts';
+import { LEADER_RETRY_MS } from '../../../../../node/calls/sources/kafka/membership.ts';
 import { clientOptions, explain } from '../../../../../node/calls/sources/kafka/options.ts';
+import { NO_LEADER } from '../../../../../node/calls/sources/kafka/types.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { asking } from './fixtures.ts';
 import { setUp, TOPIC } from './kafka-rig.ts';
@@ -143,6 +145,37 @@ test('no call starts once the last heartbeat is older than the lease, until the 
   assert.deepEqual([batch.isRevoked?.(), next.ids], [false, 'jobs-1-0']);
 });
 
+for (const when of ['before', 'after'])
+  test(`a partition that loses its leader ${when} it starts is named after three tries, and read once it has one`, async () => {
+    const { broker, clock, source, take } = setUp({ batchSize: 1 });
+    const blockedAfter = async (tries: number) => {
+      for (let count = 0; count < tries; count++) await clock.block(LEADER_RETRY_MS);
+      return source.blocked.map(({ partition, offset, error }) => `${partition} ${offset} ${error}`);
+    };
+    Object.assign(broker, { ends: [2, 1], leaders: [when === 'before' ? NO_LEADER : 7, 8] });
+    const first = await take();
+    broker.leaders[0] = NO_LEADER;
+    await source.backlog();
+    await first.settle(null);
+    await settled();
+    const named = [`0 ${when === 'before' ? -1 : 1} it has no leader`];
+    assert.deepEqual([await blockedAfter(1), await blockedAfter(1)], [[], named]);
+    Object.assign(broker, { ends: [3, 1], leaders: [7, 8] });
+    assert.deepEqual(await blockedAfter(1), []);
+    assert.equal(broker.fetches.at(-1), `7 0:${when === 'before' ? 0 : 2} 500 ms`);
+  });
+
+test('a call that outlasts its generation moves the start of the next one', async () => {
+  const { broker, clock, take } = setUp({ batchSize: 1 });
+  broker.ends = [9, 0];
+  const slow = await take();
+  void broker.revoke().then(() => broker.assign(0));
+  await clock.block(8000);
+  await slow.settle(null);
+  await settled();
+  assert.deepEqual(broker.commits, ['0:1']);
+});
+
 test('a commit that the broker refuses for its generation stops the calls', async () => {
   const { broker, source, take, settle } = setUp();
   const batch = await take();
@@ -174,6 +207,8 @@ test('the client uses TLS and a login only if the trigger asks, and never half a
   ]);
   const pair = { KAFKA_CLIENT_CERTIFICATE: 'c', KAFKA_CLIENT_KEY: 'k' };
   assert.deepEqual(security({ tls: true }, pair), [{ cert: 'c', key: 'k' }, undefined]);
+  for (const [name, half] of Object.entries(pair))
+    assert.deepEqual(security({ tls: true }, { [name]: half }), [{}, undefined]);
   for (const name of ['KAFKA_USERNAME', 'KAFKA_PASSWORD'])
     assert.throws(() => security({ sasl: 'PLAIN' }, { [name]: 'x' }), /neither the trigger nor its function/);
   assert.deepEqual(clientOptions(TOPIC, {}).bootstrapBrokers, [{ host: '127.0.0.1', port: 1 }]);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { callWithBatch, TOLERATED_WAIT_MS } from '../../../../../node/calls/sources/batch-call.ts';
-import { SourceHost } from '../../../../../node/calls/sources/host.ts';
+import { accessOf, SourceHost } from '../../../../../node/calls/sources/host.ts';
 import {
   CHECK_MS,
   IDLE_MS,
@@ -119,6 +119,12 @@ test('new credentials replace the consumer after its call, and old ones never me
   world.hasFunction = false;
   await pass(3, true);
   assert.partialDeepStrictEqual(world.reports, [{ state: 'stalled', error: 'gone', inProgress: 0 }]);
+});
+
+test('a consumer gets the event format and the origin of its source', () => {
+  const newer = { hasSignedHeaders: true, origin: { topicId: 'c/1', ends: [] } };
+  assert.deepEqual(accessOf(aSource()), { settings: settingsOf(), createdAtMs: 1 });
+  assert.partialDeepStrictEqual(accessOf(aSource(newer)), newer);
 });
 
 test('a drain waits for the batch in progress, and a crashed thread is reported and replaced', async () => {
