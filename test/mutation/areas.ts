@@ -170,6 +170,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/calls/sources/rabbitmq/*.ts',
       'node/calls/sources/until-raised.ts',
     ],
+    moreTests: ['../model/brokers/kafka'],
   },
   commands: {
     sources: [

@@ -144,3 +144,38 @@ test('reading a steady clock never reads the uptime', () => {
   }
   assert.equal(reads, 1);
 });
+
+test('an anchor from later in the uptime is from another boot, whatever its id', () => {
+  const machine = new SteppedMachine();
+  const anchor = machine.guard().anchor();
+  const isLowerBound = (changes: object): boolean =>
+    machine.guard({ ...anchor, ...changes }).anchor().isLowerBound;
+  const later = (ms: number) => ({ uptimeMs: anchor.uptimeMs + ms });
+  assert.deepEqual([later(1000), later(1001), { bootId: 'other' }].map(isLowerBound), [false, true, true]);
+});
+
+test('an anchor is taken after a look at the system clock', () => {
+  const machine = new SteppedMachine();
+  const clock = machine.guard();
+  machine.aheadMs = STEP_MS / 2;
+  assert.equal(clock.anchor().atMs, machine.nowMs());
+});
+
+test('while a step is ignored, only the noise of the system clock reaches the time', () => {
+  const machine = new SteppedMachine();
+  const clock = machine.guard();
+  const errorAt = (aheadMs: number): number => {
+    machine.aheadMs = aheadMs;
+    machine.advance(2000);
+    return clock.nowMs() - machine.trueMs();
+  };
+  assert.deepEqual([MONTH, MONTH + 50, MONTH + 500].map(errorAt), [0, 50, 0]);
+});
+
+test('a member whose time is exactly one step away still confirms a time', () => {
+  const machine = new SteppedMachine();
+  const clock = machine.guard();
+  withMembers(clock, machine, 2, MONTH + STEP_MS);
+  machine.aheadMs = MONTH;
+  assert.equal(clock.nowMs(), machine.nowMs());
+});
