@@ -98,3 +98,20 @@ test('flags that cannot work are refused with the remedy', async (t) => {
   ] as const)
     await assert.rejects(requestOf(t, flags), { exitCode: 2, message });
 });
+
+test('a client certificate needs its key and turns TLS on, and a start time needs its zone', async (t) => {
+  const clientCert = fileWith(t, '-----BEGIN CERTIFICATE-----');
+  const clientKey = fileWith(t, '-----BEGIN EC PRIVATE KEY-----');
+  const start = '2026-01-31T13:00:00+01:00';
+  const { kafka, credentials } = await requestOf(t, { ...KAFKA, clientCert, clientKey, start, bisect: true });
+  assert.partialDeepStrictEqual(kafka, { tls: true, bisect: true, start_at: '2026-01-31T12:00:00.000Z' });
+  assert.deepEqual(Object.keys(credentials), ['KAFKA_CLIENT_CERTIFICATE', 'KAFKA_CLIENT_KEY']);
+  for (const [flags, message] of [
+    [{ clientCert }, /need each other/],
+    [{ clientCert, clientKey: clientCert }, /--client-key needs a private key/],
+    [{ clientCert, clientKey, functionCredentials: true }, /KAFKA_CLIENT_CERTIFICATE/],
+    [{ start: '2026-01-31T13:00:00' }, /its zone/],
+    [{ start: '2026-13-31T13:00:00Z' }, /--start needs/],
+  ] as const)
+    await assert.rejects(requestOf(t, { ...KAFKA, ...flags }), message);
+});
