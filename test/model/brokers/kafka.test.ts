@@ -4,12 +4,11 @@ import { test } from 'node:test';
 import { KafkaSource } from '../../../node/calls/sources/kafka/source.ts';
 import type { CallOutcome } from '../../../node/calls/sources/types.ts';
 import type { TopicOrigin } from '../../../protocols/schema/event-source.ts';
-import { cases } from '../../support/thorough.ts';
 import { checkTopicContract } from '../../support/topic-contract.ts';
 import { KAFKA, returns, settingsOf } from '../../unit/node/calls/sources/fixtures.ts';
 import { ModelBroker, ModelClient } from './kafka-broker.ts';
 import { Log } from './kafka-log.ts';
-import { ModelNode, World } from './world.ts';
+import { ModelNode, play, seedsOf, World } from './world.ts';
 
 const HOUR_MS = 3_600_000;
 const isPoison = (number: number): boolean => number % 53 === 0;
@@ -196,20 +195,6 @@ const FAULTS: readonly Operation[] = [
     for (let count = 0; count < 12; count++) sequence.produce();
   },
 ];
-
-async function play(sequence: Sequence, operations: readonly Operation[]): Promise<void> {
-  const { world } = sequence;
-  for (let step = 0; step < 50; step++) {
-    world.random.pick(operations)(sequence);
-    await world.pass(world.random.pick([0, 20, 200, 1500, 5000]));
-  }
-  await sequence.finish();
-}
-
-const seedsOf = (count: number): number[] =>
-  process.env.SEED
-    ? [Number(process.env.SEED)]
-    : Array.from({ length: cases(count) }, (_, index) => index + 1);
 
 for (const seed of seedsOf(80))
   test(`no record is lost or overtaken, and no offset goes back (SEED=${seed})`, () =>

@@ -3,9 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SqsSource } from '../../../node/calls/sources/sqs/source.ts';
 import type { CallOutcome } from '../../../node/calls/sources/types.ts';
-import { cases } from '../../support/thorough.ts';
 import { returns, SQS, settingsOf } from '../../unit/node/calls/sources/fixtures.ts';
-import { ModelNode, World } from './world.ts';
+import { ModelNode, play, seedsOf, World } from './world.ts';
 
 interface Stored {
   readonly number: number;
@@ -179,20 +178,6 @@ const FAULTS: readonly Operation[] = [
     sequence.failureRate = sequence.world.random.pick([0, 0.1, 0.3]);
   },
 ];
-
-async function play(sequence: Sequence, operations: readonly Operation[]): Promise<void> {
-  const { world } = sequence;
-  for (let step = 0; step < 50; step++) {
-    world.random.pick(operations)(sequence);
-    await world.pass(world.random.pick([0, 20, 200, 1500, 5000]));
-  }
-  await sequence.finish();
-}
-
-const seedsOf = (count: number): number[] =>
-  process.env.SEED
-    ? [Number(process.env.SEED)]
-    : Array.from({ length: cases(count) }, (_, index) => index + 1);
 
 for (const seed of seedsOf(80))
   test(`a message is deleted only after its success, and FIFO order holds (SEED=${seed})`, () =>

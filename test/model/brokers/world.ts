@@ -5,6 +5,7 @@ import { Consumer } from '../../../node/calls/sources/consumer.ts';
 import type { CallOutcome, Source } from '../../../node/calls/sources/types.ts';
 import type { SourceSettings } from '../../../protocols/schema/event-source.ts';
 import { FakeClock, settled } from '../../support/fake-clock.ts';
+import { cases } from '../../support/thorough.ts';
 import { type Prng, prng } from '../simulation/prng.ts';
 
 export class World {
@@ -113,3 +114,22 @@ export class ModelNode implements Clock {
     else this.#held.push(task);
   }
 }
+
+/** Applies 50 random operations with random pauses, and then lets the sequence check its end. */
+export async function play<Sequence extends { readonly world: World; finish(): Promise<void> }>(
+  sequence: Sequence,
+  operations: readonly ((sequence: Sequence) => unknown)[],
+): Promise<void> {
+  const { world } = sequence;
+  for (let step = 0; step < 50; step++) {
+    world.random.pick(operations)(sequence);
+    await world.pass(world.random.pick([0, 20, 200, 1500, 5000]));
+  }
+  await sequence.finish();
+}
+
+/** The variable SEED selects a single seed. */
+export const seedsOf = (count: number): number[] =>
+  process.env.SEED
+    ? [Number(process.env.SEED)]
+    : Array.from({ length: cases(count) }, (_, index) => index + 1);
