@@ -111,9 +111,7 @@ export class SqsSource implements Source {
     const askedAtMs = clock.monotonicMs();
     const first = await this.#receive(settings.batchSize, SQS_POLL_SECONDS, seconds);
     if (first.length === 0) return null;
-    // SQS has hidden the messages at some time during the poll. Only a poll that took too long must have had a pause.
-    const hiddenAtMs = Math.min(clock.monotonicMs(), askedAtMs + 1000 * SQS_POLL_SECONDS);
-    const lease = { untilMs: hiddenAtMs + 1000 * seconds };
+    const lease = await this.#leaseOf(first, seconds, askedAtMs);
     // A standard queue can deliver a message twice, and only its latest receipt handle is sure to work.
     const held = new Map(first.map((message) => [message.MessageId, message]));
     const stopExtending = this.#keepHidden(held, seconds, lease);
@@ -161,6 +159,25 @@ export class SqsSource implements Source {
       MessageAttributeNames: ['All'],
     });
     return (await explained('ReceiveMessage', this.#client.send(command))).Messages ?? [];
+  }
+
+  /**
+   * SQS may have hidden the messages at the very start of the poll. If that leaves too little time until the first
+   * extension, one is made now. It fails if another consumer has had the messages since.
+   */
+  async #leaseOf(
+    messages: readonly SqsMessage[],
+    seconds: number,
+    askedAtMs: number,
+  ): Promise<{ untilMs: number }> {
+    const nowMs = this.#context.clock.monotonicMs();
+    const isExtended =
+      nowMs - askedAtMs > (1000 * seconds) / 3 &&
+      (await this.#hide(messages, seconds).then(
+        () => true,
+        () => false,
+      ));
+    return { untilMs: (isExtended ? nowMs : askedAtMs) + 1000 * seconds };
   }
 
   /** A lease that has lapsed is never renewed, because another consumer may have had the messages meanwhile. */

@@ -93,6 +93,16 @@ test('after a pause beyond the visibility timeout, only a FIFO batch is revoked,
   }
 });
 
+test('after a slow poll, a FIFO batch is revoked unless its messages can still be hidden', async () => {
+  for (const Failed of [[], [{ Code: 'ReceiptHandleIsInvalid' }]]) {
+    const { clock, world, source } = await open(1, { sqs: { queue_url: `${SQS.queue_url}.fifo` } });
+    world.Failed = Failed;
+    const polled = source.next(NEVER);
+    clock.advance(31_000);
+    assert.deepEqual([(await polled)?.isRevoked?.(), world.log], [Failed.length > 0, ['hide 30: 0']]);
+  }
+});
+
 test('a window collects several receives, up to the batch size or its end', async () => {
   const { clock, world, source } = await open(27, { batch_size: 25, batch_window_seconds: 1 });
   const batch = (await source.next(NEVER)) ?? assert.fail();
