@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { RecordedBackground } from './background.ts';
 import type { RecordedServices } from './services.ts';
 
 export interface Fixture extends Disposable {
@@ -13,6 +14,7 @@ export interface Fixture extends Disposable {
   /** The original daemon's responses, by path. */
   readonly responses: Readonly<Record<string, unknown>>;
   readonly services?: RecordedServices;
+  readonly background?: RecordedBackground;
 }
 
 export function unpack(commit: string): Fixture {

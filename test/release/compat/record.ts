@@ -2,8 +2,10 @@
  * Records a fixture with a real daemon of an earlier commit:
  *
  *     node test/release/compat/record.ts COMMIT [--interface] [--secret] [--snapshot] [--backup] [--handler] [--services]
+ *       [--background]
  *
  * With --services, the files are in an S3 store, and the fixture also has the functions of services.ts.
+ * --background adds those of background.ts, and needs --services.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -15,6 +17,7 @@ import { withDummyKeys } from '../../support/dummy-aws-keys.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { MockS3 } from '../../support/mock-s3.ts';
 import { startAny } from './any-daemon.ts';
+import { deployBackground } from './background.ts';
 import { build, checkOut } from './checkout.ts';
 import { listInterface } from './interface.ts';
 import { deployServices, serviceFlags, untilInBucket } from './services.ts';
@@ -23,7 +26,15 @@ import { deployServices, serviceFlags, untilInBucket } from './services.ts';
 const run = promisify(execFile);
 const flag = { type: 'boolean' } as const;
 const { values, positionals } = parseArgs({
-  options: { interface: flag, secret: flag, snapshot: flag, backup: flag, handler: flag, services: flag },
+  options: {
+    interface: flag,
+    secret: flag,
+    snapshot: flag,
+    backup: flag,
+    handler: flag,
+    services: flag,
+    background: flag,
+  },
   allowPositionals: true,
 });
 const [commit] = positionals;
@@ -68,11 +79,19 @@ if (values.handler) {
   await run(process.execPath, deploy, { env: node.environment, cwd: user.directory });
   assert.equal((await node.post('/functions/double/invoke', { n: 1 })).json, 2);
 }
+const background = values.background && (await deployBackground(node));
 const services = bucket && (await deployServices(node, bucket));
 const responses: Record<string, unknown> = {};
 for (const path of paths) responses[path] = (await node.get(path)).json;
 const clusterId = (await node.get('/cluster')).json.cluster_id;
-const recorded = { listen, peer: node.peer, clusterId, responses, ...(services && { services }) };
+const recorded = {
+  listen,
+  peer: node.peer,
+  clusterId,
+  responses,
+  ...(services && { services }),
+  ...(background && { background }),
+};
 await writeFile(join(node.dataDir, 'recorded.json'), JSON.stringify(recorded));
 
 if (values.interface) await writeFile(`${target}.txt`, `${(await listInterface(tree, node)).join('\n')}\n`);

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { OWN_ARCHITECTURE } from '../../../node/code/images/start.ts';
 import { startAny } from '../../release/compat/any-daemon.ts';
+import { assertBackground } from '../../release/compat/background.ts';
 import { type Fixture, unpack } from '../../release/compat/fixture.ts';
 import { callImage, callServices, readServices, serviceFlags } from '../../release/compat/services.ts';
 import { BUNDLE, type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
@@ -78,6 +79,7 @@ for (const commit of ['52570b05', '617ceed5'])
     assert.equal((await submit(node, 3)).result.stdout, 'sealed');
     assert.partialDeepStrictEqual(await readServices(node), recorded.state);
     assert.deepEqual(await callServices(node), recorded.results);
+    if (fixture.background) await assertBackground(node, fixture.background);
     const skip =
       NO_SERVER_SANDBOX || (OWN_ARCHITECTURE !== recorded.architecture && 'the image is for another CPU');
     await t.test('and so does its image', { skip }, async () =>
