@@ -61,8 +61,10 @@ export const authorizationFor = ({ username, password }: URL): Record<string, st
  */
 export async function established(socket: Socket, signal: AbortSignal, event = 'connect'): Promise<Socket> {
   socket.on('error', () => undefined);
-  if (signal.aborted) socket.destroy();
-  else signal.addEventListener('abort', () => socket.destroy());
+  const destroy = (): void => void socket.destroy();
+  signal.addEventListener('abort', destroy);
+  socket.once('close', () => signal.removeEventListener('abort', destroy));
+  if (signal.aborted) destroy();
   await once(socket, event, { signal });
   return socket;
 }

@@ -37,6 +37,7 @@ export class ProcessSupervisor {
   readonly #unwatch: (() => void) | undefined;
   readonly #unwatchMemory: (() => void) | undefined;
   readonly #memoryLimitBytes: number | null;
+  readonly #markStopping = (): void => this.priority.markStopping();
   #isOverMemory = false;
   #overDisk: string | null = null;
 
@@ -52,7 +53,7 @@ export class ProcessSupervisor {
     order.resident?.attach(group);
     const full = new AbortController();
     this.kills = AbortSignal.any([kill, full.signal]);
-    this.kills.addEventListener('abort', () => this.priority.markStopping(), { once: true });
+    this.kills.addEventListener('abort', this.#markStopping, { once: true });
     if (this.kills.aborted) this.priority.markStopping();
     const uid = order.user.own ? order.user.user.uid : null;
     this.#memoryLimitBytes = isolator.memoryLimitBytes(order.memoryBytes);
@@ -123,6 +124,8 @@ export class ProcessSupervisor {
    */
   async end(exit: ProcessExit, usage?: ProgramUsage): Promise<boolean> {
     const { group, onExit } = this.#program;
+    // Node never collects a signal from `AbortSignal.any` that still has a listener.
+    this.kills.removeEventListener('abort', this.#markStopping);
     this.#unwatchMemory?.();
     this.#prioritized.remove(usage === undefined ? 0 : (usage.userNs + usage.systemNs) / 1e6);
     const [isCleared] = await Promise.all([onExit(exit), group?.remove()]);
