@@ -12,6 +12,7 @@ import type { Bundles } from '../../code/bundle/types.ts';
 import { SETTINGS_FILES } from '../../code/environments/job.ts';
 import { shadowWarnings } from '../../code/runtimes/python/shadowed.ts';
 import { functionNameOf } from '../runs/submission.ts';
+import { DEPLOY_INTERRUPTED } from './deploy-interrupted.ts';
 import type { Target } from './deploy-revision.ts';
 import type { Code } from './deploy-types.ts';
 import { type Derived, withDerivedServer } from './derive-config.ts';
@@ -30,7 +31,6 @@ const BUNDLE_FAILURES = {
   INVALID: 'BAD_REQUEST',
   MISSING: 'UNAVAILABLE',
   NO_SPACE: 'DISK_FULL',
-  ABORTED: 'NO_MASTER',
 } as const;
 
 /** What the build command of a future version needs. */
@@ -75,7 +75,10 @@ export async function readCode<T>(
   read: (directory: string) => Promise<Outcome<T, string>>,
 ): Promise<Answer<T>> {
   const lease = await bundles.acquire({ sha256, fileName }, stopped);
-  if (!lease.ok) return fail({ code: BUNDLE_FAILURES[lease.error.code], message: lease.error.message });
+  if (!lease.ok) {
+    const { code, message } = lease.error;
+    return code === 'ABORTED' ? DEPLOY_INTERRUPTED : fail({ code: BUNDLE_FAILURES[code], message });
+  }
   try {
     const result = await read(lease.value.directory);
     return result.ok ? result : fail({ code: 'BAD_REQUEST', message: result.error });

@@ -4,6 +4,7 @@ import { isServer } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { LoadOptions, LoadResult } from '../budgets/version-loader.ts';
+import { DEPLOY_INTERRUPTED } from './deploy-interrupted.ts';
 import type { Deployed } from './deploy-types.ts';
 
 export type Verdict = Pick<Deployed, 'verification' | 'warnings'>;
@@ -26,12 +27,7 @@ export async function verifyVersion(
   // Load the previous version too, to see whether it still works. Loading can depend on something external, such as a
   // database.
   const other = replaced?.deployment?.handler ? await load(replaced.id, { signal }) : null;
-  if (signal.aborted)
-    return fail({
-      code: 'NO_MASTER',
-      message: 'the master changed during the deployment; deploy again',
-      retryAfterSeconds: 1,
-    });
+  if (signal.aborted) return DEPLOY_INTERRUPTED;
   // A command that starts no server is a mistake in the deployment, even if no working version would be replaced.
   if (isServer(task) && result.type === 'failed')
     return fail({

@@ -31,6 +31,7 @@ import { OWN_ARCHITECTURE } from '../../code/images/start.ts';
 import { type LoginReader, openLogin } from '../access/registry-login-service.ts';
 import type { FileService, FileServiceOptions } from '../files/file-service.ts';
 import { type Propose, unavailable } from '../propose.ts';
+import { DEPLOY_INTERRUPTED } from './deploy-interrupted.ts';
 
 const PERIOD_MS = 5_000;
 /** The delay before an image is tried again. It doubles with each failure. */
@@ -39,11 +40,12 @@ const FAILURES = {
   INVALID: 'BAD_REQUEST',
   MISSING: 'UNPROCESSABLE',
   NO_SPACE: 'DISK_FULL',
-  ABORTED: 'NO_MASTER',
 } as const;
 
 export const notPulled = ({ code, message }: BundleFailure) =>
-  fail({ code: FAILURES[code], message: `the image cannot be pulled: ${message}` });
+  code === 'ABORTED'
+    ? DEPLOY_INTERRUPTED
+    : fail({ code: FAILURES[code], message: `the image cannot be pulled: ${message}` });
 
 /** The variant that the master pulls to check a deployment. */
 export const mainVariant = ({ variants }: Image): ImageVariant =>
