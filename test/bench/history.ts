@@ -8,11 +8,11 @@
  * cancelled without starting a process.
  */
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { TestCluster } from '../support/daemon-process.ts';
 import { eventually } from '../support/eventually.ts';
 import { TenantCaller } from '../support/tenant-caller.ts';
+import { addProbedNode } from './probed-node.ts';
 
 const BATCH = 500;
 const READERS = 8;
@@ -26,20 +26,12 @@ const total = Number(values.runs);
 const executes = (index: number): boolean => index % Number(values['execute-every']) === 0;
 
 await using cluster = await TestCluster.create(['--rate-limit', 'none']);
-const probeFile = `${cluster.nextDataDir}.heap`;
-const node = await cluster.add([], undefined, [
-  'env',
-  `NODE_OPTIONS=--expose-gc --import=${import.meta.resolve('./heap-probe.mjs')}`,
-  `HEAP_PROBE_FILE=${probeFile}`,
-]);
+const { node, readMemory } = await addProbedNode(cluster);
 await cluster.master();
 const api = new TenantCaller(node);
 
 async function report(step: string): Promise<void> {
-  process.kill(node.pid, 'SIGWINCH');
-  await eventually('the memory probe', () => existsSync(probeFile));
-  const usage: NodeJS.MemoryUsage = JSON.parse(readFileSync(probeFile, 'utf8'));
-  rmSync(probeFile);
+  const usage = await readMemory();
   const sizes = (['heapUsed', 'external', 'rss'] as const).map(
     (key) => `${key} ${Math.round(usage[key] / 1024 ** 2)} MiB`,
   );

@@ -1,12 +1,12 @@
 /** Benchmarks of direct invocations. Each benchmark uses a token, a rate limit and the default election timeout. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { median } from '../../../protocols/schema/statistics.ts';
 import { AS_SHIPPED, type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
+import { addProbedNode } from '../probed-node.ts';
 import { compare } from './compare.ts';
 import { callOnce, deploy, endpointOf } from './systems.ts';
 import { wrk } from './wrk.ts';
@@ -76,9 +76,7 @@ export async function cold(): Promise<void> {
 /** Sends `total` calls to the master of a three-node cluster, and samples memory usage after garbage collections. */
 export async function soak(total: number): Promise<void> {
   await using cluster = await TestCluster.create(AS_SHIPPED);
-  const probeFile = `${cluster.nextDataDir}.heap`;
-  const probe = `NODE_OPTIONS=--expose-gc --import=${import.meta.resolve('../heap-probe.mjs')}`;
-  const node = await cluster.add([], undefined, ['env', probe, `HEAP_PROBE_FILE=${probeFile}`]);
+  const { node, readMemory } = await addProbedNode(cluster);
   await cluster.join();
   await cluster.join();
   await cluster.untilVoters(3);
@@ -86,10 +84,7 @@ export async function soak(total: number): Promise<void> {
   await deploy(user, 'double.py');
   const rows = [];
   for (let [calls, failed] = [0, 0]; ; ) {
-    process.kill(node.pid, 'SIGWINCH');
-    await eventually('the memory probe', () => existsSync(probeFile));
-    const { heapUsed, rss } = JSON.parse(readFileSync(probeFile, 'utf8'));
-    rmSync(probeFile);
+    const { heapUsed, rss } = await readMemory();
     rows.push({
       calls,
       failed,

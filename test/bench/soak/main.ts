@@ -4,13 +4,16 @@
  *     npm run bench -- soak [--minutes 60 --rate 5]
  *
  * Each kind of request arrives `--rate` times a second. An application with workers is deployed twice a minute, and
- * the third node restarts every few minutes. The other two never restart, so that their leaks add up.
+ * the third node restarts every few minutes. The other two never restart, so that their leaks add up. Resident
+ * size hides a slow leak, so the first node's live heap is measured too, after a forced collection every tenth of the
+ * time.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { AS_SHIPPED, TestCluster } from '../../support/daemon-process.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { RabbitMq } from '../../support/rabbitmq.ts';
+import { addProbedNode } from '../probed-node.ts';
 import { RESOURCES, type Sample, sample } from './resources.ts';
 import { prepareTraffic } from './traffic.ts';
 
@@ -25,7 +28,11 @@ const RETENTION = ['--keep-runs', '1000', '--keep-logs-bytes', '4MiB'];
 await using broker = await RabbitMq.create();
 await broker.start();
 const flags = [...AS_SHIPPED, ...RETENTION, '--rate-limit', 'none', '--allow-dial', '127.0.0.1'];
-await using cluster = await TestCluster.of(3, flags);
+await using cluster = await TestCluster.create(flags);
+const { readMemory } = await addProbedNode(cluster);
+await cluster.join();
+await cluster.join();
+await cluster.untilVoters(3);
 using user = new FunctionUser(cluster.first);
 const { requests, deploy, restart, backlog } = await prepareTraffic(cluster, user, broker);
 
@@ -52,6 +59,7 @@ async function repeat(name: string, periodMs: number, action: () => Promise<unkn
 }
 
 const samples: Sample[] = [];
+const heapsMiB: string[] = [];
 const printRow = (label: string, row: Sample): void =>
   console.log(
     label.padEnd(14) +
@@ -68,6 +76,9 @@ await Promise.all([
   ...Object.entries(requests).map(([name, send]) => repeat(name, 1000 / Number(values.rate), send)),
   repeat('deploy', 30_000, deploy),
   repeat('restart', 185_000, restart),
+  repeat('heap sample', DURATION_MS / 10, async () =>
+    heapsMiB.push(((await readMemory()).heapUsed / 2 ** 20).toFixed(0)),
+  ),
   repeat('sample', DURATION_MS / SAMPLES, async () => {
     const row = await sample(cluster.nodes);
     samples.push(row);
@@ -87,5 +98,6 @@ for (const quarter of [0, 1, 2, 3]) {
     Object.fromEntries(RESOURCES.map((name) => [name, mediansOf(name)])) as Sample,
   );
 }
+console.log(`Live heap of the first node, MiB: ${heapsMiB.join(', ')}\n`);
 for (const [outcome, count] of [...outcomes].sort()) console.log(`${String(count).padStart(8)} ${outcome}`);
 console.log(`${String(await backlog()).padStart(8)} messages are left in the queue`);

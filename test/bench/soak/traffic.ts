@@ -45,7 +45,7 @@ export async function prepareTraffic(cluster: TestCluster, user: FunctionUser, b
       headers,
       body: JSON.stringify(body),
     });
-    if (status >= 300) throw new Error(`${status} ${json?.code}`);
+    if (status >= 300) throw new Error(`${status} ${json?.exception?.type ?? json?.code}`);
   };
   let restarts = 0;
   return {
