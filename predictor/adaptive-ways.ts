@@ -39,7 +39,7 @@ const MAX_BOUND_TOLERANCES = 6;
  * geometric mean, because curves bend most at low way counts.
  */
 const WIDE = 4;
-/** The default slowdown limit of a run. */
+/** The default slowdown target of a run. */
 const DECISIVE_LEVEL = 1.05;
 
 interface Point {
@@ -79,7 +79,7 @@ export function nextWays(
     if (uncertain !== null) return uncertain.ways;
   }
   const unknown = intervals(curve).filter((interval) => !isKnown(interval, curve, tolerance));
-  // First refine the interval that crosses the default slowdown limit, in case the benchmark stops early.
+  // First refine the interval that crosses the default slowdown target, in case the benchmark stops early.
   const decisive = unknown.find(({ from, to }) => from.level > DECISIVE_LEVEL && to.level <= DECISIVE_LEVEL);
   const next =
     decisive ??

@@ -8,12 +8,12 @@ import type { Prediction } from './types.ts';
  * the original Fsched.
  */
 const SCARCE_WAYS = 20;
-/** The slowdown limit, relative to the time with the full cache, for a request that does not set a limit. */
+/** The slowdown target, relative to the time with the full cache, for a request that does not set a limit. */
 export const DEFAULT_MAX_SLOWDOWN = 1.05;
 /** The default confidence level of `WayChoice.atMost`. */
 export const DEFAULT_CONFIDENCE = 0.9;
 /**
- * The cost of exceeding the slowdown limit, in units of the whole cache. It must be above 1, so that a way count that
+ * The cost of exceeding the slowdown target, in units of the whole cache. It must be above 1, so that a way count that
  * is certainly too slow is never chosen. `npm run research -- trade-off` plots other values.
  */
 export const DEFAULT_RISK = 2;
@@ -30,14 +30,14 @@ export function generosity(freeWays: number): number {
 }
 
 export interface ChoiceOptions {
-  /** The slowdown limit, which must be at least 1. @default DEFAULT_MAX_SLOWDOWN */
+  /** The slowdown target, which must be at least 1. @default DEFAULT_MAX_SLOWDOWN */
   readonly maxSlowdown?: number;
   /**
    * The curve's slope (slowdown per way) that justifies adding a cache way beyond those needed. See `generosity`.
    * @default no spare ways
    */
   readonly price?: number;
-  /** The cost of exceeding the slowdown limit, in units of the whole cache. Must be above 1. @default DEFAULT_RISK */
+  /** The cost of exceeding the slowdown target, in units of the whole cache. Must be above 1. @default DEFAULT_RISK */
   readonly risk?: number;
   /** The confidence level of `atMost`, in (0, 1). @default DEFAULT_CONFIDENCE */
   readonly confidence?: number;
@@ -52,7 +52,7 @@ export interface ChoiceOptions {
 
 export interface WayChoice {
   readonly ways: number;
-  /** The number of cache ways that are predicted to be necessary to meet the slowdown limit. */
+  /** The number of cache ways that are predicted to be necessary to meet the slowdown target. */
   readonly needed: number;
   /** Expected slowdown with `ways`. */
   readonly expected: number;
@@ -80,7 +80,7 @@ export const aimedSlowdown = (
 ): number => 1 + (maxSlowdown - 1) * (calibration?.aim ?? 1);
 
 /**
- * Chooses a way count that meets the slowdown limit. For an exact curve, this is the smallest such count. For an
+ * Chooses a way count that meets the slowdown target. For an exact curve, this is the smallest such count. For an
  * uncertain curve, it is the count that minimizes the share of the cache used plus the cost of the risk of being too
  * slow. Spare ways are then added as long as each saves at least `price`.
  * @param prediction must cover at least one way

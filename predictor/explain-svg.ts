@@ -58,7 +58,7 @@ export function explainSvg(picture: ExplainedPicture): string {
   const dots = measuredDots(picture).filter(({ ways }) => ways <= geometry.ways);
   const band = quantiles.length === 0 ? null : [quantileCurve(picture, 0.05), quantileCurve(picture, 0.95)];
   const heights = [MIN_AXIS_TOP, ...slowdown, ...(band?.[1] ?? []), ...dots.map((dot) => dot.slowdown)];
-  // If the slowdown limit is far above the curve, do not extend the y axis to it, because the curve would look flat.
+  // If the slowdown target is far above the curve, do not extend the y axis to it, because the curve would look flat.
   const tallest = Math.max(...heights);
   const top = maxSlowdown <= 1 + 2 * (tallest - 1) ? Math.max(tallest, maxSlowdown) : tallest;
   const scale = scaleOf(geometry.ways, top);

@@ -5,7 +5,7 @@
 import { DEFAULT_MAX_SLOWDOWN, DEFAULT_RISK, exceedProbabilities } from './choose-ways.ts';
 import type { Prediction } from './types.ts';
 
-/** A way count is not worth measuring if its probability of exceeding the slowdown limit is this close to 0 or 1. */
+/** A way count is not worth measuring if its probability of exceeding the slowdown target is this close to 0 or 1. */
 const CERTAIN = 1e-4;
 
 export interface GuideOptions {
@@ -17,7 +17,7 @@ export interface GuideOptions {
 
 /**
  * Returns the way count to measure next. More cache never slows a program down, so measuring one count also decides
- * whether all larger, or all smaller, counts meet the slowdown limit. If enough executions remain for a bisection,
+ * whether all larger, or all smaller, counts meet the slowdown target. If enough executions remain for a bisection,
  * only candidates that still allow the bisection to finish are considered. The candidate that minimizes the expected
  * cost of the final choice wins.
  * @param measured the way counts that are already known

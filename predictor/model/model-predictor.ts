@@ -16,7 +16,7 @@ import type { ModelWeights } from './weights-file.ts';
 
 /**
  * A task without a benchmark still gets a prediction if this share of the cache is very likely to meet the default
- * slowdown limit.
+ * slowdown target.
  */
 const SURE_SHARE = 0.5;
 const SURE = 0.95;

@@ -7,7 +7,7 @@ import { Simulation, totalReuse } from '../hierarchy/simulation.ts';
 import type { CacheGeometry } from '../types.ts';
 import { distanceOf, missesOfSize, type ProcessCounts } from './counts.ts';
 
-/** The default slowdown limit of a run. */
+/** The default slowdown target of a run. */
 const ALLOWED = 1.05;
 /**
  * A drop in the curve is a step if the slowdown falls by at least `MIN_STEP_HEIGHT` while the cache size grows by at

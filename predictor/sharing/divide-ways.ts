@@ -14,7 +14,7 @@ import { type PredictedCurve, type UtilityCurve, utilityCurveOf } from './utilit
 export interface Demand {
   /** The predicted curve, with at least one way. All demands must be for the same cache. */
   readonly predictedCurve: PredictedCurve;
-  /** The slowdown limit, relative to the whole cache. */
+  /** The slowdown target, relative to the whole cache. */
   readonly maxSlowdown: number;
   /** See `waitingShare`. @default 0 */
   readonly waiting?: number;
@@ -29,7 +29,7 @@ export interface DivideOptions {
   readonly ways: number;
   /** The number of available classes of service, at least 1. @default unlimited */
   readonly classes?: number;
-  /** The cost of exceeding a slowdown limit. @default DEFAULT_VIOLATION_COST */
+  /** The cost of exceeding a slowdown target. @default DEFAULT_VIOLATION_COST */
   readonly promise?: number;
 }
 
@@ -50,7 +50,7 @@ export interface Divided {
 }
 
 /**
- * The cost of a function exceeding its slowdown limit, in units of slowdown. A higher value keeps more functions
+ * The cost of a function exceeding its slowdown target, in units of slowdown. A higher value keeps more functions
  * within their limits and slows down the remaining functions. This value costs almost no throughput in `npm run
  * bench -- policy`.
  */

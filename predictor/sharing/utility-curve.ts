@@ -11,7 +11,7 @@ export type PredictedCurve = Pick<Prediction, 'slowdown' | 'quantiles' | 'tail'>
 export interface UtilityCurve {
   /**
    * The function's cost when its data occupies 0, 1/4, 2/4 … cache ways. The cost is the expected slowdown plus a
-   * penalty for the risk of exceeding the slowdown limit.
+   * penalty for the risk of exceeding the slowdown target.
    */
   readonly costs: Float64Array;
   /** The rate at which the function inserts cache lines when its data occupies 0, 1/4, 2/4 … cache ways. */

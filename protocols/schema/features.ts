@@ -38,7 +38,7 @@ export const FEATURES = {
   runtimeVersions: { level: 4, title: 'runtime versions and Java handlers' },
   verifiedDeploys: { level: 4, title: 'verified deploys' },
   secretVariables: { level: 4, title: 'secret variables' },
-  callGuarantees: { level: 4, title: 'slowdown limits for direct calls' },
+  callGuarantees: { level: 4, title: 'slowdown targets for direct calls' },
   streaming: { level: 4, title: 'streamed calls' },
   servers: { level: 4, title: 'web servers' },
   images: { level: 4, title: 'container images' },

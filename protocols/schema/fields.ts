@@ -216,7 +216,7 @@ export const TimeLimitField = Type.Number({
 
 /**
  * The schema has no `default`, because a generated client would send the default and so turn a best-effort run into a
- * run with a guaranteed slowdown limit.
+ * run with a guaranteed slowdown target.
  */
 export const MaxSlowdownField = {
   ...MaxSlowdown,

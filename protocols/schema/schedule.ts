@@ -52,7 +52,7 @@ export const Schedule = Type.Object({
   parameters: nullable(Type.String({ maxLength: MAX_SCHEDULED_PARAMETERS_BYTES })),
   /** Each run gets EventBridge's scheduled event instead of `parameters`. Needs the feature `projects`. */
   eventBridge: Type.Optional(Type.Literal(true)),
-  /** The slowdown limit of the schedule's runs. Null selects the default limit. */
+  /** The slowdown target of the schedule's runs. Null selects the default limit. */
   maxSlowdown: nullable(MaxSlowdown),
   /** The time limit of the schedule's runs. If absent, the function's time limit applies. */
   timeLimitMs: Type.Optional(TimeLimitMs),

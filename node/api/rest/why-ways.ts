@@ -41,7 +41,7 @@ export function whyWays({ spec, assignment, result }: Run): string | null {
   if (!sensitive) return 'it does not benefit from dedicated cache, so it uses the shared pool';
   const { needed, maxSlowdown, expectedSlowdown } = choice;
   if (result?.enforcement === 'unenforced')
-    return `it is predicted to need ${plural(needed, 'way')}; its node enforced no partition, so no slowdown limit applied`;
+    return `it is predicted to need ${plural(needed, 'way')}; its node enforced no partition, so no slowdown target applied`;
   if (yields !== true && missesTarget(choice) && choice.ways >= needed)
     return `no partition keeps it within ${percent(maxSlowdown)} of its time with the whole cache; with ${plural(choice.ways, 'way')} it is predicted to be ${percent(expectedSlowdown)} slower`;
   const enough = `${result === null ? 'if enforced, ' : ''}${plural(needed, 'way')} ${needed === 1 ? 'keeps' : 'keep'} it within ${percent(maxSlowdown)} of its time with the whole cache`;

@@ -39,7 +39,7 @@ export interface CallingProcess {
   } | null;
 }
 
-/** A call with a slowdown limit that nothing enforces weighs as much as this many best-effort calls. */
+/** A call with a slowdown target that nothing enforces weighs as much as this many best-effort calls. */
 const UNENFORCED_LIMIT_WEIGHT = 30;
 
 type Measured = Pick<Estimate, 'cpuShare' | 'callMs' | 'startMs'>;

@@ -1,4 +1,4 @@
-/** Sizes the cache need of a function with a slowdown limit, and counts it against the tenant's limit on ways. Pure. */
+/** Sizes the cache need of a function with a slowdown target, and counts it against the tenant's quota of ways. Pure. */
 
 /** A peak of the input size is remembered for between one and two of these periods. */
 export const PEAK_MS = 60_000;

@@ -78,7 +78,7 @@ export class Candidates {
     });
   }
 
-  /** A function with a slowdown limit gets only nodes that can partition their cache, if there are any. */
+  /** A function with a slowdown target gets only nodes that can partition their cache, if there are any. */
   list(spec: RunSpec, blocks: readonly BudgetBlock[], except: ReadonlySet<NodeId>): NodeCandidate[] {
     const { demands, domains, ledger, loads } = this.#deps;
     const held = heldByNode(blocks);

@@ -98,7 +98,7 @@ export class FunctionBudget {
     return sumProcesses(active) < wanted || this.candidates.effective(active) < need.processes;
   }
 
-  /** Describes a call at the latest input size, or at the recent peak for a slowdown limit, with its predicted ways. */
+  /** Describes a call and its predicted ways at the latest input size, or at the recent peak for a slowdown target. */
   typicalCall(): RunSpec {
     const { loads, specOf, clock } = this.#deps;
     const { concurrency, inputSize } = loads.of(this.task.id);
@@ -110,7 +110,7 @@ export class FunctionBudget {
   }
 
   /**
-   * The cache ways that one process needs on the domain for the function's slowdown limit. Null means best effort. A
+   * The cache ways that one process needs on the domain for the function's slowdown target. Null means best effort. A
    * node without partitions uses the limit only to choose domains, which takes a curve.
    */
   guaranteedWays(where: Pick<Placement, 'node' | 'domain'>): number | null {

@@ -33,7 +33,7 @@ export const OUTDATED: ApiFailure = {
 export interface CommitDependencies {
   readonly stateStore: StateStore;
   readonly nodes: () => readonly CapacityNotice[];
-  /** The cache ways that one call needs for the function's slowdown limit. See `GuaranteeFacts`. */
+  /** The cache ways that one call needs for the function's slowdown target. See `GuaranteeFacts`. */
   readonly neededWays: (task: Task) => number | null | undefined;
   readonly tasks: Pick<TaskService, 'limit'>;
   readonly secretService: Pick<SecretService, 'seal' | 'open'>;

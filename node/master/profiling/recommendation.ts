@@ -1,4 +1,4 @@
-/** Turns what is known about a function into one piece of advice: its slowdown limit, memory and concurrency. Pure. */
+/** Turns what is known about a function into one piece of advice: its slowdown target, memory and concurrency. Pure. */
 
 import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
 import { nearestTrials, toleratedPressure } from '../../../predictor/interference.ts';
@@ -24,7 +24,7 @@ export interface Recommendation {
   /** The CLI command that sets the limit. Null unless cache matters and the function lacks this limit. */
   readonly command: string | null;
   /**
-   * The recommended slowdown limit, and the cache ways that the limit needs for one call at a time. Null unless cache
+   * The recommended slowdown target, and the cache ways that the limit needs for one call at a time. Null unless cache
    * matters.
    */
   readonly maxSlowdown: number | null;
@@ -42,7 +42,7 @@ type Plan = Pick<WayPlan, 'mode' | 'choice' | 'prediction' | 'evidence' | 'geome
 export interface RecommendationInput {
   readonly task: Pick<Task, 'name' | 'deployment' | 'settings' | 'needs' | 'tenant'>;
   readonly inputSize: number;
-  /** The slowdown limit to evaluate. Null selects the function's own limit, or else the default. */
+  /** The slowdown target to evaluate. Null selects the function's own limit, or else the default. */
   readonly maxSlowdown: number | null;
   readonly profiles: readonly Profile[];
   /** The predicted slowdown beside heavy neighbours; null if unknown. */
@@ -102,7 +102,7 @@ export function recommend(input: RecommendationInput): Recommendation {
 /** A limit helps the calls of every handler. It helps the runs of a plain program only in a partition. */
 function adviseTarget(input: RecommendationInput, plan: Plan, limit: number, matters: boolean) {
   const { task, enforced } = input;
-  // Some cache ways are reserved for the system, so even the largest partition can miss the slowdown limit.
+  // Some cache ways are reserved for the system, so even the largest partition can miss the slowdown target.
   const best = enforced ? (plan.choice?.expected ?? limit) : limit;
   const maxSlowdown = best > limit ? Math.ceil(best * 100) / 100 : limit;
   const { choice, geometry } = maxSlowdown === limit ? plan : input.plan(maxSlowdown);
@@ -115,7 +115,7 @@ function adviseTarget(input: RecommendationInput, plan: Plan, limit: number, mat
     );
   const isSet = task.settings?.maxSlowdown === maxSlowdown;
   const raised = maxSlowdown === limit ? '' : `No partition keeps it within ${percent(limit)}. `;
-  const text = `${raised}${isSet ? 'Its' : 'A'} slowdown limit of ${maxSlowdown} gives ${protectionOf(input, maxSlowdown, ways)}.`;
+  const text = `${raised}${isSet ? 'Its' : 'A'} slowdown target of ${maxSlowdown} gives ${protectionOf(input, maxSlowdown, ways)}.`;
   return isSet ? advice(text) : advice(text, `--max-slowdown ${maxSlowdown}`);
 }
 

@@ -6,7 +6,7 @@ import type { Demand } from '../scheduler/demand.ts';
 
 /**
  * Divides a handler's CPUs among the runs that share its process. A run with less than one CPU then goes to the shared
- * pool of cache ways, because an LLC domain can hold more such runs than it has ways. A run with a slowdown limit
+ * pool of cache ways, because an LLC domain can hold more such runs than it has ways. A run with a slowdown target
  * keeps its own partition.
  */
 export function withCpuShare(spec: RunSpec, task: Task, maxSlowdown: number | null): RunSpec {

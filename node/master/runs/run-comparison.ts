@@ -47,7 +47,7 @@ export function comparedInput(
     inputs: isDeepStrictEqual(stored, inputs),
     outputs: task === undefined || isDeepStrictEqual(spec.outputs ?? [], outputsOf(task, request)),
     secrets: hasSecrets(spec, secrets),
-    // A run without a prediction does not record its slowdown limit, and a deleted task's default is unknown.
+    // A run without a prediction does not record its slowdown target, and a deleted task's default is unknown.
     max_slowdown:
       spec.choice === null ||
       (task === undefined && request.maxSlowdown === null) ||

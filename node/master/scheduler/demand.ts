@@ -65,7 +65,7 @@ export interface Demand extends WayDemand, RunOptions, History {
 }
 
 /**
- * Whether the demand is a run with a slowdown limit. Such a run's cache ways are chosen from its slowdown curve, or
+ * Whether the demand is a run with a slowdown target. Such a run's cache ways are chosen from its slowdown curve, or
  * from the largest benchmarked size.
  */
 export const isGuaranteedRun = (demand: Demand): boolean =>

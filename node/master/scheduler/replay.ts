@@ -17,7 +17,7 @@ import { Scheduler } from './scheduler.ts';
 import type { ClusterView } from './types.ts';
 
 /**
- * How each policy rewrites a run's request. No policy grants fewer ways than the run's slowdown limit needs, so the
+ * How each policy rewrites a run's request. No policy grants fewer ways than the run's slowdown target needs, so the
  * run's recorded duration stays approximately valid.
  */
 export const POLICIES = {

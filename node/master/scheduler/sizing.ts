@@ -14,13 +14,13 @@ import type { ClusterView } from './types.ts';
 type Inputs = Pick<ClusterView, 'expected' | 'tenantWays'>;
 
 /**
- * Memoizes the cache ways that a curve needs, by slowdown limit. The curve object works as a key, because the same
+ * Memoizes the cache ways that a curve needs, by slowdown target. The curve object works as a key, because the same
  * object is returned until the measurements behind the curve change.
  */
 const neededByCurve = new WeakMap<CacheBehaviour, Map<number, number>>();
 
 /**
- * Returns the slowdown caused by the cache ways that are reserved for the system. A run's slowdown limit is relative
+ * Returns the slowdown caused by the cache ways that are reserved for the system. A run's slowdown target is relative
  * to the whole physical cache, so this slowdown counts against the limit.
  */
 const reserveFor = (demand: Demand, known: CacheBehaviour, cache: CacheGeometry): number =>

@@ -1,9 +1,9 @@
-/** Which slowdown limit applies to a function, and what is missing to guarantee that limit. Pure. */
+/** Which slowdown target applies to a function, and what is missing to guarantee that limit. Pure. */
 import { seesCache } from '../../../predictor/types.ts';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 
-/** The slowdown limit of a run: its own limit, or else its function's. Null means best effort. */
+/** The slowdown target of a run: its own limit, or else its function's. Null means best effort. */
 export const slowdownLimit = (
   { settings }: Pick<Task, 'settings'>,
   { maxSlowdown }: { readonly maxSlowdown: number | null },
@@ -18,7 +18,7 @@ export interface GuaranteeFacts {
   readonly wayLimit: number;
 }
 
-/** Returns deployment warnings about what is missing to guarantee the function's slowdown limit, if it has one. */
+/** Returns deployment warnings about what is missing to guarantee the function's slowdown target, if it has one. */
 export function missingForGuarantee(
   { name, settings }: Pick<Task, 'name' | 'settings'>,
   { profiles, nodes, neededWays, wayLimit }: GuaranteeFacts,

@@ -141,7 +141,7 @@ export class WayPlanner {
     };
     const choice = cacheAware === null ? null : chooseWays(cacheAware, options);
     const isGuaranteed = request.maxSlowdown !== null && choice !== null;
-    // A run with a slowdown limit always gets its own partition, because the shared pool cannot guarantee even one
+    // A run with a slowdown target always gets its own partition, because the shared pool cannot guarantee even one
     // cache way.
     const sensitive =
       isGuaranteed ||
@@ -166,7 +166,7 @@ export class WayPlanner {
   }
 
   /**
-   * Plans a run whose input size was guessed. The run gets an equal share of the cache ways. With a slowdown limit,
+   * Plans a run whose input size was guessed. The run gets an equal share of the cache ways. With a slowdown target,
    * the run gets at least the ways that the largest benchmarked size needs.
    */
   #planGuessed(task: Task, { command, maxSlowdown }: WayRequest): WayPlan {
@@ -236,7 +236,7 @@ export class WayPlanner {
   }
 
   /**
-   * The cache ways that one process needs for the function's slowdown limit. A call of unknown size needs those of the
+   * The cache ways that one process needs for the function's slowdown target. A call of unknown size needs those of the
    * largest benchmarked size. Null if the function has no limit, or if no partition is predicted to meet it.
    */
   guaranteedWays(

@@ -1,14 +1,14 @@
 /**
- * Plots the share of choices that meet the slowdown limit against the ways used, for each `ChoiceOptions.risk`. Pure.
+ * Plots the share of choices that meet the slowdown target against the ways used, for each `ChoiceOptions.risk`. Pure.
  */
 import { escapeXml, svgPage } from '../../svg-page.ts';
 
 interface TradeOff {
   /** See `ChoiceOptions.risk`. */
   readonly risk: number;
-  /** The share of choices that meet the slowdown limit. */
+  /** The share of choices that meet the slowdown target. */
   readonly within: number;
-  /** The chosen number of cache ways, divided by the smallest number that meets the slowdown limit. */
+  /** The chosen number of cache ways, divided by the smallest number that meets the slowdown target. */
   readonly waysRatio: number;
 }
 

@@ -13,7 +13,7 @@ export interface Metrics {
   readonly antt: number;
   /** The largest slowdown divided by the smallest (Mutlu and Moscibroda, MICRO 2007). 1 is best. */
   readonly unfairness: number;
-  /** The share of functions that exceed their slowdown limit. */
+  /** The share of functions that exceed their slowdown target. */
   readonly broken: number;
 }
 

@@ -35,7 +35,7 @@ export interface CallSeat extends Seat {
 export interface PolicyCounts {
   readonly maskWrites: number;
   readonly processes: number;
-  /** The functions whose slowdown limit was refused as unreachable. Their calls still count as guaranteed ones. */
+  /** The functions whose slowdown target was refused as unreachable. Their calls still count as guaranteed ones. */
   readonly refused: ReadonlySet<CalledFunction>;
 }
 

@@ -1,4 +1,4 @@
-/** Calls with a slowdown limit on three real daemons with emulated resctrl. The tests build on each other. */
+/** Calls with a slowdown target on three real daemons with emulated resctrl. The tests build on each other. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { missingTools } from '../../support/c-programs.ts';

@@ -33,7 +33,7 @@ describe('with a system reserve', () => {
 });
 
 describe('chooseWays', () => {
-  test('chooseWays picks the fewest cache ways that meet the slowdown limit', () => {
+  test('chooseWays picks the fewest cache ways that meet the slowdown target', () => {
     assert.equal(chooseWays(sure(new Array(16).fill(1))).ways, 1);
     assert.equal(chooseWays(sure(cliff(6, 1.8))).ways, 6);
     assert.equal(chooseWays(sure(cliff(6, 1.8)), { maxSlowdown: 2 }).ways, 1);
@@ -52,7 +52,7 @@ describe('chooseWays', () => {
     tail: { thresholds: [1.05, 2], exceeds: risks.map((risk) => [risk, risk / 2]) },
   });
 
-  test('chooseWays weighs the cost of another cache way against the risk of exceeding the slowdown limit', () => {
+  test('chooseWays weighs the cost of another cache way against the risk of exceeding the slowdown target', () => {
     assert.equal(chooseWays(unsure(0.5, 0.4, 0.01, 0)).ways, 3);
     // A small risk is not worth another quarter of the cache.
     assert.equal(chooseWays(unsure(0.05, 0.05, 0.05, 0)).ways, 1);
@@ -88,7 +88,7 @@ describe('chooseWays', () => {
     assert.equal(chooseWays(sure([1.04, 1, 1, 1, 1, 1]), { price: -0.01 }).ways, 2);
   });
 
-  test('chooseWays explains its choice with the way count, the slowdown limit and the risk', () => {
+  test('chooseWays explains its choice with the way count, the slowdown target and the risk', () => {
     assert.match(chooseWays(sure(cliff(6, 1.8))).why, /^6 of 16\D+5 %\D*$/);
     assert.match(chooseWays(sure(slope(1.15)), { price: -0.01 }).why, /\b5 more\D+1 %/);
     assert.match(chooseWays(unsure(0.05, 0.05, 0.05, 0)).why, /\(5 % risk.*\)/);

@@ -222,7 +222,7 @@ describe('questions', () => {
 describe('methods', () => {
   const report = evaluate({ train: null, test: SET, methods: LIGHT, resamples: 50 });
 
-  test('the oracle always meets the slowdown limit with the fewest possible cache ways', async () => {
+  test('the oracle always meets the slowdown target with the fewest possible cache ways', async () => {
     const { rows } = await report;
     for (const { method, within, regret, waysRatio, meanWaysRatio, errorWays, error } of rows) {
       if (method !== ORACLE) continue;
@@ -234,7 +234,7 @@ describe('methods', () => {
     assert.equal(rows.filter(({ method }) => method === ORACLE).length, 2 * SCENARIOS.length);
   });
 
-  test('the full-cache baseline meets the slowdown limit, and the equal-share baseline picks 4 ways', async () => {
+  test('the full-cache baseline meets the slowdown target, and the equal-share baseline picks 4 ways', async () => {
     const full = rowOf(await report, 'always full', 'assisted-1', 3);
     const spent = SET.curves.reduce((sum, each) => sum + (truthOf(each, GEOMETRY) as Truth).oracle, 0);
     assert.deepEqual([full.within.value, full.regret.value, full.executions], [1, 0, 0]);

@@ -5,7 +5,7 @@ import { gainsFromCache } from '../../../predictor/sensitivity.ts';
 const curve = (slowdown: readonly number[], changes: object = {}) =>
   ({ mode: 'BENCHMARKED', slowdown, quantiles: [], ...changes }) as const;
 
-test('gainsFromCache is true if the slowdown with a single cache way exceeds the slowdown limit', () => {
+test('gainsFromCache is true if the slowdown with a single cache way exceeds the slowdown target', () => {
   assert.equal(gainsFromCache(curve([1.05, 1])), false);
   assert.equal(gainsFromCache(curve([1.06, 1])), true);
   assert.equal(gainsFromCache(curve([1.06, 1]), { maxSlowdown: 1.1 }), false);

@@ -207,7 +207,7 @@ const Recommendation = Type.Object(
     enforced: Type.Boolean({ description: 'Whether any node enforces partitions.' }),
     notes: Type.Array(Type.String(), { description: 'The limits of the evidence.' }),
   },
-  { description: 'Whether to set a slowdown limit. Older masters omit it.' },
+  { description: 'Whether to set a slowdown target. Older masters omit it.' },
 );
 
 const ExplanationBody = named('Explanation', {

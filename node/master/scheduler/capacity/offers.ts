@@ -262,7 +262,7 @@ export function waysOn(domain: Pick<DomainOffer, 'ways' | 'minWays'>, ways: numb
   return Math.max(1, Math.min(Math.max(ways, domain.minWays ?? 1), domain.ways));
 }
 
-/** The fewest cache ways that a run accepts when cache is scarce: enough to keep the run within its slowdown limit. */
+/** The fewest cache ways that a run accepts when cache is scarce: enough to keep the run within its slowdown target. */
 export const minimumWays = ({ ways, choice }: Pick<WayDemand, 'ways' | 'choice'>): number =>
   Math.min(ways, choice?.needed ?? ways);
 

@@ -8,7 +8,7 @@ const enforces: Accepts = ({ isEnforced }) => isEnforced === true;
 export const enforcement: Filter = {
   kind: 'soft',
   code: 'unenforced',
-  text: 'could not enforce its slowdown limit',
+  text: 'could not enforce its slowdown target',
   key: () => 'enforced',
   create: ({ offers }) => ({
     prepare: (demand) =>

@@ -19,7 +19,7 @@ interface Traits {
   readonly pressure: number;
 }
 
-/** A run with a slowdown limit weighs as much as this many best-effort runs. */
+/** A run with a slowdown target weighs as much as this many best-effort runs. */
 const GUARANTEE_WEIGHT = 4;
 
 export const interference: Score = {

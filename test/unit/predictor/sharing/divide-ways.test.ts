@@ -79,7 +79,7 @@ describe('dividing scarce ways', () => {
     assert.ok((found?.shares.find(({ members }) => members.includes(0))?.ways ?? 0) >= 11);
   });
 
-  test('divideWays breaks a tie for cache ways in favour of the function that would exceed its slowdown limit', () => {
+  test('divideWays breaks a tie for cache ways in favour of the function that would exceed its slowdown target', () => {
     // Nine more ways help both functions equally, but only one function needs the ways to meet its limit.
     const [kept, broken] = [cliff(10, 1.5), cliff(10, 1.5)];
     const all = [demand(broken, { maxSlowdown: 1.6 }), demand(kept)];

@@ -135,7 +135,7 @@ test("guaranteed calls have no more exclusive ways on all domains together than 
   );
 });
 
-test('without resctrl, streaming calls crowd together rather than join a call with a slowdown limit', async () => {
+test('without resctrl, streaming calls crowd together rather than join a call with a slowdown target', async () => {
   for (const [limit, expected] of [
     [{ guaranteedWays: 4 }, [1, 1, 1]],
     [{}, [1, 1, 0]],

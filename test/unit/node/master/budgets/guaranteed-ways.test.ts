@@ -17,7 +17,7 @@ async function dispatchOf(rig: ReturnType<typeof masterRig>, id: string) {
   return answer.type === 'instance-order' ? answer.dispatch : assert.fail(answer.type);
 }
 
-test('the dispatch carries the need of a slowdown limit, and the log holds no ways for it', async () => {
+test('the dispatch carries the need of a slowdown target, and the log holds no ways for it', async () => {
   const rig = masterRig([guaranteed('f'), handlerTask('plain')]);
   await rig.report({ f: 1 });
   await rig.report({ f: 1, plain: 1 });
@@ -33,7 +33,7 @@ test('the dispatch carries the need of a slowdown limit, and the log holds no wa
   assert.deepEqual(await needs(), [undefined, undefined]);
 });
 
-test('a node without partitions learns of a slowdown limit once there is a curve, and no ways are charged for it', async () => {
+test('a node without partitions learns of a slowdown target once there is a curve, and no ways are charged for it', async () => {
   const rig = masterRig([guaranteed('f')]);
   Object.assign(rig.world.offers[0] ?? {}, { isPartitioned: false });
   await rig.report({ f: 1 });
@@ -43,7 +43,7 @@ test('a node without partitions learns of a slowdown limit once there is a curve
   assert.deepEqual([(await dispatchOf(rig, 'i1')).guaranteedWays, rig.record('i1').assignment.ways], [4, 2]);
 });
 
-test('the need of a slowdown limit follows the largest recent input size', async () => {
+test('the need of a slowdown target follows the largest recent input size', async () => {
   const rig = masterRig([guaranteed('f')]);
   const sizeAfter = async (size: number, ms: number) => {
     await rig.report({ f: 1 }, {}, size);

@@ -180,7 +180,7 @@ test("a block's home is the domain with the least of the function's processes, a
   assert.deepEqual(homes, [1, 0]);
 });
 
-test('a function with a slowdown limit is placed on nodes that partition their cache, if there are any', () => {
+test('a function with a slowdown target is placed on nodes that partition their cache, if there are any', () => {
   const offers = ['a', 'b'].map((node) => ({
     node,
     domain: 0,

@@ -105,7 +105,7 @@ test('a function URL needs feature level 3, a handler and a name that fits a hos
   assert.equal(await withUrl(), '1 none');
 });
 
-test('a slowdown limit needs feature level 4, and is stored with the version', async (t) => {
+test('a slowdown target needs feature level 4, and is stored with the version', async (t) => {
   const { deploy, stateStore, apply } = setUp(t);
   const config = { max_slowdown: 1.1 };
   apply({ type: 'feature-level', level: 3, members: [] });

@@ -55,12 +55,12 @@ test('the recommendation for a cache-sensitive function gives a command and the 
   );
 });
 
-test("the recommendation uses the function's own slowdown limit, and does not suggest setting it again", () => {
+test("the recommendation uses the function's own slowdown target, and does not suggest setting it again", () => {
   const { command, ways, maxSlowdown } = advice(STEEP, { task: { ...TASK, settings: { maxSlowdown: 1.4 } } });
   assert.deepEqual([command, ways, maxSlowdown], [null, 2, 1.4]);
 });
 
-test("the recommendation raises a slowdown limit that cannot be met without the system's reserved cache ways", () => {
+test("the recommendation raises a slowdown target that cannot be met without the system's reserved cache ways", () => {
   const slowdown = [2.2, 1.8, 1.4, 1];
   const { maxSlowdown } = advice(slowdown, { reservedWays: 1 });
   assert.ok(maxSlowdown !== null && maxSlowdown > 1.05);

@@ -151,7 +151,7 @@ test('runs prefer the node with less direct call load, but still use every CPU o
   }
 });
 
-test('runs with a slowdown limit wait for free cache ways only on nodes that partition the cache', async () => {
+test('runs with a slowdown target wait for free cache ways only on nodes that partition the cache', async () => {
   const choice = {
     needed: 12,
     ways: 12,

@@ -349,7 +349,7 @@ describe('a function of a tenant', () => {
   });
 });
 
-test("a function's slowdown limit is the default of its runs, also when a request is repeated", async () => {
+test("a function's slowdown target is the default of its runs, also when a request is repeated", async () => {
   const { apply, service } = setUp();
   apply({ type: 'task-create', task: { ...TASK, id: 'f', name: 'f', settings: { maxSlowdown: 1.2 } } });
   const points = [3, 2, 1.1, 1].map((seconds, at) => ({ ways: at + 1, seconds: [seconds] }));

@@ -105,7 +105,7 @@ test('an instance without an input size gets a cache curve only from a benchmark
   assert.deepEqual(curve(), [5, 2]);
 });
 
-test('a slowdown limit needs all ways without a curve, fewer with one, and none if no partition meets it', () => {
+test('a slowdown target needs all ways without a curve, fewer with one, and none if no partition meets it', () => {
   for (const changes of [{}, { inputSize: 0, sizeGuess: { field: null } }]) {
     const { benchmark, need } = blockWith(changes);
     assert.deepEqual([need(), need(1.05)], [null, 16]);

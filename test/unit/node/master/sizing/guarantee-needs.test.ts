@@ -11,7 +11,7 @@ const READY = {
   wayLimit: 4,
 } as const;
 
-test('a deployment with a slowdown limit warns of each thing that is missing for it', () => {
+test('a deployment with a slowdown target warns of each thing that is missing for it', () => {
   assert.deepEqual(missingForGuarantee({ name: 'f' }, { ...READY, profiles: [], nodes: [] }), []);
   assert.deepEqual(missingForGuarantee(TASK, READY), []);
   assert.deepEqual(missingForGuarantee(TASK, { ...READY, neededWays: undefined }), []);
@@ -27,7 +27,7 @@ test('a deployment with a slowdown limit warns of each thing that is missing for
   }
 });
 
-test('without partitions, a slowdown limit needs only a known sensitivity', () => {
+test('without partitions, a slowdown target needs only a known sensitivity', () => {
   const facts = { ...READY, nodes: [{ enforcement: 'unenforced' }], neededWays: null } as const;
   const timed = (interference: typeof BUSY) =>
     missingForGuarantee(TASK, { ...facts, profiles: [{ profiler: 'wallclock', interference }] });

@@ -126,7 +126,7 @@ test("a function that was only timed gets an equal share of the cache, regardles
   }
 });
 
-test("the way planner allows for the system's reserved cache ways only for a run with a slowdown limit", () => {
+test("the way planner allows for the system's reserved cache ways only for a run with a slowdown target", () => {
   const predictor = new FakePredictor();
   const slowdown = Array.from({ length: 16 }, (_, index) => 1.01 ** (15 - index));
   predictor.prediction = { mode: 'BENCHMARKED', slowdown, quantiles: [], fullCacheSeconds: 1 };
@@ -210,7 +210,7 @@ describe('how many ways', () => {
     assert.equal(predictor.asked.at(-1)?.known[0]?.origin, 'benchmark');
   });
 
-  test("the slowdown limit and the free cache ways decide a run's allocation, which is recorded", async () => {
+  test("the slowdown target and the free cache ways decide a run's allocation, which is recorded", async () => {
     const { service, apply, admitted, request, state } = setUp();
     apply({ type: 'profile-put', profile: PROFILE });
     state.free = 20;
@@ -250,7 +250,7 @@ describe('how many ways', () => {
     assert.equal(planner.plan(TASK, { ...wayRequest, command: 'pypy' }).evidence.drift, null);
   });
 
-  test('a retry with another slowdown limit returns the existing run if that run has no prediction', async () => {
+  test('a retry with another slowdown target returns the existing run if that run has no prediction', async () => {
     const { service, apply, request } = setUp();
     apply({ type: 'run-create', spec: spec('old', { idempotencyKey: 'k' }), assignment: null });
     const again = await service.run({ ...request, idempotencyKey: 'k', maxSlowdown: 7 });
@@ -287,7 +287,7 @@ test('a dispatch carries slowdowns only if they are known and more cache ways wo
   assert.equal(slowdownsOf('cachegrind', 4, { choice: null }), null, 'a benchmark, or nothing is known');
 });
 
-test('a run is best effort unless it has both a slowdown limit and a cache curve', async () => {
+test('a run is best effort unless it has both a slowdown target and a cache curve', async () => {
   const predictor = new FakePredictor();
   const slowdown = Array.from({ length: 16 }, (_, index) => 2 - index / 16);
   predictor.prediction = { mode: 'BENCHMARKED', slowdown, quantiles: [], fullCacheSeconds: 1 };
@@ -303,7 +303,7 @@ test('a run is best effort unless it has both a slowdown limit and a cache curve
   assert.equal(await yields(1.05, 'wallclock'), true, 'run times alone guarantee nothing');
 });
 
-test('a run with a slowdown limit gets a partition even for one cache way, and the predictor gets the L2 size', () => {
+test('a run with a slowdown target gets a partition even for one cache way, and the predictor gets the L2 size', () => {
   const predictor = new FakePredictor();
   predictor.prediction = { mode: 'BENCHMARKED', slowdown: [1, 1], quantiles: [], fullCacheSeconds: 1 };
   const { apply, planner, state } = setUp(predictor);
