@@ -28,6 +28,7 @@ export const TASKS = {
   bench: {
     needsBuild: true,
     names: {
+      all: ['test/bench/all.ts', 'every command of the benchmarks page'],
       cluster: ['test/bench/cluster.ts', 'the overhead of daemons'],
       consensus: ['test/bench/consensus.ts', 'commits, beside etcd'],
       functions: ['test/bench/functions.ts', 'the latency of durable calls'],

@@ -2,12 +2,12 @@
  * Sends ordinary traffic to real daemons with default settings, and prints each figure beside its goal. Needs two CPUs
  * and an otherwise idle machine. The scenario `guarantee` needs valgrind, and `logging` needs wrk.
  *
- *     npm run bench -- traffic [SCENARIO...] [--json] [--checkout DIRECTORY] [--seed 1] [--scale 1]
+ *     npm run bench -- traffic [SCENARIO...] [--json] [--checkout DIRECTORY] [--seed 1] [--rounds 1] [--scale 1]
  *     npm run bench -- traffic trace FILE [OPTIONS]      (see trace.ts)
  *
  * A SCENARIO such as `burst` selects all scenarios whose names start with it. `--checkout` measures another built
- * checkout. `--scale 0.1` is a smoke test, to which the goals do not apply. The exit status is 1 if a scenario could
- * not finish.
+ * checkout. `--rounds` repeats the scenarios with consecutive seeds. `--scale 0.1` is a smoke test, to which the goals
+ * do not apply. The exit status is 1 if a scenario could not finish.
  */
 import { existsSync } from 'node:fs';
 import { cpus } from 'node:os';
@@ -71,6 +71,7 @@ const { values, positionals } = parseArgs({
     json: { type: 'boolean', default: false },
     checkout: { type: 'string' },
     seed: { type: 'string', default: '1' },
+    rounds: { type: 'string', default: '1' },
     scale: { type: 'string', default: '1' },
     ...TRACE_OPTIONS,
   },
@@ -83,6 +84,7 @@ const settings: Settings = {
 if (!existsSync(settings.bundle))
   refuse(`${settings.bundle} is missing: run "npm run build" in its checkout`);
 if (!Number.isSafeInteger(settings.seed)) refuse('--seed must be a whole number');
+if (!/^[1-9]\d*$/.test(values.rounds)) refuse('--rounds must be a whole number of at least 1');
 if (!(settings.scale > 0 && Number.isFinite(settings.scale))) refuse('--scale must be a positive number');
 if (positionals.includes('trace')) {
   const scenario = trace(positionals.splice(positionals.indexOf('trace') + 1, 1)[0], values);
@@ -97,15 +99,16 @@ print(`${machine}; seed ${settings.seed}`);
 if (settings.scale !== 1) print(`scaled by ${settings.scale}: goals are not judged`);
 
 const scenarios: object[] = [];
-for (const name of names) {
+const seeds = Array.from({ length: Number(values.rounds) }, (_, round) => settings.seed + round);
+for (const { name, seed } of seeds.flatMap((seed) => [...names].map((name) => ({ name, seed })))) {
   const startMs = performance.now();
   try {
-    const { setup, figures } = await (SCENARIOS[name] as Scenario)(settings);
+    const { setup, figures } = await (SCENARIOS[name] as Scenario)({ ...settings, seed });
     const judged = figures.map((each) => ({ ...each, met: settings.scale === 1 ? isMet(each) : null }));
-    scenarios.push({ name, setup, seconds: (performance.now() - startMs) / 1000, figures: judged });
+    scenarios.push({ name, seed, setup, seconds: (performance.now() - startMs) / 1000, figures: judged });
     print([`\n${name}: ${setup}`, ...judged.map(formatFigure)].join('\n'));
   } catch (error) {
-    scenarios.push({ name, error: String(error) });
+    scenarios.push({ name, seed, error: String(error) });
     console.error(`\n${name} did not finish:`, error);
     process.exitCode = 1;
   }
