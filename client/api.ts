@@ -383,7 +383,7 @@ export type CallOverview = {
     /** Calls that reached an instance in about the last minute. */
     calls_per_second: number;
     last_rejected_at: string | null;
-    /** The calls of versions with a slowdown limit, by whether they had exclusive cache ways. */
+    /** The calls of versions with a slowdown target, by whether they had exclusive cache ways. */
     guarantee: {
       /** Calls whose tenant's guaranteed calls had the ways that they needed, exclusively, through resctrl. */
       enforced: number;
@@ -652,7 +652,7 @@ export type DeployRequest = {
   grace_seconds?: number | undefined;
   /** Whether the function has network access. */
   network?: boolean | undefined;
-  /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is a whole cache until a benchmark. Without it, they get cache time sharing if a benchmark shows the need. Default: best effort. */
+  /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until you benchmark the function. Without resctrl, they get cache time sharing if a benchmark shows the need. Default: best effort. */
   max_slowdown?: number | undefined;
   /** Retries of an asynchronous event, after one minute and after two more. Default: 2 for Lambda's Event type and for destinations, else 0. */
   event_retries?: number | undefined;
@@ -805,7 +805,7 @@ export type Deployment = {
     grace_seconds?: number | undefined;
     /** Whether the function has network access. */
     network?: boolean | undefined;
-    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is a whole cache until a benchmark. Without it, they get cache time sharing if a benchmark shows the need. Default: best effort. */
+    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until you benchmark the function. Without resctrl, they get cache time sharing if a benchmark shows the need. Default: best effort. */
     max_slowdown?: number | undefined;
     /** Retries of an asynchronous event, after one minute and after two more. Default: 2 for Lambda's Event type and for destinations, else 0. */
     event_retries?: number | undefined;
@@ -1396,7 +1396,7 @@ export type Explanation = {
       basis: "measurement" | "curve";
     } | null;
   } | undefined;
-  /** Whether to set a slowdown limit. Older masters omit it. */
+  /** Whether to set a slowdown target. Older masters omit it. */
   recommendation?: {
     verdict: "cache-matters" | "cache-does-not-matter" | "cannot-tell";
     /** The verdict of real calls beside neighbours, without the curve. */
@@ -1612,7 +1612,7 @@ export type FunctionStats = {
     unknown: number;
     main_cause: "queue" | "cold_start" | "cpu_wait" | null;
   } | undefined;
-  /** The calls of versions with a slowdown limit, by whether they had exclusive cache ways. */
+  /** The calls of versions with a slowdown target, by whether they had exclusive cache ways. */
   guarantee: {
     /** Calls whose tenant's guaranteed calls had the ways that they needed, exclusively, through resctrl. */
     enforced: number;
@@ -1625,6 +1625,14 @@ export type FunctionStats = {
   };
   /** Requests to the function's URLs and routes that were not admitted, the most frequent cause first. Nodes retain them in memory for 15 minutes. */
   refusals?: Array<{
+    /** The HTTP status of the responses. */
+    status: number;
+    cause: string;
+    count: number;
+    last_at: string;
+  }> | undefined;
+  /** Responses with a 5xx status from URLs and routes, although the handler returned. As on Lambda, `errors` omits them. They are retained like `refusals`. */
+  failed_responses?: Array<{
     /** The HTTP status of the responses. */
     status: number;
     cause: string;
@@ -2338,7 +2346,7 @@ export type ProjectDeployment = {
       grace_seconds?: number | undefined;
       /** Whether the function has network access. */
       network?: boolean | undefined;
-      /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is a whole cache until a benchmark. Without it, they get cache time sharing if a benchmark shows the need. Default: best effort. */
+      /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until you benchmark the function. Without resctrl, they get cache time sharing if a benchmark shows the need. Default: best effort. */
       max_slowdown?: number | undefined;
       /** Retries of an asynchronous event, after one minute and after two more. Default: 2 for Lambda's Event type and for destinations, else 0. */
       event_retries?: number | undefined;
@@ -2488,7 +2496,7 @@ export type ProjectRequest = {
     grace_seconds?: number | undefined;
     /** Whether the function has network access. */
     network?: boolean | undefined;
-    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is a whole cache until a benchmark. Without it, they get cache time sharing if a benchmark shows the need. Default: best effort. */
+    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until you benchmark the function. Without resctrl, they get cache time sharing if a benchmark shows the need. Default: best effort. */
     max_slowdown?: number | undefined;
     /** Retries of an asynchronous event, after one minute and after two more. Default: 2 for Lambda's Event type and for destinations, else 0. */
     event_retries?: number | undefined;
@@ -3647,7 +3655,7 @@ export type Task = {
     grace_seconds?: number | undefined;
     /** Whether the function has network access. */
     network?: boolean | undefined;
-    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is a whole cache until a benchmark. Without it, they get cache time sharing if a benchmark shows the need. Default: best effort. */
+    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until you benchmark the function. Without resctrl, they get cache time sharing if a benchmark shows the need. Default: best effort. */
     max_slowdown?: number | undefined;
     /** Retries of an asynchronous event, after one minute and after two more. Default: 2 for Lambda's Event type and for destinations, else 0. */
     event_retries?: number | undefined;
@@ -3805,7 +3813,7 @@ export type TaskDetail = {
     grace_seconds?: number | undefined;
     /** Whether the function has network access. */
     network?: boolean | undefined;
-    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is a whole cache until a benchmark. Without it, they get cache time sharing if a benchmark shows the need. Default: best effort. */
+    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until you benchmark the function. Without resctrl, they get cache time sharing if a benchmark shows the need. Default: best effort. */
     max_slowdown?: number | undefined;
     /** Retries of an asynchronous event, after one minute and after two more. Default: 2 for Lambda's Event type and for destinations, else 0. */
     event_retries?: number | undefined;

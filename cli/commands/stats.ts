@@ -82,13 +82,9 @@ function describe(stats: FunctionStats, range: RangeFlags, versions: readonly st
     ...formatPairs([
       ['direct calls', `${total.calls} ${describeRange(range)}`],
       ['errors', String(total.errors)],
+      ...causesOf('5xx responses', stats.failed_responses),
       ['rejected', String(total.rejected)],
-      ...(stats.refusals ?? []).map(
-        ({ count, status, cause }, index): Pair => [
-          index === 0 ? 'refused' : '',
-          `${count} with status ${status}: ${cause}`,
-        ],
-      ),
+      ...causesOf('refused', stats.refusals),
       ['cold starts', String(total.cold_starts)],
       ['latency', `p50 ${latency(total.p50_ms)}, p95 ${latency(total.p95_ms)}, p99 ${latency(total.p99_ms)}`],
       ...splitFacts(stats),
@@ -130,4 +126,11 @@ function cacheFacts({ cache = [], guarantee }: Partial<FunctionStats>): Pair[] {
   if (verdict !== null)
     facts.push(['protection', guarantee?.enforced === 0 ? `${verdict}; ${PRIORITY_NOTE}` : verdict]);
   return facts;
+}
+
+function causesOf(label: string, counts: FunctionStats['refusals'] = []): readonly Pair[] {
+  return counts.map(({ count, status, cause }, index) => [
+    index === 0 ? label : '',
+    `${count} with status ${status}: ${cause}`,
+  ]);
 }

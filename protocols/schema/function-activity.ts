@@ -30,7 +30,16 @@ const RefusalCount = Type.Object({
   count: whole(),
   lastAtMs: moment(),
 });
-export type RefusalCount = Value<typeof RefusalCount>;
+/** A node counts failed responses together with refusals. */
+const NodeRefusalCount = Type.Object({
+  ...RefusalCount.properties,
+  wasCalled: Type.Optional(Type.Boolean()),
+});
+export type RefusalCount = Value<typeof NodeRefusalCount>;
+const FailedResponses = listOf(RefusalCount, MAX_REFUSAL_CAUSES, {
+  description:
+    'Responses with a 5xx status from URLs and routes, although the handler returned. As on Lambda, `errors` omits them. They are retained like `refusals`.',
+});
 const Refusals = listOf(RefusalCount, MAX_REFUSAL_CAUSES, {
   description:
     "Requests to the function's URLs and routes that were not admitted, the most frequent cause first. Nodes retain them in memory for 15 minutes.",
@@ -173,7 +182,7 @@ export const GuaranteeCounts = Type.Object(
       whole({ description: 'How many of all these calls had cache time sharing. Absent if none had.' }),
     ),
   },
-  { description: 'The calls of versions with a slowdown limit, by whether they had exclusive cache ways.' },
+  { description: 'The calls of versions with a slowdown target, by whether they had exclusive cache ways.' },
 );
 export type GuaranteeCounts = Value<typeof GuaranteeCounts>;
 
@@ -211,7 +220,7 @@ export const MAX_LISTED_VERSIONS = 64;
 
 /** One node's part of a function's statistics. Nodes of feature level 3 send only the intervals. */
 export const NodeStats = Type.Object({
-  refusals: Type.Optional(Refusals),
+  refusals: Type.Optional(listOf(NodeRefusalCount, MAX_REFUSAL_CAUSES)),
   intervals: listOf(CallInterval, KEPT_INTERVALS),
   /**
    * The list's limit allows for every combination of cache class, number of cache ways and enforcement mode (whether
@@ -271,11 +280,12 @@ export const FunctionStats = Type.Object({
     description:
       'Calls by the cache that they had, the most frequent first. It omits calls that reached no process or passed through a node of an older version.',
   }),
-  maxSlowdown: nullable(amount({ description: 'The slowdown limit of the requested version.' })),
+  maxSlowdown: nullable(amount({ description: 'The slowdown target of the requested version.' })),
   latencySplit: Type.Optional(LatencySplit),
   target: Type.Optional(TargetOutcome),
   guarantee: GuaranteeCounts,
   refusals: Type.Optional(Refusals),
+  failedResponses: Type.Optional(FailedResponses),
   instances: Type.Array(FunctionInstance, { description: 'Handler processes, as their nodes report them.' }),
   gaps: Gaps,
   unreachable: Unreachable,

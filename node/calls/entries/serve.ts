@@ -29,7 +29,7 @@ export type CallInput = Pick<Call, 'event' | 'wantsLogTail' | 'stream'>;
 export interface Entry {
   /** The label in metrics and traces. */
   readonly route: string;
-  /** Set by `refuse` if the request was not admitted, and its function is known. */
+  /** Set by `refuse` if the request was not admitted and its function is known, and by `respond` for a 5xx. */
   readonly refusal?: Refusal | undefined;
   /**
    * Returns the caller, or null if the call needs no fsched credentials.

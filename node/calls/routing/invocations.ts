@@ -258,10 +258,10 @@ export class Invocations implements DirectInvocations {
     this.#record({ task, answer: fail(failure), latencyMs: 0 });
   }
 
-  recordRefusal({ reference, tenant, cause }: Refusal, status: number, count: number): void {
+  recordRefusal({ reference, tenant, ...reason }: Refusal, status: number, count: number): void {
     const task = this.#resolver.resolve(reference, tenant);
     if (task.ok)
-      this.#refusals.record(task.value.id, { status, cause, count, lastAtMs: this.#deps.clock.nowMs() });
+      this.#refusals.record(task.value.id, { ...reason, status, count, lastAtMs: this.#deps.clock.nowMs() });
   }
 
   onCall(listener: (call: FinishedCall) => void): Cancel {

@@ -1,4 +1,7 @@
-/** Recent requests to URLs and routes that this node did not admit, by function version and cause. Pure. */
+/**
+ * Recent requests to URLs and routes that this node did not admit, or that a handler's return value failed, by
+ * function version and cause. Pure.
+ */
 import { LRUCache } from 'lru-cache';
 import type { NodeOverview } from '../../../protocols/schema/call-overview.ts';
 import {
@@ -38,7 +41,7 @@ export class RefusalLog {
     return sumRefusals(counts.filter(({ lastAtMs }) => lastAtMs >= sinceMs && lastAtMs < untilMs));
   }
 
-  /** Counts the requests of each version whose function belongs to the tenant `within`, or to any if that is null. */
+  /** Counts the refusals of each version whose function belongs to the tenant `within`, or to any if that is null. */
   overview(
     within: string | null,
     nowMs: number,
@@ -47,7 +50,7 @@ export class RefusalLog {
     return [...this.#versions.keys()].flatMap((id) => {
       const task = stateStore.task(id);
       if (task === undefined || (within !== null && !isWithin(tenantOf(task), within))) return [];
-      const count = this.read([id], nowMs).reduce((sum, each) => sum + each.count, 0);
+      const count = splitRefusals(this.read([id], nowMs)).refusals.reduce((sum, each) => sum + each.count, 0);
       return count === 0 ? [] : { tenant: tenantOf(task), name: task.name, count };
     });
   }
@@ -59,13 +62,19 @@ const intervalOf = ({ lastAtMs }: RefusalCount): number => Math.floor(lastAtMs /
 /** Sums the counts of each cause, and returns the most frequent causes first. */
 export const sumRefusals = (counts: readonly RefusalCount[]): readonly RefusalCount[] =>
   [...Map.groupBy(counts, keyOf).values()]
-    .map((same) =>
-      same.reduce((sum, { status, cause, count, lastAtMs }) => ({
-        status,
-        cause,
-        count: sum.count + count,
-        lastAtMs: Math.max(sum.lastAtMs, lastAtMs),
-      })),
-    )
+    .map((same) => ({
+      ...(same[0] as RefusalCount),
+      count: same.reduce((sum, { count }) => sum + count, 0),
+      lastAtMs: same.reduce((last, { lastAtMs }) => Math.max(last, lastAtMs), 0),
+    }))
     .sort((a, b) => b.count - a.count)
     .slice(0, MAX_REFUSAL_CAUSES);
+
+/** Sums the counts, and separates the requests that were not admitted from those that a handler failed. */
+export function splitRefusals(
+  counts: readonly RefusalCount[],
+): Readonly<Record<'refusals' | 'failedResponses', readonly RefusalCount[]>> {
+  const sum = (called: boolean) =>
+    sumRefusals(counts.flatMap(({ wasCalled = false, ...rest }) => (wasCalled === called ? rest : [])));
+  return { refusals: sum(false), failedResponses: sum(true) };
+}

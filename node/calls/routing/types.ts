@@ -151,11 +151,13 @@ export interface DirectInvocations extends Invoker {
   onCall(listener: (call: FinishedCall) => void): Cancel;
 }
 
-/** A request to a function's URL or route that was not admitted. */
+/** A request to a function's URL or route that was not admitted, or that a handler's return value failed. */
 export interface Refusal {
   readonly tenant: string;
   /** The function, in any form that `Invoker.resolve` takes. */
   readonly reference: string;
   /** For the function's owner. It can say more than the response did. */
   readonly cause: string;
+  /** Whether the handler returned, but with a 5xx status or an invalid response. */
+  readonly wasCalled?: boolean;
 }

@@ -54,6 +54,8 @@ class UrlEntry implements Entry {
   #principal: Principal | null = null;
   #grant: Grant | null = null;
   #stream: ClientStream | undefined;
+  /** Why a call that succeeded has a 5xx status, if it has one. */
+  #fault = 'the handler returned this status';
 
   constructor(exchange: Exchange, control: Control, requestId: string) {
     this.#exchange = exchange;
@@ -121,11 +123,19 @@ class UrlEntry implements Entry {
   respond(task: ResolvedTask, result: ExecutedCall): void {
     const stream = this.#stream as ClientStream;
     if (stream.beganAtMs !== undefined) stream.close();
-    else if (stream.problem !== null) this.#send(invalidResponse(stream.problem));
+    else if (stream.problem !== null) this.#send(this.#invalidResponse(stream.problem));
     else {
       const response = this.#responseTo(task, result);
       this.#send({ ...response, headers: [...response.headers, ...Object.entries(cacheHeader(result))] });
     }
+    // A call that failed is already counted as an error.
+    if (result.type === 'value' && (this.#exchange.status ?? 0) >= 500)
+      this.refusal = {
+        tenant: this.#endpoint.tenant,
+        reference: task.id,
+        cause: this.#fault,
+        wasCalled: true,
+      };
   }
 
   /** Errors also get CORS headers, so that a page can read them. */
@@ -214,7 +224,12 @@ class UrlEntry implements Entry {
       return errorResponse(502, 'FUNCTION_FAILED', message);
     }
     const response = decodeHttpResponse(result.value, this.#payloadOf(task), this.#endpoint.type === 'route');
-    return response.ok ? response.value : invalidResponse(response.error);
+    return response.ok ? response.value : this.#invalidResponse(response.error);
+  }
+
+  #invalidResponse(problem: string): HttpResponse {
+    this.#fault = `the function returned an invalid response: ${problem}`;
+    return errorResponse(502, 'INVALID_RESPONSE', this.#fault);
   }
 
   /** Limits the cookies of a response, and adds the listener's own headers. Every response passes through here. */
@@ -235,9 +250,6 @@ class UrlEntry implements Entry {
     return null;
   }
 }
-
-const invalidResponse = (problem: string): HttpResponse =>
-  errorResponse(502, 'INVALID_RESPONSE', `the function returned an invalid response: ${problem}`);
 
 const errorResponse = (
   status: number,
