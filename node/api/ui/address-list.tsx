@@ -1,9 +1,10 @@
 /** Links to the addresses of a function. */
 import type { TaskDetail } from '../../../client/index.ts';
+import { shellLine } from '../../base/lib/shell-quote.ts';
 import { fsched } from './api.ts';
 import { type Address, addressesOf } from './function-addresses.ts';
 import { useAliases, useRouteSets } from './function-data.ts';
-import { headersFor, versions } from './function-names.ts';
+import { headersFor, ownTenant, versions } from './function-names.ts';
 import { functionKey } from './function-status.ts';
 import { POLL_MS, useApi } from './use-api.ts';
 import { ExternalLink, Loading, Section } from './widgets.tsx';
@@ -32,12 +33,14 @@ export function AddressList({ task }: { readonly task: TaskDetail }) {
           routeSets: routes.value?.route_sets ?? [],
           domains: domains.value?.domains ?? [],
         });
+  const tenantFlag = task.tenant === ownTenant.value ? [] : ['--tenant', task.tenant];
   return (
     <Section title="Addresses">
       {all === null ? <Loading error={newest.error} /> : <Links addresses={all.slice(0, FIRST_ADDRESSES)} />}
       {all?.length === 0 && (
         <p class="soft">
-          No URL. Call it with <code>fsched invoke {task.name}</code> or the API.
+          No URL. Call it with <code>{shellLine(['fsched', 'invoke', task.name, ...tenantFlag])}</code> or the
+          API.
         </p>
       )}
       {all !== null && all.length > FIRST_ADDRESSES && (

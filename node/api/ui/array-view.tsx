@@ -64,7 +64,11 @@ export function ArrayView({ id }: { readonly id: string }) {
             />
           )}
           {maySubmit.value && finished_at === null && (
-            <RequestButton label="Cancel" ask={() => fsched.POST('/arrays/{array_id}/cancel', { params })} />
+            <RequestButton
+              label="Cancel"
+              question="Cancel all unfinished items?"
+              ask={() => fsched.POST('/arrays/{array_id}/cancel', { params })}
+            />
           )}
         </div>
       </div>

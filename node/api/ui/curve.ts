@@ -5,6 +5,8 @@ import type { Explanation } from '../../../client/index.ts';
 import { quantileCurve } from '../../../predictor/choose-ways.ts';
 import { measuredDots } from '../../../predictor/measured-dots.ts';
 
+/** Enough room for the last label, which has the unit. */
+const LABEL_WIDTH = 56;
 const HEIGHT = 280;
 /** The slowdown axis reaches at least this value, so that a flat curve looks flat. */
 const MIN_AXIS_TOP = 1.2;
@@ -37,7 +39,8 @@ export function drawCurve(place: HTMLElement, explained: Explanation): () => voi
         {
           ...axis,
           grid: { show: false },
-          splits: () => x.filter((each) => each === 1 || each % Math.ceil(cache.ways / 16) === 0),
+          splits: ({ width }) =>
+            x.filter((each) => (cache.ways - each) % Math.ceil((LABEL_WIDTH * cache.ways) / width) === 0),
           values: (_, splits) => splits.map((each) => (each === cache.ways ? `${each} ways` : `${each}`)),
         },
         {
@@ -62,7 +65,7 @@ export function drawCurve(place: HTMLElement, explained: Explanation): () => voi
               pen.across(
                 allowed,
                 colour('--soft'),
-                `${Math.round((allowed - 1) * 100)}% slowdown limit`,
+                `${Math.round((allowed - 1) * 100)}% slowdown target`,
                 font,
               );
             if (slowdown.length > 0) pen.down(ways, colour('--ink'), `allocation: ${ways}`, font);
@@ -129,7 +132,7 @@ function penOf(plot: uPlot) {
     across(slowdown: number, colour: string, text: string, font: string): void {
       const y = plot.valToPos(slowdown, 'y', true);
       line([bbox.left, y], [bbox.left + bbox.width, y], colour);
-      write(text, bbox.left + bbox.width, y - 5 * scale, colour, font, 'right');
+      write(text, bbox.left + bbox.width, y - 9 * scale, colour, font, 'right');
     },
     down(ways: number, colour: string, text: string, font: string): void {
       const x = plot.valToPos(ways, 'x', true);

@@ -50,6 +50,7 @@ function Domains({
     <RequestButton
       label="Remove"
       title={`Remove ${name}`}
+      question={`Remove ${name}? Its visitors will get 404.`}
       ask={() => change(bodyOf(fsched.DELETE('/domains/{name}', { params: { path: { name } } })))}
     />
   );
@@ -58,6 +59,7 @@ function Domains({
       <Table<CustomDomain>
         rows={domains}
         keyOf={({ name }) => name}
+        optional={['Tenant', 'Same access as']}
         empty="No domains. A domain serves a function, an alias or a project's routes at your own host name."
         columns={{
           Domain: (domain) => {

@@ -99,7 +99,11 @@ export function FailedEvent({ id, onDiscard }: { readonly id: string; readonly o
         label="Replay"
         ask={() => replay(id).then(({ done }) => go('runs', done[0]?.replay_run_id ?? id))}
       />
-      <RequestButton label="Discard" ask={discard} />
+      <RequestButton
+        label="Discard"
+        question="Discard this event? It cannot be replayed afterwards."
+        ask={discard}
+      />
     </>
   );
   return (

@@ -42,7 +42,8 @@ function targetsOf({ task, aliases, routeSets }: AddressSources): readonly Addre
   const access = task.settings?.url ?? task.configured_url?.access;
   const url = task.function_url ?? task.configured_url?.address ?? null;
   const own = [{ reference: task.name, url: access, address: url }, ...aliases].flatMap((each) => {
-    const note = ACCESS[each.url ?? 'none'];
+    // An alias without a setting of its own has an address if its main version has a URL.
+    const note = ACCESS[each.url ?? 'none'] ?? (each.address === null ? undefined : "its version's access");
     return note === undefined ? [] : { url: each.address, name: each.reference, note };
   });
   const routed = routeSets.flatMap((set) => {

@@ -92,7 +92,11 @@ export function Aliases({ task, aliases, onChange }: AliasesProps) {
             Close
           </button>
           {edited !== 'new' && (
-            <RequestButton label={`Delete ${edited.reference}`} ask={() => remove(edited)} />
+            <RequestButton
+              label={`Delete ${edited.reference}`}
+              question={`Delete ${edited.reference}? Its callers will fail.`}
+              ask={() => remove(edited)}
+            />
           )}
         </p>
       )}

@@ -4,6 +4,7 @@ import { plural } from '../../base/lib/format.ts';
 import type { Failure } from './function-status.ts';
 import type { Tab } from './function-tabs.ts';
 import type { WorkerGroup } from './function-workers.ts';
+import { isBad } from './run-state.ts';
 import { formatShare } from './shared/latency-text.ts';
 
 /** A slowdown target counts as missed above this share of calls. */
@@ -15,7 +16,7 @@ const RECENT_CRASH_MS = 15 * 60_000;
 
 type LoggedError = Pick<FunctionLog['entries'][number], 'at' | 'request_id' | 'text'>;
 
-type Stats = Pick<FunctionStats, 'refusals'> & {
+type Stats = Pick<FunctionStats, 'refusals' | 'failed_responses'> & {
   readonly total: Pick<FunctionStats['total'], 'calls' | 'errors' | 'rejected'>;
   readonly target?: { readonly missed: number } | undefined;
 };
@@ -27,8 +28,8 @@ export interface HealthSources {
   readonly events: Pick<FailedEventList, 'total'> & {
     readonly destinations: readonly { readonly error: string | null }[];
   };
-  /** Whether the run that finished last has failed. Null without finished runs. */
-  readonly hasRunFailed: boolean | null;
+  /** The finished runs, newest first. */
+  readonly runs: readonly Pick<Run, 'state'>[];
   readonly workers: readonly Omit<WorkerGroup, 'command'>[];
   /** The newest crash of a worker. Its request id is the process type. */
   readonly crash: LoggedError | undefined;
@@ -50,13 +51,15 @@ export const countRejected = (stats: Stats): number => stats.total.rejected + co
 
 /** Refusals with a status below 500 are no problem of the function, because any client can cause them. */
 export function healthOf(sources: HealthSources): Health {
-  const { stats, deploys, events, hasRunFailed, workers, crash, nowMs } = sources;
+  const { stats, deploys, events, runs, workers, crash, nowMs } = sources;
   const { calls = 0, errors = 0, rejected = 0 } = stats?.total ?? {};
   const unserved = stats === null ? 0 : rejected + countRefused(stats, 500);
+  const bad = stats?.failed_responses?.reduce((sum, { count }) => sum + count, 0) ?? 0;
   const missed = stats?.target?.missed ?? 0;
   const hasCrashed = crash !== undefined && nowMs - Date.parse(crash.at) < RECENT_CRASH_MS;
   const candidates: readonly (readonly [applies: boolean, text: string, tab: Tab])[] = [
     [errors > 0, `${errors} of ${plural(calls, 'call')} failed`, 'logs'],
+    [bad > 0, `${bad} of ${plural(calls, 'call')} returned a 5xx status`, 'logs'],
     [unserved > 0, `${plural(unserved, 'call')} could not be served`, 'instances'],
     [missed > MANY_MISSES, `${formatShare(missed)} of calls missed the slowdown target`, 'instances'],
     [hasCrashed, `a worker of type ${crash?.request_id} crashed`, 'logs'],
@@ -69,14 +72,14 @@ export function healthOf(sources: HealthSources): Health {
         ] as const,
     ),
     [deploys.some(({ superseded }) => !superseded), 'the last deploy failed', 'versions'],
-    [hasRunFailed === true, 'the last run failed', 'runs'],
+    [runs[0] !== undefined && isBad(runs[0].state), 'the last run failed', 'runs'],
     [events.total > 0, plural(events.total, 'failed event'), 'runs'],
     [events.destinations.some(({ error }) => error !== null), 'deliveries to a destination fail', 'runs'],
   ];
   const problems = candidates.flatMap(([applies, text, tab]) => (applies ? { text, tab } : []));
-  const isIdle = calls === 0 && hasRunFailed === null && workers.every(({ running }) => running === 0);
+  const isIdle = calls === 0 && runs.length === 0 && workers.every(({ running }) => running === 0);
   if (problems.length === 0) return { verdict: isIdle ? 'Idle' : 'Healthy', problems };
-  const isFailing = calls + unserved > 0 && errors + unserved >= FAILING * (calls + unserved);
+  const isFailing = calls + unserved > 0 && errors + bad + unserved >= FAILING * (calls + unserved);
   return { verdict: isFailing ? 'Failing' : 'Needs attention', problems };
 }
 
@@ -84,8 +87,11 @@ export interface FailureSources {
   /** The newest error of a call in the log. */
   readonly call: LoggedError | undefined;
   readonly crash: HealthSources['crash'];
-  /** The start of the newest statistics interval with errors. */
-  readonly errorsAt: string | undefined;
+  readonly stats:
+    | (Pick<FunctionStats, 'failed_responses'> & {
+        readonly intervals: readonly Pick<FunctionStats['intervals'][number], 'at' | 'errors'>[];
+      })
+    | null;
   readonly run: Pick<Run, 'run_id' | 'finished_at' | 'error' | 'state'> | undefined;
   readonly deploy: Pick<Failure, 'failed_at' | 'summary'> | undefined;
 }
@@ -105,8 +111,15 @@ function headlineOf(trace: string): string {
   return lines[lines.findLastIndex((line) => line.startsWith('  ')) + 1] ?? lines.at(-1) ?? '';
 }
 
-export function lastFailureOf({ call, crash, errorsAt, run, deploy }: FailureSources): LastFailure | null {
+/** Returns the start of the newest statistics interval with errors. */
+export const lastErrorsAt = (stats: FailureSources['stats']): string | undefined =>
+  stats?.intervals.findLast(({ errors }) => errors > 0)?.at;
+
+export function lastFailureOf({ call, crash, stats, run, deploy }: FailureSources): LastFailure | null {
   const all: LastFailure[] = [];
+  const errorsAt = lastErrorsAt(stats);
+  for (const { status, cause, last_at: at } of stats?.failed_responses ?? [])
+    all.push({ kind: 'call', at, text: `Status ${status}: ${cause}`, id: null });
   if (call) all.push({ kind: 'call', at: call.at, text: headlineOf(call.text), id: call.request_id });
   else if (errorsAt)
     all.push({ kind: 'call', at: errorsAt, text: 'Its error was not found in the log.', id: null });

@@ -26,9 +26,11 @@ export const findTask = (wanted: string): Task | undefined =>
   versions.value.get(functionKey({ tenant: ownTenant.value, name: wanted }))?.[0] ??
   tasks.value.find((task) => task.tenant === ownTenant.value && versionedName(task) === wanted);
 
+/** Names the tenant unless it is the caller's, because other tenants can have a function of the same name. */
 export function taskLabel(id: string | null, fallback: string): string {
   const task = tasksById.value.get(id ?? '');
-  return task === undefined ? fallback : versionedName(task);
+  if (task === undefined) return fallback;
+  return task.tenant === ownTenant.value ? versionedName(task) : `${versionedName(task)} (${task.tenant})`;
 }
 
 export const runLabel = ({ task_id, function_name, purpose }: Run): string =>

@@ -12,9 +12,10 @@ import { pathOfTab } from './function-tabs.ts';
 import { hasOnlyWorkers, workerGroups } from './function-workers.ts';
 import { LastFailure } from './last-failure.tsx';
 import { LatencySplit } from './latency-split.tsx';
-import { isBad, type State, StateMark } from './marks.tsx';
+import { type State, StateMark } from './marks.tsx';
 import { QueueNotice } from './queue-notice.tsx';
 import { addressOf } from './route.ts';
+import { isBad } from './run-state.ts';
 import { maySubmit, now } from './state.ts';
 import { POLL_MS, useApi } from './use-api.ts';
 import { ErrorText, Loading, Section } from './widgets.tsx';
@@ -55,7 +56,7 @@ export function OverviewTab({ task, reference, failures }: OverviewProps) {
     stats,
     deploys: failures,
     events: events.value ?? { total: 0, destinations: [] },
-    hasRunFailed: finished[0] === undefined ? null : isBad(finished[0].state),
+    runs: finished,
     workers,
     crash,
     nowMs: now.value,

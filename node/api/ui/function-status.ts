@@ -8,7 +8,8 @@ type Version = Pick<Task, 'tenant' | 'name' | 'task_id' | 'deployment'>;
 type Calls = Pick<FunctionCalls, 'tenant' | 'name' | 'errors' | 'rejected'> & {
   readonly cache: readonly { readonly instances: number }[];
 };
-type Failed = Pick<Failure, 'tenant' | 'function_name' | 'superseded'>;
+type Named = Pick<Failure, 'tenant' | 'function_name'>;
+type Failed = Named & Pick<Failure, 'superseded'>;
 
 const NO_CALLS: Omit<FunctionCalls, 'tenant' | 'name' | 'task_id'> = {
   calls: 0,
@@ -36,22 +37,24 @@ export interface FunctionRow {
  */
 export const functionKey = ({ tenant, name }: Pick<Task, 'tenant' | 'name'>): string => `${tenant}/${name}`;
 
-export const keyOfFailure = ({ tenant, function_name: name }: Failed): string =>
-  functionKey({ tenant, name });
+export const keyOfFailure = ({ tenant, function_name: name }: Named): string => functionKey({ tenant, name });
 
 /**
  * @param calls null while they are not known
  * @param refused requests that were not admitted. They count as rejected, but any client can cause them, so they are
  * no problem of the function.
+ * @param events the newest failed events
  */
 export function functionRows(
   newest: readonly Version[],
   calls: readonly Calls[] | null,
   failures: readonly Failed[],
   refused: CallOverview['refused'] = [],
+  events: readonly Named[] = [],
 ): readonly FunctionRow[] {
   const callsByKey = new Map(calls?.map((each) => [functionKey(each), each]));
   const refusedByKey = new Map(refused.map((each) => [functionKey(each), each.count]));
+  const withEvents = new Set(events.map(keyOfFailure));
   const rows = new Map<string, FunctionRow>();
   for (const failure of failures.filter(({ superseded }) => !superseded)) {
     const [key, { tenant, function_name: name }] = [keyOfFailure(failure), failure];
@@ -66,11 +69,13 @@ export function functionRows(
       rows.get(key)?.status,
       errors > 0 && plural(errors, 'error'),
       unstarted > 0 && `${unstarted} rejected`,
+      withEvents.has(key) && 'failed events',
     ];
     const resting = deployment?.handler == null ? 'program' : calls === null ? '' : 'idle';
     const state = instances > 0 ? `${instances} running` : resting;
     const status = [state, ...notes].filter(Boolean).join(', ');
-    rows.set(key, { key, tenant, name, taskId, status, hasProblem: rows.has(key) || errors + rejected > 0 });
+    const hasProblem = rows.has(key) || withEvents.has(key) || errors + rejected > 0;
+    rows.set(key, { key, tenant, name, taskId, status, hasProblem });
   }
   return [...rows.values()].sort((a, b) => a.name.localeCompare(b.name) || a.tenant.localeCompare(b.tenant));
 }

@@ -7,7 +7,7 @@ import { fsched } from './api.ts';
 import { CacheTab } from './curve-part.tsx';
 import { InstancesTab } from './function-instances.tsx';
 import { FunctionLogs } from './function-logs.tsx';
-import { headersFor, versionedName, versions } from './function-names.ts';
+import { headersFor, taskLabel, versionedName, versions } from './function-names.ts';
 import { OverviewTab } from './function-overview.tsx';
 import { RunsTab } from './function-runs.tsx';
 import { Routes, Settings } from './function-settings.tsx';
@@ -30,10 +30,16 @@ interface FunctionViewProps {
 }
 
 export function FunctionView({ id, reference, failures }: FunctionViewProps) {
-  const { value: task, error } = useApi(
+  const {
+    value: task,
+    error,
+    code,
+  } = useApi(
     (signal) => fsched.GET('/tasks/{task_id}', { params: { path: { task_id: id } }, signal }),
     [id, tasks.value],
   );
+  if (code === 'NOT_FOUND')
+    return <p class="soft">There is no function “{reference}”. It may have been deleted.</p>;
   if (task === null) return <Loading error={error} />;
   const [, , wanted, requestId] = route.value;
   const tabs = tabsOf(task.deployment?.handler != null, maySubmit.value && !hasOnlyWorkers(task));
@@ -96,7 +102,7 @@ function Heading({ task, tab }: { readonly task: TaskDetail; readonly tab: Tab }
           formatBytes(task.size),
         ]),
     limit && `time limit ${formatSeconds(limit)}`,
-    task.settings?.max_slowdown && `slowdown limit ${task.settings.max_slowdown}`,
+    task.settings?.max_slowdown && `slowdown target ${task.settings.max_slowdown}`,
     task.memory_bytes && `${formatBytes(task.memory_bytes)} of memory`,
     task.max_running && `concurrency limit ${task.max_running}`,
     `deployed ${formatAge(now.value - Date.parse(task.created_at))}`,
@@ -104,7 +110,7 @@ function Heading({ task, tab }: { readonly task: TaskDetail; readonly tab: Tab }
   return (
     <header class="title-row">
       <div>
-        <h2 class="big">{versionedName(task)}</h2>
+        <h2 class="big">{taskLabel(task.task_id, versionedName(task))}</h2>
         <p class="soft">{facts.filter(Boolean).join(' · ')}</p>
       </div>
       <label>

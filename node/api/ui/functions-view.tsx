@@ -20,12 +20,14 @@ interface FunctionsViewProps {
 export function FunctionsView({ view, id }: FunctionsViewProps) {
   const calls = useApi((signal) => fsched.GET('/calls', { signal }), [], POLL_MS);
   const failed = useApi((signal) => fsched.GET('/deployments/failed', { signal }), [tasks.value], POLL_MS);
+  const events = useApi((signal) => fsched.GET('/failed-events', { signal }), [], 5 * POLL_MS);
   const failures = failed.value?.failed_deployments ?? [];
   const rows = functionRows(
     newestVersions.value,
     calls.value?.functions ?? null,
     failures,
     calls.value?.refused,
+    events.value?.failed_events,
   );
   const named =
     id === null ? newestVersions.value[0] : view === 'failed' ? versions.value.get(id)?.[0] : findTask(id);

@@ -6,8 +6,10 @@ import { ApiFailure, fsched } from './api.ts';
 import { Download } from './download.tsx';
 import { Action, readEvent } from './forms.tsx';
 import { headersFor, versionedName } from './function-names.ts';
+import { functionKey } from './function-status.ts';
 import { pathOfTab } from './function-tabs.ts';
 import { addressOf, go } from './route.ts';
+import { drafts } from './state.ts';
 import { Section, TextBlock } from './widgets.tsx';
 
 interface Outcome {
@@ -60,7 +62,14 @@ export function InvokeForm({ task, reference }: { readonly task: Task; readonly 
       <Action title="Invoke" button="Invoke" waiting="Waiting for the response…" act={act}>
         <label class="wide">
           Event (JSON)
-          <textarea name="event" rows={3} placeholder="{}" spellcheck={false} />
+          <textarea
+            name="event"
+            rows={3}
+            placeholder="{}"
+            spellcheck={false}
+            defaultValue={drafts.get(functionKey(task)) ?? ''}
+            onInput={({ currentTarget }) => drafts.set(functionKey(task), currentTarget.value)}
+          />
         </label>
         <label class="check wide">
           <input type="checkbox" name="durable" />

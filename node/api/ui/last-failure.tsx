@@ -3,7 +3,7 @@ import { useMemo } from 'preact/hooks';
 import type { FunctionStats, Task } from '../../../client/index.ts';
 import { formatAge } from '../../base/lib/format.ts';
 import { bodyOf, fsched } from './api.ts';
-import { type FailureSources, lastFailureOf } from './function-health.ts';
+import { type FailureSources, lastErrorsAt, lastFailureOf } from './function-health.ts';
 import { headersFor } from './function-names.ts';
 import { pathOfTab } from './function-tabs.ts';
 import { isWorkerCrash } from './function-workers.ts';
@@ -51,9 +51,9 @@ interface LastFailureProps extends Pick<FailureSources, 'crash' | 'run' | 'deplo
 }
 
 export function LastFailure({ task, reference, stats, crash, run, deploy }: LastFailureProps) {
-  const errorsAt = stats?.intervals.findLast(({ errors }) => errors > 0)?.at;
+  const errorsAt = lastErrorsAt(stats);
   const { value, error } = useLastError(task, stats, errorsAt);
-  const failure = lastFailureOf({ call: value?.call, crash, errorsAt, run, deploy });
+  const failure = lastFailureOf({ call: value?.call, crash, stats, run, deploy });
   const isLoading = stats !== null && value === null;
   if (isLoading || failure === null)
     return (

@@ -11,6 +11,7 @@ import { readEventPieces } from './shared/sse-reader.ts';
 import {
   caller,
   cluster,
+  drafts,
   events,
   isPaused,
   link,
@@ -87,6 +88,7 @@ export async function signIn(token: string | null): Promise<void> {
  */
 export function signOut(why: string | null = null): void {
   useToken(null);
+  drafts.clear();
   batch(() => {
     refusal.value = why;
     caller.value = null;

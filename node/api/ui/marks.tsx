@@ -1,5 +1,6 @@
 /** Status icons that differ in shape, so that they do not depend on colour vision. */
 import type { Run } from '../../../client/index.ts';
+import { isBad } from './run-state.ts';
 
 export type State = Run['state'];
 
@@ -13,9 +14,6 @@ export const STATE_WORDS: Readonly<Record<State, string>> = {
   cancelled: 'cancelled',
   lost: 'lost',
 };
-
-/** Whether the state needs the user's attention. */
-export const isBad = (state: State): boolean => ['failed', 'timed_out', 'lost'].includes(state);
 
 const SHAPES: Readonly<Record<State, string>> = {
   queued: 'M8 3.5a4.5 4.5 0 1 0 0 9 4.5 4.5 0 0 0 0-9',

@@ -7,6 +7,7 @@ import { ArrayView } from './array-view.tsx';
 import { ArraysView } from './arrays-view.tsx';
 import { ClusterView } from './cluster-view.tsx';
 import { DomainsView } from './domains-view.tsx';
+import { findTask } from './function-names.ts';
 import { FunctionsView } from './functions-view.tsx';
 import { useKeys } from './keys.tsx';
 import { signOut } from './live.ts';
@@ -46,12 +47,13 @@ function currentView(): ComponentChildren {
 }
 
 export function Page() {
-  const [first = ''] = route.value;
+  const [first = '', id] = route.value;
   const view = first === 'deploy' || first === 'failed' ? 'functions' : first;
   const title = VIEWS.find(({ part }) => part === view)?.title ?? 'Cluster';
+  const subject = first === 'functions' && id !== undefined ? findTask(id)?.name : undefined;
   useEffect(() => {
-    document.title = `${title} · fsched`;
-  }, [title]);
+    document.title = [subject, title, 'fsched'].filter(Boolean).join(' · ');
+  }, [subject, title]);
   const help = useKeys(VIEWS);
   if (caller.value === null || caller.value === undefined) return <Login />;
   return (

@@ -5,14 +5,17 @@ interface RequestButtonProps {
   readonly label: string;
   /** A fuller description, for buttons that share a label. */
   readonly title?: string;
+  /** For a request that cannot be undone: the question that the user must confirm first. */
+  readonly question?: string;
   readonly ask: () => Promise<unknown>;
 }
 
 /** A button that sends one API request. An error is shown beside it; a success shows up in the page's data. */
-export function RequestButton({ label, title, ask }: RequestButtonProps) {
+export function RequestButton({ label, title, question, ask }: RequestButtonProps) {
   const [isBusy, setBusy] = useState(false);
   const [refusal, setRefusal] = useState<string | null>(null);
   const press = async (): Promise<void> => {
+    if (question !== undefined && !confirm(question)) return;
     setBusy(true);
     setRefusal(await ask().then(() => null, messageOf));
     setBusy(false);

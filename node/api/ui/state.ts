@@ -76,3 +76,6 @@ export const instancesById = computed(
   () =>
     new Map(cluster.value?.members.flatMap(({ instances = [] }) => instances).map((each) => [each.id, each])),
 );
+
+/** The Invoke tab's event for each function. It lasts until sign-out, and is not stored, as it may be sensitive. */
+export const drafts = new Map<string, string>();

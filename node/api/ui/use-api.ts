@@ -1,6 +1,6 @@
 /** Loads data for one view: when it opens, when a dependency changes, and optionally at intervals. */
 import { useEffect, useState } from 'preact/hooks';
-import { bodyOf, type Call, messageOf } from './api.ts';
+import { ApiFailure, bodyOf, type Call, messageOf } from './api.ts';
 import { isPaused } from './state.ts';
 
 export const POLL_MS = 2_000;
@@ -9,6 +9,8 @@ export interface Loaded<T> {
   /** The loaded data, or null until the first response. The previous value stays while the next one loads. */
   readonly value: T | null;
   readonly error: string | null;
+  /** The API's code for the error, if it has one. */
+  readonly code?: string | undefined;
 }
 
 /**
@@ -36,7 +38,8 @@ export function useApi<T>(
         const value = await bodyOf(ask(gone.signal));
         if (!gone.signal.aborted) setWanted({ value, error: null });
       } catch (error) {
-        if (!gone.signal.aborted) setWanted(({ value }) => ({ value, error: messageOf(error) }));
+        const code = error instanceof ApiFailure ? error.code : undefined;
+        if (!gone.signal.aborted) setWanted(({ value }) => ({ value, error: messageOf(error), code }));
       }
       schedule();
     };

@@ -50,10 +50,13 @@ interface TableProps<T> {
   readonly keyOf: (row: T) => string | number;
   /** Cell renderers by column title. */
   readonly columns: Readonly<Record<string, (row: T) => ComponentChildren>>;
+  /** The columns that narrow screens omit. */
+  readonly optional?: readonly string[];
   readonly empty: string;
 }
 
-export function Table<T>({ rows, keyOf, columns, empty }: TableProps<T>) {
+export function Table<T>({ rows, keyOf, columns, optional, empty }: TableProps<T>) {
+  const classOf = (title: string) => (optional?.includes(title) ? 'optional' : undefined);
   if (rows.length === 0) return <p class="soft">{empty}</p>;
   return (
     <div class="scroll">
@@ -61,7 +64,7 @@ export function Table<T>({ rows, keyOf, columns, empty }: TableProps<T>) {
         <thead>
           <tr>
             {Object.keys(columns).map((title) => (
-              <th key={title} scope="col">
+              <th key={title} scope="col" class={classOf(title)}>
                 {title}
               </th>
             ))}
@@ -71,7 +74,9 @@ export function Table<T>({ rows, keyOf, columns, empty }: TableProps<T>) {
           {rows.map((row) => (
             <tr key={keyOf(row)}>
               {Object.entries(columns).map(([title, cell]) => (
-                <td key={title}>{cell(row)}</td>
+                <td key={title} class={classOf(title)}>
+                  {cell(row)}
+                </td>
               ))}
             </tr>
           ))}

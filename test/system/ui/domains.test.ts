@@ -34,6 +34,16 @@ test('the domains page grants names, adds a domain and removes both', { skip: WI
 
   await click('Withdraw *.example.com');
   await page.locator('table .refusal').getByText('shop.example.com').waitFor();
+  await page.setViewportSize({ width: 390, height: 800 });
+  const remove = await page.getByRole('button', { name: 'Remove shop.example.com' }).boundingBox();
+  assert.ok(remove !== null && remove.x + remove.width <= 390);
+  const deletions: string[] = [];
+  page.on('request', (request) => request.method() === 'DELETE' && deletions.push(request.url()));
+  page.once('dialog', (dialog) => dialog.dismiss());
+  await click('Remove shop.example.com');
+  await page.waitForRequest('**/domains');
+  assert.deepEqual(deletions, []);
+  page.once('dialog', (dialog) => dialog.accept());
   await click('Remove shop.example.com');
   await page.getByText('No domains.').waitFor();
   await click('Withdraw *.example.com');

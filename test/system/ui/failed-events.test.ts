@@ -24,6 +24,7 @@ test('failed events are listed, shown as text, discarded and replayed', {
   const event = page.getByRole('region', { name: 'Failed event' });
   await event.getByText('{"to": "<img src=x>", "id": 9007199254740993}').waitFor();
   assert.deepEqual(await barriers(page), []);
+  page.once('dialog', (dialog) => dialog.accept());
   await event.getByRole('button', { name: 'Discard' }).click();
   await event.waitFor({ state: 'detached' });
   await page.goto(`${node.rest}/ui#/runs/${ids[1]}`);

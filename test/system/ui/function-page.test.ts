@@ -83,7 +83,7 @@ test("a function's page", { skip: WITHOUT_BROWSER }, async (t) => {
     // The list of functions polls at the same interval as the tabs.
     for (let round = 0; round < 3; round++) await page.waitForRequest('**/calls');
     assert.deepEqual(
-      paths.filter((path) => /stats|logs|aliases|failed-events/.test(path)),
+      paths.filter((path) => /stats|logs|aliases/.test(path)),
       [],
     );
   });
@@ -103,6 +103,31 @@ test("a function's page", { skip: WITHOUT_BROWSER }, async (t) => {
     await page.getByRole('row', { name: /^shop 60 1 / }).waitFor();
     await api.ok('PUT', '/tenants/other', {});
     assert.equal((await new TenantCaller(node, { actsFor: 'other' }).ok('GET', '/calls')).refused, undefined);
+  });
+
+  await t.test('an event outlasts its tab, and a tab outlasts a change of version', async () => {
+    await page.goto(`${address}/invoke`);
+    await page.getByLabel('Event (JSON)').fill('{"item": "pen"}');
+    await user.ok('update', 'shop', '--env', 'A=1');
+    await page.getByRole('heading', { name: 'shop@2' }).waitFor();
+    await page.getByLabel('Version').selectOption('1');
+    await page.getByRole('heading', { name: 'shop@1' }).waitFor();
+    await isOpen('Invoke');
+    assert.equal(await page.getByLabel('Event (JSON)').inputValue(), '{"item": "pen"}');
+    assert.equal(await page.title(), 'shop · Functions · fsched');
+  });
+
+  await t.test("another tenant's handler that returns 500 is named as such, and is failing", async () => {
+    user.write({ 'down.py': 'def handler(event): return {"statusCode": 500}' });
+    const down = await user.json('deploy', 'down.py', '--url', 'public', '--tenant', 'other');
+    for (let count = 0; count < 3; count++) assert.equal(await statusOf(new URL(down.function_url)), 500);
+    await page.goto(`${node.rest}/ui#/functions/${down.task_id}`);
+    await page.getByRole('heading', { name: 'down@1 (other)' }).waitFor();
+    await region('Health').getByText('3 of 3 calls returned a 5xx status').waitFor();
+    await region('Last failure').getByText('Status 500: the handler returned this status').waitFor();
+    await page.locator('dt:text-is("Rejected") + dd').getByText('0', { exact: true }).waitFor();
+    assert.match(await user.ok('stats', 'down', '--tenant', 'other'), /5xx responses +3 with status 500/);
+    assert.equal((await api.ok('GET', '/calls')).refused.length, 1);
   });
 
   await t.test('a warning is shown only to those who can act on it', async () => {
@@ -132,4 +157,9 @@ test("a function's page", { skip: WITHOUT_BROWSER }, async (t) => {
     assert.match(own.join('\n'), /^deliveries .*$/);
   });
   assert.deepEqual(complaints, []);
+
+  await t.test('an unknown function is named', async () => {
+    await page.goto(`${node.rest}/ui#/functions/gone`);
+    await page.getByText('There is no function “gone”.').waitFor();
+  });
 });

@@ -42,6 +42,8 @@ test("a function's addresses are its domains, its URL, its aliases and its route
     aliases: [
       { reference: 'f@live', url: 'public', address: 'http://live--f.localhost:8400' },
       { reference: 'f@old', url: 'none', address: null },
+      { reference: 'f@new', url: null, address: 'http://f--new.localhost:8400' },
+      { reference: 'f@closed', url: null, address: null },
     ],
     routeSets: [routeSet('shop', 'f@live'), routeSet('blog', 'ff'), routeSet('theirs', 'f', 'red')],
     domains: [
@@ -60,6 +62,7 @@ test("a function's addresses are its domains, its URL, its aliases and its route
       ['c.org', null, 'target has no URL'],
       ['f', 'http://f.localhost:8400', 'needs a token'],
       ['f@live', 'http://live--f.localhost:8400', 'public'],
+      ['f@new', 'http://f--new.localhost:8400', "its version's access"],
       ['routes:shop', 'http://shop.localhost:8400', 'GET /items'],
     ],
   );

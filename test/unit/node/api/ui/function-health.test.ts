@@ -19,7 +19,7 @@ function judge(sources: Partial<HealthSources>): readonly string[] {
     stats: null,
     deploys: [],
     events,
-    hasRunFailed: null,
+    runs: [],
     workers: [],
     crash: undefined,
     nowMs: 0,
@@ -30,7 +30,7 @@ function judge(sources: Partial<HealthSources>): readonly string[] {
 
 test('a function is failing from half of its calls on, and idle without calls and runs', () => {
   assert.deepEqual(judge({ stats: stats(0, 0) }), ['Idle']);
-  assert.deepEqual(judge({ hasRunFailed: false }), ['Healthy']);
+  assert.deepEqual(judge({ runs: [{ state: 'succeeded' }, { state: 'failed' }] }), ['Healthy']);
   assert.deepEqual(judge({ stats: stats(10, 0) }), ['Healthy']);
   assert.deepEqual(judge({ stats: stats(10, 4) }), ['Needs attention', 'logs']);
   assert.deepEqual(judge({ stats: stats(10, 5) }), ['Failing', 'logs']);
@@ -47,7 +47,7 @@ test('failed deploys, runs, events and deliveries and a missed target need atten
   assert.deepEqual(judge({ deploys: [{ superseded: true }] }), ['Idle']);
   for (const [sources, tab] of [
     [{ deploys: [{ superseded: false }] }, 'versions'],
-    [{ hasRunFailed: true }, 'runs'],
+    [{ runs: [{ state: 'timed_out' }, { state: 'succeeded' }] }, 'runs'],
     [{ events: { total: 1, destinations: [{ error: null }] } }, 'runs'],
     [{ events: { total: 0, destinations: [{ error: 'no function' }] } }, 'runs'],
     [{ stats: { ...stats(10, 0), target: { missed: 0.2 } } }, 'instances'],
@@ -72,10 +72,13 @@ test('a crash of a worker needs attention for 15 minutes, also after its restart
   assert.deepEqual(after(900), ['Healthy']);
 });
 
+const errorsAt = (second: number) => ({
+  intervals: [0, second, 9].map((each) => ({ at: at(each), errors: each === 9 ? 0 : 1 })),
+});
 const none: FailureSources = {
   call: undefined,
   crash: undefined,
-  errorsAt: undefined,
+  stats: null,
   run: undefined,
   deploy: undefined,
 };
@@ -87,17 +90,17 @@ test('the last failure is the newest call, run or deploy, also if the log lacks 
   assert.equal(lastFailureOf(none), null);
   assert.deepEqual(lastFailureOf({ ...none, call, run }), { kind: 'run', at: at(2), text: 'lost', id: 'r' });
   assert.equal(lastFailureOf({ ...none, call, run, deploy })?.kind, 'deploy');
-  assert.equal(lastFailureOf({ ...none, errorsAt: at(4), deploy })?.kind, 'call');
+  assert.equal(lastFailureOf({ ...none, stats: errorsAt(4), deploy })?.kind, 'call');
 });
 
 test('the last failure names the type of a crashed worker, unless a call failed later', () => {
-  assert.deepEqual(lastFailureOf({ ...none, crash, errorsAt: at(4) }), {
+  assert.deepEqual(lastFailureOf({ ...none, crash, stats: errorsAt(4) }), {
     kind: 'worker',
     at: at(5),
     text: '[mail ended: exit status 127]',
     id: 'mail',
   });
-  assert.equal(lastFailureOf({ ...none, crash, errorsAt: at(6) })?.kind, 'call');
+  assert.equal(lastFailureOf({ ...none, crash, stats: errorsAt(6) })?.kind, 'call');
 });
 
 test('a stack trace is shortened to its error', () => {
@@ -108,4 +111,13 @@ test('a stack trace is shortened to its error', () => {
     'KeyError: 1',
   );
   assert.equal(textOf('TypeError: x\n    at handler (f.js:1)'), 'TypeError: x');
+});
+
+test("a handler's 5xx responses count against its health, and are its last failure", () => {
+  const failed = (count: number) => [{ status: 500, cause: 'returned', count, last_at: at(7) }];
+  const judgeOf = (count: number) => judge({ stats: { ...stats(10, 0), failed_responses: failed(count) } });
+  assert.deepEqual(judgeOf(4), ['Needs attention', 'logs']);
+  assert.deepEqual(judgeOf(5), ['Failing', 'logs']);
+  const last = lastFailureOf({ ...none, crash, stats: { intervals: [], failed_responses: failed(1) } });
+  assert.deepEqual(last, { kind: 'call', at: at(7), text: 'Status 500: returned', id: null });
 });

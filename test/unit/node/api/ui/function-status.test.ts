@@ -56,3 +56,20 @@ test('refused requests count as rejected, but are no problem of the function', (
     [['id of default/api', 0, 120]],
   );
 });
+
+test('a failed event is a problem of its function, in its tenant only', () => {
+  const listed = functionRows(
+    [version('mail'), version('mail', 'Team')],
+    [],
+    [],
+    [],
+    [failure('mail', true)],
+  );
+  assert.deepEqual(
+    listed.map(({ status, hasProblem }) => [status, hasProblem]),
+    [
+      ['idle, failed events', true],
+      ['idle', false],
+    ],
+  );
+});
