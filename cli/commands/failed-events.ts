@@ -5,6 +5,7 @@ import { plural } from '../../node/base/lib/format.ts';
 import { printableJson } from '../../protocols/schema/text.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
+import { inOwnWords } from '../endpoint-hints.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatMoment } from '../format.ts';
 import { findRun, firstOf, truncationNote } from '../lookup.ts';
@@ -102,7 +103,7 @@ function complaints(state: FailedEventList['destinations'][number]): readonly st
   const { destination, pending, dropped, error, last_dropped: last } = state;
   const title = `${destination} of ${targetOf(state)}`;
   return [
-    ...(error === null ? [] : wrap(`${title}: ${pending} pending, because ${error}`)),
+    ...(error === null ? [] : wrap(`${title}: ${pending} pending, because ${inOwnWords(error)}`)),
     ...(last === null
       ? []
       : wrap(`${title}: ${dropped} dropped, last run ${last.run_id}, because ${last.reason}`)),

@@ -109,7 +109,7 @@ async function add(name: string, functionName: string, flags: AddFlags): Promise
       : JSON.stringify({ input_size: wholeNumber('--input-size', inputSize) });
   const body = encodeJson(writeSubmission(request, event));
   show(flags, await makeClient(flags).post('/schedules', { body }), ({ next_at: next }) => [
-    `schedule ${name} is next due at ${next === null ? 'no time' : formatMoment(next)}`,
+    `schedule ${name} is next due at ${next === null ? 'no time' : formatZoned(next)}`,
   ]);
 }
 
@@ -117,13 +117,17 @@ const COLUMNS: readonly Column<Schedule>[] = [
   { title: 'SCHEDULE', value: ({ name }) => name, cut: 'end' },
   { title: 'FUNCTION', value: (schedule) => schedule.function_name, cut: 'end' },
   { title: 'CRON', value: ({ cron }) => cron, cut: 'end' },
-  { title: 'NEXT', value: nextOf },
+  { title: 'NEXT', value: (schedule) => nextOf(schedule, formatMoment) },
   { title: 'LAST RUN', value: ({ last_run: last }) => (last === null ? '' : (last.state ?? 'expired')) },
 ];
 
-function nextOf({ paused, next_at: next }: Schedule): string {
+/** Names the local time zone, because a schedule can have another. */
+const formatZoned = (at: string): string =>
+  `${formatMoment(at)} (${Intl.DateTimeFormat().resolvedOptions().timeZone})`;
+
+function nextOf({ paused, next_at: next }: Schedule, format = formatZoned): string {
   if (paused) return 'paused';
-  return next === null ? 'never' : formatMoment(next);
+  return next === null ? 'never' : format(next);
 }
 
 async function list(flags: ApiFlags): Promise<void> {

@@ -23,7 +23,9 @@ test('REST endpoints in an error message are replaced with CLI commands', () => 
 });
 
 test('every endpoint that an error message mentions has a CLI equivalent', () => {
-  const sources = globSync('node/{master,membership,rest,service}/**/*.ts', { cwd: ROOT });
+  const sources = globSync('node/{master,cluster/membership,api/{rest,service},calls}/**/*.ts', {
+    cwd: ROOT,
+  });
   const said = sources.flatMap((name) =>
     [...readFileSync(join(ROOT, name), 'utf8').matchAll(/[^`'"]*(?:GET|see) \/[a-z/]+ ?(?:lists|tells)?/g)]
       // In the real error message, an id follows the trailing slash.

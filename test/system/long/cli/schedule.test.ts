@@ -23,7 +23,7 @@ const PATH = '/schedules/nightly-report';
 test('schedule add sends its options and prints the next due time', async () => {
   const asked = async (...args: string[]) => {
     const { seen, stdout, stderr } = await fsched([...ADD, ...args], { 'POST /schedules': [201, schedule] });
-    assert.equal(stdout, 'schedule nightly-report is next due at 2025-02-01 01:30\n', stderr);
+    assert.equal(stdout, 'schedule nightly-report is next due at 2025-02-01 01:30 (UTC)\n', stderr);
     const { name, function_name, cron, ...rest } = JSON.parse(seen[0]?.body ?? '');
     assert.deepEqual([name, function_name, cron], ['nightly-report', 'sort', '30 2 * * *']);
     return rest;
@@ -82,7 +82,7 @@ test('a schedule is paused, resumed and deleted by name', async () => {
     return [stdout.trim(), seen[0]?.body];
   };
   assert.deepEqual(await told('pause'), ['schedule nightly-report is paused', '{"paused":true}']);
-  const next = 'schedule nightly-report is next due at 2025-02-01 01:30';
+  const next = 'schedule nightly-report is next due at 2025-02-01 01:30 (UTC)';
   assert.deepEqual(await told('resume'), [next, '{"paused":false}']);
   assert.deepEqual(await told('delete'), ['schedule nightly-report deleted', '']);
 });
