@@ -204,8 +204,11 @@ export async function consumeThroughOperations(
     () => site.deploy('relay', '--env', `ROUND=${++round}`),
     async () => {
       if (drained !== '') await user.ok('undrain', drained);
-      drained = (await consumer()).name;
-      await cluster.first.post(`/cluster/workers/${(await consumer()).peer}/drain`, { drained: true });
+      const node = await consumer();
+      drained = node.name;
+      await cluster.first.post(`/cluster/workers/${node.peer}/drain`, { drained: true });
+      // A drained master hands over its leadership, and refuses the changes that arrive meanwhile.
+      await eventually('another master', async () => (await cluster.master()) !== node);
     },
   ];
   await site.add(name, fieldsOf(round));

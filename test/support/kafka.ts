@@ -146,7 +146,8 @@ broker.heartbeat.interval.ms=500`,
     records: readonly Produced[],
     options: ProduceOptions<Buffer, Buffer, Buffer, Buffer> = {},
   ) {
-    const producer = new Producer(this.client);
+    // A new topic's partitions get their leaders one by one, and a plain retry writes to the early ones twice.
+    const producer = new Producer({ ...this.client, idempotent: true });
     try {
       for (let at = 0; at < records.length; at += 1000)
         await producer.send({
