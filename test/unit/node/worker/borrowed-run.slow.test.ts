@@ -79,7 +79,7 @@ describe('durable runs on resident processes', () => {
     const busy = instance.call('[print("busy", flush=True), time.sleep(300)]', 'busy');
     await eventually('the handler has read the call', () => instance.log('busy') === 'busy\n');
     assert.equal((await run(order, 'n')).value, 1);
-    await instance.site.close();
+    await instance.close();
     const stopped = await busy;
     assert.ok(stopped.type === 'error');
     assert.deepEqual([stopped.failure, stopped.error.type], ['crash', 'Sandbox.Stopped']);

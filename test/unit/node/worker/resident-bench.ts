@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import type { Budget, LogChunk, Site, Sites } from '../../../../node/calls/host/types.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { DEFAULT_SCALING, type Scaling } from '../../../../protocols/schema/function.ts';
+import { NO_INSTANCE } from '../../../../protocols/schema/invocation.ts';
 import { dispatchOf } from '../../../support/builders/entities.ts';
 import { functionBench } from './function-bench.ts';
 import type { LaunchBenchOptions } from './launch-bench.ts';
@@ -75,18 +76,28 @@ export async function residentBench(options: LaunchBenchOptions) {
   async function open(order: Dispatch) {
     const logs: LogChunk[] = [];
     const site = openSite(node.bench.sites, order, (chunk) => logs.push(chunk));
-    /** Makes a call. Like a router, this resends a call that was queued but not started. */
+    let isOpen = true;
+    const close = (): Promise<void> => {
+      isOpen = false;
+      return site.close();
+    };
+    /**
+     * Makes a call. Like a router, this resends a call that was queued but not started. That includes a call whose wait
+     * ends while a failed process is being cleaned up, when the site has no instance.
+     */
     const call = async (code: string, requestId: string = randomUUID()): ReturnType<Site['call']> => {
       const result = await site.call({
         requestId,
         event: Buffer.from(JSON.stringify(code)),
         wantsLogTail: true,
       });
-      return result.type === 'not-started' && result.waitedFor !== undefined ? call(code, requestId) : result;
+      const hasWaited = result.type === 'not-started' && result.waitedFor !== undefined;
+      return hasWaited || (result === NO_INSTANCE && isOpen) ? call(code, requestId) : result;
     };
     return {
       site,
       call,
+      close,
       async value(code: string, requestId?: string): Promise<unknown> {
         const result = await call(code, requestId);
         if (result.type !== 'value') assert.fail(JSON.stringify(result));
@@ -101,7 +112,7 @@ export async function residentBench(options: LaunchBenchOptions) {
           .filter((each) => each.requestId === requestId && each.stream === stream)
           .map(({ text }) => text)
           .join(''),
-      [Symbol.asyncDispose]: () => site.close(),
+      [Symbol.asyncDispose]: close,
     };
   }
 

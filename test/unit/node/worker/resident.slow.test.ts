@@ -148,7 +148,7 @@ describe('resident processes', () => {
     assert.deepEqual(await instance.value(read), [2, 'one', '']);
     instance.site.setOrder({ ...order, secrets: [{ name: 'KEY', value: Buffer.from('two') }] });
     assert.deepEqual(await instance.value(read), [1, 'two', '']);
-    await instance.site.close();
+    await instance.close();
     assert.deepEqual(await processesOf(order.taskId), []);
     assert.equal(await instance.failure('1'), 'not-started');
   });
