@@ -101,6 +101,7 @@ class Service(unittest.TestCase):
         self.assertEqual(group.parent.parent, UNIT_GROUP)
         self.assertEqual((group / "cpu.max").read_text(), "100000 100000\n")
         pid = main_pid()
+        self.assertNotEqual(pid, "0", "the node has exited")
         shell(f"kill -KILL {pid}")
         wait_until("a new process", lambda: main_pid() not in ("0", pid) and is_healthy())
         self.assertFalse(group.exists())
