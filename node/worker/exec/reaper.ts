@@ -9,7 +9,7 @@
 import { setImmediate as breathe } from 'node:timers/promises';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
-import { actAs, type Ids } from '../../base/os/act-as.ts';
+import type { Ids } from '../../base/os/act-as.ts';
 import {
   listProcesses,
   type ProcessEntry,
@@ -18,6 +18,7 @@ import {
   readProcess,
   readWorkingDirectory,
 } from '../../base/os/procfs.ts';
+import { userKiller } from './user-killer.ts';
 
 /** What identifies the processes of an attempt. */
 export interface AttemptMarks {
@@ -45,16 +46,6 @@ const BYTES_AT_A_TIME = 1024 * 1024;
 const PROCESSES_AT_A_TIME = 64;
 /** How long to keep trying for processes that cannot be killed (stuck in the kernel, or owned by another user). */
 const KILL_TIMEOUT_MS = 5000;
-/**
- * The timeout of the shell that sends the kill signal. It needs only milliseconds, unless the run sends it SIGSTOP.
- */
-const SHELL_KILL_TIMEOUT_MS = 500;
-/**
- * The timeout of the protected kill helper. It is a Node process and starts more slowly, but only root can stop it.
- */
-const PROTECTED_KILL_TIMEOUT_MS = 3000;
-/** A uid that is never assigned (-1 in 16 bits). `--run-uids` cannot include it. */
-const UNUSED_UID = 65_535;
 
 /** Resolves with true once all processes of the attempt are dead, or with false if one could not be killed. */
 export async function killAttempt(marks: AttemptMarks, dependencies: ReaperDependencies): Promise<boolean> {
@@ -148,48 +139,6 @@ export async function killUser(user: Ids, { clock, logger }: ReaperDependencies)
     for (const entry of living ?? []) killProcess(entry);
     await pause(clock, ROUND_MS);
   }
-}
-
-/**
- * Returns a function that calls kill(-1) as the user. That reaches all the user's processes at once, including those
- * that fork and exit faster than a scan. The function returns false if the signal may not have been sent, because the
- * user can stop or kill the shell that sends it. Later calls then use a helper that the user cannot signal.
- */
-function userKiller(user: Ids): () => Promise<boolean> {
-  if (user.uid === 0) throw new Error('root cannot be a per-run user');
-  let shellFailed = false;
-  return async () => {
-    const reached = await (shellFailed ? killFromProtectedHelper(user) : killFromShell(user)).catch(
-      () => false,
-    );
-    shellFailed ||= !reached;
-    return reached;
-  };
-}
-
-/** The helper's exit status after it has called kill(2). The shell, `setpriv` and Node never use it themselves. */
-const SIGNAL_SENT = 42;
-
-async function killFromShell(user: Ids): Promise<boolean> {
-  const script = `kill -s KILL -- -1; exit ${SIGNAL_SENT}`;
-  return (
-    (await actAs(user, ['sh', '-c', script], { cwd: '/', timeoutMs: SHELL_KILL_TIMEOUT_MS })) === SIGNAL_SENT
-  );
-}
-
-/**
- * A process can signal another if its real or effective uid equals the target's real or saved uid (kill(2)). This
- * helper has the run's user as its effective uid only, and an unused uid as its real one. It can therefore kill all of
- * the user's processes and none of root's, and the user cannot signal it. It cannot be a shell, because an exec would
- * copy the effective uid to the saved one.
- */
-async function killFromProtectedHelper({ uid }: Ids): Promise<boolean> {
-  const script = `process.seteuid(${uid});
-if (process.getuid() !== ${UNUSED_UID} || process.geteuid() !== ${uid}) process.exit(1);
-try { process.kill(-1, 'SIGKILL'); } catch (error) { if (error.code !== 'ESRCH') throw error; }
-process.exit(${SIGNAL_SENT});`;
-  const words = ['setpriv', '--ruid', String(UNUSED_UID), '--', process.execPath, '-e', script] as const;
-  return (await actAs(null, [...words], { cwd: '/', timeoutMs: PROTECTED_KILL_TIMEOUT_MS })) === SIGNAL_SENT;
 }
 
 interface Search {

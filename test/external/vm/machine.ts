@@ -5,7 +5,7 @@ import { join } from 'node:path';
 const QEMU = 'qemu-system-x86_64';
 const TIMEOUT_MS = 60 * 60_000;
 const KERNEL_OPTIONS =
-  'root=/dev/vda rw console=ttyS0 quiet panic=-1 mitigations=off systemd.unit=vm-test.service';
+  'root=/dev/vda rw console=ttyS0 quiet systemd.journald.forward_to_console=1 panic=-1 mitigations=off systemd.unit=vm-test.service';
 
 export function requireQemu(): void {
   if (process.arch !== 'x64' || spawnSync(QEMU, ['--version']).status !== 0)
