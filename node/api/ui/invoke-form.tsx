@@ -67,7 +67,7 @@ export function InvokeForm({ task, reference }: { readonly task: Task; readonly 
             rows={3}
             placeholder="{}"
             spellcheck={false}
-            defaultValue={drafts.get(functionKey(task)) ?? ''}
+            value={drafts.get(functionKey(task)) ?? ''}
             onInput={({ currentTarget }) => drafts.set(functionKey(task), currentTarget.value)}
           />
         </label>
