@@ -101,14 +101,30 @@ export function reaches({ coverage }: Baseline, { file, start, end }: Edit): boo
   return innermost !== undefined && innermost.count > 0;
 }
 
-export async function tryMutant({ test, durationMs }: Baseline, edit: Edit): Promise<Outcome> {
+/**
+ * A timeout counts as a caught mutant, but a busy machine causes timeouts too. So a timeout stands only if the test
+ * then passes without the mutant in half the time. Otherwise the mutant gets another try, with twice the time.
+ */
+export async function confirmTimeouts(
+  run: (isMutated: boolean, limitMs: number) => Promise<Outcome>,
+  limitMs: number,
+): Promise<Outcome> {
+  const outcome = await run(true, limitMs);
+  if (outcome !== 'timed out' || (await run(false, limitMs / 2)) === 'passed') return outcome;
+  if (limitMs > 2 * HANG_MS) throw new Error('the test no longer passes without a mutant');
+  return confirmTimeouts(run, 2 * limitMs);
+}
+
+export function tryMutant({ test, durationMs }: Baseline, edit: Edit): Promise<Outcome> {
   const { file, start, end, replacement } = edit;
-  const variables = {
-    FSCHED_MUTANT: JSON.stringify({ url: pathToFileURL(join(ROOT, file)).href, start, end, replacement }),
-    NODE_COMPILE_CACHE: join(ROOT, 'node_modules/.cache/mutation'),
+  const mutant = JSON.stringify({ url: pathToFileURL(join(ROOT, file)).href, start, end, replacement });
+  const run = async (isMutated: boolean, limitMs: number): Promise<Outcome> => {
+    const variables = {
+      ...(isMutated && { FSCHED_MUTANT: mutant }),
+      NODE_COMPILE_CACHE: join(ROOT, 'node_modules/.cache/mutation'),
+    };
+    return (await runNode(test, variables, limitMs)).outcome;
   };
-  // A mutant that times out counts as caught, so the limit is generous. The baseline duration already includes the
-  // overhead of coverage.
-  const limitMs = 2 * durationMs + 5000;
-  return (await runNode(test, variables, limitMs)).outcome;
+  // The baseline duration already includes the overhead of coverage.
+  return confirmTimeouts(run, 2 * durationMs + 5000);
 }

@@ -8,6 +8,7 @@ import { test } from 'node:test';
 import { Script } from 'node:vm';
 import { AREAS, mutantsIn, testsOf } from '../mutation/areas.ts';
 import { mutantsOf, sample } from '../mutation/operators.ts';
+import { confirmTimeouts } from '../mutation/trial.ts';
 
 const SOURCE = `function pick(items, limit) {
   logger.info({ isEmpty: items.length === 0 });
@@ -37,4 +38,17 @@ test("an area's tests follow from its paths, and network code is refused", () =>
   assert.deepEqual(testsOf({ sources: ['node/base/lib/heap.ts'] }), ['test/unit/node/base/lib/heap.test.ts']);
   for (const [name, area] of Object.entries(AREAS)) assert.notDeepEqual(testsOf(area), [], name);
   assert.throws(() => mutantsIn({ sources: ['node/base/net/*.ts'] }), /never be mutated/);
+});
+
+test('a timeout counts only if the mutant, and not a busy machine, caused it', async () => {
+  const outcomeOf = (mutatedMs: number, unchangedMs: number) =>
+    confirmTimeouts(
+      async (isMutated, limitMs) =>
+        (isMutated ? mutatedMs : unchangedMs) > limitMs ? 'timed out' : 'passed',
+      5000,
+    );
+  assert.equal(await outcomeOf(30_000, 30_000), 'passed');
+  assert.equal(await outcomeOf(Infinity, 100), 'timed out');
+  assert.equal(await outcomeOf(Infinity, 30_000), 'timed out');
+  await assert.rejects(outcomeOf(Infinity, Infinity), /no longer passes/);
 });
