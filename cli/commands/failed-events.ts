@@ -106,7 +106,7 @@ function complaints(state: FailedEventList['destinations'][number]): readonly st
     ...(error === null ? [] : wrap(`${title}: ${pending} pending, because ${inOwnWords(error)}`)),
     ...(last === null
       ? []
-      : wrap(`${title}: ${dropped} dropped, last run ${last.run_id}, because ${last.reason}`)),
+      : wrap(`${title}: ${dropped} dropped, last run ${last.run_id}, because ${inOwnWords(last.reason)}`)),
   ];
 }
 
