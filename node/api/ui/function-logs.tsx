@@ -1,6 +1,7 @@
 /** Follows the output and errors of a function's direct calls. */
 import { useRef, useState } from 'preact/hooks';
 import type { FunctionLog, Task } from '../../../client/index.ts';
+import { orNull } from '../../base/lib/or-null.ts';
 import { bodyOf, fsched } from './api.ts';
 import { Download } from './download.tsx';
 import { headersFor } from './function-names.ts';
@@ -51,6 +52,22 @@ function useLog(task: Task, requestId: string | undefined) {
   return useApi(loadNewer, [], POLL_MS);
 }
 
+interface Selection {
+  readonly filter: string;
+  readonly errorsOnly: boolean;
+}
+
+/** The selection is kept in the page's history entry, so that it survives a reload and the Back button. */
+function useSelection(): readonly [Selection, (selection: Selection) => void] {
+  const [selection, setSelection] = useState<Selection>(history.state ?? { filter: '', errorsOnly: false });
+  const select = (next: Selection): void => {
+    setSelection(next);
+    // Safari throws after many changes in a short time.
+    orNull(() => history.replaceState(next, ''));
+  };
+  return [selection, select];
+}
+
 const lineOf = ({ at, node, request_id, stream, text }: Entry): string =>
   `${at} ${node} ${request_id ?? '-'} ${stream} ${text.trimEnd()}\n`;
 
@@ -65,8 +82,7 @@ export function FunctionLogs({ task, reference, requestId }: LogsProps) {
   const { value, error } = useLog(task, requestId);
   const path = pathOfTab(reference, 'logs');
   const isProcessType = (id: string): boolean => Object.hasOwn(task.settings?.scale ?? {}, id);
-  const [filter, setFilter] = useState('');
-  const [errorsOnly, setErrorsOnly] = useState(false);
+  const [{ filter, errorsOnly }, select] = useSelection();
   const wanted = filter.trim().toLowerCase();
   const matches = (value?.entries ?? []).filter(
     ({ stream, text, request_id }) =>
@@ -80,10 +96,14 @@ export function FunctionLogs({ task, reference, requestId }: LogsProps) {
         aria-label="Filter logs"
         placeholder="Text or request id"
         value={filter}
-        onInput={({ currentTarget }) => setFilter(currentTarget.value)}
+        onInput={({ currentTarget }) => select({ filter: currentTarget.value, errorsOnly })}
       />
       <label class="check">
-        <input type="checkbox" checked={errorsOnly} onChange={() => setErrorsOnly(!errorsOnly)} />
+        <input
+          type="checkbox"
+          checked={errorsOnly}
+          onChange={() => select({ filter, errorsOnly: !errorsOnly })}
+        />
         Errors only
       </label>
       <Download name={`${task.name}.log`} load={() => matches.map(lineOf).join('')} />

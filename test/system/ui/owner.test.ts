@@ -62,6 +62,8 @@ test("the dashboard shows an application's URL, status, failed deploys, usage an
   await page.getByLabel('Filter logs').fill('get /cart');
   await region('Logs').getByText('GET /cart <i>ok</i>', { exact: true }).waitFor();
   await checkLayout();
+  await page.reload();
+  assert.equal(await page.getByLabel('Filter logs').inputValue(), 'get /cart');
 
   await openTab(page, 'Versions');
   await api.ok('PATCH', '/functions/shop', { environment: { A: '1' } });
