@@ -30,12 +30,7 @@ const RefusalCount = Type.Object({
   count: whole(),
   lastAtMs: moment(),
 });
-/** A node counts failed responses together with refusals. */
-const NodeRefusalCount = Type.Object({
-  ...RefusalCount.properties,
-  wasCalled: Type.Optional(Type.Boolean()),
-});
-export type RefusalCount = Value<typeof NodeRefusalCount>;
+export type RefusalCount = Value<typeof RefusalCount>;
 const FailedResponses = listOf(RefusalCount, MAX_REFUSAL_CAUSES, {
   description:
     'Responses with a 5xx status from URLs and routes, although the handler returned. As on Lambda, `errors` omits them. They are retained like `refusals`.',
@@ -220,7 +215,8 @@ export const MAX_LISTED_VERSIONS = 64;
 
 /** One node's part of a function's statistics. Nodes of feature level 3 send only the intervals. */
 export const NodeStats = Type.Object({
-  refusals: Type.Optional(listOf(NodeRefusalCount, MAX_REFUSAL_CAUSES)),
+  refusals: Type.Optional(Refusals),
+  failedResponses: Type.Optional(FailedResponses),
   intervals: listOf(CallInterval, KEPT_INTERVALS),
   /**
    * The list's limit allows for every combination of cache class, number of cache ways and enforcement mode (whether

@@ -24,7 +24,7 @@ import { combineOverviews } from './call-overview.ts';
 import { summarize } from './call-stats.ts';
 import { summarizeTimings, sumTimings } from './latency-split.ts';
 import { combineLogs, cursorKey, NOT_STORED, parseCursor, sumGaps } from './log-pages.ts';
-import { splitRefusals } from './refusal-log.ts';
+import { sumRefusals } from './refusal-log.ts';
 import type { FunctionActivity, LogQuery, ResolvedTask, TimeRange } from './types.ts';
 
 const TIMEOUT_MS = 2_000;
@@ -142,7 +142,8 @@ export class ClusterActivity implements FunctionActivity {
       maxSlowdown: (task.selection?.versions[0] ?? task).settings?.maxSlowdown ?? null,
       ...summarizeTimings(sumTimings(parts.map(({ timings }) => timings))),
       guarantee: sumGuarantees(parts.flatMap(({ guarantee }) => guarantee ?? [])),
-      ...splitRefusals(parts.flatMap(({ refusals = [] }) => refusals)),
+      refusals: sumRefusals(parts.flatMap(({ refusals = [] }) => refusals)),
+      failedResponses: sumRefusals(parts.flatMap(({ failedResponses = [] }) => failedResponses)),
       instances: this.#instancesOf(collected).flatMap(
         ({ tenant, functionName: name, taskId, version, ...rest }) =>
           version !== null && (only?.includes(taskId) ?? true) && keyOfFunction({ tenant, name }) === key

@@ -85,6 +85,8 @@ export class Invocations implements DirectInvocations {
   readonly #router: Router;
   readonly #stats: CallStats;
   readonly #refusals = new RefusalLog();
+  /** Kept apart from the refusals, so that strangers cannot push a handler's failures out of the log. */
+  readonly #failedResponses = new RefusalLog();
   readonly #listeners = new Set<(call: FinishedCall) => void>();
   readonly #resolver: Resolver;
   readonly #peers: Relays;
@@ -258,10 +260,10 @@ export class Invocations implements DirectInvocations {
     this.#record({ task, answer: fail(failure), latencyMs: 0 });
   }
 
-  recordRefusal({ reference, tenant, ...reason }: Refusal, status: number, count: number): void {
+  recordRefusal({ reference, tenant, cause, wasCalled }: Refusal, status: number, count: number): void {
     const task = this.#resolver.resolve(reference, tenant);
-    if (task.ok)
-      this.#refusals.record(task.value.id, { ...reason, status, count, lastAtMs: this.#deps.clock.nowMs() });
+    const log = wasCalled ? this.#failedResponses : this.#refusals;
+    if (task.ok) log.record(task.value.id, { cause, status, count, lastAtMs: this.#deps.clock.nowMs() });
   }
 
   onCall(listener: (call: FinishedCall) => void): Cancel {
@@ -314,7 +316,8 @@ export class Invocations implements DirectInvocations {
     if (request.type !== 'function-stats' || answer.type !== 'function-stats') return answer;
     const task = stateStore.task(request.taskId);
     const all = task ? stateStore.versionsOf(task.name, tenantOf(task)).map(({ id }) => id) : [];
-    return { ...answer, refusals: this.#refusals.read(request.only ?? all, clock.nowMs(), request.range) };
+    const read = (log: RefusalLog) => log.read(request.only ?? all, clock.nowMs(), request.range);
+    return { ...answer, refusals: read(this.#refusals), failedResponses: read(this.#failedResponses) };
   }
 
   #record(finished: FinishedCall): void {

@@ -1,7 +1,4 @@
-/**
- * Recent requests to URLs and routes that this node did not admit, or that a handler's return value failed, by
- * function version and cause. Pure.
- */
+/** Counts this node's recent error responses of URLs and routes, by function version and cause. Pure. */
 import { LRUCache } from 'lru-cache';
 import type { NodeOverview } from '../../../protocols/schema/call-overview.ts';
 import {
@@ -50,7 +47,7 @@ export class RefusalLog {
     return [...this.#versions.keys()].flatMap((id) => {
       const task = stateStore.task(id);
       if (task === undefined || (within !== null && !isWithin(tenantOf(task), within))) return [];
-      const count = splitRefusals(this.read([id], nowMs)).refusals.reduce((sum, each) => sum + each.count, 0);
+      const count = this.read([id], nowMs).reduce((sum, each) => sum + each.count, 0);
       return count === 0 ? [] : { tenant: tenantOf(task), name: task.name, count };
     });
   }
@@ -69,12 +66,3 @@ export const sumRefusals = (counts: readonly RefusalCount[]): readonly RefusalCo
     }))
     .sort((a, b) => b.count - a.count)
     .slice(0, MAX_REFUSAL_CAUSES);
-
-/** Sums the counts, and separates the requests that were not admitted from those that a handler failed. */
-export function splitRefusals(
-  counts: readonly RefusalCount[],
-): Readonly<Record<'refusals' | 'failedResponses', readonly RefusalCount[]>> {
-  const sum = (called: boolean) =>
-    sumRefusals(counts.flatMap(({ wasCalled = false, ...rest }) => (wasCalled === called ? rest : [])));
-  return { refusals: sum(false), failedResponses: sum(true) };
-}

@@ -12,6 +12,7 @@ import { type DaemonProcess, TestCluster } from '../../support/daemon-process.ts
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { gatewaysOf, isGateway } from '../../support/gateways.ts';
+import { requestUrl } from '../../support/lambda/url-request.ts';
 
 const HANDLER = `import os, time
 def handler(event, context):
@@ -81,7 +82,7 @@ async function start(flags: readonly string[], ca?: string) {
 describe('a node with a gateway', { timeout: 600_000 }, () => {
   let world: Awaited<ReturnType<typeof start>>;
   before(async () => {
-    world = await start([]);
+    world = await start(['--function-urls', '127.0.0.1:0']);
   });
   after(() => world.disposeAsync());
 
@@ -124,6 +125,30 @@ describe('a node with a gateway', { timeout: 600_000 }, () => {
     await untilBorrowed(node, operator, {}, 'g');
     await user.ok('task', 'delete', 'g');
     assert.equal((await operator.call({}, 'g')).status, 404);
+  });
+
+  test("a gateway reports a handler's 5xx and invalid responses, apart from refusals", async () => {
+    const { node, user } = world;
+    user.write({ 'down.py': 'def handler(event):\n    return {"statusCode": int(event["rawPath"][1:])}\n' });
+    await user.ok('deploy', 'down.py', '--url', 'public');
+    const earlier = await metric(node, BORROWED);
+    const sent = { 503: 0, 502: 0 };
+    const statusAt = async (path: number) =>
+      (await requestUrl(`${String(node.functionUrls).replace('*', 'down')}/${path}`)).status;
+    while ((await metric(node, BORROWED)) === earlier) {
+      const paths = Array.from({ length: BURST }, (_, n) => (n % 4 === 0 ? 9999 : 503));
+      for (const status of await Promise.all(paths.map(statusAt))) sent[status as 502 | 503] += 1;
+    }
+    await eventually('the counts of the gateway', async () => {
+      const { refusals, failed_responses: failed } = await user.json('stats', 'down');
+      assert.deepEqual(refusals, []);
+      assert.partialDeepStrictEqual(failed, [
+        { status: 503, count: sent[503] },
+        { status: 502, count: sent[502] },
+      ]);
+      assert.match(failed[1].cause, /invalid response/);
+      return true;
+    });
   });
 
   test('a killed gateway is replaced, and the gateway exits when its node stops', async () => {

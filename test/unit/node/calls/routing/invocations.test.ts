@@ -54,7 +54,7 @@ function entryNode(staleMs: number | null = 0) {
       peerTimeoutMs: 1000,
       sites: { takeUses: () => [], holdAwake: () => {}, open: unexpected, domainsLike: unexpected },
       random: { next: () => 0 },
-      history: aHistory({ record: (call: FinishedCall) => world.stored.push(call) }),
+      history: aHistory({ record: (call: FinishedCall) => world.stored.push(call), confirm: () => {} }),
     },
   );
   node.start();
@@ -97,6 +97,19 @@ test('a node serves calls only while its state is recent, and waits two seconds 
   assert.equal(await resolve(), 'UNAVAILABLE');
   clock.advance(400);
   assert.partialDeepStrictEqual(await Promise.race([queued, settled()]), { error: { code: 'UNAVAILABLE' } });
+});
+
+test("strangers' refusals do not displace a handler's failed responses", async () => {
+  const { node } = entryNode();
+  const callee = { tenant: 'default', reference: 'f' };
+  node.recordRefusal({ ...callee, cause: 'returned', wasCalled: true }, 500, 1);
+  for (let index = 0; index < 40; index++) node.recordRefusal({ ...callee, cause: `key ${index}` }, 401, 2);
+  const stats = await node.report({ type: 'function-stats', taskId: 'f' });
+  assert(stats.type === 'function-stats');
+  assert.deepEqual(
+    [stats.refusals?.length, stats.failedResponses?.map(({ status, count }) => [status, count])],
+    [16, [[500, 1]]],
+  );
 });
 
 test('name resolution follows deployments and snapshots, and rejects programs and staged versions', async () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { RefusalLog, splitRefusals } from '../../../../../node/calls/routing/refusal-log.ts';
+import { RefusalLog } from '../../../../../node/calls/routing/refusal-log.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 
 const refusal = (cause: string, count: number, lastAtMs: number) => ({ status: 401, cause, count, lastAtMs });
@@ -43,15 +43,4 @@ test('the overview counts recent refusals of the versions that exist within a te
   assert.deepEqual(log.overview('red', 0, state), [{ tenant: 'red.web', name: 'shop', count: 4 }]);
   assert.equal(log.overview(null, 0, state).length, 2);
   assert.deepEqual(log.overview(null, 930_000, state), []);
-});
-
-test("a handler's failed responses are listed apart from refusals", () => {
-  const log = new RefusalLog();
-  const returned = { ...refusal('returned', 2, 5), status: 500 };
-  log.record('v1', refusal('expired', 1, 0));
-  for (const version of ['v1', 'v2']) log.record(version, { ...returned, wasCalled: true });
-  assert.deepEqual(splitRefusals(log.read(['v1', 'v2'], 5)), {
-    refusals: [refusal('expired', 1, 0)],
-    failedResponses: [{ ...returned, count: 4 }],
-  });
 });
