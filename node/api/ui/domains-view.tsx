@@ -68,7 +68,7 @@ function Domains({
           },
           Tenant: ({ tenant }) => tenant,
           Target: ({ target }) => <code>{target}</code>,
-          Status: ({ status }) => DOMAIN_STATUS[status],
+          Status: ({ status }) => <span class="whole-words">{DOMAIN_STATUS[status]}</span>,
           'Same access as': ({ target_url: url }) => (url === null ? '–' : <ExternalLink url={url} />),
           ...(mayManage.value && { Actions: remove }),
         }}
