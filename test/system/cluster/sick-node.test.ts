@@ -98,7 +98,7 @@ test('a node without the native launcher still runs programs, and health gives t
     assert.notEqual(json.result.isolation.sandbox, 'launcher');
     const { status, troubles } = (await node.get('/healthz')).json;
     assert.equal(status, 'ok');
-    assert.match(troubles.join(), /native launcher: .*: no such machine$/);
+    assert.match(troubles.join('\n'), /native launcher: .*: no such machine$/m);
   } finally {
     await rm(place, { recursive: true });
   }
