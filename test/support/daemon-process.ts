@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { formatHostPort, hostOf, portOf } from '../../node/base/net/addresses.ts';
+import { removeTree } from '../../node/base/os/remove-tree.ts';
 import { FIXED_DEFAULTS } from '../../node/daemon/config/config.ts';
 import { tagOf } from '../../node/worker/workspace/work-directory.ts';
 import { eventually, HANG_MS } from './eventually.ts';
@@ -350,6 +351,6 @@ export class TestCluster implements AsyncDisposable {
     // A killed daemon cannot remove its in-memory directory of secrets.
     for (const { dataDir } of this.nodes)
       await rm(`/dev/shm/fsched-${tagOf(join(dataDir, 'work'))}`, { recursive: true, force: true });
-    await rm(this.#root, { recursive: true, force: true });
+    await removeTree(this.#root);
   }
 }

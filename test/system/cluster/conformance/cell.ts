@@ -143,7 +143,8 @@ export class Cell {
       const [metrics] = await Promise.all([this.site.metrics(), this.#burst(entries, defaults)]);
       this.#before.forwarded ||= metrics(CALLS, { path: 'forwarded' });
     }
-    return Promise.all(clients.map(use));
+    // A slow burst can outlast the time that a node gives a new connection for its first request.
+    return Promise.all(clients.map(async (client, index) => use(await this.again(client, defaults), index)));
   }
 
   async #burst(entries: readonly Entry[], { variant = 'main' }: CallOptions): Promise<void> {
