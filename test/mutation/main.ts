@@ -3,10 +3,12 @@
  *
  *     npm test -- mutation [AREA...] [--seed S] [--size N] [--journal FILE [--seconds N]]
  *
- * `--size` is per area. The exit code is 1 if an area is below the goal, 2 for bad arguments, and 75 if `--seconds`
- * ran out, in which case the same command continues from the journal.
+ * `--size` is per area, and each CPU tests one area at a time. The exit code is 1 if an area is below the goal, 2 for
+ * bad arguments, and 75 if `--seconds` ran out, in which case the same command continues from the journal.
  */
+import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
+import pMap from 'p-map';
 import { AREAS, type Area, mutantsIn, read, testsOf } from './areas.ts';
 import { Journal } from './journal.ts';
 import { type Mutant, sample } from './operators.ts';
@@ -32,12 +34,10 @@ if (positionals.some((name) => !Object.hasOwn(AREAS, name)) || !(size >= 1 && se
 }
 const journal = new Journal(values.journal);
 
+const PAUSED = new Error(`paused after ${seconds} s`);
+
 const step = <T>(inputs: readonly unknown[], work: () => Promise<T>): Promise<T> =>
-  journal.once(inputs, () => {
-    if (process.uptime() < seconds) return work();
-    console.log(`paused after ${seconds} s`);
-    return process.exit(75);
-  });
+  journal.once(inputs, () => (process.uptime() < seconds ? work() : Promise.reject(PAUSED)));
 
 async function verdictOf(mutant: Mutant, baselines: readonly Baseline[]): Promise<Verdict> {
   const reaching = baselines.filter((baseline) => reaches(baseline, mutant));
@@ -67,20 +67,21 @@ function report(name: string, verdicts: readonly Verdict[]): number {
 
 async function testArea(name: string, area: Area): Promise<Verdict[]> {
   const mutants = mutantsIn(area);
-  console.log(`${name} has ${mutants.length} mutants`);
   const sources = [...new Set(mutants.map(({ file }) => file))].map(read);
   const baselines: Baseline[] = [];
   for (const test of testsOf(area))
     baselines.push(await step([test, read(test), sources], () => measureBaseline(test)));
   baselines.sort((a, b) => a.durationMs - b.durationMs);
   const verdicts: Verdict[] = [];
+  const lines = [`${name} has ${mutants.length} mutants`];
   for (const mutant of sample(mutants, values.seed, size)) {
     const verdict = await verdictOf(mutant, baselines);
     verdicts.push(verdict);
     const { file, line, original, replacement } = mutant;
     if (!isCaught(verdict))
-      console.log(`  ${verdict}: ${file}:${line}: ${oneLine(original)}  =>  ${oneLine(replacement)}`);
+      lines.push(`  ${verdict}: ${file}:${line}: ${oneLine(original)}  =>  ${oneLine(replacement)}`);
   }
+  console.log(lines.join('\n'));
   if (report(name, verdicts) < GOAL_PERCENT) {
     console.log(`${name} is below the goal of ${GOAL_PERCENT} %`);
     process.exitCode = 1;
@@ -88,7 +89,16 @@ async function testArea(name: string, area: Area): Promise<Verdict[]> {
   return verdicts;
 }
 
-const verdicts: Verdict[] = [];
-for (const [name, area] of Object.entries(AREAS))
-  if (positionals.length === 0 || positionals.includes(name)) verdicts.push(...(await testArea(name, area)));
-report(`total with seed ${values.seed}`, verdicts);
+const chosen = Object.entries(AREAS).filter(
+  ([name]) => positionals.length === 0 || positionals.includes(name),
+);
+try {
+  // Every area ends before this process does, so that no mutant is left running.
+  const options = { concurrency: availableParallelism(), stopOnError: false };
+  const verdicts = await pMap(chosen, ([name, area]) => testArea(name, area), options);
+  report(`total with seed ${values.seed}`, verdicts.flat());
+} catch (error) {
+  if (!(error as AggregateError).errors.every((each) => each === PAUSED)) throw error;
+  console.log(PAUSED.message);
+  process.exitCode = 75;
+}
