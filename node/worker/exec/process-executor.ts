@@ -55,6 +55,8 @@ export interface ProcessExecutorOptions {
    * @default `directory`
    */
   readonly openDirectory?: string;
+  /** Where this machine's daemons claim per-run users. @default CLAIMS_DIRECTORY */
+  readonly claimsDirectory?: string;
   /** Paths that a sandbox must never expose. @default [] */
   readonly hidden?: readonly string[];
   /** The search path for programs, which is also their PATH. If empty, the usual directories are used. */
@@ -201,7 +203,7 @@ export class ProcessExecutor implements Executor {
     await this.sweep();
     const searchPath = this.#searchPath;
     const place = { searchPath, directory, openDirectory, hidden, tag: tagOf(directory) };
-    const claimsDirectory = CLAIMS_DIRECTORY;
+    const { claimsDirectory = CLAIMS_DIRECTORY } = this.#options;
     const isolator = await openIsolation(isolation, { ...place, claimsDirectory }, { clock, logger, native });
     await isolator.recoverUsers();
     const [shell] = await Promise.all([findLatchShell(searchPath), this.#pipes.start()]);
@@ -338,9 +340,9 @@ export class ProcessExecutor implements Executor {
    * surviving processes could stop the removal helpers.
    */
   async #recoverUsers(): Promise<void> {
-    const { isolation = PLAIN, searchPath } = this.#options;
+    const { isolation = PLAIN, searchPath, claimsDirectory = CLAIMS_DIRECTORY } = this.#options;
     if (isolation.runAs === null || typeof isolation.runAs === 'string') return;
-    const claims = new UidClaims({ directory: CLAIMS_DIRECTORY, searchPath });
+    const claims = new UidClaims({ directory: claimsDirectory, searchPath });
     await recoverClaims(claims, { sweep: userSweep(this.#deps), logger: this.#deps.logger });
   }
 

@@ -11,7 +11,6 @@ import { listProcesses, readOwner } from '../../../../../node/base/os/procfs.ts'
 import { ProcessExecutor } from '../../../../../node/worker/exec/process-executor.ts';
 import { killAttempt, killUser } from '../../../../../node/worker/exec/reaper.ts';
 import { PLAIN } from '../../../../../node/worker/isolation/types.ts';
-import { CLAIMS_DIRECTORY } from '../../../../../node/worker/isolation/uid-claims.ts';
 import { HANG_MS } from '../../../../support/eventually.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { NEEDS_ROOT, rangeOf } from './machine.ts';
@@ -104,13 +103,15 @@ describe('programs that send SIGSTOP to the helper that kills them', {
         const directory = join(root, 'work', 'stopper-1');
         await mkdir(join(directory, 'inside'), { recursive: true });
         for (const path of [join(directory, 'inside'), directory]) await chown(path, uid, uid);
-        await mkdir(CLAIMS_DIRECTORY, { recursive: true, mode: 0o700 });
-        await symlink(`1:1:another-boot:${directory}`, join(CLAIMS_DIRECTORY, String(uid)));
+        // In the machine's own directory, any daemon that starts meanwhile would take over this claim.
+        const claimsDirectory = join(root, 'claims');
+        await mkdir(claimsDirectory, { mode: 0o700 });
+        await symlink(`1:1:another-boot:${directory}`, join(claimsDirectory, String(uid)));
         const isolation = { ...PLAIN, runAs: { first: uid, last: uid } };
         const options = { directory: join(root, 'work'), searchPath: process.env.PATH ?? '', isolation };
         const logged: string[] = [];
         const logger = { ...silentLogger, info: (_: object, message: string) => void logged.push(message) };
-        const executor = new ProcessExecutor(options, { ...ports, logger });
+        const executor = new ProcessExecutor({ ...options, claimsDirectory }, { ...ports, logger });
         await executor.start();
         assert.equal(executor.healthWarning, null);
         assert.deepEqual(logged, ['programs are isolated'], 'the sweep of the user removed the directory');
