@@ -1,6 +1,6 @@
 /**
- * Compares fsched's direct and durable invocations with similar systems. Needs wrk and nginx, and installs Granian and
- * workerd into the user's cache.
+ * Compares fsched's direct and durable invocations with similar systems. Needs wrk and nginx, and installs Granian,
+ * workerd and graphile-worker into the user's cache.
  *
  *     npm run bench -- invoke [warm] [many] [hop] [cold] [large] [durable] [soak] [--calls 1000000] [--baseline CHECKOUT]
  *     npm run bench -- invoke --rows python-url,python      # only these rows of `warm`
@@ -12,6 +12,7 @@
 import assert from 'node:assert/strict';
 import { cpus } from 'node:os';
 import { parseArgs } from 'node:util';
+import { GRAPHILE_WORKER } from '../peers/graphile-worker.ts';
 import { findProgram } from '../peers/tools.ts';
 import { cold, hop, soak } from './direct.ts';
 import { benchDurable } from './durable.ts';
@@ -43,7 +44,10 @@ const parts: Record<string, () => Promise<unknown>> = {
   hop,
   cold,
   large,
-  durable: () => benchDurable({ baseline: values.baseline }),
+  durable: () => {
+    GRAPHILE_WORKER.install?.();
+    return benchDurable({ baseline: values.baseline });
+  },
   soak: () => soak(Number(values.calls)),
 };
 assert.ok(findProgram('wrk'), 'wrk is not installed');
