@@ -6,7 +6,7 @@
  * Each kind of request arrives `--rate` times a second. An application with workers is deployed twice a minute, and
  * the third node restarts every few minutes. The other two never restart, so that their leaks add up. Resident
  * size hides a slow leak, so the first node's live heap is measured too, after a forced collection every tenth of the
- * time.
+ * time. So are the parts of its data directory.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -14,7 +14,7 @@ import { AS_SHIPPED, TestCluster } from '../../support/daemon-process.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { RabbitMq } from '../../support/rabbitmq.ts';
 import { addProbedNode } from '../probed-node.ts';
-import { RESOURCES, type Sample, sample } from './resources.ts';
+import { diskUse, RESOURCES, type Sample, sample } from './resources.ts';
 import { prepareTraffic } from './traffic.ts';
 
 const { values } = parseArgs({
@@ -60,6 +60,7 @@ async function repeat(name: string, periodMs: number, action: () => Promise<unkn
 
 const samples: Sample[] = [];
 const heapsMiB: string[] = [];
+const disksMiB: Map<string, number>[] = [];
 const printRow = (label: string, row: Sample): void =>
   console.log(
     label.padEnd(14) +
@@ -79,6 +80,7 @@ await Promise.all([
   repeat('heap sample', DURATION_MS / 10, async () =>
     heapsMiB.push(((await readMemory()).heapUsed / 2 ** 20).toFixed(0)),
   ),
+  repeat('disk sample', DURATION_MS / 10, async () => disksMiB.push(await diskUse(cluster.first.dataDir))),
   repeat('sample', DURATION_MS / SAMPLES, async () => {
     const row = await sample(cluster.nodes);
     samples.push(row);
@@ -98,6 +100,11 @@ for (const quarter of [0, 1, 2, 3]) {
     Object.fromEntries(RESOURCES.map((name) => [name, mediansOf(name)])) as Sample,
   );
 }
-console.log(`Live heap of the first node, MiB: ${heapsMiB.join(', ')}\n`);
+console.log(`Live heap of the first node, MiB: ${heapsMiB.join(', ')}\n\nIts data directory, MiB:`);
+for (const name of [...(disksMiB.at(-1)?.keys() ?? [])].sort())
+  console.log(
+    name.padEnd(14) + disksMiB.map((disk) => (disk.get(name) ?? 0).toFixed(1).padStart(6)).join(''),
+  );
+console.log();
 for (const [outcome, count] of [...outcomes].sort()) console.log(`${String(count).padStart(8)} ${outcome}`);
 console.log(`${String(await backlog()).padStart(8)} messages are left in the queue`);

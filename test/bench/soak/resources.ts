@@ -1,6 +1,7 @@
 /** Measures what each daemon holds, together with the processes below it. */
 import { execFile } from 'node:child_process';
 import { readdir, readFile } from 'node:fs/promises';
+import { basename } from 'node:path';
 import { promisify } from 'node:util';
 import type { DaemonProcess } from '../../support/daemon-process.ts';
 
@@ -22,17 +23,23 @@ async function sumOver(pid: number, measure: (pid: number) => Promise<number>): 
 const residentMiB = async (pid: number): Promise<number> =>
   Number(/^VmRSS:\s+(\d+)/m.exec(await read(`/proc/${pid}/status`))?.[1] ?? 0) / 1024;
 
+/** The MiB that a directory uses, under the name `.`, and that each of its subdirectories uses. */
+export async function diskUse(directory: string): Promise<Map<string, number>> {
+  // `du` fails if a file disappears during the scan, but still prints the total of the rest.
+  const { stdout } = await promisify(execFile)('du', ['-k', '--max-depth=1'], { cwd: directory }).catch(
+    (error: { stdout: string }) => error,
+  );
+  const rows = [...stdout.matchAll(/^(\d+)\t(.+)$/gm)];
+  return new Map(rows.map(([, kiB, path = '']) => [basename(path), Number(kiB) / 1024]));
+}
+
 const MEASURES = {
   'daemon, MiB': ({ pid }) => residentMiB(pid),
   'all, MiB': ({ pid }) => sumOver(pid, residentMiB),
   descriptors: ({ pid }) => sumOver(pid, async (each) => (await list(`/proc/${each}/fd`)).length),
   processes: ({ pid }) => sumOver(pid, async () => 1),
   mounts: async ({ pid }) => (await read(`/proc/${pid}/mountinfo`)).split('\n').length - 1,
-  async 'disk, MiB'({ dataDir }) {
-    // `du` fails if a file disappears during the scan, but still prints the total of the rest.
-    const run = promisify(execFile)('du', ['-sk', dataDir]).catch((error: { stdout: string }) => error);
-    return Number.parseInt((await run).stdout, 10) / 1024;
-  },
+  'disk, MiB': async ({ dataDir }) => (await diskUse(dataDir)).get('.') ?? Number.NaN,
 } satisfies Record<string, (node: DaemonProcess) => Promise<number>>;
 
 export const RESOURCES = Object.keys(MEASURES) as (keyof typeof MEASURES)[];
