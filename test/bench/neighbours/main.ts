@@ -5,9 +5,10 @@
  *
  *     npm run bench -- neighbours [latency] [shares] [--victims dictionary,numpy,sqlite,onnx,compression,flask]
  *         [--neighbours calls,runs,builds] [--cases none,weights,full] [--rounds 8] [--seed 1]
- *         [--benchmark-rounds 50] [--checkout DIRECTORY] [--non-root] [--json]
+ *         [--benchmark-rounds 50] [--share-seconds 3] [--checkout DIRECTORY] [--non-root] [--json]
  *
  * `--benchmark-rounds` is the `--rounds` of each victim's `fsched benchmark`, and 0 is that command's default.
+ * `--share-seconds` is how long each pair of tenants is measured, from 2 s after their load begins.
  * `--checkout` measures another built checkout. `--non-root` runs the daemon as an ordinary user, who must be able to
  * read the checkout. `--json` includes every call. The exit status is 1 if a measurement could not finish.
  */
@@ -52,6 +53,7 @@ const { values, positionals } = parseArgs({
     rounds: { type: 'string', default: '8' },
     seed: { type: 'string', default: '1' },
     'benchmark-rounds': { type: 'string' },
+    'share-seconds': { type: 'string', default: '3' },
     checkout: { type: 'string' },
     'non-root': { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
@@ -64,11 +66,14 @@ const kinds = select(values.neighbours, keysOf(NEIGHBOURS));
 const cases = select(values.cases, CASES);
 const roundCount = Number(values.rounds);
 const seed = Number(values.seed);
+const shareSeconds = Number(values['share-seconds']);
 const bundle = values.checkout === undefined ? BUNDLE : resolve(values.checkout, 'dist/fsched.js');
 const isRoot = process.getuid?.() === 0;
 const dropsRoot = isRoot && values['non-root'];
 if (!existsSync(bundle)) refuse(`${bundle} is missing: run "npm run build" in its checkout`);
 if (!Number.isSafeInteger(seed)) refuse('--seed must be a whole number');
+if (!Number.isSafeInteger(shareSeconds) || shareSeconds < 1)
+  refuse('--share-seconds must be a whole number of at least 1');
 if (!Number.isSafeInteger(roundCount) || roundCount < 2)
   refuse('--rounds must be a whole number of at least 2');
 const benchmarkRounds = Number(
@@ -132,7 +137,7 @@ async function latency(node: MeasuredNode, name: keyof typeof VICTIMS): Promise<
 }
 
 async function shares(node: MeasuredNode): Promise<object> {
-  const rows = await measureShares(node);
+  const rows = await measureShares(node, 1000 * shareSeconds);
   print(`\nshares: a tenant with one busy function against a tenant with eight\n${formatShares(rows)}`);
   return { rows };
 }

@@ -5,7 +5,6 @@ import { CPUS } from './node.ts';
 import { readProgram } from './workloads.ts';
 
 const LEAD_MS = 2000;
-const WINDOW_MS = 3000;
 const CLIENTS = 8;
 
 /** Which tenants give every function a target. */
@@ -34,8 +33,7 @@ async function prepare(
   const target = marked.includes(tenant) ? { max_slowdown: TARGET } : {};
   for (let index = 0; index < functions; index++)
     await deploy(client, program, { name: `spin-${index}`, ...target });
-  return async (startMs: number): Promise<number> => {
-    const endMs = startMs + WINDOW_MS;
+  return async (startMs: number, endMs: number): Promise<number> => {
     const event = { start: startMs / 1000, end: endMs / 1000 };
     let cpuMs = 0;
     const clients = Array.from({ length: CLIENTS }, async (_, index) => {
@@ -49,16 +47,17 @@ async function prepare(
   };
 }
 
-export async function measureShares(node: MeasuredNode): Promise<Share[]> {
+export async function measureShares(node: MeasuredNode, windowMs: number): Promise<Share[]> {
   const shares: Share[] = [];
   for (const [marked, tenants] of Object.entries(MARKINGS)) {
     for (const weight of [1, 3]) {
       const one = await prepare(node, 'one', weight, 1, tenants);
       const eight = await prepare(node, 'eight', 1, 8, tenants);
       const startMs = Date.now() + LEAD_MS;
-      const [oneMs, eightMs] = await Promise.all([one(startMs), eight(startMs)]);
+      const endMs = startMs + windowMs;
+      const [oneMs, eightMs] = await Promise.all([one(startMs, endMs), eight(startMs, endMs)]);
       const bothMs = oneMs + eightMs;
-      shares.push({ weight, marked, share: oneMs / bothMs, utilization: bothMs / (CPUS * WINDOW_MS) });
+      shares.push({ weight, marked, share: oneMs / bothMs, utilization: bothMs / (CPUS * windowMs) });
     }
   }
   return shares;
