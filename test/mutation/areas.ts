@@ -225,6 +225,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
     moreTests: ['node/worker/resident-lifecycle.slow'],
   },
+  metering: { sources: ['node/base/os/loop-delay.ts', 'node/worker/handlers/use-meter.ts'] },
   sandbox: {
     sources: ['node/master/functions/sandbox-warnings.ts', 'node/worker/isolation/layer-view.ts'],
     partly: { sources: ['node/worker/handlers/handler-process.ts'], mentioning: /grace|stop\(/i },

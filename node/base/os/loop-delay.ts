@@ -17,6 +17,9 @@ const MEMORY_MS = 1000;
 /** Probing stops this long after the last call of `readMs`, so that the probe timer does not wake an idle node. */
 const LINGER_MS = 1000;
 
+/** The longest single stall that a mean delay of `LoopDelay` can contain. */
+export const longestStallMs = (meanDelayMs: number): number => Math.sqrt(2 * MEMORY_MS * meanDelayMs);
+
 export class LoopDelay {
   readonly #clock: Pick<Clock, 'after' | 'monotonicMs'>;
   /** Each probe is weighted by the time that it covers, because a long stall delays more events than a short one. */
@@ -56,7 +59,8 @@ export class LoopDelay {
       if (firedAtMs - dueAtMs >= LATE_MS) this.#watchfulUntilMs = firedAtMs + MEMORY_MS;
       this.#weighted = this.#withProbe();
       this.#probe = null;
-      if (firedAtMs - this.#readAtMs < LINGER_MS) this.#schedule();
+      // A stall delays the readers too, so it must not end the measurement before they have seen it.
+      if (dueAtMs - this.#readAtMs < LINGER_MS) this.#schedule();
     });
     this.#probe = { waitMs, dueAtMs, cancel };
   }

@@ -137,7 +137,10 @@ export class ProcessPool {
           process: () => process,
           signal: killed,
         }),
-      onUse: () => void this.#used.add(family),
+      onUse: () => {
+        if (!this.#used.has(family)) family.meter.expectWork();
+        this.#used.add(family);
+      },
       // The meter describes the processes that take calls.
       onReady: (ready) => {
         if (order.processType === undefined) family.meter.add(ready, clock.monotonicMs());

@@ -1,6 +1,7 @@
 /**
  * Estimates the CPU and memory usage of one function version's processes on one LLC domain, from the kernel's totals.
  */
+import { longestStallMs } from '../../base/os/loop-delay.ts';
 import type { Activity, HandlerProcess } from './handler-process.ts';
 import type { ProcessSample } from './process-port.ts';
 
@@ -49,11 +50,13 @@ interface Reading {
   sample: ProcessSample | null;
   /** The busy time that `takeCpuMs` has already reported. */
   reportedMs: number;
+  /** The event loop delay since `activity`, multiplied by the busy time that it applied to, up to `weighedMs`. */
+  weightedDelay: number;
+  weighedMs: number;
 }
 
 export class UseMeter {
   readonly #readings = new Map<Metered, Reading>();
-  /** `weightedDelay` sums the event loop delay of each reading, multiplied by that reading's busy time. */
   readonly #sums = { busyMs: 0, callMs: 0, calls: 0, cpuMs: 0, runnableMs: 0, weightedDelay: 0 };
   #start = { startMs: 0, startShare: 1 };
   #startCpuMs = 0;
@@ -92,7 +95,8 @@ export class UseMeter {
    * ms would get a process for every run.
    */
   minRunCpus(cpus: number, concurrency: number): number {
-    const growth = (cpus * GROWTH_CALLS * this.estimate.callMs) / Math.max(1, this.#startCpuMs);
+    const callMs = (this.#sums.callMs - this.#stallsMs) / Math.max(1, this.#sums.calls);
+    const growth = (cpus * GROWTH_CALLS * callMs) / Math.max(1, this.#startCpuMs);
     return cpus / (concurrency * (this.#readings.size + Math.max(cpus, growth)));
   }
 
@@ -104,13 +108,18 @@ export class UseMeter {
   /** Call this when the process has loaded its handler. */
   add(process: Metered, nowMs: number): void {
     const sample = this.#read(process);
-    this.#readings.set(process, { activity: process.activity, sample, reportedMs: 0 });
-    // This first read starts the measurement of the event loop delay, ahead of the first call.
-    this.#readLoopDelayMs();
+    const { activity } = process;
+    this.#readings.set(process, { activity, sample, reportedMs: 0, weightedDelay: 0, weighedMs: 0 });
+    this.expectWork();
     const startMs = nowMs - (process.launchedAtMs ?? nowMs);
     const runnableMs = sample === null ? startMs : sample.cpuMs + sample.queuedMs;
     this.#startCpuMs = sample?.cpuMs ?? startMs;
     this.#start = { startMs, startShare: startMs > 0 ? Math.min(1, runnableMs / startMs) : 1 };
+  }
+
+  /** Call this when work begins after a pause. The event loop delay is measured only for a while after each read. */
+  expectWork(): void {
+    this.#readLoopDelayMs();
   }
 
   remove(process: Metered): void {
@@ -139,16 +148,27 @@ export class UseMeter {
       allMs += busyMs - reading.reportedMs;
       if (process.owner !== null) directMs += busyMs - reading.reportedMs;
       reading.reportedMs = busyMs;
+      this.#weighDelay(reading, busyMs);
     }
     if (allMs === 0) return null;
     const [{ busyMs, cpuMs }, unread] = [this.#sums, this.#unread];
     unread.busyMs += allMs;
     const hasComputed = unread.busyMs * cpuMs >= READ_AFTER.cpuMs * busyMs;
-    if (++unread.reports >= READ_AFTER.reports || busyMs < MIN_BUSY_MS || hasComputed) {
+    const isUncertain = busyMs < MIN_BUSY_MS + this.#stallsMs;
+    if (++unread.reports >= READ_AFTER.reports || isUncertain || hasComputed) {
       this.#unread = { busyMs: 0, reports: 0 };
       this.sample();
     }
     return this.#sums.busyMs > 0 ? (directMs * this.#sums.cpuMs) / this.#sums.busyMs : 0;
+  }
+
+  /**
+   * The measured time that one stall of the daemon could explain, if it hit every process of a reading. The mean delay
+   * does not cover that while only a few calls are measured.
+   */
+  get #stallsMs(): number {
+    const { busyMs, weightedDelay } = this.#sums;
+    return Math.min(SAMPLED, this.#readings.size) * longestStallMs(weightedDelay / Math.max(1, busyMs));
   }
 
   #update(process: Metered, reading: Reading): void {
@@ -164,17 +184,18 @@ export class UseMeter {
     const callMs = activity.callMs - reading.activity.callMs;
     const calls = activity.calls - reading.activity.calls;
     const kept = Math.exp(-busyMs / MEMORY_MS);
-    const added = {
-      busyMs,
-      callMs,
-      calls,
-      cpuMs,
-      runnableMs,
-      weightedDelay: busyMs * this.#readLoopDelayMs(),
-    };
+    this.#weighDelay(reading, activity.busyMs);
+    const added = { busyMs, callMs, calls, cpuMs, runnableMs, weightedDelay: reading.weightedDelay };
     for (const key of Object.keys(added) as (keyof typeof added)[])
       this.#sums[key] = this.#sums[key] * kept + added[key];
-    Object.assign(reading, { activity, sample });
+    Object.assign(reading, { activity, sample, weightedDelay: 0 });
+  }
+
+  /** Runs for every report, because a process may be read seconds after its work, when the delay is long past. */
+  #weighDelay(reading: Reading, busyMs: number): void {
+    if (busyMs === reading.weighedMs) return;
+    reading.weightedDelay += (busyMs - reading.weighedMs) * this.#readLoopDelayMs();
+    reading.weighedMs = busyMs;
   }
 
   #read({ resident }: Metered): ProcessSample | null {

@@ -16,7 +16,8 @@ import { FakeClock } from '../../../support/fake-clock.ts';
 const MIB = 1024 ** 2;
 
 function metered(loopDelayMs = 0) {
-  const meter = new UseMeter(() => loopDelayMs);
+  const loop = { delayMs: loopDelayMs };
+  const meter = new UseMeter(() => loop.delayMs);
   const sample = { cpuMs: 40, queuedMs: 10, memoryBytes: MIB, isRunnable: false };
   const activity = { busyMs: 0, callMs: 0, calls: 0 };
   const priority = { pausedMs: 0 };
@@ -37,7 +38,7 @@ function metered(loopDelayMs = 0) {
     if (isRead) meter.sample();
     return meter.estimate.cpuShare;
   };
-  return { meter, sample, priority, work };
+  return { meter, loop, sample, priority, work };
 }
 
 test('the usage meter counts a pause as a wait for a CPU', () => {
@@ -93,6 +94,18 @@ test("the usage meter does not count the daemon's event loop delay as the handle
   assert.equal(metered(10).work(1000, 1, 10), 0.01);
 });
 
+test('the event loop delay counts as it was during the work, even if the process is read much later', () => {
+  const { meter, loop, work } = metered(10);
+  work(200, 10, 2);
+  for (let report = 0; report < 7; report++) {
+    work(100, 5, 1, 0, false);
+    meter.takeCpuMs();
+  }
+  loop.delayMs = 0;
+  assert.equal(work(20, 1, 0.2), 1);
+  assert.equal(work(10_000, 500, 100)?.toFixed(2), '0.01');
+});
+
 test("many processes may be started at once for durable runs only if the handler's calls take long", () => {
   const runsOnTwoCpus = (callMs: number, concurrency = 1): number => {
     const { meter, work } = metered();
@@ -103,6 +116,19 @@ test("many processes may be started at once for durable runs only if the handler
     [runsOnTwoCpus(5), runsOnTwoCpus(5, 10), runsOnTwoCpus(100), runsOnTwoCpus(1000)],
     [3, 30, 21, 201],
   );
+});
+
+test('a call that one stall of the daemon could explain starts few processes, and is soon measured again', () => {
+  const { meter, work } = metered(10);
+  work(140, 1, 1);
+  assert.equal(Math.round(2 / meter.minRunCpus(2, 1)), 3);
+  work(100, 20, 5, 0, false);
+  meter.takeCpuMs();
+  assert.equal(meter.estimate.cpuShare, 1);
+
+  const slow = metered(10);
+  slow.work(1000, 1, 1);
+  assert.equal(Math.round(2 / slow.meter.minRunCpus(2, 1)), 173);
 });
 
 test('the event loop delay weights stalls by their length, decays over time, and is measured only on demand', () => {
@@ -129,6 +155,14 @@ test('the event loop delay weights stalls by their length, decays over time, and
   assert.ok(delay.readMs() < 1);
   for (let probe = 0; probe < 60; probe++) fire(20);
   assert.equal(timers.length, 0);
+});
+
+test('a long stall does not end the measurement of the event loop delay', async () => {
+  const clock = new FakeClock();
+  const delay = new LoopDelay(clock);
+  delay.readMs();
+  await clock.block(1500);
+  assert.ok(delay.readMs() > 500);
 });
 
 test('a punctual event loop is probed rarely, and often again after a late probe', async () => {

@@ -32,3 +32,13 @@ test('a loaded function without calls is neither followed nor metered, and is re
     `${counts()}`,
   );
 });
+
+test('the first call after a pause starts the measurement of the event loop delay', async (t) => {
+  const task = handlerTask('f');
+  const { call, within, pass } = cluster([task], { ids: [NODE_A] });
+  assert.equal(await within(2500, call(task)), 'value');
+  await pass(10_000);
+  const { mock } = t.mock.method(UseMeter.prototype, 'expectWork');
+  assert.deepEqual(await within(400, Promise.all([call(task), call(task)])), ['value', 'value']);
+  assert.equal(mock.callCount(), 1);
+});
