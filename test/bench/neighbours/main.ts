@@ -53,7 +53,7 @@ const { values, positionals } = parseArgs({
     rounds: { type: 'string', default: '8' },
     seed: { type: 'string', default: '1' },
     'benchmark-rounds': { type: 'string' },
-    'share-seconds': { type: 'string', default: '3' },
+    'share-seconds': { type: 'string' },
     checkout: { type: 'string' },
     'non-root': { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
@@ -66,12 +66,16 @@ const kinds = select(values.neighbours, keysOf(NEIGHBOURS));
 const cases = select(values.cases, CASES);
 const roundCount = Number(values.rounds);
 const seed = Number(values.seed);
-const shareSeconds = Number(values['share-seconds']);
+const shareSeconds = Number(values['share-seconds'] ?? 3);
 const bundle = values.checkout === undefined ? BUNDLE : resolve(values.checkout, 'dist/fsched.js');
 const isRoot = process.getuid?.() === 0;
 const dropsRoot = isRoot && values['non-root'];
 if (!existsSync(bundle)) refuse(`${bundle} is missing: run "npm run build" in its checkout`);
 if (!Number.isSafeInteger(seed)) refuse('--seed must be a whole number');
+if (values['share-seconds'] !== undefined && !scenarios.includes('shares'))
+  refuse('--share-seconds needs the scenario "shares"');
+if (isNarrowed && !scenarios.includes('latency'))
+  refuse('--victims, --neighbours and --cases need the scenario "latency"');
 if (!Number.isSafeInteger(shareSeconds) || shareSeconds < 1)
   refuse('--share-seconds must be a whole number of at least 1');
 if (!Number.isSafeInteger(roundCount) || roundCount < 2)
