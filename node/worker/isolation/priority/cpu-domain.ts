@@ -50,6 +50,8 @@ export class CpuDomain {
   #offset = 0;
   #lastCallAtMs = Number.NEGATIVE_INFINITY;
   #last = { atMs: 0, idleMs: 0 };
+  /** How long the previous tick took. */
+  #lastTickMs = 0;
   /** Cancels the next tick. It is set from the moment a tick is scheduled until that tick has ended. */
   #cancelTick: Cancel | null = null;
 
@@ -129,7 +131,10 @@ export class CpuDomain {
       if (this.#cancelTick !== cancel) return;
       this.#cancelTick = null;
       this.#deps.onChange();
-      const spreadMs = (clock.monotonicMs() - startedAtMs) / MAX_TICK_SHARE;
+      // A single slow tick is typical when load begins, which is when priorities must follow quickly.
+      const tookMs = clock.monotonicMs() - startedAtMs;
+      const spreadMs = Math.min(tookMs, this.#lastTickMs) / MAX_TICK_SHARE;
+      this.#lastTickMs = tookMs;
       if (wasBusy || this.#active.size > 0)
         this.#schedule(Math.min(MAX_TICK_MS, Math.max(TICK_MS, spreadMs)));
     });

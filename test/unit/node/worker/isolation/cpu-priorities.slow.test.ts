@@ -25,6 +25,19 @@ test('CPUs are divided by weight at each tenant level, and CPUs that one tenant 
   );
 });
 
+test('priorities are reviewed less often only while that is slow more than once', async () => {
+  const { clock, node, start, pass } = modelNode();
+  start('best-effort', 1);
+  const waitAfterTick = async (tickMs: number) => {
+    node.tickMs = tickMs;
+    for (const { changes } = node; node.changes === changes; ) await pass(10);
+    return clock.pending();
+  };
+  const waits = [];
+  for (const tickMs of [0, 60, 0, 60, 60, 15, 0]) waits.push(...(await waitAfterTick(tickMs)));
+  assert.deepEqual(waits, [250, 250, 250, 250, 1000, 500, 250]);
+});
+
 describe('a best-effort run', () => {
   test('a best-effort run has low priority until 30 s after the last call', async () => {
     const { start, pass } = modelNode();

@@ -25,10 +25,14 @@ export const tenant = (name: string, ...weights: number[]) => ({ tenant: { name,
 
 export function modelNode({ cpus = 2, canRaise = true, canRaiseDaemon = true } = {}) {
   const clock = new FakeClock();
-  const node = { idleMs: 0, sharesCache: true, changes: 0 };
+  const node = { idleMs: 0, sharesCache: true, changes: 0, tickMs: 0 };
+  const onChange = () => {
+    node.changes++;
+    if (node.tickMs > 0) clock.advance(node.tickMs);
+  };
   const domain = new CpuDomain(
     { cpus, canRaise, canRaiseDaemon, sharesCacheInTime: () => node.sharesCache },
-    { clock, readIdleMs: () => node.idleMs, onChange: () => node.changes++ },
+    { clock, readIdleMs: () => node.idleMs, onChange },
   );
   const programs = new Set<Program>();
   const weightOf = ({ isLow, priority, demand }: Program) =>
