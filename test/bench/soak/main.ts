@@ -1,7 +1,7 @@
 /**
  * Checks that three daemons level off in their use of resources under mixed traffic:
  *
- *     npm run bench -- soak [--minutes 60 --rate 5]
+ *     npm run bench -- soak [--minutes 60 --rate 20]
  *
  * Each kind of request arrives `--rate` times a second. An application with workers is deployed twice a minute, and
  * the third node restarts every few minutes. The other two never restart, so that their leaks add up. Resident
@@ -18,12 +18,12 @@ import { diskUse, RESOURCES, type Sample, sample } from './resources.ts';
 import { prepareTraffic } from './traffic.ts';
 
 const { values } = parseArgs({
-  options: { minutes: { type: 'string', default: '60' }, rate: { type: 'string', default: '5' } },
+  options: { minutes: { type: 'string', default: '60' }, rate: { type: 'string', default: '20' } },
 });
 const DURATION_MS = 60_000 * Number(values.minutes);
 const SAMPLES = 60;
-/** With low limits, the nodes reach them early. After that point, any growth is a leak. */
-const RETENTION = ['--keep-runs', '1000', '--keep-logs-bytes', '4MiB'];
+/** With low limits and the default rate, the nodes reach the limits well within the hour. */
+const RETENTION = ['--keep-runs', '1000', '--keep-logs-bytes', '4MiB', '--bundle-cache-bytes', '1MiB'];
 
 await using broker = await RabbitMq.create();
 await broker.start();
