@@ -8,11 +8,15 @@ export interface ProbedNode {
   readonly readMemory: () => Promise<NodeJS.MemoryUsage>;
 }
 
-/** Adds the cluster's first node. */
+/** Adds a node, which joins the cluster unless it is the first. */
 export async function addProbedNode(cluster: TestCluster): Promise<ProbedNode> {
   const file = `${cluster.nextDataDir}.heap`;
   const options = `NODE_OPTIONS=--expose-gc --import=${import.meta.resolve('./heap-probe.mjs')}`;
-  const node = await cluster.add([], undefined, ['env', options, `HEAP_PROBE_FILE=${file}`]);
+  const node = await cluster[cluster.nodes.length === 0 ? 'add' : 'join']([], undefined, [
+    'env',
+    options,
+    `HEAP_PROBE_FILE=${file}`,
+  ]);
   async function readMemory(): Promise<NodeJS.MemoryUsage> {
     process.kill(node.pid, 'SIGWINCH');
     await eventually('the memory probe', () => existsSync(file));

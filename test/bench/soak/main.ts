@@ -5,8 +5,8 @@
  *
  * Each kind of request arrives `--rate` times a second. An application with workers is deployed twice a minute, and
  * the third node restarts every few minutes. The other two never restart, so that their leaks add up. Resident
- * size hides a slow leak, so the first node's live heap is measured too, after a forced collection every tenth of the
- * time. So are the parts of its data directory.
+ * size hides a slow leak, so their live heaps are measured too, after a forced collection every tenth of the
+ * time. So are the parts of the first node's data directory.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -23,14 +23,13 @@ const { values } = parseArgs({
 const DURATION_MS = 60_000 * Number(values.minutes);
 const SAMPLES = 60;
 /** With low limits and the default rate, the nodes reach the limits well within the hour. */
-const RETENTION = ['--keep-runs', '1000', '--keep-logs-bytes', '4MiB', '--bundle-cache-bytes', '1MiB'];
+const RETENTION = ['--keep-runs', '1000', '--keep-logs-bytes', '1MiB', '--bundle-cache-bytes', '1MiB'];
 
 await using broker = await RabbitMq.create();
 await broker.start();
 const flags = [...AS_SHIPPED, ...RETENTION, '--rate-limit', 'none', '--allow-dial', '127.0.0.1'];
 await using cluster = await TestCluster.create(flags);
-const { readMemory } = await addProbedNode(cluster);
-await cluster.join();
+const probed = [await addProbedNode(cluster), await addProbedNode(cluster)];
 await cluster.join();
 await cluster.untilVoters(3);
 using user = new FunctionUser(cluster.first);
@@ -59,7 +58,7 @@ async function repeat(name: string, periodMs: number, action: () => Promise<unkn
 }
 
 const samples: Sample[] = [];
-const heapsMiB: string[] = [];
+const memories: NodeJS.MemoryUsage[][] = [];
 const disksMiB: Map<string, number>[] = [];
 const printRow = (label: string, row: Sample): void =>
   console.log(
@@ -78,7 +77,7 @@ await Promise.all([
   repeat('deploy', 30_000, deploy),
   repeat('restart', 185_000, restart),
   repeat('heap sample', DURATION_MS / 10, async () =>
-    heapsMiB.push(((await readMemory()).heapUsed / 2 ** 20).toFixed(0)),
+    memories.push(await Promise.all(probed.map(({ readMemory }) => readMemory()))),
   ),
   repeat('disk sample', DURATION_MS / 10, async () => disksMiB.push(await diskUse(cluster.first.dataDir))),
   repeat('sample', DURATION_MS / SAMPLES, async () => {
@@ -100,7 +99,12 @@ for (const quarter of [0, 1, 2, 3]) {
     Object.fromEntries(RESOURCES.map((name) => [name, mediansOf(name)])) as Sample,
   );
 }
-console.log(`Live heap of the first node, MiB: ${heapsMiB.join(', ')}\n\nIts data directory, MiB:`);
+console.log('\nAfter a collection, MiB of the first / second node:');
+for (const kind of ['heapUsed', 'heapTotal', 'external', 'rss'] as const) {
+  const cells = memories.map((nodes) => nodes.map((usage) => Math.round(usage[kind] / 2 ** 20)).join('/'));
+  console.log(kind.padEnd(14) + cells.map((cell) => cell.padStart(9)).join(''));
+}
+console.log("\nThe first node's data directory, MiB:");
 for (const name of [...(disksMiB.at(-1)?.keys() ?? [])].sort())
   console.log(
     name.padEnd(14) + disksMiB.map((disk) => (disk.get(name) ?? 0).toFixed(1).padStart(6)).join(''),
