@@ -22,8 +22,8 @@ const { values } = parseArgs({
 });
 const DURATION_MS = 60_000 * Number(values.minutes);
 const SAMPLES = 60;
-/** With low limits and the default rate, the nodes reach the limits well within the hour. */
-const RETENTION = ['--keep-runs', '1000', '--keep-logs-bytes', '1MiB', '--bundle-cache-bytes', '1MiB'];
+/** With low limits, the nodes reach them sooner. Growth beyond the limits is a leak. */
+const RETENTION = ['--keep-runs', '1000', '--keep-logs-bytes', '4MiB', '--bundle-cache-bytes', '1MiB'];
 
 await using broker = await RabbitMq.create();
 await broker.start();
