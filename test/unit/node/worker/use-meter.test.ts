@@ -38,7 +38,7 @@ function metered(loopDelayMs = 0) {
     if (isRead) meter.sample();
     return meter.estimate.cpuShare;
   };
-  return { meter, loop, sample, priority, work };
+  return { meter, process, loop, sample, priority, work };
 }
 
 test('the usage meter counts a pause as a wait for a CPU', () => {
@@ -104,6 +104,33 @@ test('the event loop delay counts as it was during the work, even if the process
   loop.delayMs = 0;
   assert.equal(work(20, 1, 0.2), 1);
   assert.equal(work(10_000, 500, 100)?.toFixed(2), '0.01');
+});
+
+test('each part of the work is weighed with the event loop delay once', () => {
+  const { meter, work } = metered(4);
+  work(1000, 50, 10);
+  work(1000, 50, 10, 0, false);
+  meter.takeCpuMs();
+  assert.equal(work(1000, 50, 10)?.toFixed(2), '0.01');
+});
+
+test('the count of reports until the next reading starts again at each reading', () => {
+  const { meter, sample, work } = metered();
+  work(400, 1, 1);
+  const memories = Array.from({ length: 16 }, (_, report) => {
+    sample.memoryBytes = (report + 2) * MIB;
+    work(400, 1, 1, 0, false);
+    meter.takeCpuMs();
+    return Number(meter.estimate.memoryBytes) / MIB;
+  });
+  assert.deepEqual([...new Set(memories)], [1, 9, 17]);
+});
+
+test('the CPU time of direct calls excludes processes that serve durable runs', () => {
+  const { meter, process, work } = metered();
+  Object.assign(process, { owner: null });
+  work(1000, 1, 100);
+  assert.equal(meter.takeCpuMs(), 0);
 });
 
 test("many processes may be started at once for durable runs only if the handler's calls take long", () => {
