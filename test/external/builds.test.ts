@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { delimiter, join } from 'node:path';
+import { existsSync, mkdtempSync, readdirSync, symlinkSync } from 'node:fs';
+import { delimiter, join, resolve } from 'node:path';
 import { after, test } from 'node:test';
 import { TestCluster } from '../support/daemon-process.ts';
 import { FunctionUser } from '../support/function-user.ts';
@@ -19,11 +20,20 @@ const needs = (program: string) => ({
   skip: spawnSync('sh', ['-c', `command -v ${program}`]).status !== 0 && `${program} is not installed`,
 });
 
-/** The daemons that start meanwhile find these directories first. */
-function withPath(directories: readonly string[]): Disposable {
+/** Changes the PATH of the daemons that start meanwhile. */
+function withPath(change: (directories: string[]) => string[]): Disposable {
   const { PATH = '' } = process.env;
-  process.env.PATH = [...directories, PATH].join(delimiter);
+  process.env.PATH = change(PATH.split(delimiter)).join(delimiter);
   return { [Symbol.dispose]: () => void Object.assign(process.env, { PATH }) };
+}
+
+/** Returns a directory with the same programs, except uv. A node prefers uv to pip wherever it finds it. */
+function withoutUv(directory: string): string {
+  if (!existsSync(join(directory, 'uv'))) return directory;
+  const copy = mkdtempSync(join(user.directory, 'bin-'));
+  for (const name of readdirSync(directory))
+    if (name !== 'uv') symlinkSync(resolve(directory, name), join(copy, name));
+  return copy;
 }
 
 /** Deploys the files, and returns a function that gets a path from the function's URL. */
@@ -170,7 +180,9 @@ for (const installer of ['pip', 'uv'])
   test(`with ${installer}, what a build command installs is kept, also if it is a development package`, async () => {
     const tools = join(user.directory, 'tools');
     if (installer === 'uv') execFileSync('pip', ['install', '--quiet', '--target', tools, 'uv==0.13.15']);
-    using _path = withPath(installer === 'uv' ? [join(tools, 'bin')] : []);
+    using _path = withPath((path) =>
+      installer === 'uv' ? [join(tools, 'bin'), ...path] : path.map(withoutUv),
+    );
     await using own = await TestCluster.of(1);
     using author = new FunctionUser(own.first);
     author.write({
