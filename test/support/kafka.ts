@@ -136,8 +136,12 @@ broker.heartbeat.interval.ms=500`,
     return use(admin).finally(() => admin.close());
   }
 
-  async topic(name: string, partitions = 1): Promise<string> {
-    await this.admin((admin) => admin.createTopics({ topics: [name], partitions, replicas: 1 }));
+  /** Creates a topic on the first broker. Kafka itself might choose a second one that has just been killed. */
+  async topic(name: string, count = 1): Promise<string> {
+    const assignments = Array.from({ length: count }, (_, partition) => ({ partition, brokers: [1] }));
+    await this.admin((admin) =>
+      admin.createTopics({ topics: [name], partitions: -1, replicas: -1, assignments }),
+    );
     return name;
   }
 
