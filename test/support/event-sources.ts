@@ -103,14 +103,14 @@ export class Ledger {
   readonly #last = new Map<unknown, { number: number; handedOutAtMs: number }>();
 
   /**
-   * @param handedOutAtMs when the broker first gave the message to a consumer. ElasticMQ sometimes hands out a group's
-   * messages in the wrong order, which no consumer can repair.
+   * @param handedOutAtMs when the broker first gave the message to a consumer, for a broker that may hand out a group's
+   * messages in the wrong order, which no consumer can repair. The messages of one response have the same time.
    */
-  record(number: number, group: unknown, handedOutAtMs = 0): void {
+  record(number: number, group: unknown, handedOutAtMs = Number.NaN): void {
     if (this.seen.has(number)) return void this.duplicates++;
     const last = this.#last.get(group);
-    if (last && number < last.number && handedOutAtMs <= last.handedOutAtMs)
-      this.disorder.push(`${number} after ${last.number}`);
+    if (last && number < last.number && !(handedOutAtMs >= last.handedOutAtMs))
+      this.disorder.push(`${number} (${handedOutAtMs}) after ${last.number} (${last.handedOutAtMs})`);
     this.#last.set(group, { number, handedOutAtMs });
     this.seen.add(number);
   }
