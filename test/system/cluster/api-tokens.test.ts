@@ -170,6 +170,7 @@ test('the token of a worker-only member can submit runs, but cannot manage membe
   await writeFile(file, made.json.token, { mode: 0o600 });
   const worker = await cluster.add(['--join', first.meshTarget, '--token-file', file]);
   await rm(folder, { recursive: true });
+  await cluster.master();
   assert.equal((await worker.get('/tasks')).status, 200);
   assert.equal((await worker.post('/submit', { function_name: 'f' })).status, 404);
   for (const [method, path, body] of [
