@@ -104,12 +104,12 @@ export class Ledger {
 
   /**
    * @param handedOutAtMs when the broker first gave the message to a consumer, for a broker that may hand out a group's
-   * messages in the wrong order, which no consumer can repair. The messages of one response have the same time.
+   * messages in the wrong order, which no consumer can repair.
    */
   record(number: number, group: unknown, handedOutAtMs = Number.NaN): void {
     if (this.seen.has(number)) return void this.duplicates++;
     const last = this.#last.get(group);
-    if (last && number < last.number && !(handedOutAtMs >= last.handedOutAtMs))
+    if (last && number < last.number && !(handedOutAtMs > last.handedOutAtMs))
       this.disorder.push(`${number} (${handedOutAtMs}) after ${last.number} (${last.handedOutAtMs})`);
     this.#last.set(group, { number, handedOutAtMs });
     this.seen.add(number);
