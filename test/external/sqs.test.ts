@@ -323,13 +323,15 @@ test('a FIFO queue loses nothing and keeps its order while nodes and the broker 
     MessageBody: `${at}`,
     MessageGroupId: `g${at % 200}`,
   }));
-  // ElasticMQ reorders the messages that it reloads from disk, also for a plain consumer. Their order is not checked,
-  // and the last fifth is sent after the restart. It sometimes reorders those too, so they follow its own timestamps.
-  let [early, reloaded] = [0.8 * total, 0];
+  // ElasticMQ sorts the messages that it reloads from disk as those of a standard queue, so their order is not checked.
+  // They also disturb the order of new messages in their group. The last fifth is therefore sent once they are gone.
+  let [early, reloaded, seen] = [0.8 * total, 0, 0];
   await broker.send(url, all.slice(0, early));
   const resume = async () => {
     reloaded = early;
     await broker.resume();
+    // ElasticMQ reports an empty queue until it has reloaded it.
+    await eventually('the reloaded messages', () => seen === early);
     await emptied(url);
     await broker.send(url, all.slice(early));
   };
@@ -337,11 +339,8 @@ test('a FIFO queue loses nothing and keeps its order while nodes and the broker 
   const options = { name: 'numbers', total, broker: { kill: () => broker.kill(), resume } };
   const ledger = await consumeUnderKills(site, options, (event, each) => {
     for (const { body, attributes } of event.Records)
-      each.record(
-        Number(body),
-        body < reloaded ? body : attributes.MessageGroupId,
-        body < early ? undefined : Number(attributes.ApproximateFirstReceiveTimestamp),
-      );
+      each.record(Number(body), body < reloaded ? body : attributes.MessageGroupId);
+    seen = each.seen.size;
   });
   await emptied(url);
   assert.deepEqual(ledger.disorder, []);

@@ -100,18 +100,13 @@ export class Ledger {
   readonly seen = new Set<number>();
   readonly disorder: string[] = [];
   duplicates = 0;
-  readonly #last = new Map<unknown, { number: number; handedOutAtMs: number }>();
+  readonly #last = new Map<unknown, number>();
 
-  /**
-   * @param handedOutAtMs when the broker first gave the message to a consumer, for a broker that may hand out a group's
-   * messages in the wrong order, which no consumer can repair.
-   */
-  record(number: number, group: unknown, handedOutAtMs = Number.NaN): void {
+  record(number: number, group: unknown): void {
     if (this.seen.has(number)) return void this.duplicates++;
-    const last = this.#last.get(group);
-    if (last && number < last.number && !(handedOutAtMs > last.handedOutAtMs))
-      this.disorder.push(`${number} (${handedOutAtMs}) after ${last.number} (${last.handedOutAtMs})`);
-    this.#last.set(group, { number, handedOutAtMs });
+    const last = this.#last.get(group) ?? -1;
+    if (number < last) this.disorder.push(`${number} after ${last}`);
+    this.#last.set(group, number);
     this.seen.add(number);
   }
 }
