@@ -163,3 +163,9 @@ test('a goal is missed by a slow victim, or by a neighbour that did no work', ()
     'throughput',
   ]);
 });
+
+test("a neighbour's throughput is its rate beside the victim over its rate alone", () => {
+  const alone = { ...block('calls', null, []), work: 400 };
+  const beside = { ...block('calls', 'full', [1]), toMs: 200, work: 600 };
+  assert.equal(throughput('calls', 'full')([[alone, beside]]), 0.75);
+});

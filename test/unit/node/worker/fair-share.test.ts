@@ -69,3 +69,10 @@ test('a function with more processes gives up one that has only just become idle
   assert.equal(victim('a/f@249 a/h', 'a/h'), undefined);
   assert.equal(victim('a/f@250 a/h', 'a/h'), 'a/f@250');
 });
+
+test('a tenant that gives up several processes in a row keeps its share', () => {
+  const holder = { path: path('a/f'), size: 1, isLoading: false, idleMs: null };
+  const shares = new Shares([{ ...holder }, { ...holder }, { ...holder }, { ...holder }]);
+  const take = () => shares.take({ path: path('b/g'), size: 2, isEssential: false }, false) !== undefined;
+  assert.deepEqual([take(), take(), take()], [true, true, false]);
+});

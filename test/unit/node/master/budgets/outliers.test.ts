@@ -108,3 +108,9 @@ test('bad events cannot keep a function on a node that cannot load it', () => {
   assert.deepEqual([fail('a', 'calls-failed'), ejected()], [false, 'b']);
   assert.equal(fail('b', 'load-failed', 5000), true);
 });
+
+test('a node on which calls failed stays ejected while a third node can take the function', () => {
+  const { fail, ejected } = setUp('abc');
+  assert.deepEqual([fail('a', 'calls-failed'), fail('b', 'load-failed'), ejected()], [true, true, 'ab']);
+  assert.deepEqual([fail('c', 'load-failed'), ejected()], [true, 'bc']);
+});

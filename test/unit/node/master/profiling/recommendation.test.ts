@@ -166,3 +166,14 @@ test("the advised command names the function's tenant", () => {
   const { fullCommand } = advice(STEEP, { task: { ...TASK, tenant: 'acme' } });
   assert.equal(fullCommand, 'fsched update f --tenant acme --max-slowdown 1.05');
 });
+
+test('the notes name the input size of the curve, and that of the trials if it differs', () => {
+  const sizes = (inputSize: number, curve: number[]) =>
+    timed(trialsOf([1, 1, 1]), { inputSize }, curve)
+      .notes.join()
+      .match(/(?<=input size )\d+/g);
+  assert.deepEqual(
+    [sizes(5, []), sizes(5, STEEP), sizes(9, []), sizes(9, STEEP)],
+    [null, ['5'], ['5'], ['5', '9']],
+  );
+});
