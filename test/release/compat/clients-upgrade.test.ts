@@ -10,12 +10,13 @@ import { FunctionUser } from '../../support/function-user.ts';
 import { ownPort } from '../../support/own-port.ts';
 import { FROM_EARLY, release } from './releases.ts';
 
-const [oldest, older, previous, v02, v03] = [
+const [oldest, older, previous, v02, v03, v04] = [
   release('FSCHED_OLDEST'),
   release('FSCHED_OLDER'),
   release('FSCHED_PREVIOUS'),
   release('FSCHED_0_2'),
   release('FSCHED_0_3'),
+  release('FSCHED_0_4'),
 ];
 const FILES = {
   'hello.sh': 'echo "hello $1"',
@@ -45,7 +46,7 @@ test('the CLIs of earlier releases work with an upgraded cluster', async (t) => 
   // An alias adds a record that the earlier releases cannot decode.
   await user.ok('alias', 'set', 'current@live', '1');
 
-  for (const [name, program] of Object.entries({ oldest, older, previous, v02, v03 }))
+  for (const [name, program] of Object.entries({ oldest, older, previous, v02, v03, v04 }))
     await t.test(name, async () => {
       const ok = (line: string) => run(program, user, line);
       await ok(`task upload hello.sh --name ${name} --command sh`);
@@ -68,6 +69,11 @@ test('the CLIs of earlier releases work with an upgraded cluster', async (t) => 
         [restored.tasks, restored.files, restored.term],
         [current.tasks, current.files, current.term],
       );
+      if (program === v04) {
+        const own = JSON.parse(await ok(`restore ${name}.backup --data-dir ${name}-own --json`));
+        assert.deepEqual([own.tasks, own.files], [current.tasks, current.files]);
+        return;
+      }
       // From 0.2.0, a release verifies a backup of a later level without decoding it, and refuses to restore it.
       if (program === v02 || program === v03) {
         assert.equal(saved.featureLevel, SUPPORTED_LEVEL);
@@ -88,7 +94,7 @@ test('the CLIs of earlier releases work with an upgraded cluster', async (t) => 
 
   await run(previous, user, 'deploy echo.py');
   assert.match(await run(previous, user, 'invoke echo {"n":41}'), /41/);
-  assert.equal((await user.json('backup', 'new.backup')).tasks, 7);
+  assert.equal((await user.json('backup', 'new.backup')).tasks, 8);
 });
 
 for (const [name, program] of Object.entries({ older, previous }))

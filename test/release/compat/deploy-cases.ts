@@ -2,7 +2,7 @@
 import { wheel, wheelName } from '../../support/package-registry.ts';
 import { REVISION_CASES } from '../../support/revision-cases.ts';
 
-export const RELEASES = ['b2ef38a6', '0.2.0', '0.3.0'] as const;
+export const RELEASES = ['b2ef38a6', '0.2.0', '0.3.0', '0.4.0'] as const;
 export type Release = (typeof RELEASES)[number];
 
 export interface DeployCase {
@@ -81,11 +81,11 @@ export const DEPLOY_CASES: Readonly<Record<string, DeployCase>> = {
       tool: '#!/usr/bin/python3\nimport dependency\n',
       'app.py': python('import subprocess', 'subprocess.call("./tool")'),
     },
-    answers: { '0.2.0': '0', '0.3.0': '1', new: '0' },
+    answers: { '0.2.0': '0', '0.3.0': '1', '0.4.0': '0', new: '0' },
   },
   'python-path': {
     files: { ...dependency(), 'app.py': python('import os', 'bool(os.environ["PYTHONPATH"])') },
-    answers: { '0.2.0': 'true', '0.3.0': 'KeyError', new: 'true' },
+    answers: { '0.2.0': 'true', '0.3.0': 'KeyError', '0.4.0': 'true', new: 'true' },
   },
   'shell-program': {
     files: {
@@ -93,7 +93,13 @@ export const DEPLOY_CASES: Readonly<Record<string, DeployCase>> = {
       'run.sh': 'for name in pip dependency; do python3 -c "import $name" && printf "$name;"; done; true',
     },
     flags: ['--entry', 'run.sh'],
-    answers: { b2ef38a6: 'pip;', '0.2.0': 'pip;', '0.3.0': 'dependency;', new: 'pip;dependency;' },
+    answers: {
+      b2ef38a6: 'pip;',
+      '0.2.0': 'pip;',
+      '0.3.0': 'dependency;',
+      '0.4.0': 'pip;dependency;',
+      new: 'pip;dependency;',
+    },
   },
   procfile: {
     files: {
@@ -120,7 +126,7 @@ export const DEPLOY_CASES: Readonly<Record<string, DeployCase>> = {
         'open("rate.txt").read() + open(os.path.dirname(__file__) + "/shared/rate.txt").read()',
       ),
     }),
-    answers: { '0.2.0': '"ab"', '0.3.0': 'FileNotFoundError', new: '"ab"' },
+    answers: { '0.2.0': '"ab"', '0.3.0': 'FileNotFoundError', '0.4.0': '"ab"', new: '"ab"' },
   },
   'layer-over-dependency': {
     ...layered({
@@ -131,7 +137,12 @@ export const DEPLOY_CASES: Readonly<Record<string, DeployCase>> = {
         '[hasattr(dependency, "IN_LAYER"), "PYTHONPATH" in os.environ]',
       ),
     }),
-    answers: { '0.2.0': '[true,true]', '0.3.0': '[false,false]', new: '[false,true]' },
+    answers: {
+      '0.2.0': '[true,true]',
+      '0.3.0': '[false,false]',
+      '0.4.0': '[false,true]',
+      new: '[false,true]',
+    },
   },
   'layer-in-own-package': {
     ...layered(
@@ -156,7 +167,7 @@ export const DEPLOY_CASES: Readonly<Record<string, DeployCase>> = {
       },
       { runtime: 'nodejs' },
     ),
-    answers: { '0.2.0': '[7,7]', new: '[7,7]' },
+    answers: { '0.2.0': '[7,7]', '0.4.0': '[7,7]', new: '[7,7]' },
   },
   'file-system': {
     ...sam(
@@ -224,7 +235,7 @@ functions: {f: {name: esbuild-define-f, handler: app.handler}}`,
       { 'src/app.py': SEVEN, 'src/Makefile': 'build-F:\n\tsed s/7/8/ app.py > $(ARTIFACTS_DIR)/app.py\n' },
       { metadata: 'BuildMethod: makefile' },
     ),
-    answers: { '0.2.0': '7', '0.3.0': '8', new: '8' },
+    answers: { '0.2.0': '7', '0.3.0': '8', '0.4.0': '8', new: '8' },
   },
   'condition-schedule': undecidedService(
     'condition-schedule',

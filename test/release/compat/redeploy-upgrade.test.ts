@@ -13,6 +13,7 @@ const PROGRAMS = {
   b2ef38a6: release('FSCHED_PREVIOUS'),
   '0.2.0': release('FSCHED_0_2'),
   '0.3.0': release('FSCHED_0_3'),
+  '0.4.0': release('FSCHED_0_4'),
 };
 
 /** Deploys the cases that have an answer in `column`, and compares it. */
@@ -38,7 +39,7 @@ async function deployAll(t: TestContext, user: FunctionUser, column: Release | '
 for (const name of RELEASES)
   test(
     `the deploy commands of ${name} give the same answers after the upgrade`,
-    RELEASES.slice(-2).includes(name) ? {} : FROM_EARLY,
+    name === 'b2ef38a6' ? FROM_EARLY : {},
     async (t) => {
       await using cluster = await TestCluster.of(1, [], PROGRAMS[name]);
       using user = new FunctionUser(cluster.first);

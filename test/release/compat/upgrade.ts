@@ -3,7 +3,7 @@
  *
  *     npm run test:upgrade -- [--recent]
  *
- * `--recent` skips the upgrades from releases before the last two. Their CLIs are still tested.
+ * `--recent` skips the upgrades from releases before 0.2.0. Their CLIs are still tested.
  */
 import { spawnSync } from 'node:child_process';
 import { chmod, mkdtempDisposable } from 'node:fs/promises';
@@ -15,6 +15,7 @@ import { expand } from '../../suites.ts';
 import { buildRelease, ROOT } from './checkout.ts';
 
 const COMMITS = {
+  FSCHED_0_4: '4082e716',
   FSCHED_0_3: '617ceed5',
   FSCHED_0_2: '52570b05',
   FSCHED_PREVIOUS: 'b2ef38a6',

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { deployBackground } from '../../release/compat/background.ts';
 import { ROOT } from '../../release/compat/checkout.ts';
 import { listInterface } from '../../release/compat/interface.ts';
 import { serviceFlags, untilInBucket } from '../../release/compat/services.ts';
@@ -19,7 +20,7 @@ test('every route, field, flag, config key, metric and client export of earlier 
   using bucket = await MockS3.start();
   await using cluster = await TestCluster.of(1, serviceFlags(bucket));
   const node = cluster.first;
-  // Some metrics have labels only with an S3 store, and after a benchmark, a run and a direct call.
+  // Some metrics have labels only with an S3 store, and after a benchmark, a run, a direct call and a failed event.
   await untilInBucket(node);
   const task_id = await node.upload('sample.sh', 'true', { command: 'sh' });
   await node.post('/controller/task/benchmark', {
@@ -33,8 +34,9 @@ test('every route, field, flag, config key, metric and client export of earlier 
   user.write({ 'echo.py': 'def handler(event):\n    return event\n' });
   await user.ok('deploy', 'echo.py');
   await node.post('/functions/echo/invoke', {});
+  await deployBackground(node);
   const current = new Set(await listInterface(ROOT, node));
-  const missing = ['83533c5', '6155459', 'b2ef38a6', '52570b05', '617ceed5'].flatMap((release) =>
+  const missing = ['83533c5', '6155459', 'b2ef38a6', '52570b05', '617ceed5', '4082e716'].flatMap((release) =>
     readFileSync(join(ROOT, `test/release/compat/fixtures/${release}.txt`), 'utf8')
       .trimEnd()
       .split('\n')
