@@ -18,6 +18,11 @@ const [oldest, older, previous, v02, v03, v04] = [
   release('FSCHED_0_3'),
   release('FSCHED_0_4'),
 ];
+const FEATURE_LEVELS = new Map([
+  [v02, 4],
+  [v03, 5],
+  [v04, 6],
+]);
 const FILES = {
   'hello.sh': 'echo "hello $1"',
   'echo.py': 'def handler(event):\n    return event\n',
@@ -69,16 +74,14 @@ test('the CLIs of earlier releases work with an upgraded cluster', async (t) => 
         [restored.tasks, restored.files, restored.term],
         [current.tasks, current.files, current.term],
       );
-      if (program === v04) {
-        const own = JSON.parse(await ok(`restore ${name}.backup --data-dir ${name}-own --json`));
-        assert.deepEqual([own.tasks, own.files], [current.tasks, current.files]);
-        return;
-      }
       // From 0.2.0, a release verifies a backup of a later level without decoding it, and refuses to restore it.
-      if (program === v02 || program === v03) {
+      const level = FEATURE_LEVELS.get(program);
+      if (level !== undefined) {
         assert.equal(saved.featureLevel, SUPPORTED_LEVEL);
-        await assert.rejects(ok(`restore ${name}.backup --data-dir refused`), /needs feature level/);
-        return;
+        const restoring = ok(`restore ${name}.backup --data-dir ${name}-own --json`);
+        if (level < SUPPORTED_LEVEL) return assert.rejects(restoring, /needs feature level/);
+        const own = JSON.parse(await restoring);
+        return assert.deepEqual([own.tasks, own.files], [current.tasks, current.files]);
       }
       assert.deepEqual([saved.tasks, saved.runs, saved.withoutFile], [restored.tasks, restored.runs, []]);
       // An earlier release can read only part of the backup, so it must refuse to start a cluster from the restored
