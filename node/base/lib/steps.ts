@@ -10,3 +10,8 @@ export function finish<Result>(steps: Steps<Result>): Result {
     if (step.done) return step.value;
   }
 }
+
+/** The bytes of one step, for work that examines them one by one. */
+export const SLICE_BYTES = 8 * 1024;
+/** The bytes of one step, for native work that is about as fast as copying. */
+export const BULK_BYTES = 48 * 1024;
