@@ -13,7 +13,11 @@
 import { type HandlerException, MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { MAX_CHUNK_BYTES } from '../../../protocols/stream/flow.ts';
-import { isJson } from './json-syntax.ts';
+import { asBuffer } from '../../base/lib/bytes.ts';
+import { membersOf, trimJson } from '../../base/lib/json-parts.ts';
+import { isString, parseString } from '../../base/lib/json-strings.ts';
+import { BULK_BYTES, SLICE_BYTES, type Steps } from '../../base/lib/steps.ts';
+import { checkJson, JsonChecker } from './json-syntax.ts';
 import { readErrorDocument } from './provided/error-document.ts';
 
 /** The descriptors of a resident process's pipes. They must match `launcher.h`. */
@@ -38,11 +42,17 @@ const BODY_LIMITS = {
 };
 const HEADER = new RegExp(`^([!-~]+) (${Object.keys(BODY_LIMITS).join('|')}) (\\d{1,15})$`);
 const NEWLINE = 10;
+/** Opening a frame takes about as long as checking this many bytes. */
+const FRAME_COST = 128;
+const EXCEPTION_FIELDS = ['type', 'message', 'stack'] as const;
+const MAX_EXCEPTION_LENGTHS = { type: 256, message: 4096, stack: 16_384 };
 
 export interface Frame {
   readonly id: string;
   readonly kind: keyof typeof BODY_LIMITS;
   readonly body: Buffer;
+  /** `FrameReader` sets this to the decoded body of a `value` or an `exception`. */
+  readonly response?: Outcome<HandlerResponse, string>;
 }
 
 export type StreamFrameKind = 'head' | 'data' | 'end';
@@ -79,28 +89,49 @@ export const invalid = (problem: string) =>
     `the handler's response ${problem}: the function must not write to or close descriptors that it did not open`,
   );
 
-/** @param deadlineMs milliseconds since the epoch */
-export function encodeCall({ id, event, traceparent = '', variables }: Call, deadlineMs: number): Buffer {
+/**
+ * Returns the buffers to write, in order. A large event is not copied, and must not change until it has been written.
+ * @param deadlineMs milliseconds since the epoch
+ */
+export function encodeCallParts(
+  { id, event, traceparent = '', variables }: Call,
+  deadlineMs: number,
+): Buffer[] {
   const rest = variables === undefined ? '' : ` ${JSON.stringify(variables)}`;
   const header = `${id} ${Math.floor(deadlineMs)} ${headerField(traceparent)} ${event.length}${rest}\n`;
-  return Buffer.concat([Buffer.from(header), event]);
+  const parts = [Buffer.from(header), asBuffer(event)];
+  // Copying a small event costs less than a second write.
+  return event.length > BULK_BYTES ? parts : [Buffer.concat(parts)];
 }
 
-/** Splits a byte stream into frames. It copies what it retains, so the caller may reuse its buffer. */
+export const encodeCall = (call: Call, deadlineMs: number): Buffer =>
+  Buffer.concat(encodeCallParts(call, deadlineMs));
+
+/** Splits a byte stream into frames, and checks the JSON of a response as it arrives. */
 export class FrameReader {
   #header = '';
   #frame: Frame | null = null;
   #filled = 0;
+  /** Null unless the current frame is a response. */
+  #checker: JsonChecker | null = null;
 
   /** Whether the stream so far ends inside a frame. */
   get isInsideFrame(): boolean {
     return this.#frame !== null || this.#header !== '';
   }
 
-  /** Returns the frames that `chunk` completes. After a failure, the rest of the stream cannot be read. */
-  read(chunk: Buffer): Outcome<Frame[], string> {
+  /**
+   * Returns the frames that `chunk` completes. After the last step, the caller may reuse the chunk and read the next
+   * one. After a failure, the rest of the stream cannot be read.
+   */
+  *read(chunk: Buffer): Steps<Outcome<Frame[], string>> {
     const frames: Frame[] = [];
+    let stepEnd = SLICE_BYTES;
     for (let at = 0; at < chunk.length; ) {
+      if (at >= stepEnd) {
+        yield;
+        stepEnd = at + SLICE_BYTES;
+      }
       if (this.#frame === null) {
         const newline = chunk.indexOf(NEWLINE, at);
         this.#header += chunk.toString('latin1', at, newline < 0 ? chunk.length : newline);
@@ -111,18 +142,25 @@ export class FrameReader {
         this.#frame = opened.value;
         this.#header = '';
         this.#filled = 0;
+        this.#checker = isResponse(opened.value) ? new JsonChecker() : null;
         at = newline + 1;
+        stepEnd -= FRAME_COST;
       }
-      const copied = chunk.copy(this.#frame.body, this.#filled, at);
+      const { id, kind, body } = this.#frame;
+      const copied = chunk.copy(body, this.#filled, at, at + SLICE_BYTES);
+      this.#checker?.write(copied === body.length ? body : chunk.subarray(at, at + copied));
       at += copied;
       this.#filled += copied;
-      if (this.#filled < this.#frame.body.length) break;
-      frames.push(this.#frame);
+      if (this.#filled < body.length) continue;
+      if (this.#checker === null) frames.push(this.#frame);
+      else frames.push({ id, kind, body, response: yield* decodeBody(this.#frame, this.#checker.end()) });
       this.#frame = null;
     }
     return succeed(frames);
   }
 }
+
+const isResponse = ({ kind }: Frame): boolean => kind === 'value' || kind === 'exception';
 
 function openFrame(header: string): Outcome<Frame, string> {
   const [, id, name, digits] = HEADER.exec(header) ?? [];
@@ -143,19 +181,29 @@ function shorten(text: string, limit: number): string {
   return (text.length <= limit ? text : `${text.slice(0, half)}…${text.slice(-half)}`).toWellFormed();
 }
 
-function decodeException(body: Buffer): Outcome<HandlerResponse, string> {
-  const sent = JSON.parse(body.toString()) ?? {};
-  const { type, message, stack } =
-    typeof sent.document === 'string' ? readErrorDocument(sent.type, sent.document) : sent;
-  if (typeof type !== 'string' || typeof message !== 'string' || typeof stack !== 'string')
-    return invalid('has an exception without type, message or stack');
-  return succeed({
-    exception: { type: shorten(type, 256), message: shorten(message, 4096), stack: shorten(stack, 16_384) },
-  });
+function* decodeException(body: Buffer): Steps<Outcome<HandlerResponse, string>> {
+  const members = yield* membersOf(yield* trimJson(body), [...EXCEPTION_FIELDS, 'document']);
+  const document = members.get('document');
+  const documented = isString(document) ? yield* readErrorDocument(document) : {};
+  const exception = { type: '', message: '', stack: '' };
+  for (const name of EXCEPTION_FIELDS) {
+    const source = members.get(name);
+    const text = documented[name] ?? (isString(source) ? yield* parseString(source) : null);
+    if (text === null) return invalid('has an exception without type, message or stack');
+    if (text.length > SLICE_BYTES) yield;
+    exception[name] = shorten(text, MAX_EXCEPTION_LENGTHS[name]);
+  }
+  return succeed({ exception });
 }
 
-/** Validates a frame's body. A returned value is valid UTF-8 JSON, byte for byte as the runtime wrote it. */
-export function decodeBody(kind: 'value' | 'exception', body: Buffer): Outcome<HandlerResponse, string> {
-  if (!isJson(body)) return invalid('is not valid JSON');
-  return kind === 'value' ? succeed({ value: body }) : decodeException(body);
+/**
+ * Validates the body of a response. A returned value is valid UTF-8 JSON, byte for byte as the runtime wrote it.
+ * @param isJson the result of the syntax check, if that has been done
+ */
+export function* decodeBody(
+  { kind, body }: Frame,
+  isJson?: boolean,
+): Steps<Outcome<HandlerResponse, string>> {
+  if (!(isJson ?? (yield* checkJson(body)))) return invalid('is not valid JSON');
+  return kind === 'value' ? succeed({ value: body }) : yield* decodeException(body);
 }

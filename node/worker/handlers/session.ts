@@ -2,10 +2,11 @@
 import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import type { HandlerException } from '../../../protocols/schema/function.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { finish, type Steps } from '../../base/lib/steps.ts';
 import {
   type Call,
   decodeBody,
-  encodeCall,
+  encodeCallParts,
   encodeSignal,
   type Frame,
   FrameReader,
@@ -51,6 +52,7 @@ type Connection = Pick<ResidentProcess, 'send' | 'drainOutput' | 'unreadBytes'>;
 
 const OK = succeed(undefined);
 const NEWLINE = 0x0a;
+const FRAMES_PER_STEP = 32;
 
 export const protocolError = (message: string): HandlerException => ({
   type: 'Runtime.ProtocolError',
@@ -160,7 +162,12 @@ export class Session implements ProcessListener {
   }
 
   onResponse(bytes: Buffer): void {
-    const handled = this.#handleAll(bytes);
+    finish(this.receive(bytes));
+  }
+
+  /** Handles bytes of the response pipe. Run all steps before changing `bytes`, receiving more, or calling `close`. */
+  *receive(bytes: Buffer): Steps<void> {
+    const handled = yield* this.#handleAll(bytes);
     if (!handled.ok) this.#break('protocol', protocolError(handled.error));
   }
 
@@ -183,10 +190,12 @@ export class Session implements ProcessListener {
     for (const call of this.#calls.values()) call.onOutput(stream, bytes, call.id === id);
   }
 
-  #handleAll(bytes: Buffer): Outcome<void, string> {
-    const frames = this.#state === 'broken' ? succeed([]) : this.#reader.read(bytes);
+  *#handleAll(bytes: Buffer): Steps<Outcome<void, string>> {
+    const frames = this.#state === 'broken' ? succeed([]) : yield* this.#reader.read(bytes);
     if (!frames.ok) return frames;
+    let count = 0;
     for (const frame of frames.value) {
+      if (++count % FRAMES_PER_STEP === 0) yield;
       if (this.#state === 'broken') break;
       const handled = this.#state === 'loading' ? this.#handleLoading(frame) : this.#handle(frame);
       if (!handled.ok) return handled;
@@ -194,11 +203,10 @@ export class Session implements ProcessListener {
     return OK;
   }
 
-  #handleLoading({ id, kind, body }: Frame): Outcome<void, string> {
+  #handleLoading({ id, kind, response }: Frame): Outcome<void, string> {
     if (id !== PROCESS_ID || (kind !== 'ready' && kind !== 'exception'))
       return invalid('came before any call');
-    if (kind === 'exception') {
-      const response = decodeBody(kind, body);
+    if (response !== undefined) {
       if (!response.ok) return response;
       if ('exception' in response.value) this.#break('init', response.value.exception);
       return OK;
@@ -209,7 +217,8 @@ export class Session implements ProcessListener {
     return OK;
   }
 
-  #handle({ id, kind, body }: Frame): Outcome<void, string> {
+  #handle(frame: Frame): Outcome<void, string> {
+    const { id, kind, body } = frame;
     const [call, onFrame] = [this.#calls.get(id), this.#adopted.get(id)];
     if (kind === 'retire') this.#events.onRetire();
     else if (onFrame !== undefined) {
@@ -227,7 +236,8 @@ export class Session implements ProcessListener {
       if (!isExpected) return invalid('has an unexpected stream frame');
     } else {
       if (kind === 'ready' || !this.#offsets.has(id)) return invalid('belongs to no call in progress');
-      const response = decodeBody(kind, body);
+      // Only a frame that comes through `onFrame` has not been decoded.
+      const response = frame.response ?? finish(decodeBody(frame));
       if (!response.ok) return response;
       this.#events.onExecuting?.(-1);
       // Output that the call wrote before its response may still be in the stdout and stderr pipes.
@@ -251,10 +261,10 @@ export class Session implements ProcessListener {
 
   #send(call: Exchange): void {
     if (this.#state !== 'ready' || this.#process === null) return;
-    const frame = encodeCall(call, call.onSend());
-    this.#sentBytes += frame.length;
+    const parts = encodeCallParts(call, call.onSend());
+    for (const part of parts) this.#sentBytes += part.length;
     this.#offsets.set(call.id, this.#sentBytes);
     this.#events.onExecuting?.(1);
-    this.#process.send(frame);
+    for (const part of parts) this.#process.send(part);
   }
 }

@@ -1,13 +1,34 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { orNull } from '../../../../../node/base/lib/or-null.ts';
-import { isJson } from '../../../../../node/code/runtimes/json-syntax.ts';
-import { encodeCall } from '../../../../../node/code/runtimes/protocol.ts';
+import { finish } from '../../../../../node/base/lib/steps.ts';
+import { encodeCall, FrameReader } from '../../../../../node/code/runtimes/protocol.ts';
+import { Session } from '../../../../../node/worker/handlers/session.ts';
 import { replayFrames } from '../../../../../node/worker/workspace/replay-frames.ts';
+import {
+  assertYields,
+  escapedText,
+  large,
+  nearBorder,
+  SLICE_PASS,
+  seeded,
+  yieldsOf,
+} from '../../../../support/steps.ts';
 
 const READY = '- ready 0\n';
 const replay = (frames: string) => replayFrames([Buffer.from(frames, 'latin1')], 'a');
+const frameOf = (kind: string, json: string) => Buffer.from(`a ${kind} ${Buffer.byteLength(json)}\n${json}`);
+const documentOf = (body: Buffer) =>
+  frameOf('exception', JSON.stringify({ type: 'Header', document: body.toString('latin1') }));
+
+function responseOf(...chunks: Buffer[]) {
+  const reader = new FrameReader();
+  const [frame] = chunks.flatMap((chunk) => {
+    const read = finish(reader.read(chunk));
+    return read.ok ? read.value : assert.fail(read.error);
+  });
+  return frame?.response?.ok ? frame.response.value : null;
+}
 
 describe('runtime protocol', () => {
   test('a call frame contains the event text unchanged', () => {
@@ -52,21 +73,73 @@ describe('runtime protocol', () => {
     );
   });
 
-  test('the JSON syntax check accepts the same texts as JSON.parse', () => {
-    const insertion = fc.constantFrom('', ...'{}[],:"\\ \n01-.eu');
-    fc.assert(
-      fc.property(
-        fc.json({ maxDepth: 3 }),
-        fc.nat(),
-        fc.nat(2),
-        insertion,
-        (json, position, removed, inserted) => {
-          const at = position % (json.length + 1);
-          const bytes = Buffer.from(json.slice(0, at) + inserted + json.slice(at + removed));
-          assert.equal(isJson(bytes), orNull(() => [JSON.parse(bytes.toString())]) !== null);
-        },
-      ),
-      { numRuns: 3000 },
+  test('a large event is written after its header, without a copy', () => {
+    const unused = () => undefined;
+    const session = new Session(
+      { onReady: unused, onRetire: unused, onFault: unused, onOutput: unused },
+      'ready',
     );
+    const sent: Buffer[] = [];
+    const lost: string[] = [];
+    session.connect({ send: (bytes) => sent.push(bytes), drainOutput: unused, unreadBytes: () => 10 });
+    const event = Buffer.from(large('1'));
+    const call = {
+      onSend: () => 5,
+      onOutput: unused,
+      onResponse: unused,
+      onLost: (progress: string) => lost.push(progress),
+    };
+    session.submit({ ...call, id: 'a', event });
+    session.submit({ ...call, id: 'b', event: Buffer.from('12') });
+    assert.deepEqual(
+      [sent[0]?.toString(), sent[1] === event, sent[2]?.toString()],
+      [`a 5 - ${event.length}\n`, true, 'b 5 - 2\n12'],
+    );
+    session.close();
+    assert.deepEqual(lost, ['read', 'unread']);
+  });
+
+  test('a value is checked as it arrives, wherever a chunk ends', () => {
+    fc.assert(
+      fc.property(nearBorder(), escapedText, fc.boolean(), fc.nat(30), (padding, text, isValid, rest) => {
+        const json = `["${'x'.repeat(padding)}${text}"${isValid ? ']' : '}'}`;
+        const frame = frameOf('value', json);
+        const response = responseOf(frame.subarray(0, -rest), frame.subarray(-rest));
+        assert.deepEqual(response, isValid ? { value: Buffer.from(json) } : null);
+      }),
+      seeded(600),
+    );
+    const frame = frameOf('value', large('1'));
+    const reader = new FrameReader();
+    assertYields(reader.read(frame.subarray(0, -1)), SLICE_PASS);
+    assert.equal(yieldsOf(reader.read(frame.subarray(-1))), 0);
+  });
+
+  test('an error document is read wherever a slice ends, even if it is not JSON or not UTF-8', () => {
+    fc.assert(
+      fc.property(nearBorder(), escapedText, (padding, text) => {
+        const trace = '["a \\n", {"path": "p", "line": 1, "more": {}}, null]';
+        const document = `${' '.repeat(padding)}{"errorMessage":"${text}","errorType":"T","trace":${trace}}`;
+        const message = JSON.parse(`"${text}"`).toWellFormed();
+        assert.deepEqual(responseOf(documentOf(Buffer.from(document))), {
+          exception: { type: 'T', message, stack: 'a\np:1\n' },
+        });
+      }),
+      seeded(400),
+    );
+    assert.deepEqual(responseOf(documentOf(Buffer.of(0x61, 0xc3))), {
+      exception: { type: 'Header', message: 'a\ufffd', stack: '' },
+    });
+  });
+
+  test('large exceptions and floods of frames are read in steps', () => {
+    const read = (bytes: Buffer) => new FrameReader().read(bytes);
+    assertYields(
+      read(frameOf('exception', `{"type":"","message":"","stack":"${large('\\n')}"}`)),
+      3 * SLICE_PASS,
+    );
+    assertYields(read(documentOf(Buffer.from(`{"trace":["${large('x')}"]}`))), 7 * SLICE_PASS);
+    assertYields(read(documentOf(Buffer.from(`{"trace":[${'1,'.repeat(2000)}1]}`))), 15);
+    assertYields(read(Buffer.from('a stdout 0\n'.repeat(700))), 10);
   });
 });
