@@ -13,15 +13,8 @@ export function memberSource(object: string, key: string): string | null {
 }
 
 /** Returns the start and end offsets of a member's value. */
-export const memberSpan = (object: string, key: string): [number, number] | null =>
-  memberSpans(object, [key]).get(key) ?? null;
-
-/** Returns the JSON text of several members by key, in one pass over the object. */
-export const memberSources = (object: string, keys: readonly string[]): Map<string, string> =>
-  new Map([...memberSpans(object, keys)].map(([key, span]) => [key, object.slice(...span)]));
-
-function memberSpans(object: string, keys: readonly string[]): Map<string, [number, number]> {
-  const found = new Map<string, [number, number]>();
+export function memberSpan(object: string, key: string): [number, number] | null {
+  let found: [number, number] | null = null;
   let at = skipTo(object, 0, '{') + 1;
   for (;;) {
     const name = skipSpace(object, at);
@@ -29,8 +22,7 @@ function memberSpans(object: string, keys: readonly string[]): Map<string, [numb
     const nameEnd = endOfString(object, name);
     const value = skipSpace(object, skipTo(object, nameEnd, ':') + 1);
     const end = endOfValue(object, value);
-    const key = nameOf(object.slice(name, nameEnd));
-    if (keys.includes(key)) found.set(key, [value, end]);
+    if (nameOf(object.slice(name, nameEnd)) === key) found = [value, end];
     at = skipSpace(object, end) + 1;
   }
 }

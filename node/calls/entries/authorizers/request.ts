@@ -21,7 +21,6 @@ const MAX_ARN_LENGTH = 1600;
 /** These bound the time that a policy's evaluation takes. */
 const MAX_LOOSE_ARNS = 32;
 const MAX_LOOSE_LENGTH = 4 * MAX_ARN_LENGTH;
-const NO_BODY = Buffer.alloc(0);
 
 export interface GuardedRequest
   extends Pick<RouteEndpoint, 'urlId' | 'match' | 'domain' | 'readings' | 'otherMatches'> {
@@ -128,10 +127,9 @@ export function authorizerEventOf(
     match,
     requestId,
     nowMs,
-    body: NO_BODY,
     grant: null,
   };
-  const { body: _, isBase64Encoded: __, ...event } = eventOf(http, facts) as Record<string, unknown>;
+  const event = eventOf(http, facts);
   if (payload === '2.0') return { ...event, type: 'REQUEST', routeArn: arn, identitySource: identity };
   const maps = [
     'queryStringParameters',

@@ -5,6 +5,9 @@
 import { isUtf8 } from 'node:buffer';
 import type { PayloadFormat } from '../../../../protocols/schema/function-url.ts';
 import { DEFAULT_ROUTE, routeKeyOf } from '../../../../protocols/schema/route-set.ts';
+import { checkUtf8, encodeBase64 } from '../../../base/lib/bytes.ts';
+import { escapeString } from '../../../base/lib/json-strings.ts';
+import { finish, SLICE_BYTES, type Steps } from '../../../base/lib/steps.ts';
 import type { Principal } from '../../http/principal.ts';
 import { authorizerContextOf, type Grant } from '../authorizers/grant.ts';
 import { matchesIgnoringCase } from './cors.ts';
@@ -29,23 +32,53 @@ interface EventFacts {
   readonly grant: Grant | null;
 }
 
-export const eventOf = (request: HttpRequest, facts: EventFacts): object =>
+/** Returns the event without its last fields, `body` and `isBase64Encoded`. Absent fields may be undefined. */
+export const eventOf = (request: HttpRequest, facts: Omit<EventFacts, 'body'>): Record<string, unknown> =>
   facts.payload === '1.0' ? eventV1(request, facts) : eventV2(request, facts);
 
+export function* encodeEventInSteps(request: HttpRequest, facts: EventFacts): Steps<Buffer> {
+  const { body, payload } = facts;
+  const isLarge = body.length > SLICE_BYTES;
+  const isBase64Encoded =
+    body.length > 0 && !(mayBeText(request, facts) && (isLarge ? yield* checkUtf8(body) : isUtf8(body)));
+  const event = eventOf(request, facts);
+  if (body.length > 0) event.body = isLarge ? '' : body.toString(isBase64Encoded ? 'base64' : 'utf8');
+  else if (payload === '1.0') event.body = null;
+  event.isBase64Encoded = isBase64Encoded;
+  const json = Buffer.from(JSON.stringify(event));
+  if (!isLarge) return json;
+  // Insert the body between the quotes of the last empty string.
+  const at = json.lastIndexOf('""') + 1;
+  return yield* (isBase64Encoded ? encodeBase64 : escapeString)(
+    json.subarray(0, at),
+    body,
+    json.subarray(at),
+  );
+}
+
 export const encodeEvent = (request: HttpRequest, facts: EventFacts): Buffer =>
-  Buffer.from(JSON.stringify(eventOf(request, facts)));
+  finish(encodeEventInSteps(request, facts));
+
+function mayBeText({ headers }: HttpRequest, { payload, match }: EventFacts): boolean {
+  const types = headers.get('content-type')?.values ?? [];
+  if (payload === '2.0') return TEXT_TYPE.test(joined(types, ','));
+  const binaryTypes = match?.set.binaryMediaTypes;
+  if (!binaryTypes) return true;
+  const [mediaType = ''] = (types.at(-1) ?? '').split(/[\s;]/, 1);
+  return !binaryTypes.some((type) => type === '*/*' || matchesIgnoringCase(type, mediaType));
+}
 
 function eventV2(
   request: HttpRequest,
-  { requestId, urlId, domain, nowMs, body, match, grant }: EventFacts,
-): object {
+  { requestId, urlId, domain, nowMs, match, grant }: Omit<EventFacts, 'body'>,
+): Record<string, unknown> {
   const { method, rawQuery, principal, protocol, sourceIp } = request;
   const headers = mapValues(request.headers, ({ values }, name) =>
-    values.join(name === 'cookie' ? '; ' : ','),
+    joined(values, name === 'cookie' ? '; ' : ','),
   );
-  const isBase64Encoded = body.length > 0 && !(TEXT_TYPE.test(headers['content-type'] ?? '') && isUtf8(body));
   const path = match?.path ?? request.rawPath;
   const routeKey = match ? routeKeyOf(match.route) : DEFAULT_ROUTE;
+  const iam = principal === null ? undefined : { iam: callerOf(principal) };
   return {
     version: '2.0',
     routeKey,
@@ -57,14 +90,14 @@ function eventV2(
       .filter(Boolean),
     // API Gateway's HTTP APIs pass cookies only in the `cookies` list. Lambda's function URLs also keep the header.
     headers: match && headers.cookie !== undefined ? { ...headers, cookie: undefined } : headers,
-    ...(rawQuery !== '' && { queryStringParameters: mapValues(queryOf(rawQuery), (all) => all.join(',')) }),
-    ...(match?.set.stageVariables && { stageVariables: match.set.stageVariables }),
-    ...(match?.parameters && { pathParameters: match.parameters }),
+    queryStringParameters:
+      rawQuery === '' ? undefined : mapValues(queryOf(rawQuery), (all) => joined(all, ',')),
+    stageVariables: match?.set.stageVariables ?? undefined,
+    pathParameters: match?.parameters ?? undefined,
     requestContext: {
       accountId: principal === null && match === null ? 'anonymous' : ACCOUNT,
       apiId: urlId,
-      ...(principal !== null && { authorizer: { iam: callerOf(principal) } }),
-      ...(grant !== null && { authorizer: authorizerContextOf(grant, '2.0') }),
+      authorizer: grant === null ? iam : authorizerContextOf(grant, '2.0'),
       domainName: domain ?? request.hostName,
       domainPrefix: domain?.split('.')[0] ?? urlId,
       http: { method, path, protocol, sourceIp, userAgent: headers['user-agent'] ?? '' },
@@ -74,24 +107,17 @@ function eventV2(
       time: logTime(nowMs),
       timeEpoch: nowMs,
     },
-    ...(body.length > 0 && { body: body.toString(isBase64Encoded ? 'base64' : 'utf8') }),
-    isBase64Encoded,
   };
 }
 
 function eventV1(
   request: HttpRequest,
-  { requestId, urlId, domain, nowMs, body, match, grant }: EventFacts,
-): object {
+  { requestId, urlId, domain, nowMs, match, grant }: Omit<EventFacts, 'body'>,
+): Record<string, unknown> {
   const { method, rawPath: path, principal } = request;
-  const lastOf = (name: string): string | null => request.headers.get(name)?.values.at(-1) ?? null;
-  const headers = new Map([...request.headers.values()].map(({ spelling, values }) => [spelling, values]));
+  const headers = new Map<string, readonly string[]>();
+  for (const { spelling, values } of request.headers.values()) headers.set(spelling, values);
   const query = queryOf(request.rawQuery);
-  const [mediaType = ''] = (lastOf('content-type') ?? '').split(/[\s;]/, 1);
-  const isBinary = match?.set.binaryMediaTypes?.some(
-    (type) => type === '*/*' || matchesIgnoringCase(type, mediaType),
-  );
-  const isBase64Encoded = body.length > 0 && (isBinary === true || !isUtf8(body));
   const { resource, pathParameters } = resourceOf(path, match);
   const caller = principal && callerOf(principal);
   return {
@@ -99,15 +125,15 @@ function eventV1(
     path,
     httpMethod: method,
     headers: mapValues(headers, (values) => values.at(-1)),
-    multiValueHeaders: Object.fromEntries(headers),
+    multiValueHeaders: mapValues(headers, (values) => values),
     queryStringParameters: query.size > 0 ? mapValues(query, (values) => values.at(-1)) : null,
-    multiValueQueryStringParameters: query.size > 0 ? Object.fromEntries(query) : null,
+    multiValueQueryStringParameters: query.size > 0 ? mapValues(query, (values) => values) : null,
     pathParameters,
     stageVariables: match?.set.stageVariables ?? null,
     requestContext: {
       accountId: ACCOUNT,
       apiId: urlId,
-      ...(grant !== null && { authorizer: authorizerContextOf(grant, '1.0') }),
+      authorizer: grant === null ? undefined : authorizerContextOf(grant, '1.0'),
       domainName: domain ?? request.hostName,
       domainPrefix: domain?.split('.')[0] ?? urlId,
       extendedRequestId: requestId,
@@ -123,7 +149,7 @@ function eventV1(
         principalOrgId: null,
         sourceIp: request.sourceIp,
         user: caller?.userId ?? null,
-        userAgent: lastOf('user-agent'),
+        userAgent: request.headers.get('user-agent')?.values.at(-1) ?? null,
         userArn: caller?.userArn ?? null,
       },
       path,
@@ -135,8 +161,6 @@ function eventV1(
       resourcePath: resource,
       stage: match?.set.stage ?? DEFAULT_STAGE,
     },
-    body: body.length > 0 ? body.toString(isBase64Encoded ? 'base64' : 'utf8') : null,
-    isBase64Encoded,
   };
 }
 
@@ -160,6 +184,10 @@ export function queryOf(rawQuery: string): Map<string, string[]> {
     if (query.get(name)?.push(value) === undefined) query.set(name, [value]);
   return query;
 }
+
+/** Most names have one value, for which `join` is slow. */
+const joined = (values: readonly string[], separator: string): string =>
+  values.length === 1 ? (values[0] as string) : values.join(separator);
 
 function mapValues<T, U>(
   map: ReadonlyMap<string, T>,

@@ -2,13 +2,20 @@
 import type { Header } from '../../../../protocols/schema/call-stream.ts';
 import type { PayloadFormat } from '../../../../protocols/schema/function-url.ts';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
-import { memberSources } from '../../../base/lib/json-source.ts';
+import { asBuffer, decodeBase64 } from '../../../base/lib/bytes.ts';
+import { isObject, membersOf, trimJson } from '../../../base/lib/json-parts.ts';
+import { isString, unescapeString } from '../../../base/lib/json-strings.ts';
+import { finish, type Steps } from '../../../base/lib/steps.ts';
 
 export const MAX_HEADER_BYTES = 16 * 1024;
 const HEADERS_TOO_LARGE = `headers and cookies must total at most ${MAX_HEADER_BYTES} bytes`;
 const HEADER_FIELDS = ['headers', 'multiValueHeaders', 'cookies'];
 const FIELDS = ['statusCode', ...HEADER_FIELDS, 'body', 'isBase64Encoded'];
+const HEADERS_PER_STEP = 128;
+/** The longer JSON of a header field takes a step of its own to parse. */
+const QUICKLY_PARSED_LENGTH = 4096;
 const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
+const ASCII_VALUE = /^[\t\x20-\x7e]*$/;
 const HEADER_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
 /**
  * Headers that a function may not set. They frame the message, instruct a reverse proxy, affect other hosts, or are
@@ -26,66 +33,82 @@ export interface HttpResponse {
 
 const JSON_TYPE: Header = ['content-type', 'application/json'];
 const TEXT_TYPE: Header = ['content-type', 'text/plain; charset=utf-8'];
+const BINARY_TYPE: Header = ['content-type', 'application/octet-stream'];
 const BODILESS = new Set([204, 205, 304]);
 
+/** The JSON of the members of a return value. */
+type Fields = ReadonlyMap<string, Buffer>;
+
+/** Returns enough of a field's JSON to recognize a keyword or a status. */
+const startOf = (fields: Fields, name: string): string =>
+  fields.get(name)?.toString('latin1', 0, 8) ?? 'null';
+
 /**
- * @param value valid JSON. Only small or flat parts are parsed, since deep nesting would stall the event loop.
+ * @param value valid JSON. The response's body may share its memory.
  * @param isRoute whether the request came through a route, and not a function URL
  */
-export function decodeHttpResponse(
+export function* decodeHttpResponseInSteps(
   value: Uint8Array,
   payload: PayloadFormat,
   isRoute: boolean,
-): Outcome<HttpResponse, string> {
-  const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
-  const text = bytes.toString();
-  const fields = /^\s*\{/.test(text) ? memberSources(text, FIELDS) : new Map<string, string>();
+): Steps<Outcome<HttpResponse, string>> {
+  const json = yield* trimJson(asBuffer(value));
+  const fields = yield* membersOf(json, FIELDS);
+  const statusCode = startOf(fields, 'statusCode');
   if (payload === '2.0') fields.delete('multiValueHeaders');
-  const field = (name: string): string => fields.get(name) ?? 'null';
-  if (field('statusCode') === 'null') {
-    if (payload === '2.0') {
-      const body = /^\s*"/.test(text) ? Buffer.from(JSON.parse(text)) : bytes;
-      return succeed({ status: 200, headers: [JSON_TYPE], body });
-    }
-    if (!fields.has('body')) return fail('payload format 1.0 needs an object with "statusCode" and "body"');
-    fields.set('statusCode', '200');
+  if (statusCode === 'null' && payload === '2.0') {
+    const body = isString(json) ? yield* unescapeString(json) : asBuffer(value);
+    return succeed({ status: 200, headers: [JSON_TYPE], body });
   }
-  const head = headOf(field);
+  if (statusCode === 'null' && !fields.has('body'))
+    return fail('payload format 1.0 needs an object with "statusCode" and "body"');
+  const defaultType = isRoute && payload === '2.0' ? TEXT_TYPE : JSON_TYPE;
+  const head = yield* headOf(statusCode, fields, defaultType);
   if (!head.ok) return head;
   const { status, headers } = head.value;
-  // Add no default Content-Type to a response without a body, because a cache would copy a 304's Content-Type onto its
-  // stored response.
-  if (!BODILESS.has(status) && !headers.some(([name]) => name === 'content-type'))
-    headers.push(isRoute && payload === '2.0' ? TEXT_TYPE : JSON_TYPE);
-  const body = bodyOf(field('body'), field('isBase64Encoded'));
+  const body = yield* bodyOf(fields);
   return body.ok ? succeed({ status, headers, body: body.value }) : body;
 }
 
-/** @param json valid JSON with the fields of payload format 2.0, all of them optional */
-export function decodeStreamHead(json: string): Outcome<Omit<HttpResponse, 'body'>, string> {
-  if (!/^\s*\{/.test(json)) return fail('the status and headers of a stream must be an object');
-  const fields = memberSources(json, FIELDS);
+export const decodeHttpResponse = (...response: Parameters<typeof decodeHttpResponseInSteps>) =>
+  finish(decodeHttpResponseInSteps(...response));
+
+/** @param text valid JSON with the fields of payload format 2.0, all of them optional */
+export function decodeStreamHead(text: string): Outcome<Omit<HttpResponse, 'body'>, string> {
+  const json = Buffer.from(text.trim());
+  if (!isObject(json)) return fail('the status and headers of a stream must be an object');
+  const fields = finish(membersOf(json, FIELDS));
+  const statusCode = startOf(fields, 'statusCode');
   // Go's library writes 0 for a status that was not set.
-  if (/^(null|0)$/.test(fields.get('statusCode') ?? 'null')) fields.set('statusCode', '200');
-  const head = headOf((name) => fields.get(name) ?? 'null');
-  if (
-    head.ok &&
-    !BODILESS.has(head.value.status) &&
-    !head.value.headers.some(([name]) => name === 'content-type')
-  )
-    head.value.headers.push(['content-type', 'application/octet-stream']);
-  return head;
+  return finish(headOf(statusCode === '0' ? 'null' : statusCode, fields, BINARY_TYPE));
 }
 
-function headOf(field: (name: string) => string): Outcome<{ status: number; headers: Header[] }, string> {
-  const status = Number(/^"?([2-5]\d\d)(\.0)?"?$/.exec(field('statusCode'))?.[1] ?? 0);
+function* headOf(
+  statusCode: string,
+  fields: Fields,
+  defaultType: Header,
+): Steps<Outcome<Omit<HttpResponse, 'body'>, string>> {
+  const status = statusCode === 'null' ? 200 : Number(/^"?([2-5]\d\d)(\.0)?"?$/.exec(statusCode)?.[1] ?? 0);
   if (status === 0) return fail('"statusCode" must be an integer from 200 to 599');
-  const sources = HEADER_FIELDS.map(field);
-  if (sources.join('').length > MAX_HEADER_BYTES) return fail(HEADERS_TOO_LARGE);
-  const [single, multiple, cookies] = sources.map((source): unknown => JSON.parse(source));
-  const pairs = pairsOf(single ?? {}, multiple ?? {}, cookies ?? []);
-  const headers = pairs.ok ? headersOf(pairs.value) : pairs;
-  return headers.ok ? succeed({ status, headers: headers.value }) : headers;
+  const parsed: unknown[] = [];
+  let length = 0;
+  for (const name of HEADER_FIELDS) {
+    // The limit counts characters, which have up to three bytes. What is cut off here is over the limit anyway.
+    const source = fields.get(name)?.toString('utf8', 0, 3 * MAX_HEADER_BYTES) ?? 'null';
+    length += source.length;
+    if (length > MAX_HEADER_BYTES) return fail(HEADERS_TOO_LARGE);
+    if (length > QUICKLY_PARSED_LENGTH) yield;
+    parsed.push(source === 'null' ? null : JSON.parse(source));
+  }
+  const [single, multiple, cookies] = parsed;
+  const lists = yield* listsOf(single ?? {}, multiple ?? {}, cookies ?? []);
+  const headers = lists.ok ? yield* headersOf(lists.value) : lists;
+  if (!headers.ok) return headers;
+  // Add no default Content-Type to a response without a body, because a cache would copy a 304's Content-Type onto its
+  // stored response.
+  if (!BODILESS.has(status) && !headers.value.some(([name]) => name === 'content-type'))
+    headers.value.push(defaultType);
+  return succeed({ status, headers: headers.value });
 }
 
 /** Returns the headers that a function may send. */
@@ -125,50 +148,78 @@ export function frame({ status, headers, body }: HttpResponse, method: string): 
   return { status, headers: framed, body: content };
 }
 
-type Pair = readonly [name: string, value: unknown];
+/** A header's name as the function wrote it, and at least one value. */
+type List = readonly [name: string, values: readonly unknown[]];
 
-const isRecord = (value: unknown): value is object => typeof value === 'object' && !Array.isArray(value);
+const isRecord = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && !Array.isArray(value);
 
-function pairsOf(single: unknown, multiple: unknown, cookies: unknown): Outcome<Pair[], string> {
+function* listsOf(single: unknown, multiple: unknown, cookies: unknown): Steps<Outcome<List[], string>> {
   if (!isRecord(single)) return fail('"headers" must be an object');
-  if (!isRecord(multiple) || Object.values(multiple).some((values) => !Array.isArray(values ?? [])))
-    return fail('"multiValueHeaders" must be an object of arrays');
+  const notLists = fail('"multiValueHeaders" must be an object of arrays');
+  if (!isRecord(multiple)) return notLists;
+  const listed: List[] = [];
+  const listedTexts = new Map<string, Set<string>>();
+  let count = 0;
+  for (const name of Object.keys(multiple)) {
+    if (++count % HEADERS_PER_STEP === 0) yield;
+    const values = multiple[name] ?? [];
+    if (!Array.isArray(values)) return notLists;
+    if (values.length > 0) listed.push([name, values]);
+    const texts = listedTexts.get(name.toLowerCase()) ?? new Set();
+    listedTexts.set(name.toLowerCase(), texts);
+    for (const value of values) {
+      if (++count % HEADERS_PER_STEP === 0) yield;
+      if (typeof value !== 'object') texts.add(String(value));
+    }
+  }
   if (!Array.isArray(cookies)) return fail('"cookies" must be an array');
-  const listed = Object.entries(multiple).flatMap(([name, values]: [string, unknown[] | null]) =>
-    (values ?? []).map((value): Pair => [name, value]),
-  );
-  // A value that is in both `headers` and `multiValueHeaders` is sent once.
-  const keyOf = ([name, value]: Pair): string => `${name.toLowerCase()}:${value}`;
-  const isFlat = ([, value]: Pair): boolean => typeof value !== 'object';
-  const known = new Set(listed.filter(isFlat).map(keyOf));
-  const others = Object.entries(single).filter((pair) => !isFlat(pair) || !known.has(keyOf(pair)));
-  return succeed([...others, ...listed, ...cookies.map((cookie): Pair => ['set-cookie', cookie])]);
+  if (cookies.length > 0) listed.push(['set-cookie', cookies]);
+  const others: List[] = [];
+  for (const name of Object.keys(single)) {
+    if (++count % HEADERS_PER_STEP === 0) yield;
+    const value = single[name];
+    // A value that is in both `headers` and `multiValueHeaders` is sent once.
+    const isListed = typeof value !== 'object' && listedTexts.get(name.toLowerCase())?.has(String(value));
+    if (!isListed) others.push([name, [value]]);
+  }
+  return succeed(others.concat(listed));
 }
 
-function headersOf(pairs: readonly Pair[]): Outcome<Header[], string> {
+function* headersOf(lists: readonly List[]): Steps<Outcome<Header[], string>> {
   const headers: Header[] = [];
-  for (const [key, value] of pairs) {
+  let count = 0;
+  let nameBytes = 0;
+  for (const [key, values] of lists) {
     if (!HEADER_NAME.test(key)) return fail('a header name has characters that HTTP does not allow');
     const name = key.toLowerCase();
-    if (value === null || RESERVED.test(name)) continue;
-    const text = typeof value === 'object' ? null : Buffer.from(String(value)).toString('latin1');
-    if (text === null || !HEADER_VALUE.test(text))
-      return fail(`the header ${name} must be a string without control characters`);
-    headers.push([name, text]);
+    const isReserved = RESERVED.test(name);
+    for (const value of values) {
+      if (++count % HEADERS_PER_STEP === 0) yield;
+      if (value === null || isReserved) continue;
+      const text = typeof value === 'object' ? null : headerValueOf(String(value));
+      if (text === null) return fail(`the header ${name} must be a string without control characters`);
+      headers.push([name, text]);
+      nameBytes += name.length;
+    }
   }
   // Check the total size of the names, because `multiValueHeaders` gives a name once but it is sent with every value.
-  const nameBytes = headers.reduce((sum, [name]) => sum + name.length, 0);
   return nameBytes > MAX_HEADER_BYTES ? fail(HEADERS_TOO_LARGE) : succeed(headers);
 }
 
-function bodyOf(source: string, isBase64: string): Outcome<Buffer, string> {
-  const text: string = source === 'null' ? '' : source.startsWith('"') ? JSON.parse(source) : source;
-  if (isBase64 === 'false' || isBase64 === 'null') return succeed(Buffer.from(text));
-  if (isBase64 !== 'true') return fail('"isBase64Encoded" must be true or false');
-  try {
-    // Unlike Buffer.from, atob rejects invalid input.
-    return succeed(Buffer.from(atob(text), 'latin1'));
-  } catch {
-    return fail('"body" must be valid base64 when "isBase64Encoded" is true');
-  }
+/** Returns a text with one character per byte of UTF-8, or null if it has control characters. */
+function headerValueOf(text: string): string | null {
+  if (ASCII_VALUE.test(text)) return text;
+  const bytes = Buffer.from(text).toString('latin1');
+  return HEADER_VALUE.test(bytes) ? bytes : null;
+}
+
+function* bodyOf(fields: Fields): Steps<Outcome<Buffer, string>> {
+  const isBase64 = startOf(fields, 'isBase64Encoded');
+  if (!['true', 'false', 'null'].includes(isBase64)) return fail('"isBase64Encoded" must be true or false');
+  const source = fields.get('body');
+  if (source === undefined || startOf(fields, 'body') === 'null') return succeed(Buffer.alloc(0));
+  const content = isString(source) ? yield* unescapeString(source) : source;
+  const body = isBase64 === 'true' ? yield* decodeBase64(content) : content;
+  return body === null ? fail('"body" must be valid base64 when "isBase64Encoded" is true') : succeed(body);
 }

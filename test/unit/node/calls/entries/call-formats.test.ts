@@ -3,9 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { resolveAliasHost } from '../../../../../node/api/rest/control/alias-url.ts';
 import { configuredHost } from '../../../../../node/api/rest/control/configured-url.ts';
+import { finish } from '../../../../../node/base/lib/steps.ts';
 import { withCors } from '../../../../../node/calls/entries/urls/cors.ts';
 import { destinationOf } from '../../../../../node/calls/entries/urls/destination.ts';
-import { eventOf } from '../../../../../node/calls/entries/urls/event.ts';
+import { encodeEventInSteps } from '../../../../../node/calls/entries/urls/event.ts';
 import { describeRequest } from '../../../../../node/calls/entries/urls/request.ts';
 import {
   decodeHttpResponse,
@@ -34,8 +35,8 @@ function requestOf(
 
 const event = (payload: '1.0' | '2.0', request: ReturnType<typeof requestOf>, facts: object = {}) =>
   JSON.parse(
-    JSON.stringify(
-      eventOf(request, {
+    finish(
+      encodeEventInSteps(request, {
         urlId: 'f',
         payload,
         match: null,
@@ -45,7 +46,7 @@ const event = (payload: '1.0' | '2.0', request: ReturnType<typeof requestOf>, fa
         grant: null,
         ...facts,
       }),
-    ),
+    ).toString(),
   );
 
 test('only a proxy may say where a request came from, and the port follows the host or the scheme', () => {
