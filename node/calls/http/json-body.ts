@@ -3,12 +3,25 @@
  * its body as form-encoded and some clients send no content type. Pure.
  */
 import type { IncomingHttpHeaders } from 'node:http';
-import { jsonMistake, readText } from '../../../protocols/input/text.ts';
+import {
+  encodingOf,
+  jsonMistake,
+  jsonMistakeInSteps,
+  MAX_EXAMINED_CHARACTERS,
+  readText,
+  readTextInSteps,
+} from '../../../protocols/input/text.ts';
 import { printable } from '../../../protocols/schema/text.ts';
+import { concat } from '../../base/lib/bytes.ts';
+import { SLICE_BYTES, type Steps } from '../../base/lib/steps.ts';
+import { checkJson } from '../../code/runtimes/json-syntax.ts';
 import { ApiError, notJson } from './errors.ts';
 import { hasBody } from './http-headers.ts';
 
 const JSON_TYPES = /^application\/(json|x-www-form-urlencoded)\s*(;|$)/i;
+/** The search for a hint is several times slower than the syntax check. */
+const HINT_SLICE_LENGTH = 2048;
+const UTF8_MARK = Buffer.from('\uFEFF');
 
 /** @throws ApiError */
 export function checkJsonType({ 'content-type': type }: IncomingHttpHeaders): void {
@@ -26,17 +39,42 @@ export function checkEncoding(message: { readonly headers: IncomingHttpHeaders }
   );
 }
 
+const unreadable = (problem: string): ApiError => new ApiError('BAD_REQUEST', `the body ${problem}`);
+const invalidJson = (hint: string | null): ApiError =>
+  unreadable(`is not valid JSON${hint === null ? '' : `: ${hint}`}`);
+
 /** Returns null for an empty body. @throws ApiError */
 export function parseJsonBody(body: Buffer): { readonly value: unknown; readonly text: string } | null {
   const decoded = readText(body);
-  if (!decoded.ok) throw new ApiError('BAD_REQUEST', `the body ${decoded.error}`);
+  if (!decoded.ok) throw unreadable(decoded.error);
   const text = decoded.value;
   if (text.trim() === '') return null;
   try {
     return { value: JSON.parse(text), text };
   } catch {
     // The parser's own message quotes the body, which may contain secrets.
-    const hint = jsonMistake(text);
-    throw new ApiError('BAD_REQUEST', `the body is not valid JSON${hint === null ? '' : `: ${hint}`}`);
+    throw invalidJson(jsonMistake(text));
   }
+}
+
+/** Like `parseJsonBody`, but returns the text in UTF-8, and does not build its value. @throws ApiError */
+export function* readJsonBody(body: Buffer): Steps<Buffer | null> {
+  if (body.length === 0) return null;
+  if (yield* checkJson(body)) return body;
+  const isUtf8 = encodingOf(body) === 'utf-8';
+  const pieces: Buffer[] = [];
+  let start = '';
+  let isBlank = true;
+  const problem = yield* readTextInSteps(body, SLICE_BYTES, (text) => {
+    if (!isUtf8) pieces.push(Buffer.from(text));
+    if (start.length < MAX_EXAMINED_CHARACTERS) start += text;
+    isBlank &&= text.trim() === '';
+  });
+  if (problem !== null) throw unreadable(problem);
+  if (isBlank) return null;
+  if (!isUtf8 || body.subarray(0, UTF8_MARK.length).equals(UTF8_MARK)) {
+    const json = isUtf8 ? body.subarray(UTF8_MARK.length) : yield* concat(pieces);
+    if (yield* checkJson(json)) return json;
+  }
+  throw invalidJson(yield* jsonMistakeInSteps(start, HINT_SLICE_LENGTH));
 }

@@ -1,13 +1,11 @@
 /** The entry `POST /functions/NAME/invoke`: the body is the event, and the response is the return value. */
 import type { IncomingHttpHeaders } from 'node:http';
-import { type ExecutedCall, MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
-import { isJson } from '../../../code/runtimes/json-syntax.ts';
+import type { ExecutedCall } from '../../../../protocols/schema/invocation.ts';
 import { identify, needsToken } from '../../http/auth.ts';
 import { type ApiError, unwrap } from '../../http/errors.ts';
 import { type Exchange, sendBody } from '../../http/exchange.ts';
 import { preferredWaitMs } from '../../http/http-headers.ts';
-import { checkEncoding, checkJsonType, parseJsonBody } from '../../http/json-body.ts';
-import { eventTooLarge } from '../../http/lambda/raw-body.ts';
+import { checkEncoding, checkJsonType } from '../../http/json-body.ts';
 import type { Principal } from '../../http/principal.ts';
 import { tenantAccessOf } from '../../http/tenancy.ts';
 import { refuseUnknownKeys } from '../../http/unknown-keys.ts';
@@ -16,11 +14,11 @@ import type { ResolvedTask } from '../../routing/types.ts';
 import { cacheHeader } from '../cache-header.ts';
 import type { Control } from '../control.ts';
 import type { CallInput, Entry } from '../serve.ts';
+import { EMPTY_EVENT, eventOf } from './event.ts';
 import { InvokeParams, InvokeQuery } from './schema.ts';
 
 export const INVOKE_ROUTE = '/functions/:name/invoke';
 export const JSON_TYPE = 'application/json; charset=utf-8';
-const EMPTY_EVENT = Buffer.from('{}');
 
 /** A parsed query that has not been validated. */
 export type Query = Readonly<Record<string, unknown>>;
@@ -107,13 +105,4 @@ export class InvokeEntry implements Entry {
 function wantsLogs(query: Query): boolean {
   refuseUnknownKeys(InvokeQuery, query);
   return validated(InvokeQuery, query, 'query').logs === true;
-}
-
-/** The body stays in bytes unless it must be converted from another encoding. @throws ApiError */
-function eventOf(body: Buffer): Buffer {
-  if (isJson(body)) return body;
-  const parsed = parseJsonBody(body);
-  const event = parsed === null ? EMPTY_EVENT : Buffer.from(parsed.text);
-  if (event.length > MAX_EVENT_BYTES) throw eventTooLarge();
-  return event;
 }

@@ -2,7 +2,8 @@
 import { hash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { isUnpublished } from '../../../../protocols/schema/lambda.ts';
-import { isJson } from '../../../code/runtimes/json-syntax.ts';
+import { finish, type Steps } from '../../../base/lib/steps.ts';
+import { checkJson } from '../../../code/runtimes/json-syntax.ts';
 import { ApiError } from '../../http/errors.ts';
 import { LambdaError } from '../../http/lambda/errors.ts';
 import type { Principal } from '../../http/principal.ts';
@@ -22,19 +23,19 @@ export interface InvokeRequest {
 }
 
 /** @throws ApiError */
-export function parseInvoke(
+export function* parseInvokeInSteps(
   functionName: string,
   qualifier: string | undefined,
   headers: IncomingHttpHeaders,
   body: Buffer,
-): InvokeRequest {
+): Steps<InvokeRequest> {
   const type = choice('InvocationType', headers['x-amz-invocation-type'], INVOCATION_TYPES);
   const wantsLogTail = choice('LogType', headers['x-amz-log-type'], ['None', 'Tail']) === 'Tail';
   // Lambda itself ignores the client context of an asynchronous call.
   if (headers['x-amz-client-context'] && type !== 'Event')
     throw new ApiError('BAD_REQUEST', 'ClientContext is not supported; pass the data in the payload');
   const event = body.length === 0 ? Buffer.from('{}') : body;
-  if (!isJson(event))
+  if (!(yield* checkJson(event)))
     throw new LambdaError(
       'BAD_REQUEST',
       'InvalidRequestContentException',
@@ -42,6 +43,9 @@ export function parseInvoke(
     );
   return { reference: referenceOf(functionName, qualifier), type, wantsLogTail, event };
 }
+
+export const parseInvoke = (...request: Parameters<typeof parseInvokeInSteps>): InvokeRequest =>
+  finish(parseInvokeInSteps(...request));
 
 /** Validates that a parameter is one of `choices`, and returns it. The first choice is the default. */
 function choice<T extends string>(parameter: string, given: unknown, choices: readonly T[]): T {

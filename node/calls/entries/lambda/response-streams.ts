@@ -3,7 +3,9 @@ import type { Readable } from 'node:stream';
 import type { CallStream, StreamProducer } from '../../../../protocols/schema/call-stream.ts';
 import { MAX_VALUE_BYTES } from '../../../../protocols/schema/function.ts';
 import type { ExecutedCall } from '../../../../protocols/schema/invocation.ts';
+import { asBuffer, concat, slicesOf } from '../../../base/lib/bytes.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
+import { BULK_BYTES, finish, type Steps } from '../../../base/lib/steps.ts';
 import type { Exchange } from '../../http/exchange.ts';
 import type { encodeEvent } from './event-encoding.ts';
 import { type CallFacts, completionOf } from './invoke-result.ts';
@@ -49,8 +51,10 @@ abstract class HandlerOutput implements CallStream {
 
 /** Collects a handler's stream for Invoke, which returns the whole body at once. The body need not be JSON. */
 export class CollectedStream extends HandlerOutput {
-  /** Collect into one buffer, because a list of tiny chunks would use many times more memory than their content. */
-  #body = NO_BYTES;
+  /** Collect into blocks, because a list of tiny chunks would use many times more memory than their content. */
+  readonly #fullBlocks: Buffer[] = [];
+  #block = NO_BYTES;
+  #filled = 0;
   #bytes = 0;
   #producer: StreamProducer | undefined;
 
@@ -60,23 +64,33 @@ export class CollectedStream extends HandlerOutput {
 
   write(chunk: Uint8Array): boolean {
     if (this.#bytes > MAX_VALUE_BYTES) return true;
-    const at = this.#bytes;
     this.#bytes += chunk.length;
     if (this.#bytes > MAX_VALUE_BYTES) this.#producer?.onCancel();
-    else {
-      if (this.#bytes > this.#body.length) this.#body = Buffer.concat([this.#body], 2 * this.#bytes);
-      this.#body.set(chunk, at);
-    }
+    else this.#append(chunk);
     return true;
   }
 
+  #append(chunk: Uint8Array): void {
+    if (this.#filled + chunk.length > this.#block.length) {
+      this.#fullBlocks.push(this.#block.subarray(0, this.#filled));
+      this.#block = Buffer.allocUnsafe(Math.max(chunk.length, Math.min(this.#bytes, BULK_BYTES)));
+      this.#filled = 0;
+    }
+    this.#block.set(chunk, this.#filled);
+    this.#filled += chunk.length;
+  }
+
   resultOf(call: ExecutedCall): ExecutedCall {
+    return finish(this.resultInSteps(call));
+  }
+
+  *resultInSteps(call: ExecutedCall): Steps<ExecutedCall> {
     if (this.#bytes > MAX_VALUE_BYTES) {
       const message = `the response is over the limit of ${MAX_VALUE_BYTES} bytes; use InvokeWithResponseStream`;
       return failed(call, 'Function.ResponseSizeTooLarge', message);
     }
     if (call.type === 'error' || this.state !== 'ended') return this.checked(call);
-    return { ...call, value: this.#body.subarray(0, this.#bytes) };
+    return { ...call, value: yield* concat([...this.#fullBlocks, this.#block.subarray(0, this.#filled)]) };
   }
 }
 
@@ -109,10 +123,21 @@ export class EventStream extends HandlerOutput {
     return this.#send(this.#options.encode('PayloadChunk', 'application/octet-stream', chunk));
   }
 
-  /** Ends the event stream. If the handler did not stream, its return value is sent as one chunk. */
   complete(call: ExecutedCall): void {
+    finish(this.completeInSteps(call));
+  }
+
+  /**
+   * Ends the event stream. If the handler did not stream, its return value is sent first. No chunk of that value ends
+   * inside a character, because a client may decode each chunk by itself.
+   */
+  *completeInSteps(call: ExecutedCall): Steps<void> {
     const { encode, facts } = this.#options;
-    if (call.type === 'value' && this.state === 'new') this.write(call.value);
+    if (call.type === 'value' && this.state === 'new')
+      for (const chunk of slicesOf(asBuffer(call.value), BULK_BYTES)) {
+        this.write(chunk);
+        if (chunk.length < call.value.length) yield;
+      }
     const completion = Buffer.from(JSON.stringify(completionOf(this.checked(call), facts)));
     this.#send(encode('InvokeComplete', 'application/json', completion));
     this.#exchange.end();

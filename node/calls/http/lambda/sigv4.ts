@@ -1,8 +1,9 @@
 /** Verifies AWS Signature Version 4 in the Authorization header. AWS's libraries only create signatures. Pure. */
-import { createHmac, createSecretKey, hash, type KeyObject, timingSafeEqual } from 'node:crypto';
+import { createHash, createHmac, createSecretKey, hash, type KeyObject, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { posix } from 'node:path';
 import { LRUCache } from 'lru-cache';
+import { SLICE_BYTES, type Steps } from '../../../base/lib/steps.ts';
 import { TENANT_HEADER } from '../tenancy.ts';
 import { LambdaError } from './errors.ts';
 
@@ -14,6 +15,8 @@ const AUTHORIZATION =
 const SIGNIFICANT = ['host', 'x-amz-invocation-type', 'x-amz-log-type', TENANT_HEADER];
 /** By secret and scope. Deriving a key takes longer than the rest of a call. */
 const signingKeys = new LRUCache<string, KeyObject>({ max: 1024 });
+/** CPUs without SHA instructions hash about 0.4 GB a second. */
+const HASHED_PER_STEP = 2 * SLICE_BYTES;
 
 type Headers = IncomingMessage['headersDistinct'];
 
@@ -67,6 +70,20 @@ export function parseSignature(headers: Headers, nowMs: number, wanted: Service 
   if (date !== time.slice(0, 8) || service !== wanted)
     throw invalidSignature(`the credential scope must be ${time.slice(0, 8)}/REGION/${wanted}/aws4_request`);
   return { accessKeyId, time, scope, signedHeaders, value };
+}
+
+/**
+ * Returns the hash of a body in hexadecimal.
+ * @public
+ */
+export function* sha256(body: Uint8Array): Steps<string> {
+  if (body.length <= HASHED_PER_STEP) return hash('sha256', body);
+  const hasher = createHash('sha256');
+  for (let at = 0; at < body.length; at += HASHED_PER_STEP) {
+    hasher.update(body.subarray(at, at + HASHED_PER_STEP));
+    yield;
+  }
+  return hasher.digest('hex');
 }
 
 export function isSignedBy(secret: string, signature: Signature, request: SignedRequest): boolean {
