@@ -64,6 +64,14 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/calls/http/{connection-shares.slow,rate-limits.slow}',
     ],
   },
+  payloads: {
+    sources: [
+      'node/base/lib/{bytes,json-parts,json-strings}.ts',
+      'node/code/runtimes/{event-size,json-syntax,protocol}.ts',
+      'node/code/runtimes/provided/error-document.ts',
+    ],
+    moreTests: ['node/calls/entries/payload-steps'],
+  },
   paths: {
     sources: ['node/calls/entries/urls/{ambiguity,path-readings,router}.ts'],
     moreTests: ['node/calls/entries/{authorizer-functions.slow,http-routes.slow}'],

@@ -1,14 +1,13 @@
 /** Determines the input size of a run, on which the run's cache prediction depends. Pure. */
-import { readNumber } from '../../../protocols/input/number.ts';
 import type { RunFile } from '../../../protocols/schema/files.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
-import type { Profile, Task } from '../../../protocols/schema/task.ts';
+import type { Profile } from '../../../protocols/schema/task.ts';
+import { DEFAULT_FIELD, FILE_PREFIX, type SizedTask, sizeOf } from '../../code/runtimes/event-size.ts';
 import { isBelow } from '../files/run-inputs.ts';
 import { inputSizeOf } from '../runs/submission.ts';
 import { readField, setField } from './event-fields.ts';
 
-type SizedTask = Pick<Task, 'settings' | 'deployment'>;
 export type SizedCall = Pick<RunSpec, 'inputSize' | 'parameters' | 'sizeGuess'>;
 
 export interface Call {
@@ -22,9 +21,6 @@ export interface Call {
   /** Whether the function was benchmarked from an event alone. */
   readonly hasUnsizedProfile?: boolean;
 }
-
-const FILE_PREFIX = 'input.';
-const DEFAULT_FIELD = 'input_size';
 
 /** The event's `input_size` field; null if the field is missing or is not a valid size. */
 const statedSize = (event: string | null): number | null =>
@@ -61,20 +57,6 @@ export function sizeCall(task: SizedTask, call: Call): Answer<SizedCall> {
   const event = setField(parameters ?? '{}', field, inputSize);
   if (event === null) return refuse(`the event must be a JSON object that can hold the size field ${field}`);
   return succeed({ inputSize, parameters: event });
-}
-
-/** Larger events take too long to examine on the event loop. */
-const MAX_SAMPLE_BYTES = 256 * 1024;
-
-/** The input size of a direct call; null if it would be a guess. */
-export function sampleSize(task: SizedTask, event: Uint8Array): number | null {
-  if (event.length > MAX_SAMPLE_BYTES) return null;
-  const sized = sizeCall(task, {
-    inputSize: null,
-    parameters: Buffer.from(event).toString().trim(),
-    files: [],
-  });
-  return sized.ok && sized.value.sizeGuess === undefined ? sized.value.inputSize : null;
 }
 
 /** Whether this is a handler call for which neither the settings, the request nor the event give a size. */
@@ -133,17 +115,6 @@ function measure(source: string, { parameters, files }: Call): Answer<number | n
   return refuse(
     `the event field ${source} gives the input size, so it must be a non-negative number, a string or an array, not ${json.slice(0, 40)}`,
   );
-}
-
-function sizeOf(value: unknown): number | null {
-  if (typeof value === 'string') {
-    const number = readNumber(value);
-    return number.ok && number.value >= 0 && number.value < 1e15 ? Math.round(number.value) : value.length;
-  }
-  if (Array.isArray(value)) return value.length;
-  return typeof value === 'number' && value >= 0 && value <= Number.MAX_SAFE_INTEGER
-    ? Math.round(value)
-    : null;
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Infers a function's start command and input size when the request omits them. Pure. */
 import { extname } from 'node:path';
+import { statedSizeOf } from '../../code/runtimes/event-size.ts';
 import { shebangOf } from '../../code/runtimes/shebang.ts';
 
 /** The interpreter for each file extension, in lower case. */
@@ -81,7 +82,5 @@ export function inputSizeOf(json: string | null): number | null {
   if (typeof parameters !== 'object' || parameters === null || !('input_size' in parameters)) {
     return Buffer.byteLength(json);
   }
-  const given = parameters.input_size;
-  const size = typeof given === 'string' && /^\d{1,16}$/.test(given) ? Number(given) : given;
-  return typeof size === 'number' && Number.isSafeInteger(size) && size >= 0 ? size : null;
+  return statedSizeOf(parameters.input_size);
 }
