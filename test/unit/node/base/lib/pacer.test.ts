@@ -1,0 +1,79 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { MAX_CHARGE_MS, Pacer, SHARE, SLICE_MS } from '../../../../../node/base/lib/pacer.ts';
+import type { Steps } from '../../../../../node/base/lib/steps.ts';
+
+/** A clock on which work takes time, and a pause passes at once. */
+function setUp(burstMs: number) {
+  let nowMs = 0;
+  const events: string[] = [];
+  const pauses: number[] = [];
+  const soon = (task: () => void): void => void setImmediate(task);
+  const after = (delayMs: number, task: () => void) => {
+    pauses.push(delayMs);
+    nowMs += delayMs;
+    soon(task);
+    return () => {};
+  };
+  function* work(name: string, count: number, stepMs = 1): Steps<string> {
+    for (let step = 0; step < count; step++) {
+      if (step > 0) yield;
+      nowMs += stepMs;
+      events.push(name);
+    }
+    return name;
+  }
+  const idle = (ms: number): number => (nowMs += ms);
+  return { pacer: new Pacer(burstMs, { monotonicMs: () => nowMs, soon, after }), work, events, pauses, idle };
+}
+
+async function countTurns(until: Promise<unknown>, events: string[]): Promise<void> {
+  let isDone = false;
+  void until.then(() => (isDone = true));
+  while (!isDone) {
+    await new Promise(setImmediate);
+    events.push('|');
+  }
+}
+
+test('a tenant gets one slice in each turn, and its jobs alternate', async () => {
+  const { pacer, work, events } = setUp(100);
+  const jobs = Promise.all([pacer.run('t', work('a', 3)), pacer.run('t', work('b', 3))]);
+  await countTurns(jobs, events);
+  assert.deepEqual(await jobs, ['a', 'b']);
+  assert.match(events.join(''), /^ab\|*a\|+b\|+a\|+b\|*$/);
+});
+
+test('a slice has as many steps as fit', async () => {
+  const { pacer, work, events } = setUp(100);
+  await countTurns(pacer.run('t', work('a', 7, 0.4 * SLICE_MS)), events);
+  assert.match(events.join(''), /^a\|*aaa\|+aaa\|*$/);
+});
+
+test('after its burst a tenant gets its share, which delays neither small work nor other tenants', async () => {
+  const { pacer, work, pauses, idle } = setUp(6);
+  await pacer.run('t', work('a', 10));
+  assert.deepEqual(pauses, []);
+  await pacer.run('t', work('a', 10));
+  assert.deepEqual(pauses.splice(0).slice(-3), Array(3).fill(1 / SHARE - 1));
+  await pacer.run('t', work('small', 1, 0));
+  await pacer.run('other', work('b', 10, 0.5));
+  assert.deepEqual(pauses, []);
+  idle(10_000);
+  await pacer.run('t', work('a', 10));
+  assert.deepEqual(pauses, []);
+  await pacer.run('t', work('a', 10));
+  assert.notDeepEqual(pauses, [], 'idle time earns no more than the burst');
+});
+
+test('a slice that fails is charged, and a very long one only up to a limit', async () => {
+  const { pacer, work, pauses, idle } = setUp(0);
+  function* failing(): Steps<void> {
+    yield;
+    idle(2 * MAX_CHARGE_MS);
+    throw new RangeError('failed');
+  }
+  await assert.rejects(pacer.run('t', failing()), RangeError);
+  assert.equal(await pacer.run('t', work('a', 2, 0)), 'a');
+  assert.deepEqual(pauses, [MAX_CHARGE_MS / SHARE - 2 * MAX_CHARGE_MS]);
+});
