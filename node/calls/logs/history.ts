@@ -15,7 +15,9 @@ import {
 } from '../../../protocols/schema/function-activity.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { Pacer } from '../../base/lib/pacer.ts';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
+import { finish } from '../../base/lib/steps.ts';
 import { changesFunctions } from '../../cluster/state/references.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { keyOfFunction } from '../../cluster/state/task-versions.ts';
@@ -26,6 +28,7 @@ import { Catalog } from './catalog.ts';
 import { FunctionFiles } from './function-files.ts';
 import type { OtlpLogs } from './otlp-logs.ts';
 import { fieldsOf, readLogs } from './read-logs.ts';
+import type { ScanPace } from './scan.ts';
 import { fieldsOfStats, readStats, type StatsRecord, scanStats } from './stored-stats.ts';
 import { type LogRetention, Writer } from './writer.ts';
 
@@ -42,6 +45,7 @@ export interface HistoryDependencies {
 
 /** A read returns partial results after this time, which is safely below the requesting node's timeout. */
 const READ_MS = { logs: 750, stats: 5_000 };
+const AT_ONCE: ScanPace = { run: async (steps) => finish(steps), isOverdue: () => false };
 
 /** Returns how much of `text` goes into one entry: whole lines if one fits, and otherwise whole characters. */
 function entryLength(text: string): number {
@@ -57,6 +61,7 @@ export class FunctionHistory implements CallHistory {
   readonly #deps: HistoryDependencies;
   readonly #catalog: Catalog;
   readonly #writer: Writer;
+  readonly #pacer: Pacer;
   /** The statistics that are not saved yet, by task id. */
   readonly #unsaved = new Map<string, StatsRecord & { readonly files: FunctionFiles }>();
   /**
@@ -69,6 +74,8 @@ export class FunctionHistory implements CallHistory {
   constructor(directory: string, retention: LogRetention, dependencies: HistoryDependencies) {
     this.#directory = directory;
     this.#deps = dependencies;
+    // The burst lets a single search read as much as its time allows.
+    this.#pacer = new Pacer(READ_MS.logs, dependencies.clock);
     this.#writer = new Writer(retention, { ...dependencies, all: () => this.#catalog.all() });
     this.#catalog = new Catalog({
       ...dependencies,
@@ -156,14 +163,14 @@ export class FunctionHistory implements CallHistory {
   async logs(task: Task | undefined, selection: LogSelection): Promise<NodeLog> {
     const files = task && this.#catalog.find(task);
     if (files === undefined) return { entries: [], position: 0, gaps: [] };
-    return readLogs(files.logs, selection, this.#writer.sequence, this.#deadline(READ_MS.logs));
+    return readLogs(files.logs, selection, this.#writer.sequence, this.#pace(files, READ_MS.logs));
   }
 
   async stats(task: Task | undefined, range: StatsRange, only?: readonly string[]): Promise<NodeStats> {
     const files = task && this.#catalog.find(task);
     if (files === undefined) return { intervals: [], gaps: [] };
     this.#saveStats();
-    return readStats(files.stats, range, only, this.#deadline(READ_MS.stats));
+    return readStats(files.stats, range, only, this.#pace(files, READ_MS.stats));
   }
 
   async #load(path: string): Promise<void> {
@@ -175,7 +182,7 @@ export class FunctionHistory implements CallHistory {
     const untilMs = this.#deps.clock.nowMs() + 1;
     const records: StatsRecord[] = [];
     const range = { sinceMs: untilMs - KEPT_INTERVALS * INTERVAL_MS, untilMs };
-    await scanStats(files.stats, range, (record) => records.push(record));
+    await scanStats(files.stats, range, (record) => records.push(record), AT_ONCE);
     this.#loaded.set(files, records.reverse());
   }
 
@@ -194,9 +201,9 @@ export class FunctionHistory implements CallHistory {
     return task && stateStore.versionsOf(task.name, tenantOf(task)).find(({ id }) => id === taskId)?.version;
   }
 
-  #deadline(withinMs: number): () => boolean {
+  #pace({ tenant }: FunctionFiles, withinMs: number): ScanPace {
     const { clock } = this.#deps;
     const endMs = clock.monotonicMs() + withinMs;
-    return () => clock.monotonicMs() >= endMs;
+    return { run: (steps) => this.#pacer.run(tenant, steps), isOverdue: () => clock.monotonicMs() >= endMs };
   }
 }

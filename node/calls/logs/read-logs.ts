@@ -7,7 +7,7 @@ import {
   type NodeLog,
 } from '../../../protocols/schema/function-activity.ts';
 import { matcherOf } from '../routing/log-pages.ts';
-import { scan } from './scan.ts';
+import { type ScanPace, scan } from './scan.ts';
 import type { Position, Series } from './series.ts';
 
 /** The size limit of a response, so that the response fits in one frame of the peer-to-peer protocol. */
@@ -35,7 +35,7 @@ export async function readLogs(
   series: Series,
   selection: LogSelection,
   position: number,
-  isOverdue: () => boolean,
+  pace: ScanPace,
 ): Promise<NodeLog> {
   const { after, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY, isForward = false } = selection;
   const [id, search] = [escaped(selection.requestId ?? ''), escaped(selection.search?.toLowerCase() ?? '')];
@@ -43,7 +43,7 @@ export async function readLogs(
   const entries: LogEntry[] = [];
   let characters = 0;
   const { gaps, stop } = await scan(series, {
-    ...{ after, sinceMs, untilMs, isForward, decode, isOverdue },
+    ...{ after, sinceMs, untilMs, isForward, decode, pace },
     mayMatch: (line) => line.includes(id) && (search === '' || line.toLowerCase().includes(search)),
     take: (entry) => {
       if (!matches(entry)) return true;

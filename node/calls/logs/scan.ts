@@ -1,8 +1,6 @@
-/**
- * Reads the records of a series (an append-only sequence of records), one segment file per turn of the event loop, and
- * notes what is missing.
- */
+/** Reads the records of a series (an append-only sequence of records) in steps, and notes what is missing. */
 import { type LogGap, MAX_GAPS } from '../../../protocols/schema/function-activity.ts';
+import type { Steps } from '../../base/lib/steps.ts';
 import type { Block, Position, Series } from './series.ts';
 
 export interface ScanRange {
@@ -13,6 +11,16 @@ export interface ScanRange {
   readonly untilMs: number;
 }
 
+/** How a scan gets its time. */
+export interface ScanPace {
+  readonly run: <Result>(steps: Steps<Result>) => Promise<Result>;
+  readonly isOverdue: () => boolean;
+}
+
+const LINES_PER_STEP = 16;
+/** A line with more characters starts a step. */
+const LONG_LINE = 1024;
+
 export interface ScanOptions<T> extends ScanRange {
   readonly isForward: boolean;
   /** A cheap pre-filter, so that most lines need not be parsed. */
@@ -21,7 +29,7 @@ export interface ScanOptions<T> extends ScanRange {
   readonly decode: (at: Position, fields: unknown[]) => T | null;
   /** Returns false to end the scan after this record. */
   readonly take: (record: T) => boolean;
-  readonly isOverdue: () => boolean;
+  readonly pace: ScanPace;
 }
 
 export interface Scanned {
@@ -46,7 +54,7 @@ function parse(line: string): [Position, unknown[]] | null {
 const isRecord = (line: string): boolean => line.endsWith('"]') || line.endsWith(']]');
 
 export async function scan<T>(series: Series, options: ScanOptions<T>): Promise<Scanned> {
-  const { after, sinceMs, untilMs, isForward, mayMatch, decode, take } = options;
+  const { after, sinceMs, untilMs, isForward, mayMatch, decode, take, pace } = options;
   const gaps: LogGap[] = [];
   const note = (reason: LogGap['reason'], { sequence, atMs }: Position, count: number | null): void => {
     const same = gaps.length < MAX_GAPS / 2 ? -1 : gaps.findLastIndex((gap) => gap.reason === reason);
@@ -66,6 +74,16 @@ export async function scan<T>(series: Series, options: ScanOptions<T>): Promise<
     return null;
   };
 
+  function* visitAll(lines: Iterable<string>, block: Block): Steps<Position | null> {
+    let count = 0;
+    for (const line of lines) {
+      if (count++ % LINES_PER_STEP === 0 || line.length > LONG_LINE) yield;
+      const stop = line === '' ? null : visit(line, block);
+      if (stop !== null) return stop;
+    }
+    return null;
+  }
+
   const { deletedUntilMs } = series;
   const noteDeleted = (): void => {
     if (deletedUntilMs > 0 && deletedUntilMs >= sinceMs && deletedUntilMs * 1000 > after)
@@ -77,14 +95,11 @@ export async function scan<T>(series: Series, options: ScanOptions<T>): Promise<
   if (isForward) noteDeleted();
   else blocks.reverse();
   for (const block of blocks) {
-    const text = await block.text();
-    if (text === null) note('deleted', { sequence: 0, atMs: block.last.atMs }, null);
-    const lines = text?.split('\n') ?? [];
-    for (const line of isForward ? lines : lines.reverse()) {
-      const stop = line === '' ? null : visit(line, block);
-      if (stop !== null) return { gaps, stop };
-    }
-    if (block !== blocks.at(-1) && options.isOverdue()) {
+    const lines = await block.lines(isForward);
+    if (lines === null) note('deleted', { sequence: 0, atMs: block.last.atMs }, null);
+    const stop = await pace.run(visitAll(lines ?? [], block));
+    if (stop !== null) return { gaps, stop };
+    if (block !== blocks.at(-1) && pace.isOverdue()) {
       const { sequence, atMs } = isForward ? block.last : block.first;
       if (!isForward) note('unread', { sequence: 0, atMs }, null);
       return { gaps, stop: { sequence, atMs } };

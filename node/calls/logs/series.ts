@@ -18,7 +18,7 @@ export interface Block {
   readonly first: Position;
   readonly last: Position;
   /** Reads the lines. Returns null if their segment has been deleted meanwhile. */
-  text(): Promise<string | null>;
+  lines(isForward: boolean): Promise<Iterable<string> | null>;
 }
 
 export interface SegmentLimits {
@@ -46,6 +46,17 @@ export const lineOf = ({ sequence, atMs }: Position, fields: readonly unknown[])
   atMs,
   text: `${JSON.stringify([sequence, atMs, ...fields])}\n`,
 });
+
+/** Decodes one line at a time. */
+function* linesOf(content: Buffer, isForward: boolean): Generator<string> {
+  for (let from = 0, to = content.length; from < to; ) {
+    const start = isForward ? from : content.lastIndexOf(0x0a, to - 1) + 1;
+    const end = isForward ? content.indexOf(0x0a, from) : to;
+    yield content.toString('utf8', start, end === -1 ? to : end);
+    if (isForward) from = end === -1 ? to : end + 1;
+    else to = start - 1;
+  }
+}
 
 export class Series {
   /** Records up to this time may have been deleted; 0 if none were. */
@@ -117,15 +128,17 @@ export class Series {
     const blocks: Block[] = this.#segments.map(({ path, first, last, bytes }) => ({
       first,
       last,
-      text: () =>
+      lines: (isForward) =>
         readFile(path).then(
-          (content) => content.toString('utf8', 0, bytes),
-          (error: NodeJS.ErrnoException) => (error.code === 'ENOENT' ? null : 'unreadable'),
+          (content) => linesOf(content.subarray(0, bytes), isForward),
+          (error: NodeJS.ErrnoException) => (error.code === 'ENOENT' ? null : ['unreadable']),
         ),
     }));
     const lines = [...this.#queue, ...(this.#dropped ? [lineOf(this.#dropped, [this.#dropped.count])] : [])];
     const [first, last] = [lines[0], lines.at(-1)];
-    if (first && last) blocks.push({ first, last, text: async () => lines.map(({ text }) => text).join('') });
+    const read = async (isForward: boolean) =>
+      (isForward ? lines : lines.toReversed()).values().map(({ text }) => text.slice(0, -1));
+    if (first && last) blocks.push({ first, last, lines: read });
     return blocks;
   }
 

@@ -15,7 +15,7 @@ import {
 } from '../../../protocols/schema/function-activity.ts';
 import { sumGuarantees } from '../routing/call-counts.ts';
 import { addInterval, emptyInterval, type Interval, mergeIntervals } from '../routing/call-interval.ts';
-import { type ScanRange, scan } from './scan.ts';
+import { type ScanPace, type ScanRange, scan } from './scan.ts';
 import type { Position, Series } from './series.ts';
 
 export interface StatsRecord {
@@ -80,10 +80,10 @@ export async function scanStats(
   series: Series,
   range: Omit<ScanRange, 'after'>,
   visit: (record: StatsRecord) => void,
-  isOverdue = (): boolean => false,
+  pace: ScanPace,
 ): Promise<LogGap[]> {
   const { gaps } = await scan(series, {
-    ...{ ...range, after: 0, isForward: false, isOverdue },
+    ...{ ...range, after: 0, isForward: false, pace },
     decode,
     take: (record) => {
       visit(record);
@@ -107,7 +107,7 @@ export async function readStats(
   series: Series,
   range: StatsRange,
   only: readonly string[] | undefined,
-  isOverdue: () => boolean,
+  pace: ScanPace,
 ): Promise<NodeStats> {
   const total = emptyInterval(0);
   const steps = new Map<number, Interval>();
@@ -118,7 +118,7 @@ export async function readStats(
     for (const sum of [total, sumAt(steps, stepMs, stepMs), sumAt(versions, taskId, interval.atMs)])
       addInterval(sum, interval);
   };
-  const gaps = await scanStats(series, range, add, isOverdue);
+  const gaps = await scanStats(series, range, add, pace);
   return {
     intervals: [...steps.values()].map((step) => mergeIntervals([step])).sort((a, b) => a.atMs - b.atMs),
     versions: [...versions]
