@@ -3,10 +3,15 @@ import { memberSource, memberSpan } from '../../base/lib/json-source.ts';
 
 const isObject = (json: string): boolean => json.trimStart().startsWith('{');
 
+/** A fast test that spares most events the scan. Only the escapes `\u` and `\/` give a key a second spelling. */
+const mayHaveKey = (json: string, key: string): boolean =>
+  isObject(json) && (json.includes(JSON.stringify(key)) || /\\[u/]/.test(json));
+
 /** The JSON text of the field; null if the event does not have it. */
 export function readField(event: string | null, path: string): string | null {
   let json = event;
-  for (const key of path.split('.')) json = json !== null && isObject(json) ? memberSource(json, key) : null;
+  for (const key of path.split('.'))
+    json = json !== null && mayHaveKey(json, key) ? memberSource(json, key) : null;
   return json;
 }
 
