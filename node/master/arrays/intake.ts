@@ -30,7 +30,7 @@ export interface ArrayRequest extends Omit<SubmitRequest, 'parameters'>, Pick<Ar
 }
 
 /** Items that are validated in one turn of the event loop. */
-const ITEMS_PER_TURN = 200;
+const ITEMS_PER_TURN = 50;
 
 const digestOf = (value: unknown): string => createHash('sha256').update(JSON.stringify(value)).digest('hex');
 
