@@ -152,6 +152,9 @@ export const AREAS: Readonly<Record<string, Area>> = {
     sources: ['node/cluster/store/blobs/{blob-store,intact-blobs}.ts'],
     moreTests: ['node/cluster/store/blob-store.slow'],
   },
+  pacing: {
+    sources: ['node/api/rest/json-bodies.ts', 'node/base/lib/{json-reader,json-writer,pacer,read-whole}.ts'],
+  },
   locks: {
     sources: ['node/base/lib/mutex.ts'],
   },

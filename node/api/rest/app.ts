@@ -14,7 +14,7 @@ import { checkScope, identify, needsToken } from '../../calls/http/auth.ts';
 import { proxiedAddress } from '../../calls/http/client.ts';
 import { ApiError, INTERNAL_ERROR, noMaster, respondAndClose, toApiError } from '../../calls/http/errors.ts';
 import { isRead, loggable, NOT_MASTER_HEADER } from '../../calls/http/http-headers.ts';
-import { checkEncoding, checkJsonType, parseJsonBody } from '../../calls/http/json-body.ts';
+import { checkEncoding } from '../../calls/http/json-body.ts';
 import { lambdaErrorOf, STS_PATH } from '../../calls/http/lambda/errors.ts';
 import type { RawBodies } from '../../calls/http/lambda/raw-body.ts';
 import { drainRest } from '../../calls/http/linger.ts';
@@ -31,6 +31,7 @@ import { serializerCompiler, validatorCompiler } from '../../calls/http/validati
 import { addAuditHook, checkConfig } from './audit.ts';
 import { isOversized, jsonTooLarge, oversized } from './body-limits.ts';
 import type { Forwarder } from './forward.ts';
+import { addJsonBodies } from './json-bodies.ts';
 import { addKeyHooks } from './key-hooks.ts';
 import { isLambdaRequest, LambdaApi } from './lambda/api.ts';
 import { routeSts } from './lambda/caller-identity.ts';
@@ -117,7 +118,6 @@ export function buildApp(context: AppContext): App {
   app.setValidatorCompiler(validatorCompiler);
   app.setSerializerCompiler(serializerCompiler);
   app.removeAllContentTypeParsers();
-  addJsonParsers(app);
   app.setErrorHandler(async (error, request, reply) => {
     const isLost = toApiError(error)?.code === 'NO_MASTER' && context.senderOf(request) === null;
     if (isLost && (await context.forwarder.takeOver(request, reply))) return reply;
@@ -130,6 +130,7 @@ export function buildApp(context: AppContext): App {
   const lambda = new LambdaApi(context);
   admit = admission(context, lambda);
   addHooks(app, context, admit);
+  addJsonBodies(app, context.clock);
   registerOpenApi(app, VERSION);
   app.addHook('onRoute', checkConfig);
   const methods = collectMethods(app);
@@ -336,17 +337,6 @@ function refuse(
     .headers(shown.headers)
     .type('application/json; charset=utf-8')
     .send(shown.toJSON());
-}
-
-function addJsonParsers(app: App): void {
-  const parse = async (request: FastifyRequest, body: string | Buffer): Promise<unknown> => {
-    if (request.is404) return undefined;
-    checkJsonType(request.headers);
-    const parsed = parseJsonBody(body as Buffer);
-    if (request.routeOptions.config.repeatable) request.bodyText = parsed?.text ?? null;
-    return parsed?.value;
-  };
-  app.addContentTypeParser('*', { parseAs: 'buffer' }, parse);
 }
 
 function collectMethods(app: App): Map<string, Set<string>> {

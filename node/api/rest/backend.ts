@@ -98,7 +98,7 @@ export interface RunView {
   /** The name of the run's function, or null if the function was deleted. @default null */
   readonly functionName?: string | null;
   /** The handler's return value as JSON text. Null if a value exists but no reachable node has it. */
-  readonly value?: string | null | undefined;
+  readonly value?: string | Buffer | null | undefined;
   /** The function's `sizeFrom` setting. */
   readonly sizeFrom?: string | undefined;
 }

@@ -10,7 +10,7 @@ import {
 } from '../../calls/http/unknown-keys.ts';
 import { toleranceOf } from './tolerant-routes.ts';
 
-const NO_KEYS: Described = { properties: {} };
+export const NO_KEYS: Described = { properties: {} };
 
 /**
  * Yields a warning for each unknown key that the route accepts.

@@ -1,4 +1,5 @@
 /** Writes a run's output in the format of `output-frames.ts`. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { MAX_FRAME_BYTES, type OutputChunk, type OutputFrame } from './output-frames.ts';
@@ -30,6 +31,7 @@ export async function* frameOutput(
     for (let at = 0; at < length; at += MAX_FRAME_BYTES) {
       const base64 = Buffer.from(next.value.subarray(at, at + MAX_FRAME_BYTES)).toString('base64');
       yield line({ type: 'data', attempt, offset: position + at, base64 });
+      await nextTurn();
     }
     pending = chunks.next();
   }

@@ -3,12 +3,12 @@
  */
 
 import { Readable } from 'node:stream';
-import { buffer } from 'node:stream/consumers';
 import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { isTerminal, type Output, type Run } from '../../../protocols/schema/run.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
+import { readWhole } from '../../base/lib/read-whole.ts';
 import type { Consensus } from '../../cluster/consensus/types.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
@@ -104,5 +104,5 @@ export async function readOutput(
   const opened =
     (await blobStore.open(output.sha256)) ??
     ((await fetch(output.sha256)) ? await blobStore.open(output.sha256) : null);
-  return opened && (await buffer(opened.content));
+  return opened && (await readWhole(opened.content));
 }

@@ -7,7 +7,6 @@ import type { FastifySchemaCompiler } from 'fastify';
 import type { Static, TSchema } from 'typebox';
 import { explain, isValid } from '../../../protocols/schema/check.ts';
 import { ApiError } from './errors.ts';
-import { stringify } from './raw-json.ts';
 import type { Described } from './unknown-keys.ts';
 
 /** Converts query strings to the numbers and booleans that the schema expects. Other values are left unchanged. */
@@ -58,4 +57,4 @@ export function validated<Schema extends TSchema>(
 }
 
 /** Responses are type-checked at compile time, so they are not validated again at run time. */
-export const serializerCompiler = () => stringify;
+export const serializerCompiler = () => (data: unknown) => JSON.stringify(data);

@@ -1,7 +1,7 @@
 /** Requests that create or change an array. */
 import type { Static } from 'typebox';
 import { MAX_ARRAY_ITEMS } from '../../../../protocols/schema/array.ts';
-import { elementSources, memberSource } from '../../../base/lib/json-source.ts';
+import { memberSource } from '../../../base/lib/json-source.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { traceOf } from '../../../calls/http/request-trace.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
@@ -23,20 +23,18 @@ import { toSubmission } from './execution.ts';
 const tags = ['arrays'];
 const config = { repeatable: true, scope: 'submit' } as const;
 
-const itemsOf = (body: string): readonly string[] => elementSources(memberSource(body, 'items') ?? '[]');
 const invalid = (message: string): ApiError => new ApiError('BAD_REQUEST', message);
 
 function toContent(
   { range, items, size }: Static<typeof ArrayBody>,
   parameters: string | null,
-  text: string,
 ): Pick<ArrayRequest, 'size' | 'range' | 'items'> {
   if (items !== undefined) {
     if (range !== undefined || parameters !== null)
       throw invalid('"items" cannot be combined with "range" or "parameters"');
     if (size !== undefined && size < items.length)
       throw invalid(`"size" is ${size}, but there are ${items.length} items`);
-    return { size: size ?? items.length, range: null, items: itemsOf(text) };
+    return { size: size ?? items.length, range: null, items };
   }
   if (range === undefined || size !== undefined)
     throw invalid('give either "range", or "items" with an optional "size"');
@@ -67,16 +65,10 @@ export function arrayRoutes(app: App, { backend, clock }: RouteContext): void {
       response: { 202: ArrayStatus, ...masterErrors(404, 409, 422) },
     },
     handler: async (request, reply) => {
-      const text = request.bodyText ?? '';
-      const { parameters, ...shared } = toSubmission(
-        request.body,
-        text,
-        tenantAccessOf(request),
-        clock.nowMs(),
-      );
+      const { parameters, ...shared } = toSubmission(request.body, tenantAccessOf(request), clock.nowMs());
       const asked = {
         ...shared,
-        ...toContent(request.body, parameters, text),
+        ...toContent(request.body, parameters),
         ...traceOf(request),
         idempotencyKey: idempotencyKey(request),
       };
@@ -100,10 +92,8 @@ export function arrayRoutes(app: App, { backend, clock }: RouteContext): void {
     },
     handler: async (request, reply) => {
       const { id } = visibleArray(backend, request).header.spec;
-      const items = itemsOf(request.bodyText ?? '');
-      const answer = await backend.changeArrays(({ intake }) =>
-        intake.append(id, request.body.offset, items),
-      );
+      const { offset, items } = request.body;
+      const answer = await backend.changeArrays(({ intake }) => intake.append(id, offset, items));
       return reply.code(202).send(presentArray(unwrap(answer)));
     },
   });

@@ -1,11 +1,11 @@
 /** Routes that start runs: run, benchmark and submit. */
 
 import { createHash } from 'node:crypto';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { MAX_COMMAND_BYTES } from '../../../../protocols/schema/fields.ts';
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
 import { isTerminal, type Run } from '../../../../protocols/schema/run.ts';
-import { elementSources, memberSource } from '../../../base/lib/json-source.ts';
 import { ApiError, failureToError, noMaster, unwrap } from '../../../calls/http/errors.ts';
 import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
 import { traceOf } from '../../../calls/http/request-trace.ts';
@@ -60,7 +60,7 @@ function toRequest(
     taskId: body.task_id,
     command: body.command ?? null,
     inputSize,
-    ...(body.parameters !== undefined && { parameters: memberSource(request.bodyText ?? '', 'parameters') }),
+    ...(body.parameters !== undefined && { parameters: body.parameters }),
     ...toFiles(body),
     timeLimitMs: toMs(limit),
     idempotencyKey: idempotencyKey(request),
@@ -69,17 +69,15 @@ function toRequest(
   };
 }
 
-/** @param text the JSON text that `body` was parsed from */
 export const toSubmission = (
   body: SubmitBodyJson,
-  text: string,
   { own: tenant, within }: TenantAccess,
   nowMs: number,
 ): Omit<SubmitRequest, 'idempotencyKey'> => ({
   tenant,
   ...(within !== null && { within }),
   functionName: body.function_name,
-  parameters: memberSource(text, 'parameters'),
+  parameters: body.parameters ?? null,
   secrets: toSecrets(body.secrets),
   maxSlowdown: body.max_slowdown ?? null,
   timeLimitMs: toMs(body.time_limit_seconds),
@@ -224,7 +222,7 @@ export function executionRoutes(app: App, context: RouteContext): void {
       response: { 200: RunDetail, 202: Accepted, ...masterErrors(404, 409, 422) },
     },
     handler: async (request, reply) => {
-      const asked = toEvent(request.body, request.bodyText ?? '', tenantAccessOf(request), clock.nowMs());
+      const asked = toEvent(request.body, tenantAccessOf(request), clock.nowMs());
       const run = unwrap(
         await backend.submit({ ...asked, ...traceOf(request), idempotencyKey: idempotencyKey(request) }),
       );
@@ -250,13 +248,12 @@ export function executionRoutes(app: App, context: RouteContext): void {
     },
     handler: async (request, reply) => {
       const { runs } = request.body;
-      const texts = elementSources(memberSource(request.bodyText ?? '', 'runs') ?? '');
       const key = idempotencyKey(request);
       const reach = tenantAccessOf(request);
       // Convert all runs before submitting any, so that a batch that gets a 400 creates no runs.
       const submissions = runs.map((body, at) => {
         try {
-          return toEvent(body, texts[at] ?? '', reach, clock.nowMs());
+          return toEvent(body, reach, clock.nowMs());
         } catch (error) {
           if (!(error instanceof ApiError)) throw error;
           throw new ApiError(error.code, `runs[${at}]: ${error.message}; this request created no runs`);
@@ -281,6 +278,8 @@ export function executionRoutes(app: App, context: RouteContext): void {
             });
           });
         answers.push(...(await Promise.all(asked)));
+        // Refused runs wait for no commit.
+        if (answers.length < runs.length) await nextTurn();
       }
       // A retry of the batch with the same idempotency key returns all runs, including those that were already
       // created.

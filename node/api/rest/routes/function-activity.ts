@@ -1,6 +1,8 @@
 /** Logs, statistics and instances of a function. Any node serves them, with or without a master. */
+
 import Type from 'typebox';
 import { FunctionLog, FunctionStats, MAX_SEARCH } from '../../../../protocols/schema/function-activity.ts';
+import { deferredList } from '../../../base/lib/json-writer.ts';
 import { InvokeParams } from '../../../calls/entries/invoke/schema.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
@@ -141,7 +143,8 @@ export function functionActivityRoutes(app: App, { backend }: RouteContext): voi
       const task = await resolve(request.params.name, tenantAccessOf(request).own);
       const { cursor, request_id: requestId, search, from } = request.query;
       const query = { ...rangeOf(request.query), ...(search && { search }), isForward: from === 'oldest' };
-      return toJson(await backend.invoker.activity.logs(task, { ...query, cursor, requestId }));
+      const { entries, ...page } = await backend.invoker.activity.logs(task, { ...query, cursor, requestId });
+      return { entries: deferredList(entries, toJson), ...toJson(page) };
     },
   });
 }

@@ -6,7 +6,7 @@ import { ARRAY_STATES, type ArrayView, isFinished, stateOf } from '../../../clus
 import { expiresAtMs } from '../../../master/arrays/limits.ts';
 import { timestamp } from '../json.ts';
 import { SubmitBody } from './execution.ts';
-import { Timestamp } from './fields.ts';
+import { Timestamp, Verbatim } from './fields.ts';
 import { PageQuery, pageProperties } from './pages.ts';
 
 export const ArrayParams = Type.Object({ array_id: ArrayId });
@@ -22,7 +22,7 @@ export const ArrayWaitQuery = Type.Object({
   ),
 });
 
-const Items = Type.Array(Type.Unknown(), {
+const Items = Type.Array(Verbatim({}), {
   minItems: 1,
   maxItems: MAX_CHUNK_ITEMS,
   description: 'The parameters of one run each, passed on as written.',
@@ -32,7 +32,7 @@ export const ArrayBody = Type.Object(
   {
     ...SubmitBody.properties,
     parameters: Type.Optional(
-      Type.Unknown({ description: 'With `range`: an object, to which `array_index` is added.' }),
+      Verbatim({ description: 'With `range`: an object, to which `array_index` is added.' }),
     ),
     range: Type.Optional(
       Type.Object(

@@ -8,7 +8,7 @@ import type { Task } from '../../../../protocols/schema/task.ts';
 import type { Deployed, DeployProgress as Progress } from '../../../master/functions/deploy-types.ts';
 import { PROGRAM_PARTS } from '../../../master/profiling/carry-over.ts';
 import { jsonOf } from '../json.ts';
-import { Refusal } from './fields.ts';
+import { Refusal, Verbatim } from './fields.ts';
 import { presentTask, TaskAnswer } from './tasks.ts';
 
 const [taskExample] = TaskAnswer.examples;
@@ -130,7 +130,7 @@ export const DeployProgress = Type.Object(
   },
 );
 
-export const Event = Type.Unknown({
+export const Event = Verbatim({
   title: 'FunctionEvent',
   description: 'The event: any JSON value.',
   examples: [{ width: 200 }],

@@ -10,7 +10,7 @@ import {
 } from '../../../../protocols/schema/fields.ts';
 import { MAX_TRIAL_ROUNDS, MIN_TRIAL_ROUNDS } from '../../../../protocols/schema/interference.ts';
 import { PROFILERS } from '../../../../protocols/schema/task.ts';
-import { InputSizeField, Refusal } from './fields.ts';
+import { InputSizeField, Refusal, Verbatim } from './fields.ts';
 import { FileFields } from './files.ts';
 import { runOptionFields } from './run-options.ts';
 import { Result, resultExample } from './run-result.ts';
@@ -23,7 +23,7 @@ const executed = {
   task_id: TaskId,
   input_size: Type.Optional(InputSizeField),
   parameters: Type.Optional(
-    Type.Unknown({
+    Verbatim({
       description:
         'The event, as for /submit. `command` and `input_size` are required unless this or `inputs` is given.',
     }),
@@ -133,18 +133,16 @@ export const BenchmarkAnswer = Type.Object(
   },
 );
 
+export const PARAMETERS_DESCRIPTION =
+  'Any JSON value. The program receives it byte for byte on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. A handler receives it as its event. The input size is the field that the function names in `size_from`, else `input_size`, else a guess: the length in bytes.';
+
 export const SubmitBody = Type.Object(
   {
     function_name: {
       ...FunctionName,
       description: 'Function to run: NAME for the newest version, NAME@VERSION or NAME@ALIAS.',
     },
-    parameters: Type.Optional(
-      Type.Unknown({
-        description:
-          'Any JSON value. The program receives it byte for byte on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. A handler receives it as its event. The input size is the field that the function names in `size_from`, else `input_size`, else a guess: the length in bytes.',
-      }),
-    ),
+    parameters: Type.Optional(Verbatim({ description: PARAMETERS_DESCRIPTION })),
     max_slowdown: Type.Optional(MaxSlowdownField),
     secrets: Type.Optional(SecretsField),
     time_limit_seconds: Type.Optional(TimeLimitField),

@@ -1,8 +1,9 @@
 /** Shared request fields, and the error responses that any route can return. */
 import type { Readable } from 'node:stream';
-import Type, { type TProperties, type TSchema } from 'typebox';
+import Type, { type TProperties, type TSchema, type TSchemaOptions } from 'typebox';
 import { InputSize, MAX_INPUT_SIZE } from '../../../../protocols/schema/fields.ts';
 import { RUN_OPTIONS } from '../../../../protocols/schema/run-options.ts';
+import { VERBATIM } from '../../../base/lib/json-reader.ts';
 import { type ApiErrorCode, STATUS_OF } from '../../../calls/http/errors.ts';
 
 export { TIMESTAMP_PATTERN, Timestamp } from '../../../../protocols/schema/option-kinds.ts';
@@ -118,3 +119,6 @@ export const masterErrors = (...statuses: readonly number[]) => errors(...COMMON
 
 const errors = (...statuses: readonly number[]): Record<number, TSchema> =>
   Object.fromEntries(statuses.map((status) => [status, errorBody(status)]));
+
+/** Any JSON value in a request body. The route gets its text as it was written, and the value is never built. */
+export const Verbatim = (options: TSchemaOptions) => Type.Unsafe<string>({ ...options, [VERBATIM]: true });

@@ -1,5 +1,6 @@
 /** The result of a finished run as JSON. */
 
+import { isUtf8 } from 'node:buffer';
 import Type, { type Static } from 'typebox';
 import { nullable } from '../../../../protocols/schema/fields.ts';
 import {
@@ -12,6 +13,8 @@ import {
   RunResult,
   RunState,
 } from '../../../../protocols/schema/run.ts';
+import { deferredText } from '../../../base/lib/json-writer.ts';
+import { orNull } from '../../../base/lib/or-null.ts';
 import type { RunView } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { reportedChoice } from '../why-ways.ts';
@@ -185,8 +188,8 @@ export function presentResult(view: RunView): ResultJson {
     command: spec.command,
     input_size: spec.inputSize,
     pid: result?.pid ?? null,
-    stdout: lenient.decode(outputs.stdout),
-    stderr: lenient.decode(outputs.stderr),
+    stdout: deferredText(outputs.stdout, 'utf8'),
+    stderr: deferredText(outputs.stderr, 'utf8'),
     exit_status: result?.exitStatus ?? null,
     timestamp: timestampOrNull(result?.startedAtMs ?? run.startedAtMs),
     execution_time: { secs: Math.floor(ns / 1e9), nanos: Math.round(ns % 1e9) },
@@ -217,19 +220,23 @@ export function presentResult(view: RunView): ResultJson {
 }
 
 const NOTHING = new Uint8Array();
-const lenient = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /**
  * Returns the output in base64, or null if the output is valid UTF-8.
  * @param isCut whether the output was truncated, in which case it may end inside a character
  */
 function bytesUnlessText(bytes: Uint8Array, isCut: boolean): string | null {
-  try {
-    new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: isCut });
-    return null;
-  } catch {
-    return Buffer.from(bytes).toString('base64');
-  }
+  // Only the last character may be incomplete. It starts at the last byte that is not a continuation byte.
+  const lastAt =
+    Math.max(0, bytes.length - 4) +
+    Math.max(
+      0,
+      bytes.subarray(-4).findLastIndex((byte) => byte >> 6 !== 2),
+    );
+  const last = orNull(() =>
+    new TextDecoder('utf-8', { fatal: true }).decode(bytes.subarray(lastAt), { stream: isCut }),
+  );
+  return last !== null && isUtf8(bytes.subarray(0, lastAt)) ? null : deferredText(bytes, 'base64');
 }
 
 /**

@@ -4,6 +4,7 @@ import Type, { type Static } from 'typebox';
 import { FunctionName, nullable, RunId, TaskId } from '../../../../protocols/schema/fields.ts';
 import { type Measurement, RUN_STATES, RunSpec, RunState } from '../../../../protocols/schema/run.ts';
 import { TenantName, tenantOf } from '../../../../protocols/schema/tenant.ts';
+import { deferredList } from '../../../base/lib/json-writer.ts';
 import { isBestEffort } from '../../../master/scheduler/demand.ts';
 import type { RunPage } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
@@ -135,7 +136,7 @@ export const OutputQuery = Type.Object({
 });
 
 export const presentRuns = ({ runs, total, next, unsearched }: RunPage): RunListJson => ({
-  runs: runs.map(presentRun),
+  runs: deferredList(runs, presentRun),
   total,
   next: next && formatCursor(next),
   ...(unsearched !== undefined && { unsearched }),

@@ -8,12 +8,14 @@ import { memberSource } from '../../../base/lib/json-source.ts';
 import type { ScheduleRequest } from '../../../master/requests.ts';
 import type { ScheduleView } from '../../../master/triggers/schedule-service.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
-import { SubmitBody } from './execution.ts';
+import { PARAMETERS_DESCRIPTION, SubmitBody } from './execution.ts';
 import { named, Timestamp } from './fields.ts';
 import { RecurringOptionsJson, recurringOptionFields, toRecurringOptions } from './run-options.ts';
 
 const { name, cron, timezone, missed, overlap } = Schedule.properties;
-const { function_name, parameters, max_slowdown, time_limit_seconds } = SubmitBody.properties;
+const { function_name, max_slowdown, time_limit_seconds } = SubmitBody.properties;
+/** The route needs the value as well as its text. */
+const parameters = Type.Optional(Type.Unknown({ description: PARAMETERS_DESCRIPTION }));
 
 const DEFAULTS = { timezone: 'UTC', missed: 'once', overlap: 'allow' } as const;
 

@@ -1,10 +1,10 @@
 /** Runs and arrays, with their files and output. */
 
 import type { Readable } from 'node:stream';
-import { text } from 'node:stream/consumers';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Mode, Output, ReturnValue, Run } from '../../../../protocols/schema/run.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
+import { readWhole } from '../../../base/lib/read-whole.ts';
 import { failureToError } from '../../../calls/http/errors.ts';
 import { failedEventCounts } from '../../../cluster/store/history/failed-events.ts';
 import { expiredRun } from '../../../cluster/store/history/lookup.ts';
@@ -90,10 +90,10 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
     return { run, functionName, stdout, stderr, receipt: estimate, value, sizeFrom };
   }
 
-  async function readValue(value: ReturnValue): Promise<string | null> {
+  async function readValue(value: ReturnValue): Promise<string | Buffer | null> {
     if ('json' in value) return value.json;
     const blob = await openBlob(deps, value.sha256);
-    return blob.ok ? text(blob.value) : null;
+    return blob.ok ? readWhole(blob.value) : null;
   }
 
   function functionOf(run: Run): string | null {

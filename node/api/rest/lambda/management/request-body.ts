@@ -3,8 +3,11 @@
  * JSON.parse, so its text is cut out first and decoded in pieces.
  */
 import { setImmediate } from 'node:timers/promises';
+import { readJson } from '../../../../base/lib/json-reader.ts';
+import type { Steps } from '../../../../base/lib/steps.ts';
 import { ApiError } from '../../../../calls/http/errors.ts';
 import { LambdaError } from '../../../../calls/http/lambda/errors.ts';
+import { isJson } from '../../../../code/runtimes/json-syntax.ts';
 
 /** Lambda's limit, which allows a ZipFile of 50 MiB. */
 export const MAX_CODE_REQUEST_BYTES = 70_167_211;
@@ -15,6 +18,7 @@ export const MAX_JSON_BYTES = 256 * 1024;
  */
 const MIN_CUT_BYTES = 64 * 1024;
 const PIECE_BYTES = 256 * 1024;
+const SEARCH_BYTES = 1024 * 1024;
 const MAX_ESCAPE_BYTES = '\\u0000'.length;
 const FIELD = '"ZipFile"';
 const MAX_CANDIDATES = 8;
@@ -32,31 +36,34 @@ export const requestTooLarge = (limit: number): ApiError =>
   );
 
 /** @throws ApiError */
-export function parseBody(bytes: Buffer): ParsedBody {
-  const [start, end] = findLargeZip(bytes) ?? [0, 0];
+export function* parseBody(bytes: Buffer): Steps<ParsedBody> {
+  const [start, end] = (yield* findLargeZip(bytes)) ?? [0, 0];
   if (bytes.length - (end - start) > MAX_JSON_BYTES) throw requestTooLarge(MAX_JSON_BYTES);
-  const text = bytes.toString('utf8', 0, start) + bytes.toString('utf8', end);
-  let body: unknown;
-  try {
-    // AWS treats a null field as an absent one.
-    body = JSON.parse(text.trim() || '{}', (_key, value) => value ?? undefined);
-  } catch {
-    // The parser's own message quotes the body, which may contain secrets.
-  }
-  if (typeof body !== 'object' || body === null || Array.isArray(body))
+  const text = (bytes.toString('utf8', 0, start) + bytes.toString('utf8', end)).trim() || '{}';
+  if (!text.startsWith('{') || !isJson(Buffer.from(text)))
     throw new LambdaError('BAD_REQUEST', 'InvalidRequestContentException', 'the body must be a JSON object');
+  // AWS treats a null field as an absent one.
+  const body = yield* readJson(text, {}, { omitsNull: true });
   return { body: body as ParsedBody['body'], zipText: end > 0 ? bytes.subarray(start, end) : null };
 }
 
-function findLargeZip(bytes: Buffer): readonly [start: number, end: number] | null {
-  let at = bytes.indexOf(FIELD);
+function* findLargeZip(bytes: Buffer): Steps<readonly [start: number, end: number] | null> {
+  const head = bytes.subarray(0, MAX_JSON_BYTES);
+  let at = head.indexOf(FIELD);
   for (let tried = 0; at >= 0 && tried < MAX_CANDIDATES; tried++) {
     const afterName = at + FIELD.length;
     const colon = /^\s*:\s*"/.exec(bytes.toString('latin1', afterName, afterName + 64));
     const start = afterName + (colon?.[0].length ?? 0);
-    const end = colon ? bytes.indexOf('"', start) : start;
+    let from = start;
+    for (
+      ;
+      colon && from < bytes.length && !bytes.subarray(from, from + SEARCH_BYTES).includes('"');
+      from += SEARCH_BYTES
+    )
+      yield;
+    const end = colon ? bytes.indexOf('"', from) : start;
     if (end - start > MIN_CUT_BYTES) return [start, end];
-    at = bytes.indexOf(FIELD, afterName);
+    at = head.indexOf(FIELD, afterName);
   }
   return null;
 }

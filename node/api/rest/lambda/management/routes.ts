@@ -62,7 +62,7 @@ export function managementRoutes(app: App, context: Context, bodies: RawBodies):
       preValidation: async (request, reply) => {
         const bytes = await bodies.read(reply, signedBody);
         if (await isAnsweredElsewhere(context, reply, bytes)) return reply;
-        request.body = parseBody(bytes);
+        request.body = await request.paced(parseBody(bytes));
       },
       handler: async (request, reply) => {
         const response = unwrap(

@@ -1,0 +1,47 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Pacer } from '../../../../../node/base/lib/pacer.ts';
+import { aRun } from './fixtures.ts';
+import { startRest } from './harness.ts';
+
+test('a large event reaches the backend as it was written, and is read in slices', async (t) => {
+  await using rest = await startRest();
+  const submit = t.mock.method(rest.backend, 'submit').mock;
+  const run = t.mock.method(Pacer.prototype, 'run').mock;
+  const event = `[ ${'{"n":1.0,"s":"ä"},'.repeat(20_000)}null ]`;
+  const body = `{"parameters": ${event} ,"function_name":"f"}`;
+  await (await fetch(`${rest.url}/submit`, { method: 'POST', body: Buffer.from(body) })).text();
+  assert.ok(submit.calls[0]?.arguments[0]?.parameters === event);
+  assert.equal(run.callCount(), 2, 'the request and the response');
+});
+
+test('a large result has its output, its unchanged value and its length', async () => {
+  await using rest = await startRest();
+  const stdout = Buffer.from('😀'.repeat(50_000));
+  const stderr = Buffer.concat([Buffer.of(0xff), stdout]);
+  const value = Buffer.from(`[${'12345678901234567890,'.repeat(20_000)}0]`);
+  rest.backend.stateStore.runs.set('r', { run: aRun('r'), stdout, stderr, value });
+  const { json, text, headers } = await rest.call('GET', '/runs/r');
+  assert.partialDeepStrictEqual(json.result, {
+    stdout: stdout.toString(),
+    stdout_base64: null,
+    stderr: stderr.toString(),
+    stderr_base64: stderr.toString('base64'),
+  });
+  assert.ok(text.includes(`"value":${value}`));
+  assert.equal(headers['content-type'], 'application/json; charset=utf-8');
+  assert.equal(headers['content-length'], String(Buffer.byteLength(text)));
+});
+
+test('the event loop turns between the groups of a batch, even if all runs are refused', async (t) => {
+  await using rest = await startRest();
+  let hasTurned = false;
+  const seen = new Set<boolean>();
+  t.mock.method(rest.backend, 'submit', async () => {
+    seen.add(hasTurned);
+    setImmediate(() => (hasTurned = true));
+    return { ok: false, error: { code: 'NOT_FOUND', message: 'no function' } };
+  });
+  await rest.call('POST', '/runs/batch', { runs: Array(40).fill({ function_name: 'f' }) });
+  assert.deepEqual([...seen], [false, true]);
+});
