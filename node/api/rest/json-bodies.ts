@@ -5,8 +5,7 @@ import { writeJson } from '../../base/lib/json-writer.ts';
 import { Pacer } from '../../base/lib/pacer.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { Steps } from '../../base/lib/steps.ts';
-import { checkJsonType, parseJsonBody } from '../../calls/http/json-body.ts';
-import { isJson } from '../../code/runtimes/json-syntax.ts';
+import { checkJsonType, readJsonBody } from '../../calls/http/json-body.ts';
 import { NO_KEYS } from './key-hooks.ts';
 
 declare module 'fastify' {
@@ -21,7 +20,8 @@ const BURST_MS = 100;
 
 function* readBody(request: FastifyRequest, body: Buffer): Steps<unknown> {
   const { config, schema } = request.routeOptions;
-  const text = isJson(body) ? yield* decodeUtf8(body) : (parseJsonBody(body)?.text ?? null);
+  const json = yield* readJsonBody(body);
+  const text = json && (yield* decodeUtf8(json));
   if (config.repeatable) request.bodyText = text;
   return text === null ? undefined : yield* readJson(text, (schema?.body ?? NO_KEYS) as Shape);
 }

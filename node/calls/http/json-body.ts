@@ -5,10 +5,8 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import {
   encodingOf,
-  jsonMistake,
   jsonMistakeInSteps,
   MAX_EXAMINED_CHARACTERS,
-  readText,
   readTextInSteps,
 } from '../../../protocols/input/text.ts';
 import { printable } from '../../../protocols/schema/text.ts';
@@ -43,21 +41,7 @@ const unreadable = (problem: string): ApiError => new ApiError('BAD_REQUEST', `t
 const invalidJson = (hint: string | null): ApiError =>
   unreadable(`is not valid JSON${hint === null ? '' : `: ${hint}`}`);
 
-/** Returns null for an empty body. @throws ApiError */
-export function parseJsonBody(body: Buffer): { readonly value: unknown; readonly text: string } | null {
-  const decoded = readText(body);
-  if (!decoded.ok) throw unreadable(decoded.error);
-  const text = decoded.value;
-  if (text.trim() === '') return null;
-  try {
-    return { value: JSON.parse(text), text };
-  } catch {
-    // The parser's own message quotes the body, which may contain secrets.
-    throw invalidJson(jsonMistake(text));
-  }
-}
-
-/** Like `parseJsonBody`, but returns the text in UTF-8, and does not build its value. @throws ApiError */
+/** Returns the body as valid JSON in UTF-8, or null for an empty body. @throws ApiError */
 export function* readJsonBody(body: Buffer): Steps<Buffer | null> {
   if (body.length === 0) return null;
   if (yield* checkJson(body)) return body;

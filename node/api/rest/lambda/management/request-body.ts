@@ -7,7 +7,7 @@ import { readJson } from '../../../../base/lib/json-reader.ts';
 import type { Steps } from '../../../../base/lib/steps.ts';
 import { ApiError } from '../../../../calls/http/errors.ts';
 import { LambdaError } from '../../../../calls/http/lambda/errors.ts';
-import { isJson } from '../../../../code/runtimes/json-syntax.ts';
+import { checkJson } from '../../../../code/runtimes/json-syntax.ts';
 
 /** Lambda's limit, which allows a ZipFile of 50 MiB. */
 export const MAX_CODE_REQUEST_BYTES = 70_167_211;
@@ -40,7 +40,7 @@ export function* parseBody(bytes: Buffer): Steps<ParsedBody> {
   const [start, end] = (yield* findLargeZip(bytes)) ?? [0, 0];
   if (bytes.length - (end - start) > MAX_JSON_BYTES) throw requestTooLarge(MAX_JSON_BYTES);
   const text = (bytes.toString('utf8', 0, start) + bytes.toString('utf8', end)).trim() || '{}';
-  if (!text.startsWith('{') || !isJson(Buffer.from(text)))
+  if (!text.startsWith('{') || !(yield* checkJson(Buffer.from(text))))
     throw new LambdaError('BAD_REQUEST', 'InvalidRequestContentException', 'the body must be a JSON object');
   // AWS treats a null field as an absent one.
   const body = yield* readJson(text, {}, { omitsNull: true });

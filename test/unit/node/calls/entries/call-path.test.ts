@@ -1,6 +1,7 @@
 /** The steps that all direct calls share, and the entry for `POST /functions/NAME/invoke`, without a listener. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { finish } from '../../../../../node/base/lib/steps.ts';
 import { apiEntry } from '../../../../../node/calls/entries/api-entries.ts';
 import { Authorizers } from '../../../../../node/calls/entries/authorizers/authorizers.ts';
 import { cacheHeader } from '../../../../../node/calls/entries/cache-header.ts';
@@ -10,7 +11,7 @@ import { watchCredentials } from '../../../../../node/calls/entries/revocation.t
 import { type OpenEntry, serve } from '../../../../../node/calls/entries/serve.ts';
 import { ApiError } from '../../../../../node/calls/http/errors.ts';
 import type { Exchange } from '../../../../../node/calls/http/exchange.ts';
-import { checkEncoding, checkJsonType, parseJsonBody } from '../../../../../node/calls/http/json-body.ts';
+import { checkEncoding, checkJsonType, readJsonBody } from '../../../../../node/calls/http/json-body.ts';
 import { OpenResponses, RECHECK_MS } from '../../../../../node/calls/http/open-responses.ts';
 import { restDefaults } from '../../../../../node/calls/http/options.ts';
 import {
@@ -286,10 +287,10 @@ test('a body is refused for its encoding only if it exists, and the parser does 
   checkEncoding({ headers: { 'content-encoding': 'Identity', 'content-length': '1' } });
   const headers = { 'content-encoding': 'x'.repeat(200), 'content-length': '1' };
   assert.throws(() => checkEncoding({ headers }), /: x{100};/);
-  assert.throws(() => parseJsonBody(Buffer.from('[secret')), {
+  assert.throws(() => finish(readJsonBody(Buffer.from('[secret'))), {
     message: /^the body is not valid JSON(?!.*(secret|null))/,
   });
-  assert.throws(() => parseJsonBody(Buffer.from("{'a': 1}")), /not valid JSON: ./);
+  assert.throws(() => finish(readJsonBody(Buffer.from("{'a': 1}"))), /not valid JSON: ./);
 });
 
 test('a window grants a hundredth of its limit at a time, and starts anew after five seconds', () => {

@@ -11,9 +11,9 @@ import { CollectedStream, EventStream } from '../../../../../node/calls/entries/
 import { encodeEventInSteps } from '../../../../../node/calls/entries/urls/event.ts';
 import { describeRequest } from '../../../../../node/calls/entries/urls/request.ts';
 import { decodeHttpResponseInSteps } from '../../../../../node/calls/entries/urls/response.ts';
-import { parseJsonBody } from '../../../../../node/calls/http/json-body.ts';
+import { ApiError } from '../../../../../node/calls/http/errors.ts';
 import { sha256 } from '../../../../../node/calls/http/lambda/sigv4.ts';
-import { jsonMistake, jsonMistakeInSteps } from '../../../../../protocols/input/text.ts';
+import { jsonMistake, jsonMistake, jsonMistakeInSteps, readText } from '../../../../../protocols/input/text.ts';
 import { aClient } from '../../../../support/builders/calls.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { recordedExchange } from '../../../../support/recorded-exchange.ts';
@@ -45,6 +45,20 @@ function encode(body: Buffer, payload: '1.0' | '2.0' = '2.0') {
 }
 
 const decode = (json: string) => decodeHttpResponseInSteps(Buffer.from(json), '1.0', false);
+
+/** The reference for reading a body in steps. */
+function eventAtOnce(body: Buffer): string {
+  const text = readText(body);
+  if (!text.ok) throw new ApiError('BAD_REQUEST', `the body ${text.error}`);
+  if (text.value.trim() === '') return '{}';
+  try {
+    JSON.parse(text.value);
+    return text.value;
+  } catch {
+    const hint = jsonMistake(text.value);
+    throw new ApiError('BAD_REQUEST', `the body is not valid JSON${hint === null ? '' : `: ${hint}`}`);
+  }
+}
 
 test('an event has the bytes that JSON.stringify writes, wherever a slice of its body ends', () => {
   const tail = piecesOf('61', '22', '5c', '0a', '01', '7f', 'c3a9', 'e280a8', 'f09f9880', 'ff');
@@ -114,7 +128,7 @@ test("an invocation's event or error is that of parsing the whole body, in any e
         ]);
         assert.equal(
           outcomeOf(() => finish(eventOfInSteps(body))),
-          outcomeOf(() => parseJsonBody(body)?.text ?? '{}'),
+          outcomeOf(() => eventAtOnce(body)),
         );
       },
     ),
