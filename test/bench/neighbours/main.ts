@@ -3,94 +3,52 @@
  * CPUs, an otherwise idle machine, Python and a package index. Run it as root, so that the load generator has priority.
  * The method is in `cli/demo/neighbours/experiment.ts`.
  *
- *     npm run bench -- neighbours [latency] [shares] [--victims dictionary,numpy,sqlite,onnx,compression,flask]
+ *     npm run bench -- neighbours [latency] [shares] [traffic] [--victims dictionary,numpy,sqlite,onnx,compression,flask]
  *         [--neighbours calls,runs,builds] [--cases none,weights,full] [--rounds 8] [--seed 1]
  *         [--benchmark-rounds 50] [--share-seconds 3] [--checkout DIRECTORY] [--non-root] [--json]
+ *         [--loads NAME,...] [--paths direct,tls,nginx,remote,nginx-remote] [--seconds 1.5] [--baseline DIRECTORY]
+ *         [--without-nginx]
  *
  * `--benchmark-rounds` is the `--rounds` of each victim's `fsched benchmark`, and 0 is that command's default.
  * `--share-seconds` is how long each pair of tenants is measured, from 2 s after their load begins.
  * `--checkout` measures another built checkout. `--non-root` runs the daemon as an ordinary user, who must be able to
  * read the checkout. `--json` includes every call. The exit status is 1 if a measurement could not finish.
+ *
+ * `traffic` needs wrk, nginx and openssl. By default, it has two rounds of a selection of rows (`traffic/plan.ts`).
+ * `--loads` takes names such as `server.large-up` (`traffic/loads.ts`), either half of one, `basic` or `all`. They get
+ * three rounds, on the direct path unless `--paths` names others or `all`. `--seconds` is the length of a loaded phase.
+ * `--baseline` alternates with another built checkout, and compares the neighbour's rate. `--without-nginx` leaves out
+ * the comparison with plain nginx.
  */
-import { existsSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
 import { cpus } from 'node:os';
-import { resolve } from 'node:path';
-import { parseArgs } from 'node:util';
-import { CASES, measureRound, type Neighbour, type Round } from '../../../cli/demo/neighbours/experiment.ts';
+import { measureRound, type Neighbour, type Round } from '../../../cli/demo/neighbours/experiment.ts';
 import { enterOwnSession, raisePriority } from '../../../cli/demo/neighbours/load-priority.ts';
-import { addTenant, BENCHMARK_ROUNDS, type MeasuredNode } from '../../../cli/demo/neighbours/tenants.ts';
+import { addTenant, type MeasuredNode } from '../../../cli/demo/neighbours/tenants.ts';
 import { EXIT } from '../../../cli/exit-codes.ts';
 import { onInterrupt } from '../../../cli/signals.ts';
 import { hash, randomFrom } from '../../../predictor/random.ts';
-import { BUNDLE } from '../../support/daemon-process.ts';
-import { hasOption, hasTimeSharing, startMeasuredNode } from './node.ts';
+import { firstCpus } from '../traffic/testbed.ts';
+import { CPUS, hasTimeSharing, startMeasuredNode } from './node.ts';
+import { parseOptions } from './options.ts';
 import { formatPrediction, readSensitivity } from './prediction.ts';
 import { formatRows, formatShares, LEGEND, summarize } from './report.ts';
 import { measureShares } from './shares.ts';
+import { LEGEND as TRAFFIC_LEGEND } from './traffic/report.ts';
+import { measureSection } from './traffic/section.ts';
+import { hasRealTime } from './traffic/subject.ts';
 import { NEIGHBOURS, VICTIMS } from './workloads.ts';
 
-function refuse(problem: string): never {
-  console.error(problem);
-  process.exit(EXIT.USAGE);
-}
-
-/** Parses a comma-separated list. Without one, it selects all names. */
-function select<Name extends string>(list: string | undefined, all: readonly Name[]): readonly Name[] {
-  if (!list) return all;
-  return [...new Set(list.split(','))].map(
-    (wanted) => all.find((name) => name === wanted) ?? refuse(`${wanted} is not one of ${all.join(', ')}`),
-  );
-}
-
-const keysOf = <Table extends object>(table: Table) => Object.keys(table) as (keyof Table)[];
-
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    victims: { type: 'string' },
-    neighbours: { type: 'string' },
-    cases: { type: 'string' },
-    rounds: { type: 'string', default: '8' },
-    seed: { type: 'string', default: '1' },
-    'benchmark-rounds': { type: 'string' },
-    'share-seconds': { type: 'string' },
-    checkout: { type: 'string' },
-    'non-root': { type: 'boolean', default: false },
-    json: { type: 'boolean', default: false },
-  },
-});
-const isNarrowed = (values.victims ?? values.neighbours ?? values.cases) !== undefined;
-const scenarios = select(positionals.join() || (isNarrowed ? 'latency' : ''), ['latency', 'shares']);
-const victims = select(values.victims, keysOf(VICTIMS));
-const kinds = select(values.neighbours, keysOf(NEIGHBOURS));
-const cases = select(values.cases, CASES);
-const roundCount = Number(values.rounds);
-const seed = Number(values.seed);
-const shareSeconds = Number(values['share-seconds'] ?? 3);
-const bundle = values.checkout === undefined ? BUNDLE : resolve(values.checkout, 'dist/fsched.js');
+const options = parseOptions();
+const { scenarios, victims, kinds, cases, roundCount, seed, benchmarkRounds, shareSeconds, bundle } = options;
 const isRoot = process.getuid?.() === 0;
-const dropsRoot = isRoot && values['non-root'];
-if (!existsSync(bundle)) refuse(`${bundle} is missing: run "npm run build" in its checkout`);
-if (!Number.isSafeInteger(seed)) refuse('--seed must be a whole number');
-if (values['share-seconds'] !== undefined && !scenarios.includes('shares'))
-  refuse('--share-seconds needs the scenario "shares"');
-if (isNarrowed && !scenarios.includes('latency'))
-  refuse('--victims, --neighbours and --cases need the scenario "latency"');
-if (!Number.isSafeInteger(shareSeconds) || shareSeconds < 1)
-  refuse('--share-seconds must be a whole number of at least 1');
-if (!Number.isSafeInteger(roundCount) || roundCount < 2)
-  refuse('--rounds must be a whole number of at least 2');
-const benchmarkRounds = Number(
-  values['benchmark-rounds'] ?? (hasOption(bundle, 'benchmark', '--rounds') ? BENCHMARK_ROUNDS : 0),
-);
-if (!Number.isSafeInteger(benchmarkRounds) || benchmarkRounds < 0)
-  refuse('--benchmark-rounds must be a whole number');
+const dropsRoot = isRoot && options.isNonRoot;
 
 await enterOwnSession();
 const interrupted = Promise.withResolvers<'interrupted'>();
 onInterrupt(() => interrupted.resolve('interrupted'));
 // With --json, the tables show progress on standard error.
-const print = values.json ? console.error : console.log;
+const print = options.isJson ? console.error : console.log;
 const results: Record<string, object> = {};
 /** The rounds of each victim that finished. */
 const measured: Round[][] = [];
@@ -98,24 +56,52 @@ const measured: Round[][] = [];
 const rowsOf = (some: readonly Round[][]) =>
   kinds.flatMap((kind) => cases.map((which) => summarize(some, kind, which)));
 
-/** Runs a measurement on a fresh node, and records its result or its failure. */
-async function record(name: string, measure: (node: MeasuredNode) => Promise<object>): Promise<void> {
+/** Runs a measurement, and records its result or its failure. */
+async function record(
+  name: string,
+  measure: (stack: AsyncDisposableStack) => Promise<object>,
+): Promise<void> {
   await using stack = new AsyncDisposableStack();
   try {
-    const node = await startMeasuredNode({ bundle, dropsRoot, benchmarkRounds }, stack);
-    const hasPriority = stack.use(raisePriority()) !== null;
-    if (!hasPriority) print('\nThe load generator has no priority, so its own waits count as latency.');
-    const result = await Promise.race([measure(node), interrupted.promise]);
+    const result = await Promise.race([measure(stack), interrupted.promise]);
     if (result === 'interrupted') {
       await stack.disposeAsync();
       process.exit(EXIT.INTERRUPTED);
     }
-    results[name] = { hasPriority, ...result };
+    results[name] = result;
   } catch (error) {
     results[name] = { error: String(error) };
     console.error(`\n${name} did not finish:`, error);
     process.exitCode = EXIT.FAILED;
   }
+}
+
+const NO_PRIORITY = '\nThe client has no priority, so its own waits count as latency.';
+
+const onFreshNode =
+  (measure: (node: MeasuredNode) => Promise<object>) =>
+  async (stack: AsyncDisposableStack): Promise<object> => {
+    const node = await startMeasuredNode({ bundle, dropsRoot, benchmarkRounds }, stack);
+    const hasPriority = stack.use(raisePriority()) !== null;
+    if (!hasPriority) print(NO_PRIORITY);
+    return { hasPriority, ...(await measure(node)) };
+  };
+
+async function traffic(): Promise<void> {
+  // Nodes, proxies and clients inherit the CPUs, so that they compete on a larger machine too.
+  execFileSync('taskset', [
+    '--all-tasks',
+    '--cpu-list',
+    '--pid',
+    (await firstCpus(CPUS)).join(),
+    `${process.pid}`,
+  ]);
+  print(`\n${TRAFFIC_LEGEND}`);
+  if (!hasRealTime()) print(NO_PRIORITY);
+  for (const section of options.sections)
+    await record(`traffic ${section.path.name}`, (stack) =>
+      measureSection(stack, section, options.traffic, print),
+    );
 }
 
 async function latency(node: MeasuredNode, name: keyof typeof VICTIMS): Promise<object> {
@@ -153,13 +139,18 @@ if (scenarios.includes('latency')) {
   print(LEGEND);
   if (!hasTimeSharing(bundle))
     print('This build has no cache time sharing, so "weights" and "full" are the same.');
-  for (const name of victims) await record(name, (node) => latency(node, name));
+  for (const name of victims)
+    await record(
+      name,
+      onFreshNode((node) => latency(node, name)),
+    );
 }
 if (measured.length > 1) {
   const rows = rowsOf(measured);
   results.all = { rows };
   print(`\nmean of ${measured.length} victims\n${formatRows(rows)}`);
 }
-if (scenarios.includes('shares')) await record('shares', shares);
+if (scenarios.includes('shares')) await record('shares', onFreshNode(shares));
+if (scenarios.includes('traffic')) await traffic();
 print(`\n${Math.round(process.uptime())} s in all`);
-if (values.json) console.log(JSON.stringify({ machine, daemon, bundle, seed, results }));
+if (options.isJson) console.log(JSON.stringify({ machine, daemon, bundle, seed, results }));

@@ -8,6 +8,8 @@ import { discoverTopology } from '../../../node/llc/topology.ts';
 import { startNode } from '../traffic/testbed.ts';
 
 export const CPUS = 2;
+/** A prefix that gives a daemon a session of its own, and ends it with this process. */
+export const AS_SERVICE: readonly string[] = ['setsid', 'setpriv', '--pdeathsig=TERM'];
 const UNPRIVILEGED_ID = 12345;
 
 export interface NodeOptions {
@@ -30,7 +32,7 @@ export async function startMeasuredNode(
   const root = stack.use(await mkdtempDisposable(join(tmpdir(), 'fsched-neighbours-'))).path;
   const configFile = join(root, 'config.json');
   await writeFile(configFile, '{}');
-  const command = ['setsid', 'setpriv', '--pdeathsig=TERM'];
+  const command = [...AS_SERVICE];
   if (dropsRoot) {
     await chown(root, UNPRIVILEGED_ID, UNPRIVILEGED_ID);
     command.push(
