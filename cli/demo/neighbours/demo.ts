@@ -18,6 +18,7 @@ import { wrap } from '../../table.ts';
 import { lastLines } from '../demo.ts';
 import { DemoNode } from '../demo-node.ts';
 import { CASES, measureRound, type Round } from './experiment.ts';
+import { type IdlePolling, startIdlePolling } from './idle-polling.ts';
 import { enterOwnSession, raisePriority } from './load-priority.ts';
 import { SEARCH } from './programs.ts';
 import { addTenant, BENCHMARK_ROUNDS, deployStreamers, deployVictim, timeSharingSwitch } from './tenants.ts';
@@ -35,10 +36,12 @@ export async function runNeighbourDemo(roundCount: number, environment: Environm
     // The demo must not touch the partitions of a real node on this machine.
     ...['--llc', 'unenforced', '--drain-timeout', '0ms'],
   ];
-  const command = await onTwoCores();
+  const cpus = await twoCores();
+  const command = confinedTo(cpus);
+  using polling = await pollOn(cpus);
   const node = new DemoNode('alpha', { folder: folder.path, flags, environment, command, detached: true });
   try {
-    return await Promise.race([measure(node, configFile, roundCount), interrupted.promise]);
+    return await Promise.race([measure(node, polling, configFile, roundCount), interrupted.promise]);
   } catch (error) {
     note(`the demo failed: ${messageOf(error)}`);
     process.stderr.write(printableLines(await lastLines(node)));
@@ -48,20 +51,35 @@ export async function runNeighbourDemo(roundCount: number, environment: Environm
   }
 }
 
-/** Returns a prefix that confines a command to two cores, because four neighbours do not fill a larger machine. */
-async function onTwoCores(): Promise<string[]> {
+/** Returns one CPU of each of two cores, because four neighbours do not fill a larger machine. */
+async function twoCores(): Promise<number[]> {
   const cpus = await readCpus('/sys', await readAllowedCpus());
   const cores = [...Map.groupBy(cpus, ({ siblings }) => siblings[0]).values()];
-  const list = cores
-    .slice(0, 2)
-    .map(([cpu]) => cpu?.id)
-    .join();
+  return cores.slice(0, 2).flatMap(([cpu]) => cpu?.id ?? []);
+}
+
+/** Returns a prefix that confines a command to the CPUs. */
+function confinedTo(cpus: readonly number[]): string[] {
+  const list = cpus.join();
   if (spawnSync('taskset', ['-c', list, 'true']).status === 0) return ['taskset', '-c', list];
   note('taskset cannot confine the node to two cores, so the neighbour may leave CPUs idle');
   return [];
 }
 
-async function measure(daemon: DemoNode, configFile: string, roundCount: number): Promise<ExitCode> {
+/** Without pollers, the demo still runs, with a warning. */
+function pollOn(cpus: readonly number[]): Promise<IdlePolling> {
+  return startIdlePolling(cpus).catch((error) => {
+    note(`${messageOf(error)}; the slowdowns may be too low`);
+    return startIdlePolling([]);
+  });
+}
+
+async function measure(
+  daemon: DemoNode,
+  { keepAwake }: IdlePolling,
+  configFile: string,
+  roundCount: number,
+): Promise<ExitCode> {
   print(
     wrap(
       'One tenant searches 16 MiB of data for a tenth of the time. Another keeps four functions streaming ' +
@@ -76,6 +94,7 @@ async function measure(daemon: DemoNode, configFile: string, roundCount: number)
     benchmarkRounds: BENCHMARK_ROUNDS,
     apiToken: readToken('the demo', join(daemon.dataDir, 'api-token')),
     setTimeSharing: timeSharingSwitch(configFile, () => daemon.reload(), readLog),
+    keepAwake,
   };
   let stage = 'deploying and benchmarking';
   const endProgress = showProgress(() => stage);

@@ -4,7 +4,8 @@
  *
  * A host's speed drifts, so each round has a short block of calls for every condition, in random order. A call is
  * slower after a longer pause, so all timed calls follow the same pause. A target is a setting of a version, so the
- * victim runs as two processes, and each is compared with its own idle blocks.
+ * victim runs as two processes, and each is compared with its own idle blocks. A call is also slower on a CPU that
+ * has halted, so the CPUs stay awake in idle blocks, as they do beside a neighbour.
  */
 import { median } from '../../../protocols/schema/statistics.ts';
 
@@ -64,6 +65,8 @@ export interface Plan extends Pace {
 export interface Rig {
   call(hasTarget: boolean, steps: number): Promise<Call>;
   setTimeSharing(isOn: boolean): Promise<void>;
+  /** Keeps idle CPUs from halting until the result is disposed of. */
+  keepAwake(): Disposable;
   sleep(ms: number): Promise<void>;
   nowMs(): number;
 }
@@ -134,7 +137,10 @@ export async function measureRound(plan: Plan, rig: Rig, random: () => number): 
     return blocks;
   };
   const phases = [
-    () => measure(IDLE, [...new Set(plan.cases.map(baselineOf))]),
+    async () => {
+      using _awake = rig.keepAwake();
+      return await measure(IDLE, [...new Set(plan.cases.map(baselineOf))]);
+    },
     ...plan.neighbours.map(
       (neighbour) => () => whileBusy(neighbour, () => measure(neighbour.name, [null, ...plan.cases])),
     ),

@@ -24,6 +24,7 @@ export interface MeasuredNode {
   /** The `--rounds` of a victim's benchmark. With 0, the node chooses. */
   readonly benchmarkRounds: number;
   setTimeSharing(isOn: boolean): Promise<void>;
+  readonly keepAwake: Rig['keepAwake'];
 }
 
 /** Returns a function that sets `--cache-time-sharing` in a node's `--config` file, and waits for the reload. */
@@ -124,6 +125,7 @@ export async function deployVictim(
       };
     },
     setTimeSharing: node.setTimeSharing,
+    keepAwake: node.keepAwake,
     sleep,
     nowMs: Date.now,
   };

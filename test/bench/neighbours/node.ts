@@ -3,9 +3,10 @@ import { execFileSync } from 'node:child_process';
 import { chown, mkdtempDisposable, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { startIdlePolling } from '../../../cli/demo/neighbours/idle-polling.ts';
 import { type MeasuredNode, timeSharingSwitch } from '../../../cli/demo/neighbours/tenants.ts';
 import { discoverTopology } from '../../../node/llc/topology.ts';
-import { startNode } from '../traffic/testbed.ts';
+import { firstCpus, startNode } from '../traffic/testbed.ts';
 
 export const CPUS = 2;
 /** A prefix that gives a daemon a session of its own, and ends it with this process. */
@@ -57,5 +58,6 @@ export async function startMeasuredNode(
         () => node.logs,
       )
     : async () => {};
-  return { rest: node.rest, apiToken: node.apiToken, benchmarkRounds, setTimeSharing };
+  const { keepAwake } = stack.use(await startIdlePolling(await firstCpus(CPUS)));
+  return { rest: node.rest, apiToken: node.apiToken, benchmarkRounds, setTimeSharing, keepAwake };
 }

@@ -3,7 +3,10 @@
  * and plain nginx take turns, and each has an idle phase and then a loaded one.
  */
 import assert from 'node:assert/strict';
+import { startIdlePolling } from '../../../../cli/demo/neighbours/idle-polling.ts';
 import { Authority } from '../../../support/certificates.ts';
+import { firstCpus } from '../../traffic/testbed.ts';
+import { CPUS } from '../node.ts';
 import { LOADS, type Load } from './loads.ts';
 import { hasPlainNginx, type Section } from './plan.ts';
 import { startPlainNginx, startProxy } from './proxies.ts';
@@ -44,9 +47,10 @@ async function startSubjects(
   if (baseline !== undefined) systems.set('baseline', await start(baseline));
   if (hasNginx && loads.some((load) => hasPlainNginx(path, load)))
     systems.set('nginx', await startPlainNginx(stack, certificate));
+  const polling = stack.use(await startIdlePolling(await firstCpus(CPUS)));
   const subjects = new Map<Role, Subject>();
   for (const [role, system] of systems) {
-    const subject = await Subject.of(stack, system);
+    const subject = await Subject.of(stack, system, polling);
     await subject.warmUp(LOADS.find(({ name }) => name === 'server.small') ?? assert.fail());
     subjects.set(role, subject);
   }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { cpus } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { IdlePolling } from '../../../../cli/demo/neighbours/idle-polling.ts';
 import { startHost } from './children.ts';
 import { checkLoad, startLoad, type Work } from './generators.ts';
 import { fillsQueue, type Load } from './loads.ts';
@@ -51,15 +52,17 @@ async function untilQuiet(): Promise<void> {
 
 export class Subject {
   readonly #system: System;
+  readonly #polling: IdlePolling;
   readonly #send: (order: ProbeOrder) => Promise<Timings>;
   readonly #requests: readonly Request[];
   /** The protected server's successful calls. */
   #calls = 0;
 
-  private constructor(system: System, send: (order: ProbeOrder) => Promise<Timings>) {
+  private constructor(system: System, polling: IdlePolling, send: (order: ProbeOrder) => Promise<Timings>) {
     const { urls, ca } = system.front;
     const get = { method: 'GET', body: '', ca };
     this.#system = system;
+    this.#polling = polling;
     this.#send = send;
     this.#requests = [
       { ...get, origin: urls, url: '/', headers: { host: hostOf('shop', PROTECTED) } },
@@ -67,8 +70,12 @@ export class Subject {
     ];
   }
 
-  static async of(stack: AsyncDisposableStack, system: System): Promise<Subject> {
-    return new Subject(system, await startHost(stack, 'probe-host.ts', hasRealTime() ? REAL_TIME : []));
+  static async of(stack: AsyncDisposableStack, system: System, polling: IdlePolling): Promise<Subject> {
+    return new Subject(
+      system,
+      polling,
+      await startHost(stack, 'probe-host.ts', hasRealTime() ? REAL_TIME : []),
+    );
   }
 
   /** Calls without pauses beside a load, so that code is compiled and gateways have started before the first row. */
@@ -87,13 +94,19 @@ export class Subject {
   async measure(load: Load, loadedMs: number): Promise<Round> {
     const term = await this.#system.readTerm();
     await untilQuiet();
-    const idle = await this.#probe(IDLE_PER_LOADED * loadedMs);
+    const idle = await this.#probeIdle(IDLE_PER_LOADED * loadedMs);
     const before = await this.#readVerdicts();
     const { loaded, work } = await this.#probeBeside(load, loadedMs);
     if (fillsQueue(load)) await this.#system.cancelRuns();
     const after = await this.#readVerdicts();
     const verdicts = { judged: after.judged - before.judged, kept: after.kept - before.kept };
     return { idle, loaded, work, verdicts, elections: (await this.#system.readTerm()) - term };
+  }
+
+  /** Only the idle phase has pollers, because a node would take them for load. That can only raise a ratio. */
+  async #probeIdle(durationMs: number): Promise<Phase> {
+    using _awake = this.#polling.keepAwake();
+    return await this.#probe(durationMs);
   }
 
   async #probeBeside(load: Load, durationMs: number): Promise<Pick<Round, 'loaded' | 'work'>> {

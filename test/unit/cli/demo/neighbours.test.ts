@@ -30,6 +30,7 @@ function fakeNode(): { rig: Rig; plan: Plan } {
   const rig: Rig = {
     sleep,
     nowMs: () => nowMs,
+    keepAwake: () => new DisposableStack(),
     async setTimeSharing(isOn) {
       sharesTime = isOn;
     },
@@ -89,6 +90,20 @@ test('a round recovers the slowdown of each process, and the work that the neigh
     assert.equal(each.calls.length, each.case === null ? 0 : 4);
     assert.equal(each.opening === null, each.case === null);
   }
+});
+
+test('the CPUs are kept awake for all idle calls, and for no others', async () => {
+  const { rig, plan } = fakeNode();
+  let awakeMs = 0;
+  const keepAwake = () => {
+    awakeMs = 1000;
+    return { [Symbol.dispose]: () => (awakeMs = 0) };
+  };
+  const call: Rig['call'] = async (...order) => ({ ...(await rig.call(...order)), handlerMs: awakeMs });
+  const random = randomFrom(1);
+  for (let count = 0; count < 4; count++)
+    for (const { beside, calls } of await measureRound(plan, { ...rig, keepAwake, call }, random))
+      for (const { handlerMs } of calls) assert.equal(handlerMs, beside === IDLE ? 1000 : 0);
 });
 
 test('any condition can come first in a round', async () => {
