@@ -6,7 +6,8 @@ import { createBackend } from '../api/service/backend.ts';
 import { invite } from '../api/service/invitation.ts';
 import { TokenAuthenticator } from '../api/service/token-auth.ts';
 import { VERSION } from '../base/lib/version.ts';
-import type { GatewayPool } from '../calls/gateway/gateway-pool.ts';
+import { readOpenFilesLimit } from '../base/os/open-files.ts';
+import { connectionsFor } from '../calls/http/connections.ts';
 import type { TlsFiles } from '../calls/http/tls.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { NodeConfig } from './config/config.ts';
@@ -74,11 +75,12 @@ export function createApi(
   const trusted = (): ReadonlySet<number> =>
     trustedUsers(process.geteuid?.() ?? -1, executor.connectsAsDaemon);
   const callers = new LocalCallers({ trusted }, { owners: loopback });
-  const createGateways = gatewayFactory(context, parts);
-  let gateways: GatewayPool | undefined;
+  // A gateway inside the daemon shares its descriptors.
+  const openFiles = readOpenFilesLimit() / (config.gateways === 0 ? 2 : 1);
   const rest = createRestServer(
     {
       ...config.rest,
+      ...connectionsFor(openFiles),
       functionUrls: config.functionUrls && { ...config.functionUrls, domain: config.functionDomain },
       functionPublicUrl: config.functionPublicUrl,
       tls: tlsFilesOf(config),
@@ -93,11 +95,12 @@ export function createApi(
     {
       ...{ ...ports, ...traces, backend, logger: log('rest') },
       localUser: (socket) => callers.trusted(socket),
-      createGateways: createGateways && ((listeners) => (gateways = createGateways(listeners))),
+      createGateways: gatewayFactory(context, parts),
     },
   );
   health.add(() => rest.certificateWarning());
-  return { backend, authenticator, rest, gateways };
+  health.add(() => rest.gateways.healthWarning);
+  return { backend, authenticator, rest, gateways: rest.gateways };
 }
 
 const tlsFilesOf = ({ tlsCert, tlsKey }: NodeConfig): TlsFiles | null =>

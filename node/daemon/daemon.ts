@@ -129,14 +129,16 @@ async function buildParts(context: Context) {
   const invocations = await openInvocations(context, { ...base, ...masterRole, ...worker, ...membership });
   const node = { ...base, ...masterRole, ...worker, ...membership, ...invocations };
 
-  const sources = createSourceRunner(context, node);
   const api = createApi(context, node);
+  const sources = createSourceRunner(context, { ...node, ...api });
   const peers = createPeerServices(context, { ...node, ...api });
   return { ...node, ...api, ...peers, sources };
 }
 
 async function startParts(context: Context, parts: Awaited<ReturnType<typeof buildParts>>): Promise<void> {
   const { stack, startServices } = context;
+  stack.defer(() => parts.gateways.stop());
+  await parts.gateways.start();
   await startWorker(context, parts);
   await startMesh(parts);
   stack.defer(() => parts.watch.stop());

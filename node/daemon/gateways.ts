@@ -1,35 +1,55 @@
-/** Connects the gateway processes to the replicated state and to this node's call path. */
+/** Connects the gateways to the replicated state and to this node's call path. */
+
 import { availableParallelism } from 'node:os';
+import { lineageOf } from '../../protocols/schema/tenant.ts';
+import type { CallListeners } from '../calls/gateway/gateway-pool.ts';
 import { GatewayPool } from '../calls/gateway/gateway-pool.ts';
-import type { CallListeners } from '../calls/gateway/handoff.ts';
-import { spawnGateway } from '../calls/gateway/spawn-gateway.ts';
+import { gatewayInDaemon, spawnGateway } from '../calls/gateway/spawn-gateway.ts';
 import { peerTimeoutMs } from '../calls/routing/node-links.ts';
-import { type ClusterParts, otlpResource } from './cluster.ts';
+import type { ClusterParts } from './cluster.ts';
+import { otlpResource } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { InvocationParts } from './invocations.ts';
+import type { StorageParts } from './storage.ts';
 import { changesCalls } from './stored-state.ts';
 
-/** Returns a factory for the gateways, or undefined if the daemon serves all calls itself. */
 export function gatewayFactory(
-  { config, ports, log }: Context,
-  { stateStore, mesh, invocations }: ClusterParts & InvocationParts,
-): ((listeners: CallListeners) => GatewayPool) | undefined {
+  { config, ports, log, options: { logger } }: Context,
+  { stateStore, mesh, invocations, executor }: StorageParts & ClusterParts & InvocationParts,
+): (listeners: CallListeners) => GatewayPool {
   const { gateways, otlpEndpoint: endpoint } = config;
-  if (gateways === 0) return undefined;
-  const tracing = endpoint === null ? null : { endpoint, resource: otlpResource(config.name, mesh.id) };
   const options = {
     gateways,
-    tracing,
+    tracing: endpoint === null ? null : { endpoint, resource: otlpResource(config.name, mesh.id) },
     cpus: availableParallelism(),
     directory: config.dataDir,
     peerTimeoutMs: peerTimeoutMs(config.electionTimeoutMs),
   };
+  const weightOf = (tenant: string): number => stateStore.tenants.get(tenant)?.weight ?? 1;
   return (listeners) =>
     new GatewayPool(options, listeners, {
-      ...{ ...ports, mesh, invocations, spawn: spawnGateway, logger: log('gateway') },
+      ...ports,
+      mesh,
+      invocations,
       gatewayCalls: invocations.gateways,
-      featureLevel: () => stateStore.featureLevel,
+      spawn: spawnGateway,
+      spawnInDaemon: gatewayInDaemon(),
+      logger: log('gateway'),
+      servePassed: (taskId, call) => invocations.servePassed(taskId, call),
+      describeNode: () => ({
+        featureLevel: stateStore.featureLevel,
+        weights: new Map(
+          stateStore.tenants.all().flatMap(({ name, weight }) => (weight === 1 ? [] : [[name, weight]])),
+        ),
+        logsRequests: logger.level === 'debug',
+      }),
       expiryOf: (id) => stateStore.tokens.api(id)?.expiresAtMs ?? null,
+      charge: ({ tenant, hasTarget }, cpuMs) =>
+        executor.chargeCpu(
+          { tenant: { name: tenant, weights: lineageOf(tenant).map(weightOf) } },
+          hasTarget,
+          cpuMs,
+        ),
       onChange(notify) {
         const stops = [
           stateStore.onApplied((command) => {

@@ -1,5 +1,7 @@
 /** Builds the direct invocation path. */
+
 import { join } from 'node:path';
+import { LocalLinks } from '../calls/gateway/call-links.ts';
 import { FunctionHistory } from '../calls/logs/history.ts';
 import type { OtlpLogs } from '../calls/logs/otlp-logs.ts';
 import { QUEUE_BYTES } from '../calls/logs/writer.ts';
@@ -40,7 +42,10 @@ export async function openInvocations(
   });
   await history.start();
   stack.defer(() => history.stop());
+  const links = new LocalLinks(ports.clock);
+  stack.defer(() => links.close());
   const invocations = new Invocations(config, {
+    callGateway: (address, taskId, call) => links.call(address, taskId, call),
     ...common,
     ...traces,
     leader: () => consensus.status().leader,

@@ -88,9 +88,12 @@ export function createPeerServices(
   const control = new RpcRouter({
     ...common,
     ...{ master, worker, keys: keySync, log: options.logger, onDuplicateReport },
-    invocations: parts.invocations,
+    invocations: {
+      preload: (request) => parts.invocations.preload(request),
+      report: (request) => parts.gateways.sync('reports').then(() => parts.invocations.report(request)),
+    },
     syncListeners: () => parts.rest.sync(),
-    issueLinkPass: (member, kind) => parts.gateways?.issuePass(member, kind) ?? null,
+    issueLinkPass: (member, kind) => parts.gateways.issuePass(member, kind),
   });
   const pushGate = new PushIntake({ maxBytes }, { blobSync, isMaster: (id) => control.isMaster(id), clock });
   stateStore.onApplied((command, { ok }) => ok && pushGate.committed(resultBlobs(command)));
@@ -118,7 +121,7 @@ export async function startMesh(
     },
     onControl: (from, request) => control.answer(from, request),
     onInvoke: (taskId, call) => parts.invocations.serve(taskId, call),
-    onCallLink: gateways && ((ticket, socket) => gateways.takeLink(ticket, socket)),
+    onCallLink: (ticket, socket) => gateways.takeLink(ticket, socket),
     onHttp: (from, stream) => rest.acceptForwarded(stream, from),
     onCapacity: (notice) => statusCache.receive(levels.screen(notice)),
     onDigest: (digest) => digests.receive(digest),
@@ -128,7 +131,7 @@ export async function startMesh(
     onPeerChange: (id, connected) => {
       if (connected) return;
       consensus.peerLost(id);
-      gateways?.dropLinks(id);
+      gateways.dropLinks(id);
     },
     onDuplicate: (id) => statusCache.forget(id),
   });

@@ -1,33 +1,42 @@
 /** Builds the runner of this node's event source consumers. */
+
 import type { Invoker, Leases } from '../calls/routing/types.ts';
 import { SourceRunner } from '../calls/sources/runner.ts';
 import { hostSpawner } from '../calls/sources/spawn-host.ts';
+import type { ApiParts } from './api.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { InvocationParts } from './invocations.ts';
 import type { WorkerParts } from './worker.ts';
 
 /** Resolves functions only under the lease for `exclusive` work, because other nodes may have taken the consumers over. */
-export const exclusiveInvoker = (invocations: Invoker & { readonly lease: Leases }): Invoker => ({
+export const exclusiveInvoker = (
+  invocations: Pick<Invoker, 'resolve'> & { readonly lease: Leases },
+): Pick<Invoker, 'resolve'> => ({
   async resolve(reference, tenant) {
     const lease = await invocations.lease.confirm('exclusive');
     return lease.ok ? invocations.resolve(reference, tenant) : lease;
   },
-  invoke: (...call) => invocations.invoke(...call),
 });
 
 export function createSourceRunner(
   { config, ports, log }: Context,
-  { stateStore, consensus, mesh, invocations, shutdown }: ClusterParts & WorkerParts & InvocationParts,
+  {
+    stateStore,
+    consensus,
+    mesh,
+    invocations,
+    shutdown,
+    gateways,
+  }: ClusterParts & WorkerParts & InvocationParts & ApiParts,
 ): SourceRunner {
   const runner = new SourceRunner({
-    ...{
-      ...ports,
-      stateStore,
-      invoker: exclusiveInvoker(invocations),
-      spawn: hostSpawner(config.allowDial),
-      logger: log('sources'),
-    },
+    ...ports,
+    stateStore,
+    invoker: exclusiveInvoker(invocations),
+    gatewayAddress: () => gateways.nextAddress,
+    spawn: hostSpawner(config.allowDial),
+    logger: log('sources'),
     async callMaster(request) {
       const { leader } = consensus.status();
       const answer = leader === null ? null : await mesh.call(leader, request, { timeoutMs: 2000 });

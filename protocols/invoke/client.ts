@@ -1,14 +1,17 @@
 import type { Stream } from '@libp2p/interface';
+import type { Value } from '../schema/fields.ts';
 import { type Call, type CallResult, NODE_LOST, NODE_UNREACHABLE } from '../schema/invocation.ts';
-import { encode, readMessage } from '../wire/codec.ts';
-import { asWireError } from '../wire/error.ts';
+import { decode } from '../wire/codec.ts';
+import { asWireError, WireError } from '../wire/error.ts';
 import { StreamReader } from '../wire/reader.ts';
-import { batchWriter, InvokeRequest, InvokeResponse, MAX_FRAME_BYTES, type Soon } from './index.ts';
+import type { Soon } from './frames.ts';
+import { batchWriter } from './frames.ts';
+import { InvokeRequest, InvokeResponse, MAX_FRAME_BYTES } from './index.ts';
 
 /** The calling end of one stream. */
 export class InvokeClient {
   readonly #stream: Stream;
-  readonly #send: (message: Uint8Array) => void;
+  readonly #send: (request: Value<typeof InvokeRequest>) => void;
   readonly #pending = new Map<number, (result: CallResult) => void>();
   #nextId = 0;
   /** Resolves when the stream has ended. */
@@ -16,14 +19,14 @@ export class InvokeClient {
 
   constructor(stream: Stream, soon: Soon) {
     this.#stream = stream;
-    this.#send = batchWriter(stream, soon);
+    this.#send = batchWriter(stream, InvokeRequest, soon);
     this.closed = this.#read();
   }
 
   async call(taskId: string, call: Call): Promise<CallResult> {
     if (this.#stream.status !== 'open') return NODE_UNREACHABLE;
     const id = this.#nextId++;
-    this.#send(encode(InvokeRequest, { id, taskId, call }));
+    this.#send({ id, taskId, call });
     return new Promise((resolve) => this.#pending.set(id, resolve));
   }
 
@@ -31,7 +34,9 @@ export class InvokeClient {
     const reader = new StreamReader(this.#stream);
     try {
       for (;;) {
-        const { id, result } = await readMessage(reader, InvokeResponse, MAX_FRAME_BYTES);
+        const bytes = await reader.gatheredFrame(MAX_FRAME_BYTES);
+        if (bytes === null) throw new WireError('TRUNCATED', 'the peer ended the stream');
+        const { id, result } = decode(InvokeResponse, bytes);
         this.#pending.get(id)?.(result);
         this.#pending.delete(id);
       }

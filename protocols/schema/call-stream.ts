@@ -67,6 +67,10 @@ export interface CallStream {
   attach(producer: StreamProducer): void;
   /** Opens the request body. The producer may call this at most once, and must not destroy the returned stream. */
   openInput(): Readable;
+  /** Returns a small request body that has a Content-Length and has arrived whole, or else null. */
+  wholeInput?(): Uint8Array | null;
+  /** Passes on an interim response, such as 103 Early Hints. A stream may lack this, and so drop them. */
+  inform?(head: ResponseHead): void;
   begin(head: ResponseHead): void;
   /** Sends a chunk of the response. If this returns false, wait for `onDrain`. The stream may retain the chunk. */
   write(chunk: Uint8Array): boolean;

@@ -42,7 +42,7 @@ export const LatencySplit = Type.Object(
   {
     samples: whole({ description: 'Calls that were measured.' }),
     calls: whole({ description: 'The estimated number of calls for which the samples stand.' }),
-    queueMs: time('Waiting for a free instance or for a node, including the hop to another node.'),
+    queueMs: time('Waiting for a gateway, a free instance or a node, including the hop to another node.'),
     coldStartMs: time('Waiting for the process to load.'),
     ...handlerPhases,
   },

@@ -2,13 +2,16 @@
  * The calling side of the stream protocol, on the node that receives the clients' calls. It acts as the producer of
  * each client's `CallStream`, in place of the remote process.
  */
+
 import type { Readable } from 'node:stream';
 import type { Stream } from '@libp2p/interface';
-import { batchWriter, MAX_FRAME_BYTES, type Soon } from '../invoke/index.ts';
+import type { Soon } from '../invoke/frames.ts';
+import { batchWriter } from '../invoke/frames.ts';
+import { MAX_FRAME_BYTES } from '../invoke/index.ts';
 import type { CallStream, ResponseHead, StreamProducer } from '../schema/call-stream.ts';
 import { type Call, type CallResult, NODE_LOST, NODE_UNREACHABLE } from '../schema/invocation.ts';
-import { encode, readMessage } from '../wire/codec.ts';
-import { asWireError } from '../wire/error.ts';
+import { decode } from '../wire/codec.ts';
+import { asWireError, WireError } from '../wire/error.ts';
 import { StreamReader } from '../wire/reader.ts';
 import { ReceiveWindow, SendWindow } from './flow.ts';
 import { CallerMessage, type CallerPart, HostMessage, type HostPart } from './index.ts';
@@ -24,9 +27,8 @@ export class StreamClient {
   readonly closed: Promise<void>;
 
   constructor(stream: Stream, soon: Soon) {
-    const write = batchWriter(stream, soon);
     this.#stream = stream;
-    this.#send = (message) => write(encode(CallerMessage, message));
+    this.#send = batchWriter(stream, CallerMessage, soon);
     this.closed = this.#read();
   }
 
@@ -34,7 +36,7 @@ export class StreamClient {
     if (stream === undefined) throw new Error('a call without a stream belongs on the invoke protocol');
     if (this.#stream.status !== 'open') return NODE_UNREACHABLE;
     const id = this.#nextId++;
-    this.#send({ id, type: 'call', taskId, call, request: stream.request });
+    this.#send({ id, type: 'call', taskId, call, request: stream.request, wantsInterim: true });
     return new Promise((resolve) =>
       this.#calls.set(id, { remote: new RemoteCall(id, stream, this.#send), resolve }),
     );
@@ -44,7 +46,9 @@ export class StreamClient {
     const reader = new StreamReader(this.#stream);
     try {
       for (;;) {
-        const message = await readMessage(reader, HostMessage, MAX_FRAME_BYTES);
+        const bytes = await reader.gatheredFrame(MAX_FRAME_BYTES);
+        if (bytes === null) throw new WireError('TRUNCATED', 'the peer ended the stream');
+        const message = decode(HostMessage, bytes);
         if (message.type === 'result') this.#finish(message.id, message.result);
         else this.#calls.get(message.id)?.remote.receive(message);
       }
@@ -62,7 +66,7 @@ export class StreamClient {
   }
 }
 
-/** Stands in for the process of one call. A gateway also uses it, for a call that it forwards to the daemon. */
+/** Stands in for the process of one call. */
 export class RemoteCall implements StreamProducer {
   readonly #id: number;
   readonly #stream: CallStream;
@@ -100,6 +104,7 @@ export class RemoteCall implements StreamProducer {
       stream.begin(message.head as ResponseHead);
     } else if (message.type === 'data') this.#response.received(message.chunk, stream.write(message.chunk));
     else if (message.type === 'end') stream.end();
+    else if (message.type === 'interim') stream.inform?.(message.head as ResponseHead);
     else if (message.type === 'pull') this.#sendInput();
     else if (this.#upload?.window.acknowledge(message.bytes)) this.#upload.input.resume();
   }

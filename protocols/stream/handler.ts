@@ -2,12 +2,14 @@
  * The serving side of the stream protocol, on the node that hosts the process. It gives the worker a `CallStream` that
  * represents the remote client.
  */
+
 import { Readable } from 'node:stream';
 import type { Stream } from '@libp2p/interface';
+import { batchWriter } from '../invoke/frames.ts';
 import type { InvokeHandlerDependencies } from '../invoke/handler.ts';
-import { batchWriter, MAX_FRAME_BYTES } from '../invoke/index.ts';
+import { MAX_FRAME_BYTES } from '../invoke/index.ts';
 import type { CallStream, RequestHead, ResponseHead, StreamProducer } from '../schema/call-stream.ts';
-import { decode, encode } from '../wire/codec.ts';
+import { decode } from '../wire/codec.ts';
 import { WireError } from '../wire/error.ts';
 import { StreamReader } from '../wire/reader.ts';
 import { finishWriting, writable } from '../wire/writer.ts';
@@ -31,14 +33,13 @@ export async function serveStreams(
   { soon, budget, onCall }: InvokeHandlerDependencies,
 ): Promise<void> {
   const reader = new StreamReader(stream, budget);
-  const write = batchWriter(stream, soon);
-  const send: Send = (message) => write(encode(HostMessage, message));
+  const send: Send = batchWriter(stream, HostMessage, soon);
   const clients = new Map<number, RemoteClient>();
   try {
     for (;;) {
       // Apply back-pressure: start no more calls while the caller is not reading its responses.
       await writable(stream);
-      const bytes = await reader.frame(MAX_FRAME_BYTES);
+      const bytes = await reader.gatheredFrame(MAX_FRAME_BYTES);
       if (bytes === null) return await finishWriting(stream);
       const message = decode(CallerMessage, bytes);
       const { id } = message;
@@ -47,6 +48,7 @@ export async function serveStreams(
         continue;
       }
       const client = new RemoteClient(id, message.request as RequestHead | null, send);
+      if (message.wantsInterim) client.inform = (head) => send({ id, type: 'interim', head });
       clients.set(id, client);
       onCall(message.taskId, { ...message.call, stream: client })
         .then((result) => {
@@ -60,10 +62,10 @@ export async function serveStreams(
   }
 }
 
-/** Stands in for the client of one call. The daemon also uses it, for a call that a gateway has forwarded. */
+/** Stands in for the client of one call. */
 export class RemoteClient implements CallStream {
   readonly request: RequestHead | null;
-  beganAtMs: number | undefined;
+  inform?: (head: ResponseHead) => void;
   readonly #id: number;
   readonly #send: (message: HostPart) => void;
   readonly #response: SendWindow;

@@ -18,7 +18,14 @@ const Acknowledgement = Type.Object({ id, type: Type.Literal('ack'), bytes: whol
 const End = Type.Object({ id, type: Type.Literal('end') });
 
 export const CallerMessage = Type.Union([
-  Type.Object({ id, type: Type.Literal('call'), taskId: TaskId, call: Call, request: nullable(RequestHead) }),
+  Type.Object({
+    id,
+    type: Type.Literal('call'),
+    taskId: TaskId,
+    call: Call,
+    request: nullable(RequestHead),
+    wantsInterim: Type.Optional(Type.Boolean()),
+  }),
   Data,
   Acknowledgement,
   End,
@@ -34,6 +41,8 @@ export const HostMessage = Type.Union([
   Type.Object({ id, type: Type.Literal('head'), head: ResponseHead }),
   /** The call has started, and its input may be sent. */
   Type.Object({ id, type: Type.Literal('pull') }),
+  /** An interim response. It is sent only to a caller that has set `wantsInterim`. */
+  Type.Object({ id, type: Type.Literal('interim'), head: ResponseHead }),
 ]);
 export type HostMessage = Value<typeof HostMessage>;
 

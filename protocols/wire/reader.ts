@@ -83,21 +83,35 @@ export class StreamReader {
    * TRUNCATED
    */
   async frame(maxBytes: number): Promise<Uint8Array | null> {
+    return (await this.#fill(1)) ? this.exactly(await this.#length(maxBytes)) : null;
+  }
+
+  /**
+   * Like `frame`, but copies a large frame piece by piece as it arrives, and outside the budget. That frame is a
+   * `Buffer`, from which byte strings are decoded without a copy.
+   */
+  async gatheredFrame(maxBytes: number): Promise<Uint8Array | null> {
     if (!(await this.#fill(1))) return null;
-    const length = await this.#length();
-    if (length > maxBytes) {
-      throw new WireError('TOO_LARGE', `a frame of ${length} bytes is over the limit of ${maxBytes}`);
+    const length = await this.#length(maxBytes);
+    if (length < HIGH_WATER_BYTES / 2) return this.exactly(length);
+    const frame = Buffer.allocUnsafe(length);
+    let at = 0;
+    for await (const piece of this.pieces(length)) {
+      frame.set(piece, at);
+      at += piece.length;
     }
-    return this.exactly(length);
+    return frame;
   }
 
   /** Reads a frame's length prefix, which is unsigned LEB128 as in libp2p's framing (multiformats/unsigned-varint). */
-  async #length(): Promise<number> {
+  async #length(maxBytes: number): Promise<number> {
     let length = 0;
     for (let count = 0; count < MAX_LENGTH_BYTES; count++) {
       const [byte = 0] = await this.exactly(1);
       length += (byte & 0x7f) * 0x80 ** count;
-      if (byte < 0x80) return length;
+      if (byte >= 0x80) continue;
+      if (length <= maxBytes) return length;
+      throw new WireError('TOO_LARGE', `a frame of ${length} bytes is over the limit of ${maxBytes}`);
     }
     throw new WireError('MALFORMED', 'the length of a frame is malformed');
   }

@@ -60,13 +60,16 @@ export async function writeAll(stream: Stream, source: AsyncIterable<Uint8Array>
   return count;
 }
 
-/** Concatenates the parts after an unsigned LEB128 length, as `StreamReader.frame` and libp2p's `lpStream` expect. */
-export function frame(...parts: readonly Uint8Array[]): Uint8Array {
+/** Returns the total length of the parts as unsigned LEB128, as `StreamReader.frame` and libp2p's `lpStream` expect. */
+export function lengthPrefix(parts: readonly Uint8Array[]): Uint8Array {
   const prefix: number[] = [];
   let rest = parts.reduce((sum, part) => sum + part.length, 0);
   for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) prefix.push((rest % 0x80) | 0x80);
-  return Buffer.concat([Uint8Array.of(...prefix, rest), ...parts]);
+  return Uint8Array.of(...prefix, rest);
 }
+
+export const frame = (...parts: readonly Uint8Array[]): Uint8Array =>
+  Buffer.concat([lengthPrefix(parts), ...parts]);
 
 export async function writeFrame(stream: Stream, bytes: Uint8Array): Promise<void> {
   await write(stream, frame(bytes));

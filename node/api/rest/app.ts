@@ -1,23 +1,25 @@
 /** Builds the Fastify application: its hooks, in order, its routes and its error responses. */
 
-import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import type { IncomingMessage, Server } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import { errorCodes, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
 import type { Logger } from '../../base/lib/ports.ts';
 import { VERSION } from '../../base/lib/version.ts';
 import type { Tracing } from '../../base/tracing/tracing.ts';
-import { apiEntry } from '../../calls/entries/api-entries.ts';
-import { INVOKE_ROUTE, type Query } from '../../calls/entries/invoke/entry.ts';
-import type { OpenEntry } from '../../calls/entries/serve.ts';
 import { checkScope, identify, needsToken } from '../../calls/http/auth.ts';
 import { proxiedAddress } from '../../calls/http/client.ts';
-import { ApiError, INTERNAL_ERROR, noMaster, respondAndClose, toApiError } from '../../calls/http/errors.ts';
+import {
+  ApiError,
+  brokenRequest,
+  INTERNAL_ERROR,
+  noMaster,
+  respondAndClose,
+  toApiError,
+} from '../../calls/http/errors.ts';
 import { isRead, loggable, NOT_MASTER_HEADER } from '../../calls/http/http-headers.ts';
 import { checkEncoding } from '../../calls/http/json-body.ts';
 import { lambdaErrorOf, STS_PATH } from '../../calls/http/lambda/errors.ts';
-import type { RawBodies } from '../../calls/http/lambda/raw-body.ts';
-import { drainRest } from '../../calls/http/linger.ts';
 import type { Principal } from '../../calls/http/principal.ts';
 import {
   anonymousCounter,
@@ -35,6 +37,8 @@ import { addJsonBodies } from './json-bodies.ts';
 import { addKeyHooks } from './key-hooks.ts';
 import { isLambdaRequest, LambdaApi } from './lambda/api.ts';
 import { routeSts } from './lambda/caller-identity.ts';
+import type { RawBodies } from './lambda/raw-body.ts';
+import { drainRest } from './linger.ts';
 import { holdConnection, watchCaller } from './long-requests.ts';
 import { registerOpenApi } from './openapi.ts';
 import { aliasRoutes } from './routes/aliases.ts';
@@ -83,10 +87,9 @@ export interface AppContext extends RouteContext {
   readonly tracing?: Tracing | undefined;
   readonly newKey: () => string;
   readonly bodies: RawBodies;
-  /** Serves a direct call on the call path. */
-  readonly serveCall: (entry: OpenEntry, response: ServerResponse) => void;
-  /** Creates the public HTTP server. */
-  readonly serverFactory: (handler: (request: IncomingMessage, response: ServerResponse) => void) => Server;
+
+  /** Returns the HTTP server, which passes its requests to `routing`. */
+  readonly serverFactory: () => Server;
   /** Whether the connection must be closed after the response. */
   readonly mustClose: (request: IncomingMessage) => boolean;
 }
@@ -248,25 +251,11 @@ function admission(context: AppContext, lambda: LambdaApi): Admission {
   };
 }
 
-function directCallOf(request: FastifyRequest, { backend, options }: AppContext): OpenEntry | null {
-  if (request.method !== 'POST' || isOversized(request.raw, options)) return null;
-  const { url = '' } = request.routeOptions;
-  // Until all members support instances, the route executes every call as a durable run.
-  if (url === INVOKE_ROUTE && !backend.invoker.isSupported) return null;
-  const { name = '' } = request.params as { readonly name?: string };
-  return apiEntry(url, name, request.query as Query, request.headers);
-}
-
 function addHooks(app: App, context: AppContext, admit: Admission): void {
   const { backend, forwarder, nextMaster, options } = context;
   app.decorateRequest('principal', null);
   app.decorateRequest('bodyText', null);
-  app.addHook('onRequest', (request, reply, done) => {
-    const entry = directCallOf(request, context);
-    if (entry === null) return done();
-    reply.hijack();
-    context.serveCall(entry, reply.raw);
-  });
+
   app.addHook('onRequest', admit);
 
   // Forward before the body is parsed, so that it can be streamed. A returned stream replaces the body.
@@ -369,16 +358,10 @@ function refuseOtherMethods(app: App, methods: ReadonlyMap<string, ReadonlySet<s
 }
 
 /** Responds to errors that occur before a request is parsed: invalid HTTP, a timeout or oversized headers. */
-export function answerBrokenRequest(error: Error & { code?: string }, socket: Duplex): void {
+function answerBrokenRequest(error: Error & { code?: string }, socket: Duplex): void {
   if (error.code === 'ECONNRESET' || !socket.writable) {
     socket.destroy();
     return;
   }
-  const shown =
-    error.code === 'ERR_HTTP_REQUEST_TIMEOUT'
-      ? new ApiError('REQUEST_TIMEOUT', 'the request took too long to arrive')
-      : error.code === 'HPE_HEADER_OVERFLOW'
-        ? new ApiError('HEADERS_TOO_LARGE', 'the headers are too large')
-        : new ApiError('BAD_REQUEST', 'this is not a valid HTTP request');
-  respondAndClose(socket, shown);
+  respondAndClose(socket, brokenRequest(error.code));
 }

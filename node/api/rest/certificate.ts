@@ -7,8 +7,8 @@ import { certificateWarning, loadTls, TlsError, type TlsFiles, type TlsPair } fr
 const EXPIRY_PERIOD_MS = 12 * 3_600_000;
 
 interface Dependencies {
-  /** Called with each certificate that is loaded, once `pair` returns it. */
-  readonly onLoad: (pair: TlsPair) => void;
+  /** Called when `pair` has changed. */
+  readonly onLoad: () => void;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -70,6 +70,6 @@ export class Certificate {
 
   #use(pair: TlsPair): void {
     this.pair = pair;
-    this.#deps.onLoad(pair);
+    this.#deps.onLoad();
   }
 }

@@ -1,8 +1,9 @@
 /** Identifies trusted local users, who need no token, by the owner of the client's socket. */
-import type { Socket } from 'node:net';
+
 import { userInfo } from 'node:os';
 import { orNull } from '../../base/lib/or-null.ts';
 import type { SocketOwners } from '../../base/os/socket-owners.ts';
+import type { Endpoints } from '../../calls/http/client.ts';
 
 const ROOT = 0;
 /** The overflow uid, which the kernel reports for users unmapped in the daemon's namespace (user_namespaces(7)). */
@@ -31,7 +32,7 @@ export class LocalCallers {
   readonly #options: LocalCallersOptions;
   readonly #owners: Pick<SocketOwners, 'ownerOf'>;
   /** Caches the uid that owns each connection, because the owner never changes. */
-  readonly #known = new WeakMap<Socket, Promise<number | null>>();
+  readonly #known = new WeakMap<Endpoints, Promise<number | null>>();
 
   constructor(
     options: LocalCallersOptions,
@@ -42,7 +43,7 @@ export class LocalCallers {
   }
 
   /** Returns the name of the trusted user at the other end, or null for an untrusted or remote caller. */
-  async trusted(socket: Socket): Promise<string | null> {
+  async trusted(socket: Endpoints): Promise<string | null> {
     let lookup = this.#known.get(socket);
     if (lookup === undefined) {
       const { localAddress, localPort, remoteAddress, remotePort } = socket;

@@ -2,7 +2,8 @@
 
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import type { Cancel } from '../../base/lib/ports.ts';
-import type { CallGateways } from '../../calls/gateway/handoff.ts';
+import type { GatewayPool } from '../../calls/gateway/gateway-pool.ts';
+
 import { asyncEventMetrics } from './async-event-metrics.ts';
 import type { RestBackend } from './backend.ts';
 import { blobMetrics } from './blob-metrics.ts';
@@ -26,6 +27,7 @@ export class RestMetrics {
   readonly #feedSources: () => void;
   readonly #feedEvents: () => void;
   #processMetrics = false;
+  #syncGateways: (() => Promise<void>) | undefined;
 
   constructor(backend: RestBackend) {
     this.#backend = backend;
@@ -74,7 +76,8 @@ export class RestMetrics {
     this.#requests.observe({ method, route, status: String(status) }, seconds, count);
   }
 
-  watchGateways(gateways: Pick<CallGateways, 'status'>): void {
+  watchGateways(gateways: Pick<GatewayPool, 'status' | 'sync'>): void {
+    this.#syncGateways = () => gateways.sync('reports');
     const registers = [this.#registry];
     new Gauge({
       name: 'fsched_gateways',
@@ -95,7 +98,7 @@ export class RestMetrics {
     });
     new Counter({
       name: 'fsched_gateway_calls_total',
-      help: 'Direct calls of gateways, by path: borrowed (executed on a borrowed process), forwarded (to the daemon), sent (to another node) or received (from one).',
+      help: 'Direct calls of gateways, by path: borrowed (on a slot that the gateway had), forwarded (after waiting in the daemon), sent (to another node) or received (from one).',
       labelNames: ['path'],
       registers,
       collect() {
@@ -116,6 +119,7 @@ export class RestMetrics {
       this.#processMetrics = true;
       collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: 100 });
     }
+    await this.#syncGateways?.();
     this.#feedNode();
     this.#feedCluster();
     this.#feedBlobs();

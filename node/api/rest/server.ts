@@ -1,10 +1,9 @@
 /**
- * The listeners of one node. Two HTTP servers feed one Fastify application: the public one, and an internal one that
- * serves the mesh streams on which other members forward requests. Function URLs have their own listener, on which
- * every request is a direct call.
+ * The listeners of one node. Gateways accept their connections and serve the direct calls. The Fastify application
+ * gets all other requests from them, and the requests that other members forward over the mesh.
  */
-import { once } from 'node:events';
-import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
+
+import type { IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
@@ -12,24 +11,21 @@ import { hostPrefixOf } from '../../../protocols/schema/function-url.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
 import { unbracket } from '../../base/net/addresses.ts';
+import { bindSocket } from '../../base/net/bound-socket.ts';
 import type { Tracing } from '../../base/tracing/tracing.ts';
-import { NodeExchange } from '../../calls/entries/node-exchange.ts';
-import { type OpenEntry, serve } from '../../calls/entries/serve.ts';
-import { urlEntry } from '../../calls/entries/urls/entry.ts';
-import type { CallGateways, CallListeners, ListenerName, LocalControl } from '../../calls/gateway/handoff.ts';
+import type { CallListeners, GatewayPool } from '../../calls/gateway/gateway-pool.ts';
 import { createAuthenticator, type LocalUser } from '../../calls/http/auth.ts';
 import { type Client, clientOf } from '../../calls/http/client.ts';
-import { RawBodies } from '../../calls/http/lambda/raw-body.ts';
 import { OpenResponses } from '../../calls/http/open-responses.ts';
 import { type RestOptions, restDefaults } from '../../calls/http/options.ts';
 import { TlsError } from '../../calls/http/tls.ts';
-import { answerBrokenRequest, buildApp } from './app.ts';
+import { ApiServer } from './api-server.ts';
+import { buildApp } from './app.ts';
 import type { RestBackend } from './backend.ts';
 import { Certificate } from './certificate.ts';
-import { createLocalControl } from './control/local-control.ts';
-import { answerProbe } from './control/readiness.ts';
+import { createGatewayControl } from './control/gateway-control.ts';
 import { Forwarder } from './forward.ts';
-import { HttpServers } from './http-servers.ts';
+import { RawBodies } from './lambda/raw-body.ts';
 import { RestMetrics } from './metrics.ts';
 import { NextMaster } from './next-master.ts';
 import type { App } from './routes/context.ts';
@@ -50,13 +46,13 @@ export interface RestDependencies {
   readonly logger: Logger;
   /** Absent if tracing is disabled. */
   readonly tracing?: Tracing;
-  /** Absent if the daemon serves all calls itself. */
-  readonly createGateways?: ((listeners: CallListeners) => CallGateways) | undefined;
+  readonly createGateways: (listeners: CallListeners) => GatewayPool;
   readonly clock: Clock;
   readonly random: Random;
 }
 
 export interface RestServer extends AsyncDisposable {
+  readonly gateways: GatewayPool;
   /** Starts listening. Throws a `RestServerError` with the code TLS, LISTEN_FAILED or STOPPED. */
   start(): Promise<{ readonly host: string; readonly port: number }>;
   /** Waits up to `stopTimeoutMs` for requests in progress, then aborts them. */
@@ -83,40 +79,42 @@ export interface RestServer extends AsyncDisposable {
 export const createRestServer = (options: Partial<RestOptions>, dependencies: RestDependencies): RestServer =>
   new FastifyRestServer({ ...restDefaults, ...options }, dependencies);
 
-const REST = { subject: 'REST', flag: '--rest', code: 'LISTEN_FAILED' } as const;
+const REST = { name: 'api', subject: 'REST', flag: '--rest', code: 'LISTEN_FAILED' } as const;
 const FUNCTION_URLS = {
+  name: 'urls',
   subject: 'the function URL server',
   flag: '--function-urls',
   code: 'URL_LISTEN_FAILED',
 } as const;
 
 async function listen(
-  server: Server,
+  gateways: GatewayPool,
   { host, port }: Pick<RestOptions, 'host' | 'port'>,
-  { subject, flag, code }: typeof REST | typeof FUNCTION_URLS,
+  { name, subject, flag, code }: typeof REST | typeof FUNCTION_URLS,
 ): Promise<AddressInfo> {
-  await once(server.listen({ host: unbracket(host), port }), 'listening').catch(
-    (error: NodeJS.ErrnoException) => {
-      const why =
-        error.code === 'EADDRINUSE' ? `the address is in use; choose another with ${flag}` : error.message;
-      throw new RestServerError(code, `${subject} cannot listen on ${host}:${port}: ${why}`, error);
-    },
-  );
-  return server.address() as AddressInfo;
+  try {
+    const socket = await bindSocket(unbracket(host), port);
+    await gateways.listen(name, socket);
+    return socket.address;
+  } catch (error) {
+    const isInUse = (error as NodeJS.ErrnoException).code === 'EADDRINUSE';
+    const why = isInUse ? `the address is in use; choose another with ${flag}` : (error as Error).message;
+    throw new RestServerError(code, `${subject} cannot listen on ${host}:${port}: ${why}`, error);
+  }
 }
 
 class FastifyRestServer implements RestServer {
   functionUrls: string | null = null;
   readonly #options: Omit<RestOptions, 'rateLimit'> & { rateLimit: number | null };
   readonly #deps: RestDependencies;
-  readonly #servers: HttpServers;
+  readonly gateways: GatewayPool;
+  readonly #server: ApiServer;
   readonly #app: App;
-  readonly #internal: Server;
-  readonly #urlServer: Server | null = null;
+
   readonly #certificate: Certificate | null;
-  readonly #gateways: CallGateways | undefined;
+
   readonly #responses: OpenResponses;
-  #stopChecks: Cancel | null = null;
+
   readonly #senders = new WeakMap<Duplex, NodeId>();
   #state: 'new' | 'serving' | 'stopping' = 'new';
   readonly #stopping = new AbortController();
@@ -128,15 +126,16 @@ class FastifyRestServer implements RestServer {
     const { backend, logger, clock, random, localUser, tracing } = dependencies;
     this.#options = options;
     this.#deps = dependencies;
-    this.#servers = new HttpServers(options, dependencies);
+    this.#server = new ApiServer(options, {
+      clock,
+      handler: (request, response) => this.#app.routing(request, response),
+    });
     this.#certificate =
       options.tls &&
       new Certificate(options.tls, {
-        ...{ clock, logger },
-        onLoad: (pair) => {
-          this.#servers.useCertificate(pair);
-          this.#gateways?.reloadTls();
-        },
+        clock,
+        logger,
+        onLoad: () => this.gateways.reloadTls(),
       });
     const metrics = new RestMetrics(backend);
     const nextMaster = new NextMaster(options, dependencies);
@@ -157,17 +156,30 @@ class FastifyRestServer implements RestServer {
       random,
       logger,
     };
-    // Each listener has its own limits, so public traffic cannot lock operators out of the API.
-    const controls = { api: createLocalControl(options, common), urls: createLocalControl(options, common) };
-    const tls = () => this.#certificate?.pair ?? null;
-    this.#gateways = dependencies.createGateways?.({ options, controls, metrics, tls });
-    if (this.#gateways !== undefined) metrics.watchGateways(this.#gateways);
+    const observeRequest = metrics.observeRequest.bind(metrics);
+    const control = createGatewayControl(options, { ...common, localUser, observeRequest });
+    this.gateways = dependencies.createGateways({
+      options,
+      control,
+      tls: () => this.#certificate?.pair ?? null,
+      acceptRelayed: (socket, client) => {
+        // Rate limits and the trust in local users depend on the client's own addresses.
+        for (const [key, value] of Object.entries(client)) Object.defineProperty(socket, key, { value });
+        this.#server.accept(socket);
+      },
+    });
+    metrics.watchGateways(this.gateways);
     const onAttempt = (outcome: string) => metrics.countForward(outcome);
     const clientOfRequest = ({ raw }: { readonly raw: IncomingMessage }): Client => this.#clientOf(raw);
-    const bodies = new RawBodies();
+
     this.#app = buildApp({
-      ...{ ...common, options, nextMaster, bodies, rates: controls.api.rates, shares: controls.api.shares },
-      signingKeys: controls.urls.signingKeys,
+      ...common,
+      options,
+      nextMaster,
+      bodies: new RawBodies(),
+      rates: control.rates.api,
+      shares: control.shares,
+      signingKeys: control.signingKeys,
       stopping: this.#stopping.signal,
       newKey: () => random.id(),
       forwarder: new Forwarder(options, { ...common, nextMaster, onAttempt, clientOf: clientOfRequest }),
@@ -180,20 +192,8 @@ class FastifyRestServer implements RestServer {
           '*',
           hostPrefixOf(task.name, tenantOf(task)),
         ) ?? null,
-      serverFactory: (handler) => this.#createListener('api', handler),
-      serveCall: this.#callServer('api', controls.api, bodies),
+      serverFactory: () => this.#server.server,
     });
-    if (options.functionUrls !== null) {
-      const serveCall = this.#callServer('urls', controls.urls, new RawBodies());
-      this.#urlServer = this.#createListener('urls', (request, response) => {
-        if (!answerProbe(request, response, backend, options)) serveCall(urlEntry, response);
-      });
-      this.#servers.acceptWebSockets(this.#urlServer.on('clientError', answerBrokenRequest));
-    }
-    this.#internal = this.#servers.createInternal((request, response) =>
-      this.#app.routing(request, response),
-    );
-    this.#internal.on('clientError', answerBrokenRequest);
   }
 
   get url(): string {
@@ -207,14 +207,12 @@ class FastifyRestServer implements RestServer {
       throw error instanceof TlsError ? new RestServerError('TLS', error.message, error) : error;
     });
     await this.#app.ready();
-    const address = await listen(this.#app.server, this.#options, REST);
-    await this.#gateways?.start();
+    const address = await listen(this.gateways, this.#options, REST);
     const scheme = tls === null ? 'http' : 'https';
     this.#state = 'serving';
-    this.#servers.start();
-    this.#stopChecks = this.#responses.start();
-    if (functionUrls !== null && this.#urlServer !== null) {
-      const { port } = await listen(this.#urlServer, functionUrls, FUNCTION_URLS);
+
+    if (functionUrls !== null) {
+      const { port } = await listen(this.gateways, functionUrls, FUNCTION_URLS);
       this.functionUrls = `${scheme}://*.${functionUrls.domain}:${port}`;
     }
     const shown = address.family === 'IPv6' ? `[${address.address}]` : address.address;
@@ -236,7 +234,7 @@ class FastifyRestServer implements RestServer {
   }
 
   async sync(): Promise<void> {
-    await Promise.all([this.#responses.check(), this.#gateways?.sync()]);
+    await Promise.all([this.#responses.check(), this.gateways.sync('access')]);
   }
 
   limitRate(perSecond: number | null): void {
@@ -252,10 +250,10 @@ class FastifyRestServer implements RestServer {
       stream.destroy();
       return;
     }
-    this.#servers.track(stream);
+
     this.#senders.set(stream, from);
     stream.on('error', (error) => this.#deps.logger.debug({ err: error }, 'forwarded stream failed'));
-    this.#internal.emit('connection', stream);
+    this.#server.accept(stream);
   }
 
   #clientOf({ socket, headers }: IncomingMessage): Client {
@@ -263,39 +261,17 @@ class FastifyRestServer implements RestServer {
   }
 
   #mustClose(request: IncomingMessage): boolean {
-    return this.#state === 'stopping' || this.#servers.isContinueWithheld(request);
-  }
-
-  #createListener(name: ListenerName, handler: RequestListener): Server {
-    const gateways = this.#gateways;
-    return this.#servers.createListener(
-      handler,
-      gateways && ((connection) => gateways.take(name, connection)),
-    );
-  }
-
-  /** Returns the function that serves a listener's direct calls in the daemon. */
-  #callServer(name: ListenerName, control: LocalControl, bodies: RawBodies) {
-    const moving = new WeakSet<IncomingMessage>();
-    const dependencies = {
-      ...{ bodies, clock: this.#deps.clock, lingerMs: this.#options.lingerMs },
-      mustClose: (request: IncomingMessage) => moving.has(request) || this.#mustClose(request),
-      awaitsContinue: (request: IncomingMessage) => this.#servers.isContinueWithheld(request),
-    };
-    return (entry: OpenEntry, response: ServerResponse): void => {
-      const client = this.#clientOf(response.req);
-      if (client.member === null && this.#gateways?.shouldMove(name, response.req)) moving.add(response.req);
-      void serve(entry, new NodeExchange(response, client, dependencies), control);
-    };
+    return this.#state === 'stopping' || this.#server.isContinueWithheld(request);
   }
 
   async #close(): Promise<void> {
     this.#certificate?.stop();
     this.#unwatch();
-    this.#stopChecks?.();
+
     this.#state = 'stopping';
     this.#stopping.abort();
-    await this.#servers.close(this.#gateways?.stop());
+    await this.#server.close(this.gateways.stop());
+    this.#responses.stop();
     await this.#app.close();
   }
 }

@@ -1,26 +1,40 @@
 /** Decides which requests to the REST listener are direct calls. Pure. */
-import type { IncomingHttpHeaders } from 'node:http';
+
+import { parse as parseQuery } from 'node:querystring';
+import { orNull } from '../../base/lib/or-null.ts';
+import type { HttpHead } from '../http/exchange.ts';
 import { INVOKE_ROUTE, InvokeEntry, needsRun, type Query } from './invoke/entry.ts';
 import { LAMBDA_INVOKE, LAMBDA_STREAM, LambdaEntry } from './lambda/entry.ts';
 import type { OpenEntry } from './serve.ts';
 
-/**
- * Returns the entry for a POST to one of the REST listener's routes. Returns null if the request is no direct call.
- * @param name the route's parameter, decoded
- */
-export function apiEntry(
-  route: string,
-  name: string,
-  query: Query,
-  headers: IncomingHttpHeaders,
-): OpenEntry | null {
-  if (route === INVOKE_ROUTE)
-    return needsRun(headers, query)
+/** As in the daemon's router, a final slash is ignored, and a name has at most 512 characters. */
+const ROUTES = [INVOKE_ROUTE, LAMBDA_INVOKE, LAMBDA_STREAM].map((route) => ({
+  route,
+  pattern: new RegExp(`^${route.replace(':name', '([^/?#]{0,512})')}/?(?:[?#](.*))?$`),
+}));
+const NO_QUERY: Query = {};
+
+/** The router decodes these characters before it compares a path. */
+const withPlainLetters = (url: string): string =>
+  url.replace(/%(2d|3\d|[46][1-9a-f]|[57][\da])/gi, (code) => decodeURIComponent(code));
+
+/** Returns the entry for a request to the REST listener. Returns null if the request is no direct call. */
+export function apiEntry({ method, url, headers }: HttpHead): OpenEntry | null {
+  if (method !== 'POST') return null;
+  const target = url.includes('%') ? withPlainLetters(url) : url;
+  for (const { route, pattern } of ROUTES) {
+    const [, encoded, search] = pattern.exec(target) ?? [];
+    const name = encoded?.includes('%') ? orNull(() => decodeURIComponent(encoded)) : encoded;
+    if (name == null) continue;
+    const query = search === undefined ? NO_QUERY : parseQuery(search);
+    if (route === INVOKE_ROUTE)
+      return needsRun(headers, query)
+        ? null
+        : (exchange, control, requestId) => new InvokeEntry({ name, query, requestId }, exchange, control);
+    return route === LAMBDA_INVOKE && headers['x-amz-invocation-type'] === 'Event'
       ? null
-      : (exchange, control, requestId) => new InvokeEntry({ name, query, requestId }, exchange, control);
-  const isLambda =
-    route === LAMBDA_STREAM || (route === LAMBDA_INVOKE && headers['x-amz-invocation-type'] !== 'Event');
-  return isLambda
-    ? (exchange, control, requestId) => new LambdaEntry({ route, name, query, requestId }, exchange, control)
-    : null;
+      : (exchange, control, requestId) =>
+          new LambdaEntry({ route, name, query, requestId }, exchange, control);
+  }
+  return null;
 }

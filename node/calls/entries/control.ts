@@ -1,10 +1,12 @@
 /**
- * What the call path needs from its node. The daemon provides it directly (api/rest/control/). A gateway provides it
- * through messages to the daemon, and caches the answers (../gateway/child/).
+ * What the call path needs from its node. A gateway provides it through messages to the daemon, and caches the answers
+ * (../gateway/child/).
  */
+
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { TraceParent } from '../../../protocols/schema/trace.ts';
 import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
 import type { Tracing } from '../../base/tracing/tracing.ts';
@@ -37,6 +39,18 @@ export type LookUp = <Name extends keyof Lookups>(
   ...query: Parameters<Lookups[Name]>
 ) => ReturnType<Lookups[Name]>;
 
+/** Who pays for a piece of work. */
+export interface Payer {
+  readonly tenant: string;
+  /** Whether the work is for a function with a slowdown target. */
+  readonly hasTarget: boolean;
+}
+
+export const payerOf = (task: Pick<Task, 'tenant' | 'settings'>): Payer => ({
+  tenant: tenantOf(task),
+  hasTarget: task.settings?.maxSlowdown !== undefined,
+});
+
 export interface Served {
   readonly route: string;
   readonly status: number;
@@ -46,7 +60,7 @@ export interface Served {
 }
 
 /** One per listener, because each listener has its own rate limits and connection shares. */
-export interface Control {
+export interface Control<Own extends Exchange = Exchange> {
   readonly options: TrustOptions;
   /** It throws ApiError UNAVAILABLE once the node's lease for `tokens` has ended. */
   readonly authenticator: Authenticator;
@@ -56,14 +70,15 @@ export interface Control {
   readonly authorizers: Authorizers;
   /** Counts a request against a rate limit. @throws ApiError RATE_LIMITED */
   count(counter: RateCounter): Promise<void> | void;
+  /** Charges the exchange's further work to a tenant, or with null to none. Returns a promise if it must wait for a turn. */
+  charge(exchange: Own, payer: Payer | null): Promise<void> | undefined;
   /**
-   * Counts the exchange against its function's share of the connections until it closes. Idempotent. A gateway leaves
-   * this to `invoke`.
+   * Counts the exchange against its function's share of the connections until it closes. Idempotent.
    * @throws ApiError QUEUE_FULL
    */
-  hold(exchange: Exchange, task: Task): void;
+  hold(exchange: Own, task: ResolvedTask): void;
   /** See `Invoker.invoke`. A queued call is dropped once its exchange has closed. @throws ApiError QUEUE_FULL */
-  invoke(task: ResolvedTask, call: Call, exchange: Exchange): Promise<Answer<ExecutedCall>>;
+  invoke(task: ResolvedTask, call: Call, exchange: Own): Promise<Answer<ExecutedCall>>;
   /** Counts a finished request in the metrics, and a refusal in its function's statistics. */
   observe(exchange: Exchange, served: Served): void;
   readonly tracing?: Tracing | undefined;

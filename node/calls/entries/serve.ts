@@ -1,7 +1,8 @@
 /**
  * The path of every direct call: authenticate, limit, resolve, share, execute and record. It is the same for all
- * entries, and runs in the daemon at low load and in gateway processes under load.
+ * entries, and runs in a gateway.
  */
+
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import { readTraceParent, type TraceParent } from '../../../protocols/schema/trace.ts';
 import { checkScope } from '../http/auth.ts';
@@ -14,6 +15,7 @@ import { beginRequestSpan } from '../http/request-trace.ts';
 import { drawVersion } from '../routing/resolver.ts';
 import type { Refusal, ResolvedTask } from '../routing/types.ts';
 import type { Control } from './control.ts';
+import { payerOf } from './control.ts';
 import { watchCredentials } from './revocation.ts';
 
 /** The status in metrics for a client that disconnected before its response began, as in nginx. */
@@ -40,7 +42,7 @@ export interface Entry {
   select(principal: Principal | null): Promise<ResolvedTask | null>;
   /** @param task the version that was drawn */
   prepare(task: ResolvedTask): Promise<CallInput> | CallInput;
-  respond(task: ResolvedTask, result: ExecutedCall): void;
+  respond(task: ResolvedTask, result: ExecutedCall): Promise<void> | void;
   refuse(error: ApiError): void;
 }
 
@@ -54,6 +56,7 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
   const entry = open(exchange, control, requestId);
   let traceparent: TraceParent | null = readTraceParent(headers.traceparent);
   let span: ReturnType<typeof beginRequestSpan> = null;
+  let isCharged = false;
   try {
     for (;;) {
       const hadArrived = exchange.isComplete;
@@ -64,6 +67,9 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
       const selected = await entry.select(principal);
       if (selected === null) break;
       const task = drawVersion(selected, control.random);
+      const turn = control.charge(exchange, payerOf(task));
+      isCharged = true;
+      if (turn !== undefined) await turn;
       control.hold(exchange, task);
       const { event, stream, wantsLogTail = false } = await entry.prepare(task);
       // A client can hold back its body until its token is revoked, and its tenant's name belongs to another.
@@ -79,12 +85,15 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
       const invoked = control.invoke(task, call, exchange);
       const answer = await (unwatch === null ? invoked : invoked.finally(unwatch));
       if (!answer.ok && answer.error.code === 'NOT_FOUND') continue;
-      entry.respond(task, unwrap(answer));
+      const responded = entry.respond(task, unwrap(answer));
+      if (responded !== undefined) await responded;
       break;
     }
   } catch (error) {
     const known = toApiError(error);
     if (known === null) logger.error({ err: error, requestId, route: entry.route }, 'request failed');
+    // A flood of refused requests must not delay the requests whose tenant is not known yet.
+    if (!isCharged) await control.charge(exchange, null);
     entry.refuse(known ?? INTERNAL_ERROR);
   }
   const [status, seconds] = [exchange.status ?? CLIENT_CLOSED, (clock.monotonicMs() - startedAtMs) / 1000];

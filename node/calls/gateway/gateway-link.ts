@@ -1,81 +1,76 @@
-/** The daemon's link to one gateway process. Tracks the gateway's health and its connections. */
-import type { Socket } from 'node:net';
-import type { NodeId } from '../../../protocols/schema/fields.ts';
-import { pause } from '../../base/lib/pause.ts';
+/** The daemon's link to one gateway. Tracks the gateway's health and load. */
 import type { Clock } from '../../base/lib/ports.ts';
-import {
-  GatewayService,
-  LEASE_MS,
-  type NodeDependencies,
-  type ServiceDependencies,
-} from './gateway-service.ts';
-import type { CallListeners, HandedConnection } from './handoff.ts';
+import type { ServiceDependencies } from './gateway-service.ts';
+import { GatewayService, LEASE_MS } from './gateway-service.ts';
 import { MessageBatch } from './message-batch.ts';
-import type { ChannelName, FromGateway, GatewaySettings, RequestGroup, ToGateway } from './messages.ts';
+import type { FromGateway, GatewayLoad, GatewaySettings, ListenerName, ToGateway } from './messages.ts';
 
 /**
  * A gateway that sends nothing for this many health checks is killed. If the daemon itself stalls, the whole stall
  * counts as a single check.
  */
 export const MAX_SILENT_CHECKS = 10;
-/** Loading takes seconds of CPU time, and gateways start exactly when the CPUs are busy. */
+/** Loading can be slow, because further gateways start exactly when the CPUs are busy. */
 export const MAX_STARTING_CHECKS = 120;
 
 export interface GatewayProcess {
   /** Resolves with a description of how the process ended. */
   readonly exited: Promise<string>;
-  /**
-   * Sends messages, optionally with a socket. The daemon retains its descriptor of the socket but must not read from
-   * the socket.
-   */
-  send(messages: readonly ToGateway[], socket?: Socket): void;
+  /** Sends messages, optionally with a listening socket, which both then have, or with a connection, which moves. */
+  send(messages: readonly ToGateway[], handle?: object): void;
   kill(): void;
 }
 
 export type SpawnGateway = (onMessage: (message: FromGateway) => void) => GatewayProcess;
 
-interface LinkDependencies
-  extends NodeDependencies,
-    Pick<CallListeners, 'controls'>,
-    Pick<ServiceDependencies, 'onCalls'> {
+export interface LinkDependencies extends Omit<ServiceDependencies, 'gateway' | 'send'> {
   readonly spawn: SpawnGateway;
-  readonly onServed: (group: RequestGroup) => void;
+  /** Called when the gateway has become ready or crowded. */
+  readonly onChange: () => void;
   readonly clock: Clock;
 }
+
+type Confirmation = Extract<FromGateway, { type: 'confirmed' }>['error'];
 
 export class GatewayLink {
   /** Resolves with the cause if the gateway failed, or with null if the daemon stopped the gateway. */
   readonly exited: Promise<string | null>;
+  /** The gateway's local socket. Empty until it is ready. */
+  address = '';
+  isCrowded = false;
+  /** The share of the time between its last two health checks in which its event loop was busy. */
+  busyShare = 0;
+  /** The listeners on which it has been told to accept. */
+  readonly listeners = new Set<ListenerName>();
   readonly #deps: LinkDependencies;
   readonly #process: GatewayProcess;
   readonly #batch: MessageBatch<ToGateway>;
-  readonly #connections = new Map<string, HandedConnection>();
-  readonly #services: Readonly<Record<ChannelName, GatewayService>>;
-  /** Ends the wait for each `sync` that the gateway has not confirmed yet. */
-  readonly #syncs = new Map<number, AbortController>();
-  #lastSync = 0;
+  readonly #service: GatewayService;
+  readonly #unconfirmed = new Map<number, (error: Confirmation) => void>();
+  #lastId = 0;
   #state: 'starting' | 'open' | 'draining' | 'ended' = 'starting';
   #silentChecks = 0;
-  #maxSilentChecks = MAX_STARTING_CHECKS;
+  #busy = { totalMs: 0, atMs: Number.NEGATIVE_INFINITY };
 
-  constructor(dependencies: LinkDependencies) {
+  constructor(settings: GatewaySettings, dependencies: LinkDependencies) {
     this.#deps = dependencies;
     this.#process = dependencies.spawn((message) => this.#receive(message));
     this.#batch = new MessageBatch((messages) => this.#process.send(messages), dependencies.clock);
-    this.#services = {
-      api: this.#openService('api'),
-      urls: this.#openService('urls'),
-      peers: this.#openService('peers'),
-    };
-    this.exited = this.#process.exited.then((cause) => {
-      const isExpected = this.#state === 'ended';
-      this.#state = 'ended';
-      for (const { raw } of this.#connections.values()) raw.destroy();
-      for (const service of Object.values(this.#services)) service.close();
-      for (const wait of this.#syncs.values()) wait.abort();
-      if (isExpected) return null;
-      return this.#silentChecks > this.#maxSilentChecks ? 'it stopped responding' : cause;
+    this.#service = new GatewayService({
+      ...dependencies,
+      gateway: this,
+      send: (message) => this.#batch.add(message),
     });
+    this.exited = this.#process.exited.then((cause) => {
+      const isExpected = this.#state === 'ended' || (this.#state === 'draining' && cause === 'status 0');
+      this.#state = 'ended';
+      this.#service.close();
+      for (const confirm of this.#unconfirmed.values())
+        confirm({ message: `the gateway has ended: ${cause}` });
+      if (isExpected) return null;
+      return this.#isOverdue ? 'it stopped responding' : cause;
+    });
+    this.#process.send([{ type: 'settings', settings }]);
   }
 
   get isOpen(): boolean {
@@ -86,61 +81,45 @@ export class GatewayLink {
     return this.#state === 'draining' || this.#state === 'ended';
   }
 
-  get connections(): number {
-    return this.#connections.size;
+  get #isOverdue(): boolean {
+    return this.#silentChecks > (this.address === '' ? MAX_STARTING_CHECKS : MAX_SILENT_CHECKS);
   }
 
-  configure(settings: GatewaySettings): void {
-    this.#batch.add({ type: 'settings', settings });
-  }
-
-  take(message: Extract<ToGateway, { type: 'connection' | 'link' }>, connection: HandedConnection): void {
-    const id = message.connection;
-    this.#connections.set(id, connection);
-    connection.raw.once('close', () => {
-      if (this.#connections.delete(id)) this.#batch.add({ type: 'close', connection: id });
-      this.#endIfDrained();
-    });
+  /** Sends a message at once, unless the gateway is not ready. It then has no state that the message could change. */
+  send(message: ToGateway, handle?: object): void {
+    if (this.address === '' || this.#state === 'ended') return;
     this.#batch.flush();
-    this.#process.send([message], connection.raw);
+    this.#process.send([message], handle);
   }
 
-  acceptTunnel(id: string, tunnel: Socket): boolean {
-    this.#connections.get(id)?.resumeThrough(tunnel);
-    return this.#connections.has(id);
+  /** Resolves with the error if the gateway cannot listen. */
+  listen(listener: ListenerName, handle: object): Promise<Confirmation> {
+    this.listeners.add(listener);
+    return this.#request((id) => this.send({ type: 'listen', id, listener }, handle));
   }
 
-  /** Tells the gateway that its cached state is stale. The message can wait behind handovers of connections. */
-  invalidate(): void {
-    this.#batch.add({ type: 'invalidate' });
-    this.#batch.flush();
+  unlisten(listener: ListenerName): void {
+    if (this.listeners.delete(listener)) this.send({ type: 'unlisten', listener });
   }
 
   /**
-   * Resolves when the gateway has acted on every earlier invalidation. If it does not respond, this waits until its
-   * lease has ended: the next lease reaches it only after those invalidations.
+   * Resolves when the gateway has acted on every earlier invalidation, or has sent its reports. If it does not respond,
+   * this waits until its lease has ended: the next lease reaches it only after those invalidations.
    */
-  async sync(): Promise<void> {
-    // Connections also reach it only after them.
-    if (this.#state === 'starting') return;
-    const id = ++this.#lastSync;
-    const wait = new AbortController();
-    this.#syncs.set(id, wait);
-    this.#batch.add({ type: 'sync', id });
-    await pause(this.#deps.clock, LEASE_MS, wait.signal);
-    this.#syncs.delete(id);
+  async sync(what: 'access' | 'reports'): Promise<void> {
+    if (this.address === '' || this.#state === 'ended') return;
+    const id = this.#lastId + 1;
+    const cancel = this.#deps.clock.after(LEASE_MS, () => this.#unconfirmed.get(id)?.(undefined));
+    await this.#request(() => this.#batch.add({ type: 'sync', id, what }));
+    cancel();
   }
 
-  dropLinksTo(node: NodeId): void {
-    this.#batch.add({ type: 'peer-lost', node });
-  }
-
-  /** Starts to drain the gateway, which exits once it has no connections or borrowed processes left. */
+  /** Starts to drain the gateway, which exits once it has no work left. */
   drain(isStopping: boolean): void {
+    if (this.address === '') return this.kill();
     if (this.#state === 'ended') return;
     this.#state = 'draining';
-    this.#batch.add({ type: 'drain', isStopping });
-    this.#endIfDrained();
+    this.send({ type: 'drain', isStopping });
   }
 
   kill(): void {
@@ -151,61 +130,39 @@ export class GatewayLink {
   /** Kills the gateway if it has been unresponsive for too long. Call this about once a second. */
   checkHealth(): void {
     this.#silentChecks += 1;
-    if (this.#silentChecks > this.#maxSilentChecks) this.#process.kill();
-    else this.#batch.add({ type: 'ping' });
+    if (this.#isOverdue) this.#process.kill();
+    else this.send({ type: 'ping' });
   }
 
-  #openService(channel: ChannelName): GatewayService {
-    return new GatewayService({
-      ...this.#deps,
-      control: this.#deps.controls[channel === 'peers' ? 'api' : channel],
-      isForPeers: channel === 'peers',
-      send: (message) => this.#batch.add({ type: 'channel', channel, message }),
-      socketOf: (id) => this.#connections.get(id)?.raw,
+  #request(send: (id: number) => void): Promise<Confirmation> {
+    const id = ++this.#lastId;
+    return new Promise((resolve) => {
+      this.#unconfirmed.set(id, (error) => {
+        this.#unconfirmed.delete(id);
+        resolve(error);
+      });
+      send(id);
     });
-  }
-
-  #endIfDrained(): void {
-    if (this.#state !== 'draining' || this.#connections.size > 0) return;
-    if (Object.values(this.#services).some(({ loans }) => loans > 0)) return;
-    this.#state = 'ended';
-    this.#batch.add({ type: 'exit' });
   }
 
   #receive(message: FromGateway): void {
     this.#silentChecks = 0;
-    switch (message.type) {
-      case 'channel':
-        this.#services[message.channel].receive(message.message);
-        break;
-      case 'alive':
-        this.#maxSilentChecks = MAX_SILENT_CHECKS;
-        if (this.#state === 'starting') this.#state = 'open';
-        break;
-      case 'synced':
-        this.#syncs.get(message.id)?.abort();
-        break;
-      case 'idle':
-        this.#connections.get(message.connection)?.setIdle(message.isIdle);
-        break;
-      case 'closed':
-        this.#remove(message.connection)?.raw.destroy();
-        break;
-      case 'returned':
-        this.#remove(message.connection)?.resume(message.bytes);
-        break;
-      case 'served':
-        message.groups.forEach(this.#deps.onServed);
-        break;
-      case 'log':
-        this.#deps.logger[message.level](message.fields, message.text);
+    if (message.type === 'confirmed') this.#unconfirmed.get(message.id)?.(message.error);
+    else if (message.type === 'alive') this.#noteLoad(message.load);
+    else if (message.type !== 'ready') this.#service.receive(message);
+    else if (this.#state === 'starting') {
+      this.address = message.address;
+      this.#state = 'open';
+      this.#deps.onChange();
     }
-    this.#endIfDrained();
   }
 
-  #remove(id: string): HandedConnection | undefined {
-    const connection = this.#connections.get(id);
-    this.#connections.delete(id);
-    return connection;
+  #noteLoad({ busyMs, isCrowded }: GatewayLoad): void {
+    const atMs = this.#deps.clock.monotonicMs();
+    const isNews = isCrowded && !this.isCrowded;
+    this.isCrowded = isCrowded;
+    if (isNews) return this.#deps.onChange();
+    this.busyShare = (busyMs - this.#busy.totalMs) / Math.max(1, atMs - this.#busy.atMs);
+    this.#busy = { totalMs: busyMs, atMs };
   }
 }

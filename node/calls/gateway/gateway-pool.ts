@@ -1,210 +1,269 @@
-/** Manages a node's gateway processes: starts them under load, assigns connections, and replaces failed gateways. */
-import type { IncomingMessage } from 'node:http';
+/**
+ * Manages a node's gateways: starts them, gives them the listening sockets, and replaces failed ones. The daemon keeps
+ * those sockets open but never accepts on them, so new connections wait in the kernel while a gateway is replaced.
+ */
+
 import type { Socket } from 'node:net';
 import type { LinkKind, LinkPass } from '../../../protocols/schema/call-link.ts';
-import { supports } from '../../../protocols/schema/features.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
-import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
-import type { Cancel, Clock, Random } from '../../base/lib/ports.ts';
-import { GatewayDemand, START_CALLS_PER_SECOND } from './demand.ts';
-import { GatewayLink, type SpawnGateway } from './gateway-link.ts';
-import type { NodeDependencies } from './gateway-service.ts';
-import type { CallGateways, CallListeners, HandedConnection, ListenerName } from './handoff.ts';
-import type { GatewaySettings } from './messages.ts';
+import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import type { BoundSocket } from '../../base/net/bound-socket.ts';
+import { listenLocally } from '../../base/net/local-socket.ts';
+import type { Endpoints } from '../http/client.ts';
+import type { RestOptions } from '../http/options.ts';
+import type { TlsPair } from '../http/tls.ts';
+import { serveLink } from './call-links.ts';
+import { GatewayDemand, shouldAccept } from './demand.ts';
+import type { SpawnGateway } from './gateway-link.ts';
+import { GatewayLink } from './gateway-link.ts';
+import type { GatewayControl, NodeDependencies } from './gateway-service.ts';
+import type { CallPath, GatewayReport, GatewaySettings, ListenerName, Purpose } from './messages.ts';
 import { LinkPasses } from './peers/link-passes.ts';
-import { readHead } from './simple-request.ts';
-import { openTunnels, type Tunnels } from './tunnels.ts';
 
 const TICK_MS = 1000;
-/**
- * A connection moves to a gateway only after this many calls. This bounds the cost of moving a connection that the
- * gateway then returns to the daemon.
- */
-export const CALLS_BEFORE_MOVING = 32;
-const RESTART: BackOffRange = { firstMs: TICK_MS, longestMs: 32 * TICK_MS };
-/** After this many ticks without a gateway failure, the restart delay is reset. */
-const STABLE_TICKS = 60;
+/** After this many failed starts in a row, the daemon runs a gateway itself, because its API needs one. */
+export const MAX_FAILED_STARTS = 3;
+/** A gateway that fails this soon after the previous one is replaced only at the next tick. */
+const STABLE_MS = 1000;
 
-export interface GatewayPoolOptions extends Pick<GatewaySettings, 'tracing' | 'peerTimeoutMs'> {
+export interface GatewayPoolOptions extends Omit<GatewaySettings, 'options' | 'daemonAddress'> {
+  /** 0 runs one gateway inside the daemon. */
   readonly gateways: number | 'auto';
   readonly cpus: number;
-  /** A directory that only the daemon can read. */
-  readonly directory: string;
 }
 
 export interface GatewayPoolDependencies extends NodeDependencies {
   readonly spawn: SpawnGateway;
+  readonly spawnInDaemon: SpawnGateway;
+  /** Executes a call that a gateway has passed on with its payload. */
+  readonly servePassed: (taskId: string, call: Call) => Promise<CallResult>;
   /** Calls the listener when the cluster state has changed in a way that may affect calls. */
   readonly onChange: (listener: () => void) => Cancel;
   readonly clock: Clock;
-  readonly random: Pick<Random, 'id'>;
 }
 
-export class GatewayPool implements CallGateways {
+/** The REST server, as its gateways see it. */
+export interface CallListeners {
+  readonly options: RestOptions;
+  readonly control: GatewayControl;
+  readonly tls: () => TlsPair | null;
+  /** Serves the requests that a gateway relays for one client. */
+  readonly acceptRelayed: (socket: Socket, client: Endpoints) => void;
+}
+
+export class GatewayPool {
   readonly #options: GatewayPoolOptions;
   readonly #deps: GatewayPoolDependencies;
   readonly #listeners: CallListeners;
   readonly #calls = { borrowed: 0, forwarded: 0, sent: 0, received: 0 };
   readonly #passes: LinkPasses;
-  /** The call links from other nodes, each with its node. */
-  readonly #callLinks = new Map<Socket, NodeId>();
   readonly #demand: GatewayDemand;
   readonly #links = new Set<GatewayLink>();
-  /** For each connection that the daemon serves, the number of its calls. */
-  readonly #streaks = new WeakMap<Socket, number>();
-  #directCalls = 0;
-  #tunnels: Tunnels | null = null;
-  #stops: readonly Cancel[] = [];
-  #failures = { total: 0, repeats: 0, ticksAgo: STABLE_TICKS };
+  readonly #sockets = new Map<ListenerName, BoundSocket>();
+  readonly #stack = new DisposableStack();
+  readonly #firstReady = Promise.withResolvers<void>();
+  #started: Promise<void> | null = null;
+  #stopped: Promise<void> | null = null;
+  #address = '';
+  /** Why the daemon runs a gateway itself although it should not. */
+  #fallback: string | null = null;
+  #failures = { total: 0, starts: 0, atMs: Number.NEGATIVE_INFINITY };
+  #turn = 0;
 
   constructor(options: GatewayPoolOptions, listeners: CallListeners, dependencies: GatewayPoolDependencies) {
     this.#options = options;
     this.#deps = dependencies;
     this.#listeners = listeners;
+    // Only `listen` waits for it.
+    this.#firstReady.promise.catch(() => undefined);
     this.#passes = new LinkPasses(dependencies.clock);
     this.#demand = new GatewayDemand(options.gateways, options.cpus);
   }
 
-  get status(): CallGateways['status'] {
-    return { running: this.#links.size, failures: this.#failures.total, calls: this.#calls };
+  get status(): {
+    readonly running: number;
+    readonly failures: number;
+    readonly calls: GatewayReport['paths'];
+  } {
+    return {
+      running: this.#isInDaemon ? 0 : this.#links.size,
+      failures: this.#failures.total,
+      calls: this.#calls,
+    };
   }
 
-  async start(): Promise<void> {
-    const onTunnel = (id: string, tunnel: Socket): boolean =>
-      this.#links.values().some((link) => link.acceptTunnel(id, tunnel));
-    if (this.#listeners.tls() !== null) this.#tunnels = await openTunnels(this.#options.directory, onTunnel);
-    this.#stops = [
-      this.#deps.clock.every(TICK_MS, () => this.#tick()),
-      this.#deps.onChange(() => {
-        for (const link of this.#links) link.invalidate();
-      }),
-    ];
-    this.#resize();
+  get healthWarning(): string | null {
+    return (
+      this.#fallback &&
+      `no gateway process could start, so the daemon serves all calls itself until it is restarted: ${this.#fallback}`
+    );
   }
 
-  /** Stops all gateways, and resolves when they have exited. Calls in progress get `stopTimeoutMs` to finish. */
-  async stop(): Promise<void> {
-    for (const stop of this.#stops) stop();
-    const links = [...this.#links];
-    for (const link of links) link.drain(true);
-    const cancel = this.#deps.clock.after(this.#listeners.options.stopTimeoutMs, () => {
-      for (const link of links) link.kill();
-    });
-    await Promise.all(links.map(({ exited }) => exited));
-    cancel();
-    this.#tunnels?.close();
+  /** The local socket of a gateway that takes calls, or null while there is none. Successive reads take turns. */
+  get nextAddress(): string | null {
+    return this.#next()?.address ?? null;
   }
 
-  take(listener: ListenerName, connection: HandedConnection): boolean {
-    // Until all members support instances, the daemon executes every call as a durable run.
-    if (!supports(this.#deps.featureLevel(), 'instances')) return false;
-    const best = this.#leastBusy();
-    best?.take({ type: 'connection', connection: this.#deps.random.id(), listener }, connection);
-    return best !== undefined;
+  get #isInDaemon(): boolean {
+    return this.#options.gateways === 0 || this.#fallback !== null;
   }
 
-  /** Returns null while no gateway can take the link. The request starts gateways, so that a later one succeeds. */
+  /** Starts the gateways. Idempotent. Call it early, so that they load while the daemon starts. */
+  start(): Promise<void> {
+    this.#started ??= this.#start();
+    return this.#started;
+  }
+
+  /** Takes the socket over, and resolves once a gateway accepts on it. @throws if none can */
+  async listen(listener: ListenerName, socket: BoundSocket): Promise<void> {
+    this.#stack.use(socket);
+    await this.start();
+    await this.#firstReady.promise;
+    this.#sockets.set(listener, socket);
+    this.reloadTls();
+    const errors = await Promise.all(this.#ready().map((link) => link.listen(listener, socket.handle)));
+    const refusal = errors.find((error) => error?.code !== undefined);
+    if (refusal !== undefined) throw Object.assign(new Error(refusal.message), refusal);
+  }
+
+  /** Stops all gateways, and resolves when they have exited. Requests in progress get `stopTimeoutMs` to finish. */
+  stop(): Promise<void> {
+    this.#stopped ??= this.#stop();
+    return this.#stopped;
+  }
+
+  /** Returns null while no gateway can take the link. */
   issuePass(member: NodeId, kind: LinkKind): LinkPass | null {
-    this.#demand.count(START_CALLS_PER_SECOND);
-    return this.#leastBusy() === undefined ? null : this.#passes.issue(member, kind);
+    return this.#ready().length === 0 ? null : this.#passes.issue(member, kind);
   }
 
   /** Hands a call link to a gateway, or closes it. */
-  takeLink(ticket: string, raw: Socket): void {
-    const [pass, best] = [this.#passes.redeem(ticket), this.#leastBusy()];
-    if (pass === null || best === undefined) return void raw.destroy();
-    this.#callLinks.set(raw, pass.member);
-    raw.once('close', () => this.#callLinks.delete(raw));
-    const never = (): void => undefined;
-    const message = { type: 'link', connection: this.#deps.random.id(), pass } as const;
-    best.take(message, { raw, setIdle: never, resume: never, resumeThrough: never });
+  takeLink(ticket: string, socket: Socket): void {
+    const pass = this.#passes.redeem(ticket);
+    const link = this.#next();
+    if (pass === null || link === undefined) socket.destroy();
+    else link.send({ type: 'link', pass }, socket);
   }
 
   /** Closes the call links to and from a node, because the mesh has lost it or it is no longer a member. */
   dropLinks(node: NodeId): void {
     this.#passes.revoke(node);
-    for (const [raw, member] of this.#callLinks) if (member === node) raw.destroy();
-    for (const link of this.#links) link.dropLinksTo(node);
+    for (const link of this.#links) link.send({ type: 'peer-lost', node });
   }
 
-  /** Calls are usually alike, so only one in every CALLS_BEFORE_MOVING is checked: of the node, and of a connection. */
-  shouldMove(listener: ListenerName, request: IncomingMessage): boolean {
-    const isServable = (): boolean => readHead(headOf(request), listener) !== null;
-    if (++this.#directCalls % CALLS_BEFORE_MOVING === 0 && isServable())
-      this.#demand.count(CALLS_BEFORE_MOVING);
-    const streak = (this.#streaks.get(request.socket) ?? 0) + 1;
-    this.#streaks.set(request.socket, streak);
-    return (
-      streak % CALLS_BEFORE_MOVING === 0 && this.#links.values().some(({ isOpen }) => isOpen) && isServable()
-    );
-  }
-
-  async sync(): Promise<void> {
-    await Promise.all([...this.#links].map((link) => link.sync()));
+  /**
+   * With `access`, resolves when no gateway acts on a state older than the daemon's. With `reports`, resolves when the
+   * daemon has the statistics and logs of all calls that have had their responses.
+   */
+  async sync(what: 'access' | 'reports'): Promise<void> {
+    await Promise.all([...this.#links].map((link) => link.sync(what)));
   }
 
   reloadTls(): void {
-    for (const link of this.#links) link.configure(this.#settings());
+    for (const link of this.#links) this.#sendCertificate(link);
   }
 
-  #leastBusy(): GatewayLink | undefined {
-    let best: GatewayLink | undefined;
-    for (const link of this.#links)
-      if (link.isOpen && (best === undefined || link.connections < best.connections)) best = link;
-    return best;
+  async #start(): Promise<void> {
+    const { clock, onChange, servePassed } = this.#deps;
+    const local = await listenLocally<Purpose>(this.#options.directory, (purpose, socket) => {
+      if (purpose.type === 'api') this.#listeners.acceptRelayed(socket, purpose.client);
+      else if (purpose.type === 'calls') void serveLink(socket, purpose.kind, { onCall: servePassed, clock });
+      else socket.destroy();
+    });
+    this.#address = this.#stack.use(local).path;
+    this.#stack.defer(clock.every(TICK_MS, () => this.#tick()));
+    this.#stack.defer(
+      onChange(() => {
+        for (const link of this.#links) link.send({ type: 'invalidate' });
+      }),
+    );
+    this.#review();
   }
 
-  #settings(): GatewaySettings {
-    const [pair, tunnels] = [this.#listeners.tls(), this.#tunnels];
-    const tls = pair && tunnels && { secureContext: pair.secureContext, tunnelPath: tunnels.path };
-    const { tracing, peerTimeoutMs } = this.#options;
-    return { options: this.#listeners.options, tls, tracing, peerTimeoutMs };
+  async #stop(): Promise<void> {
+    await this.#started?.catch(() => undefined);
+    const links = [...this.#links];
+    for (const link of links) link.drain(true);
+    for (const socket of this.#sockets.values()) socket[Symbol.dispose]();
+    const cancel = this.#deps.clock.after(this.#listeners.options.stopTimeoutMs, () => {
+      for (const link of links) link.kill();
+    });
+    await Promise.all(links.map(({ exited }) => exited));
+    cancel();
+    this.#stack.dispose();
+  }
+
+  #ready(): GatewayLink[] {
+    return [...this.#links].filter(({ isOpen }) => isOpen);
+  }
+
+  #next(): GatewayLink | undefined {
+    const ready = this.#ready();
+    return ready[this.#turn++ % ready.length];
+  }
+
+  #sendCertificate(link: GatewayLink): void {
+    const pair = this.#listeners.tls();
+    if (pair !== null) link.send({ type: 'certificate', certificate: pair.secureContext });
   }
 
   #tick(): void {
-    if (this.#callLinks.size > 0) this.#demand.count(START_CALLS_PER_SECOND);
-    this.#demand.tick();
-    this.#failures.ticksAgo += 1;
     for (const link of this.#links) link.checkHealth();
-    this.#resize();
+    this.#demand.tick(this.#ready());
+    this.#review();
   }
 
-  #resize(): void {
-    const { wanted } = this.#demand;
+  /** Starts and drains gateways, and lets the right ones accept. */
+  #review(): void {
+    if (this.#stopped !== null) return;
+    const ready = this.#ready();
+    const wanted = this.#isInDaemon ? 1 : this.#demand.wanted;
     const active = [...this.#links].filter(({ isDraining }) => !isDraining);
-    for (const link of active.slice(wanted)) link.drain(false);
-    if (this.#failures.ticksAgo * TICK_MS < backOff(RESTART, this.#failures.repeats)) return;
+    if (active.length > wanted) active.findLast(({ isCrowded }) => !isCrowded)?.drain(false);
     for (let count = active.length; count < wanted; count++) this.#startOne();
+    if (ready.length > 0) this.#firstReady.resolve();
+    for (const link of this.#ready())
+      for (const [listener, { handle }] of this.#sockets) {
+        if (link.listeners.size === 0) this.#sendCertificate(link);
+        if (listener === 'urls' && !shouldAccept(link, ready)) link.unlisten(listener);
+        else if (!link.listeners.has(listener)) void link.listen(listener, handle);
+      }
   }
 
   #startOne(): void {
-    const { logger } = this.#deps;
-    const { controls, metrics } = this.#listeners;
-    const link = new GatewayLink({
-      ...this.#deps,
-      controls,
-      onCalls: (path, count) => {
-        this.#calls[path] += count;
+    const { options, control } = this.#listeners;
+    const { spawn, spawnInDaemon } = this.#deps;
+    const { directory, tracing, peerTimeoutMs } = this.#options;
+    const link = new GatewayLink(
+      { options, directory, tracing, peerTimeoutMs, daemonAddress: this.#address },
+      {
+        ...this.#deps,
+        control,
+        spawn: this.#isInDaemon ? spawnInDaemon : spawn,
+        onChange: () => {
+          this.#demand.review(this.#ready());
+          this.#review();
+        },
+        onPaths: (paths) => {
+          for (const path of Object.keys(paths) as CallPath[]) this.#calls[path] += paths[path];
+        },
       },
-      onServed: ({ method, route, status, seconds, count, refusal }) => {
-        if (refusal !== undefined) this.#deps.invocations.recordRefusal(refusal, status, count);
-        this.#demand.count(count);
-        metrics.observeRequest(method, route, status, seconds, count);
-      },
-    });
-    link.configure(this.#settings());
+    );
     this.#links.add(link);
-    void link.exited.then((failure) => {
-      this.#links.delete(link);
-      if (failure === null) return;
-      const { total, repeats, ticksAgo } = this.#failures;
-      this.#failures = { total: total + 1, repeats: ticksAgo < STABLE_TICKS ? repeats + 1 : 0, ticksAgo: 0 };
-      logger.warn({ failure }, 'a gateway process failed: its connections were closed, and it is replaced');
-    });
+    void link.exited.then((failure) => this.#onExit(link, failure));
   }
-}
 
-function headOf({ method, url, httpVersion, rawHeaders }: IncomingMessage): string {
-  const headers = rawHeaders.map((text, index) => (index % 2 === 0 ? `\r\n${text}: ` : text));
-  return `${method} ${url} HTTP/${httpVersion}${headers.join('')}`;
+  #onExit(link: GatewayLink, failure: string | null): void {
+    const { clock, logger } = this.#deps;
+    const { total, starts, atMs } = this.#failures;
+    const hasStarted = link.address !== '';
+    this.#links.delete(link);
+    if (failure === null) return;
+    this.#failures = { total: total + 1, starts: hasStarted ? 0 : starts + 1, atMs: clock.monotonicMs() };
+    logger.warn({ failure }, 'a gateway process failed: its connections were closed, and it is replaced');
+    if (this.#isInDaemon) return this.#firstReady.reject(new Error(`its gateway failed: ${failure}`));
+    if (this.#failures.starts >= MAX_FAILED_STARTS && this.#links.size === 0) this.#fallback = failure;
+    if (this.#fallback !== null || this.#failures.atMs - atMs >= STABLE_MS) this.#review();
+  }
 }

@@ -1,21 +1,31 @@
-/**
- * Answers one channel of one gateway, from the same `Control` that the daemon's own calls use. Every limit therefore
- * counts each call once, whichever process serves the call.
- */
-import type { Socket } from 'node:net';
-import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
-import { type Answer, fail } from '../../../protocols/schema/outcome.ts';
+/** Answers one gateway, and records what it reports. All gateways share the node's rate limits and queues through this. */
+
+import { LRUCache } from 'lru-cache';
+import { fail } from '../../../protocols/schema/outcome.ts';
 import type { TokenId } from '../../../protocols/schema/token.ts';
-import { RemoteClient } from '../../../protocols/stream/handler.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
+import type { PipeUser } from '../../worker/handlers/handler-process.ts';
+import type { LookUp, Payer } from '../entries/control.ts';
+import type { Attempt, RetryGuard } from '../entries/lambda/retry-guard.ts';
+import type { Authenticator, LocalUser } from '../http/auth.ts';
+import type { Endpoints } from '../http/client.ts';
 import { ApiError, INTERNAL_ERROR } from '../http/errors.ts';
+import type { RateLimits } from '../http/rate-limits.ts';
 import type { GatewayCalls } from '../routing/gateway-calls.ts';
 import type { Invocations } from '../routing/invocations.ts';
 import type { Leases } from '../routing/types.ts';
-import type { CallPath, GatewayControl } from './handoff.ts';
+import { HeldCalls } from './loans/held-calls.ts';
 import { Lender } from './loans/lender.ts';
-import type { ChannelMessage, ChannelReply, Forward, PassedCall, Queries, Query } from './messages.ts';
+import type {
+  GatewayReport,
+  Lease,
+  ListenerName,
+  Queries,
+  Query,
+  ServiceMessage,
+  ToGateway,
+} from './messages.ts';
 import { obtainPass } from './peers/link-passes.ts';
 import { Placements } from './peers/placements.ts';
 
@@ -24,6 +34,26 @@ import { Placements } from './peers/placements.ts';
  * so this time matters only for a gateway that does not read its messages.
  */
 export const LEASE_MS = 1000;
+const MAX_LOCAL_CONNECTIONS = 4096;
+
+/** What the REST server contributes. */
+export interface GatewayControl {
+  readonly authenticator: Authenticator;
+  readonly localUser: LocalUser;
+  readonly lookUp: LookUp;
+  /** See `Queries.probe`. @throws ApiError if the node should get no calls */
+  readonly probe: (hostName: string) => boolean;
+  readonly retries: RetryGuard;
+  /** Each listener has its own limits, so public traffic cannot lock operators out of the API. */
+  readonly rates: Readonly<Record<ListenerName, Pick<RateLimits, 'reserve'>>>;
+  readonly observeRequest: (
+    method: string,
+    route: string,
+    status: number,
+    seconds: number,
+    count: number,
+  ) => void;
+}
 
 export interface NodeDependencies {
   readonly invocations: Pick<Invocations, 'invoke' | 'serve' | 'resolveId' | 'recordRefusal'> & {
@@ -31,20 +61,20 @@ export interface NodeDependencies {
   };
   readonly gatewayCalls: Omit<GatewayCalls, 'isSending' | 'drain'>;
   readonly mesh: Pick<Mesh, 'call' | 'peers'>;
-  readonly featureLevel: () => number;
+  readonly describeNode: () => Omit<Lease, 'validMs'>;
   /** Returns the wall-clock time at which a token expires, or null if it never expires. */
   readonly expiryOf: (token: TokenId) => number | null;
+  /** Counts CPU time against a tenant's share. */
+  readonly charge: (payer: Payer, cpuMs: number) => void;
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
   readonly logger: Logger;
 }
 
 export interface ServiceDependencies extends NodeDependencies {
   readonly control: GatewayControl;
-  readonly isForPeers: boolean;
-  readonly send: (message: ChannelReply) => void;
-  /** Returns the daemon's socket of a connection, or undefined once the connection has closed. */
-  readonly socketOf: (connection: string) => Socket | undefined;
-  readonly onCalls: (path: CallPath, count: number) => void;
+  readonly gateway: PipeUser;
+  readonly send: (message: ToGateway) => void;
+  readonly onPaths: (paths: GatewayReport['paths']) => void;
 }
 
 const WOULD_WAIT = new Error('the credential has not replicated yet');
@@ -52,51 +82,56 @@ const WOULD_WAIT = new Error('the credential has not replicated yet');
 export class GatewayService {
   readonly #deps: ServiceDependencies;
   readonly #lender: Lender;
+  readonly #calls: HeldCalls;
   readonly #placements: Placements;
-  readonly #streams = new Map<number, RemoteClient>();
   /** The keys that the gateway has claimed from the retry guard. */
   readonly #claims = new Set<string>();
+  /** One object for each connection, under which its owner is remembered. */
+  readonly #endpoints = new LRUCache<string, Endpoints>({ max: MAX_LOCAL_CONNECTIONS });
   #isClosed = false;
 
   constructor(dependencies: ServiceDependencies) {
-    const { send, control, invocations, gatewayCalls, isForPeers, onCalls } = dependencies;
+    const { send } = dependencies;
+    const lender = new Lender({ ...dependencies, send: (message) => send({ type: 'loan', message }) });
     this.#deps = dependencies;
-    this.#lender = new Lender({
+    this.#lender = lender;
+    this.#calls = new HeldCalls({
       ...dependencies,
-      // The entry node holds the connections of calls from other nodes.
-      shares: isForPeers ? { takeSpare: () => () => {} } : control.shares,
-      gatewayCalls: isForPeers ? gatewayCalls.forPeers : gatewayCalls,
-      send: (message) => send({ type: 'loan', message }),
-      onCalls: (count) => onCalls(isForPeers ? 'received' : 'borrowed', count),
+      lender,
+      send: (message) => send({ type: 'call', message }),
     });
-    this.#placements = new Placements({
-      invocations,
-      gatewayCalls,
-      shares: control.shares,
-      onCalls: (count) => onCalls('sent', count),
-    });
+    this.#placements = new Placements(dependencies);
   }
 
-  get loans(): number {
-    return this.#lender.count;
-  }
-
-  receive(message: ChannelMessage): void {
+  receive(message: ServiceMessage): void {
     if (message.type === 'loan') this.#lender.receive(message.message);
-    else if (message.type === 'stream') this.#streams.get(message.part.id)?.receive(message.part);
-    else if (message.type !== 'settle') void this.#reply(message);
+    else if (message.type === 'call') this.#calls.receive(message.message);
+    else if (message.type === 'query') void this.#reply(message.query);
+    else if (message.type === 'report') this.#record(message.report);
+    else if (message.type === 'log') this.#deps.logger[message.level](message.fields, message.text);
     else if (this.#claims.delete(message.key)) this.#deps.control.retries.settle(message.key, message.end);
   }
 
-  /** Call this once the gateway's process has ended. Its calls in progress may have started. */
+  /** Call this once the gateway has ended. Its calls in progress may have started. */
   close(): void {
     this.#isClosed = true;
     this.#lender.close();
+    this.#calls.close();
     this.#placements.close();
-    for (const [id, stream] of this.#streams) stream.receive({ id, type: 'cancel' });
     for (const key of this.#claims)
       this.#deps.control.retries.settle(key, { type: 'abandoned', response: null });
     this.#claims.clear();
+  }
+
+  #record({ requests, calls, paths, traffic }: GatewayReport): void {
+    const { invocations, gatewayCalls, control, charge, onPaths } = this.#deps;
+    for (const { method, route, status, seconds, count, refusal } of requests) {
+      if (refusal !== undefined) invocations.recordRefusal(refusal, status, count);
+      control.observeRequest(method, route, status, seconds, count);
+    }
+    for (const report of calls) gatewayCalls.record(report);
+    for (const { usedMs, ...payer } of traffic) charge(payer, usedMs);
+    onPaths(paths);
   }
 
   async #reply(asked: Query): Promise<void> {
@@ -112,36 +147,33 @@ export class GatewayService {
   }
 
   #answer({ type, query }: Query): unknown {
-    const { control, invocations, mesh, featureLevel, socketOf, onCalls } = this.#deps;
+    const { control, invocations, gatewayCalls, mesh, describeNode } = this.#deps;
     switch (type) {
       case 'lease':
-        return {
-          validMs: Math.min(LEASE_MS, invocations.lease.remainingMs('calls')),
-          featureLevel: featureLevel(),
-        };
+        return { ...describeNode(), validMs: Math.min(LEASE_MS, invocations.lease.remainingMs('calls')) };
       case 'credential':
         return this.#authenticate(query);
       case 'localUser': {
-        const socket = socketOf(query.connection);
-        return socket === undefined ? null : control.authenticator.vouchFor({ member: null, socket });
+        const socket = this.#endpoints.get(query.connection) ?? query.endpoints;
+        this.#endpoints.set(query.connection, socket);
+        return control.authenticator.vouchFor({ member: null, socket });
       }
+      case 'isTrusted':
+        return control.localUser(query).then((user) => user !== null);
       case 'lookUp':
         return Reflect.apply(control.lookUp, undefined, [query.name, ...query.words]);
+      case 'probe':
+        return control.probe(query);
       case 'credits':
-        return control.rates.reserve(query.counter, query.wanted);
+        return control.rates[query.listener].reserve(query.counter, query.wanted);
       case 'claim':
         return this.#claim(query);
-      case 'forward':
-        return this.#forward(query);
       case 'placement':
         return this.#placements.review(query);
       case 'linkPass':
         return obtainPass(mesh, query.node, query.kind);
       case 'hosted':
-        return this.#deps.gatewayCalls.describeHosted(query.taskId);
-      case 'serve':
-        onCalls('received', 1);
-        return this.#execute(query, (call) => invocations.serve(query.taskId, call));
+        return gatewayCalls.describeHosted(query.taskId);
     }
   }
 
@@ -160,36 +192,11 @@ export class GatewayService {
     return { known, validMs: Math.min(expiresInMs, invocations.lease.remainingMs('tokens')) };
   }
 
-  async #claim(attempt: Queries['claim']['query']): Promise<Queries['claim']['reply']> {
-    const { retries } = this.#deps.control;
-    const earlier = await retries.claim(attempt);
-    if (earlier === null && this.#isClosed) retries.settle(attempt.key, { type: 'not-started' });
+  async #claim(attempt: Attempt): Promise<Queries['claim']['reply']> {
+    const { control, send } = this.#deps;
+    const earlier = await control.retries.claim(attempt, () => send({ type: 'retried', key: attempt.key }));
+    if (earlier === null && this.#isClosed) control.retries.settle(attempt.key, { type: 'not-started' });
     else if (earlier === null) this.#claims.add(attempt.key);
     return earlier;
-  }
-
-  /** Uses the version that the gateway drew. A second draw would favour the version that has no borrowed process. */
-  async #forward(forward: Forward): Promise<Answer<ExecutedCall>> {
-    const { control, invocations, socketOf, onCalls } = this.#deps;
-    const { connection, taskId, tenant } = forward;
-    const task = invocations.resolveId(taskId, tenant);
-    if (!task.ok) return task;
-    onCalls('forwarded', 1);
-    const release = control.takeShare(task.value, forward, true);
-    const isAbandoned = (): boolean => socketOf(connection)?.destroyed !== false;
-    return this.#execute(forward, (call) => invocations.invoke(task.value, call, isAbandoned)).finally(
-      release,
-    );
-  }
-
-  async #execute<Result>(passed: PassedCall, run: (call: Call) => Promise<Result>): Promise<Result> {
-    if (passed.stream === null) return run(passed.call);
-    const [{ send, clock }, { id, request }] = [this.#deps, passed.stream];
-    const stream = new RemoteClient(id, request, (part) => {
-      if (part.type === 'head') stream.beganAtMs = clock.monotonicMs();
-      send({ type: 'stream', part });
-    });
-    this.#streams.set(id, stream);
-    return run({ ...passed.call, stream }).finally(() => this.#streams.delete(id));
   }
 }

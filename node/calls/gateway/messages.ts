@@ -1,67 +1,57 @@
-/** The messages between the daemon and one gateway process. Design decision 14 explains the division of work. */
+/** The messages between the daemon and one gateway. None has a call's payload. Design decision 14 explains them. */
 
 import type { LinkKind } from '../../../protocols/schema/call-link.ts';
-import type { RequestHead } from '../../../protocols/schema/call-stream.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
-import type { Call, CallResult, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
-import type { CallerPart, HostPart } from '../../../protocols/stream/index.ts';
 import type { OtlpOptions } from '../../base/tracing/otlp-tracing.ts';
-import type { Lookups } from '../entries/control.ts';
+import type { Lookups, Payer } from '../entries/control.ts';
 import type { InvokeResult } from '../entries/lambda/invoke-result.ts';
 import type { Attempt, AttemptEnd } from '../entries/lambda/retry-guard.ts';
 import type { Authenticator } from '../http/auth.ts';
+import type { Endpoints } from '../http/client.ts';
 import type { ApiError } from '../http/errors.ts';
 import type { RestOptions } from '../http/options.ts';
 import type { Principal } from '../http/principal.ts';
 import type { Credits, RateCounter } from '../http/rate-limits.ts';
 import type { TlsPair } from '../http/tls.ts';
+import type { CallReport, Hosted } from '../routing/gateway-calls.ts';
 import type { NodeLinksOptions } from '../routing/node-links.ts';
 import type { Refusal } from '../routing/types.ts';
-import type { ListenerName } from './handoff.ts';
-import type { ToBorrower, ToLender } from './loans/messages.ts';
+import type { FromHolder, ToBorrower, ToHolder, ToLender } from './loans/messages.ts';
 import type { IssuedPass, LinkOffer } from './peers/link-passes.ts';
-import type { Hosted } from './peers/peer-host.ts';
 import type { PeerReport, Placement } from './peers/placements.ts';
+
+/** The REST listener, or the listener for function URLs. */
+export type ListenerName = 'api' | 'urls';
 
 export interface GatewaySettings extends NodeLinksOptions {
   readonly options: RestOptions;
-  /** The TLS settings, or null for plain HTTP. */
-  readonly tls: {
-    readonly secureContext: TlsPair['secureContext'];
-    /** The Unix socket on which the daemon takes decrypted connections. */
-    readonly tunnelPath: string;
-  } | null;
+  /** The daemon's local socket. */
+  readonly daemonAddress: string;
+  /** A directory that only the daemon's user can write to. */
+  readonly directory: string;
   /** Where the gateway exports its spans, or null without tracing. */
   readonly tracing: OtlpOptions | null;
 }
+
+/** What a local connection to the daemon or to a gateway is for. Only the daemon serves `api`. */
+export type Purpose =
+  | { readonly type: 'api'; readonly client: Endpoints }
+  | { readonly type: 'calls'; readonly kind: LinkKind }
+  /** The calls of an event source to one function, which the gateway routes like those of its clients. */
+  | { readonly type: 'source'; readonly tenant: string; readonly reference: string };
 
 /** Confirms that the gateway has received every invalidation up to the moment when it asked. */
 export interface Lease {
   /** For how long after that moment the gateway may use its cached answers. 0 if the node serves no calls. */
   readonly validMs: number;
   readonly featureLevel: number;
+  /** The weights that differ from 1, by tenant. */
+  readonly weights: ReadonlyMap<string, number>;
+  readonly logsRequests: boolean;
 }
 
 export type CredentialKind = 'bearer' | 'accessKey';
-
-/** A gateway has one channel to the daemon for each listener, and one for the calls from other nodes. */
-export type ChannelName = ListenerName | 'peers';
-
-/** A call that a gateway passes to the daemon. */
-export interface PassedCall {
-  readonly taskId: string;
-  readonly call: Omit<Call, 'stream'>;
-  /** Identifies the call's `stream` messages. Null for a call without a stream. */
-  readonly stream: { readonly id: number; readonly request: RequestHead | null } | null;
-}
-
-/** A call that the daemon routes, because the gateway has no process for it. */
-export interface Forward extends PassedCall {
-  readonly connection: string;
-  readonly address: string;
-  readonly tenant: string;
-}
 
 /** The queries that a gateway sends to the daemon, each with its reply. */
 export interface Queries {
@@ -74,19 +64,26 @@ export interface Queries {
     query: { readonly kind: CredentialKind; readonly credential: string; readonly mayWait: boolean };
     reply: { readonly known: Awaited<ReturnType<Authenticator[CredentialKind]>>; readonly validMs: number };
   };
-  localUser: { query: { readonly connection: string }; reply: Principal | null };
+  localUser: {
+    query: { readonly connection: string; readonly endpoints: Endpoints };
+    reply: Principal | null;
+  };
+  /** Whether a connection beyond the limit belongs to a trusted local user. This needs no lease. */
+  isTrusted: { query: Endpoints; reply: boolean };
   lookUp: {
     query: { readonly name: keyof Lookups; readonly words: readonly unknown[] };
     reply: Answer<unknown>;
   };
-  credits: { query: { readonly counter: RateCounter; readonly wanted: number }; reply: Credits };
+  /** Whether the probe for calls has succeeded under this host name. False if the name is a function's. */
+  probe: { query: string; reply: boolean };
+  credits: {
+    query: { readonly listener: ListenerName; readonly counter: RateCounter; readonly wanted: number };
+    reply: Credits;
+  };
   claim: { query: Attempt; reply: InvokeResult | null };
-  forward: { query: Forward; reply: Answer<ExecutedCall> };
   placement: { query: PeerReport; reply: Placement | null };
   linkPass: { query: { readonly node: NodeId; readonly kind: LinkKind }; reply: LinkOffer | null };
   hosted: { query: { readonly taskId: string }; reply: Hosted | null };
-  /** Executes a call from another node on this node. */
-  serve: { query: PassedCall; reply: CallResult };
 }
 
 /** @throws ApiError if the daemon refuses or fails */
@@ -103,22 +100,13 @@ export type Query = {
   };
 }[keyof Queries];
 
-/** A message about the limits, calls or loans of one channel. */
-export type ChannelMessage =
-  | Query
-  | { readonly type: 'settle'; readonly key: string; readonly end: AttemptEnd }
-  | { readonly type: 'stream'; readonly part: CallerPart }
-  | { readonly type: 'loan'; readonly message: ToLender };
-
-export type ChannelReply =
+export type Reply =
   | { readonly type: 'reply'; readonly id: number; readonly value: unknown }
   | {
       readonly type: 'refusal';
       readonly id: number;
       readonly error: Pick<ApiError, 'code' | 'message' | 'headers'>;
-    }
-  | { readonly type: 'stream'; readonly part: HostPart }
-  | { readonly type: 'loan'; readonly message: ToBorrower };
+    };
 
 /** Requests with the same labels and nearly the same duration. `seconds` is their mean. */
 export interface RequestGroup {
@@ -130,47 +118,73 @@ export interface RequestGroup {
   readonly refusal?: Refusal;
 }
 
-export type Notice =
-  /** This message is sent once the gateway is ready, and in response to each `ping`. */
-  | { readonly type: 'alive' }
-  | { readonly type: 'synced'; readonly id: number }
-  | { readonly type: 'idle'; readonly connection: string; readonly isIdle: boolean }
-  | { readonly type: 'closed'; readonly connection: string }
-  /** The daemon serves the connection from now on, starting with these bytes. */
-  | { readonly type: 'returned'; readonly connection: string; readonly bytes: Uint8Array }
-  | { readonly type: 'served'; readonly groups: readonly RequestGroup[] }
+/**
+ * How a gateway executed a call: on a standing loan, after the daemon's queues, or on another node. A `received` call
+ * came from another node or gateway.
+ */
+export type CallPath = 'borrowed' | 'forwarded' | 'sent' | 'received';
+
+/** What a gateway has done since its previous report. */
+export interface GatewayReport {
+  readonly requests: readonly RequestGroup[];
+  readonly calls: readonly CallReport[];
+  readonly paths: Readonly<Record<CallPath, number>>;
+  /** The CPU time that each tenant's traffic has taken. */
+  readonly traffic: readonly (Payer & { readonly usedMs: number })[];
+}
+
+export interface GatewayLoad {
+  /** The time for which its event loop has been busy since it started. */
+  readonly busyMs: number;
+  /** Whether a function is about to be refused for its share of the connections. */
+  readonly isCrowded: boolean;
+}
+
+export type ServiceMessage =
+  | { readonly type: 'query'; readonly query: Query }
+  | { readonly type: 'settle'; readonly key: string; readonly end: AttemptEnd }
+  | { readonly type: 'loan'; readonly message: ToLender }
+  | { readonly type: 'call'; readonly message: FromHolder }
+  | { readonly type: 'report'; readonly report: GatewayReport }
   | {
       readonly type: 'log';
-      readonly level: 'error' | 'warn' | 'info';
+      readonly level: 'error' | 'warn' | 'info' | 'debug';
       readonly fields: object;
       readonly text: string;
     };
 
 export type FromGateway =
-  | Notice
-  | { readonly type: 'channel'; readonly channel: ChannelName; readonly message: ChannelMessage };
+  | ServiceMessage
+  /** The first message. */
+  | { readonly type: 'ready'; readonly address: string }
+  /** The reply to `ping`. It is also sent when the gateway becomes crowded. */
+  | { readonly type: 'alive'; readonly load: GatewayLoad }
+  /** The reply to `listen` and `sync`. */
+  | { readonly type: 'confirmed'; readonly id: number; readonly error?: { code?: string; message: string } };
 
 export type ToGateway =
-  /** The first message. It is sent again when the certificate changes. */
+  | Reply
+  /** The first message. */
   | { readonly type: 'settings'; readonly settings: GatewaySettings }
+  | { readonly type: 'certificate'; readonly certificate: TlsPair['secureContext'] }
   | { readonly type: 'ping' }
-  /** Hands a connection to the gateway. The socket is attached to the message. */
-  | { readonly type: 'connection'; readonly connection: string; readonly listener: ListenerName }
-  /** Hands a call link to the gateway, like a connection. */
-  | { readonly type: 'link'; readonly connection: string; readonly pass: IssuedPass }
-  /** The mesh has lost its connection to the node. */
+  /** The listening socket is attached to the message. */
+  | { readonly type: 'listen'; readonly id: number; readonly listener: ListenerName }
+  | { readonly type: 'unlisten'; readonly listener: ListenerName }
+  /** Hands a call link to the gateway. The socket is attached to the message. */
+  | { readonly type: 'link'; readonly pass: IssuedPass }
+  /** The mesh has lost its connection to the node, or the node is no longer a member. */
   | { readonly type: 'peer-lost'; readonly node: NodeId }
-  /** The daemon has evicted the connection, or the connection has ended on the daemon's side. */
-  | { readonly type: 'close'; readonly connection: string }
-  | { readonly type: 'channel'; readonly channel: ChannelName; readonly message: ChannelReply }
+  | { readonly type: 'loan'; readonly message: ToBorrower }
+  | { readonly type: 'call'; readonly message: ToHolder }
+  /** A retry waits for the response of this attempt. */
+  | { readonly type: 'retried'; readonly key: string }
   /** The cluster state has changed, so all cached answers are stale. */
   | { readonly type: 'invalidate' }
-  /** Tells the gateway to check its responses in progress, and then to send `synced`. */
-  | { readonly type: 'sync'; readonly id: number }
+  /** Tells the gateway to check the credentials of its responses in progress, or to send its reports now. */
+  | { readonly type: 'sync'; readonly id: number; readonly what: 'access' | 'reports' }
   /**
-   * Tells the gateway to close each connection after its next response. With `isStopping`, idle connections close at
-   * once.
+   * Tells the gateway to close each connection after its next response, and to exit once it has no work. With
+   * `isStopping`, idle connections close at once.
    */
-  | { readonly type: 'drain'; readonly isStopping: boolean }
-  /** Tells a drained gateway to send its last metrics and spans, and to exit. */
-  | { readonly type: 'exit' };
+  | { readonly type: 'drain'; readonly isStopping: boolean };

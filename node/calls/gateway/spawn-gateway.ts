@@ -1,7 +1,11 @@
-/** Starts a gateway as a child process, with Node's IPC channel, which can carry sockets. */
+/** Starts a gateway: as a child process, with Node's IPC channel, which can carry sockets, or inside the daemon. */
+
 import { fork } from 'node:child_process';
+import { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { VERSION } from '../../base/lib/version.ts';
+import type { GatewayDependencies } from './child/gateway.ts';
+import { runGateway } from './child/run-gateway.ts';
 import type { SpawnGateway } from './gateway-link.ts';
 import type { FromGateway } from './messages.ts';
 
@@ -30,13 +34,32 @@ export const spawnGateway: SpawnGateway = (onMessage) => {
       child.on('error', (error) => resolve(error.message));
       child.once('close', (status, signal) => resolve(`${signal ?? `status ${status}`} ${stderr}`.trim()));
     }),
-    send(messages, socket): void {
-      // Detach the socket from its server. Otherwise Node would make the server's `close` wait for this child process,
+    send(messages, handle): void {
+      // Detach a socket from its server. Otherwise Node would make the server's `close` wait for this child process,
       // even after the child has exited.
-      if (socket !== undefined) Object.assign(socket, { server: null });
+      if (handle instanceof Socket) Object.assign(handle, { server: null });
       // A write fails only if the child is gone, which `exited` reports.
-      if (child.connected) child.send(messages, socket, { keepOpen: true }, () => undefined);
+      if (child.connected) child.send(messages, handle as Socket | undefined, {}, () => undefined);
     },
     kill: () => void child.kill('SIGKILL'),
   };
 };
+
+/** Its code is loaded with the daemon, because an upgrade may have replaced the files by the time that it is needed. */
+export const gatewayInDaemon =
+  (overrides?: Partial<GatewayDependencies>): SpawnGateway =>
+  (onMessage) => {
+    const exited = Promise.withResolvers<string>();
+    const gateway = runGateway({
+      send: (messages) => messages.forEach(onMessage),
+      unsentBatches: () => 0,
+      daemonPid: process.pid,
+      onEnd: (failure) => exited.resolve(failure ?? 'status 0'),
+      overrides,
+    });
+    return {
+      exited: exited.promise,
+      send: gateway.receive,
+      kill: gateway.stop,
+    };
+  };

@@ -2,24 +2,28 @@
  * Executes the calls of one site (a function version on one node) in the site's cache ways, and measures a
  * sample of them.
  */
+
 import { availableParallelism } from 'node:os';
+import { toleratedPressure } from '../../../predictor/interference.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { type CallSample, MAX_CALL_SAMPLES } from '../../../protocols/schema/budget.ts';
 import type { CallTiming } from '../../../protocols/schema/call-timing.ts';
 import type { CallResult, FinishedCache } from '../../../protocols/schema/invocation.ts';
+import { notStarted } from '../../../protocols/schema/invocation.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { CoRunnerTracker } from '../../worker/co-runners.ts';
-import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
+import type { HandlerProcess, PipeUser } from '../../worker/handlers/handler-process.ts';
 import type { QueuedCall } from '../queue/call-queue.ts';
 import { DirectCall } from './direct-call.ts';
+import { accessTo, GrantedCall, isReachable, kindOf } from './granted-call.ts';
 import type { CallSampler } from './sampling/call-sampler.ts';
 import { Measurement, type ProcessReading } from './sampling/measurement.ts';
 import { ServerCall } from './server-call.ts';
 import type { SiteDomains } from './site-domains.ts';
 import type { SiteProcesses } from './site-processes.ts';
-import type { Budget, MeasuredCall, SamplingTerms, SiteListener } from './types.ts';
+import type { Budget, MeasuredCall, RoutedCall, SamplingTerms, SiteListener } from './types.ts';
 
-export interface CallRunnerDependencies extends Pick<SiteListener, 'onLog' | 'sizeOf'> {
+export interface CallRunnerDependencies extends Pick<SiteListener, 'onLog' | 'sizeOf' | 'passTo'> {
   readonly domains: SiteDomains;
   readonly processes: SiteProcesses;
   readonly coRunners: CoRunnerTracker;
@@ -46,14 +50,25 @@ export class CallRunner {
 
   /** Executes one call. The process is reserved synchronously, before this method returns its promise. */
   async run(
-    { call, sinceMs }: QueuedCall,
+    { call, sinceMs }: QueuedCall<RoutedCall>,
     process: HandlerProcess,
     order: Dispatch,
     budget: Budget,
   ): Promise<CallResult> {
-    const { domains, processes, onLog, sampler, clock } = this.#deps;
-    const [{ timeLimitMs }, { domain }] = [order, process.order];
-    const vacate = this.occupy(1, domain);
+    const { domains, processes, onLog, passTo, sizeOf, sampler, clock } = this.#deps;
+    const { holder } = call;
+    const { timeLimitMs } = order;
+    const { domain } = process.order;
+    const kind = kindOf(call);
+    if (!isReachable(process, kind, holder?.gateway ?? null))
+      return holder ? holder.passTo(process.pipeUser ?? null) : passTo(process.pipeUser as PipeUser, call);
+    const lent = holder && accessTo(process, holder);
+    if (lent === null) {
+      process.retire();
+      return notStarted("the function's process cannot take calls any more");
+    }
+    const release = lent?.release ?? (kind === 'pipes' ? process.claimPipes(null)?.release : undefined);
+    const vacate = this.occupy(domain);
     const priority = process.resident?.priority;
     priority?.follow(order);
     const wasTimeShared = order.maxSlowdown === undefined ? undefined : priority?.watchTimeSharing();
@@ -67,13 +82,20 @@ export class CallRunner {
       onHead: () => measurement?.noteHead(),
       initOutput: processes.beginCall(process),
     };
-    const direct = call.stream?.request
-      ? new ServerCall(
-          { stream: call.stream, head: call.stream.request, traceparent: call.traceparent },
-          process,
-          context,
-        )
-      : new DirectCall(call, process, context);
+    const direct =
+      holder && lent
+        ? new GrantedCall(holder, process, {
+            ...context,
+            access: lent.access,
+            member: domains.at(domain).member,
+          })
+        : call.stream?.request
+          ? new ServerCall(
+              { stream: call.stream, head: call.stream.request, traceparent: call.traceparent },
+              process,
+              context,
+            )
+          : new DirectCall(call, process, context);
     this.#countOwn(process, 1);
     const endLog = processes.serverLogOf(process)?.begin();
     const { span: begun, leave } = domains.enterCall(domains.at(domain), process);
@@ -88,39 +110,48 @@ export class CallRunner {
         { ...terms, weight },
         { read: () => this.#read(process), sampler, clock },
       );
-    const result = await direct.start();
+    const result = await direct.start({
+      traceparent: call.traceparent,
+      isSampled: measurement !== undefined,
+      needsAnswer:
+        order.guaranteedWays !== undefined ||
+        (wasTimeShared !== undefined && Number.isFinite(toleratedPressure(order))),
+    });
+    release?.();
     this.#countOwn(process, -1);
     const cpuMs = measurement?.stop() ?? 0;
     const cache: FinishedCache = wasTimeShared?.() ? { ...span.end(), timeShared: true } : span.end();
     leave();
     endLog?.(result.type === 'error' ? call.requestId : null);
     if (terms?.wantsCpuTime && !isFirst && result.type === 'value')
-      this.addSample({ event: call.event, cpuMs, cache });
+      this.addSample({ inputSize: holder ? holder.inputSize : sizeOf(call.event), cpuMs, cache });
     vacate();
     if (result.type === 'not-started') return result;
-    const timing = measurement?.timing(result.durationMs);
+    const timing = measurement?.timing(
+      ('handlerMs' in direct ? direct.handlerMs : null) ?? result.durationMs,
+    );
     return timing ? { ...result, cache, timing: { ...timing, ...startup } } : { ...result, cache };
   }
 
-  /** Counts `calls` more calls as executing, until the returned function is called. Call that function only once. */
-  occupy(calls: number, domain: number): Cancel {
-    this.#executing += calls;
+  /** Counts one more call as executing, until the returned function is called. Call that function only once. */
+  occupy(domain: number): Cancel {
+    this.#executing += 1;
     const here = this.#present.get(domain) ?? { calls: 0, leave: this.#deps.coRunners.enter(domain) };
     this.#present.set(domain, here);
-    here.calls += calls;
+    here.calls += 1;
     return () => {
-      this.#executing -= calls;
-      here.calls -= calls;
+      this.#executing -= 1;
+      here.calls -= 1;
       if (here.calls > 0) return;
       here.leave();
       this.#present.delete(domain);
     };
   }
 
-  addSample({ event, cpuMs, cache }: MeasuredCall): void {
+  addSample({ inputSize, cpuMs, cache }: MeasuredCall): void {
     if (cpuMs <= 0 || this.#samples.length >= MAX_CALL_SAMPLES) return;
     const wasAlone = cache.class === 'guaranteed' && cache.sharers === undefined;
-    this.#samples.push({ inputSize: this.#deps.sizeOf(event), cpuMs, cache, wasAlone });
+    this.#samples.push({ inputSize, cpuMs, cache, wasAlone });
   }
 
   takeSamples(): CallSample[] {

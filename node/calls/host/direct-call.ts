@@ -1,4 +1,5 @@
 /** One direct invocation on one process, with its time limit, log and result. */
+
 import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import {
   type Call,
@@ -9,6 +10,7 @@ import {
 } from '../../../protocols/schema/invocation.ts';
 import { afterUnpaused, type PausedTime } from '../../base/lib/paused-time.ts';
 import { type Cancel, type Clock, systemMs } from '../../base/lib/ports.ts';
+import type { Pace } from '../../base/lib/turns.ts';
 import {
   type HandlerResponse,
   headerField,
@@ -40,10 +42,12 @@ export interface CallContext {
   readonly onLog: (chunk: LogChunk) => void;
   /** Called just before a streamed response begins. */
   readonly onHead?: (() => void) | undefined;
+  /** Paces the reading of a web server's response. */
+  readonly pace?: Pace | undefined;
   readonly clock: Clock;
 }
 
-/** The parts of a handler process that a call needs. A gateway implements them for a process that it has borrowed. */
+/** The parts of a handler process that a call needs.  A gateway implements them for the slots that it has borrowed. */
 export interface CallProcess
   extends Pick<
     HandlerProcess,

@@ -2,10 +2,11 @@
  * A site is one function version on the LLC domains of one node. It keeps its processes in line with the master's
  * dispatch and its budget. `site-queue.ts` passes calls to them.
  */
+
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { CallSample } from '../../../protocols/schema/budget.ts';
 import { lastIdleTimeoutMs } from '../../../protocols/schema/function.ts';
-import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
+import type { CallResult } from '../../../protocols/schema/invocation.ts';
 import type { PreloadStatus } from '../../../protocols/schema/preload.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { Topology } from '../../llc/types.ts';
@@ -22,6 +23,7 @@ import { LOADING, preloadStep } from './site-preload.ts';
 import { SiteProcesses, type StartFailure } from './site-processes.ts';
 import { type Running, SiteQueue, type SiteState } from './site-queue.ts';
 import { SiteScaler } from './site-scaler.ts';
+import type { RoutedCall } from './types.ts';
 import {
   type Borrower,
   type Budget,
@@ -150,7 +152,7 @@ export class FunctionSite implements Site {
     this.#loadMinimum();
   }
 
-  call(call: Call): Promise<CallResult> {
+  call(call: RoutedCall): Promise<CallResult> {
     return this.#queue.call(call);
   }
 
@@ -249,7 +251,7 @@ export class FunctionSite implements Site {
 
   #open(order: Dispatch): Running {
     const { pool, topology, coRunners, sampler, clock } = this.#deps;
-    const { onLog, sizeOf } = this.#listener;
+    const { onLog, sizeOf, passTo } = this.#listener;
     const ids = this.#domainIds ?? [order.domain];
     const listed = ids.map((id) => topology.domains.find((each) => each.id === id) ?? { ...NO_DOMAIN, id });
     const domains = new SiteDomains(order, listed, this.#deps);
@@ -261,7 +263,7 @@ export class FunctionSite implements Site {
     const countQueued = (): number => this.#queue.length;
     const processes = new SiteProcesses({ pool, domains, clock, onLog, onChange, onSpread, countQueued });
     const scaler = new SiteScaler({ pool, processes, domains, clock });
-    const runner = new CallRunner({ domains, processes, coRunners, sampler, onLog, sizeOf, clock });
+    const runner = new CallRunner({ domains, processes, coRunners, sampler, onLog, sizeOf, passTo, clock });
     const onReturn = (): void => {
       this.#queue.pump();
       this.#noteShrunk();

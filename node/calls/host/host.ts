@@ -7,16 +7,18 @@ import { type BudgetBlock, fenceOf, type SiteCondition } from '../../../protocol
 import { type Call, type CallResult, NO_INSTANCE, notStarted } from '../../../protocols/schema/invocation.ts';
 import type { PreloadRequest, PreloadStatus } from '../../../protocols/schema/preload.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import type { PipeUser } from '../../worker/handlers/handler-process.ts';
 import type { BudgetRules } from './budget.ts';
 import { errorChunk } from './call-log.ts';
 import { PlacedSite, type PlacedSiteDependencies } from './placed-site.ts';
 import { combine } from './site-preload.ts';
-import type { Borrower, HostedProcess, HostedProcesses, Loan, LogChunk, Sites } from './types.ts';
+import type { Borrower, HostedProcess, HostedProcesses, Loan, LogChunk, RoutedCall, Sites } from './types.ts';
 import { workerOrder } from './worker-order.ts';
 
 type LogWriter = (chunk: LogChunk) => void;
 
-export interface HostDependencies extends Omit<PlacedSiteDependencies, 'onLog' | 'sizeOf' | 'onCondition'> {
+export interface HostDependencies
+  extends Omit<PlacedSiteDependencies, 'onLog' | 'sizeOf' | 'passTo' | 'onCondition'> {
   readonly sites: Pick<Sites, 'open' | 'domainsLike'>;
   /** Returns the blocks of this node, except those for which the node's copy of the state is too old. */
   readonly records: () => readonly BudgetBlock[];
@@ -30,6 +32,8 @@ export interface HostDependencies extends Omit<PlacedSiteDependencies, 'onLog' |
   readonly reportCondition: (taskId: string, condition: SiteCondition) => Promise<boolean>;
   readonly logWriterFor: (task: Task) => LogWriter;
   readonly sizeOf: (task: Task, event: Uint8Array) => number | null;
+  /** Sends a call to a gateway of this node. */
+  readonly callGateway: (address: string, taskId: string, call: Call) => Promise<CallResult>;
 }
 
 interface HostedFunction {
@@ -87,7 +91,7 @@ export class FunctionHost implements HostedProcesses {
     else if (unsettled.size > 0) this.follow(unsettled);
   }
 
-  async call(taskId: string, call: Call): Promise<CallResult> {
+  async call(taskId: string, call: RoutedCall): Promise<CallResult> {
     if (this.#state !== 'running') return notStarted('the node of its instance is stopping');
     const hosted = this.#functions.get(taskId);
     const best = hosted && leastBusy(hosted);
@@ -218,7 +222,11 @@ export class FunctionHost implements HostedProcesses {
 
   #open(hosted: HostedFunction, domains: readonly number[], { processType }: BudgetBlock): PlacedSite {
     const { task, log } = hosted;
-    const common = { ...this.#deps, sizeOf: (event: Uint8Array) => this.#deps.sizeOf(task, event) };
+    const common = {
+      ...this.#deps,
+      sizeOf: (event: Uint8Array) => this.#deps.sizeOf(task, event),
+      passTo: ({ address }: PipeUser, call: Call) => this.#deps.callGateway(address, task.id, call),
+    };
     if (processType === undefined)
       return new PlacedSite(domains, {
         ...common,

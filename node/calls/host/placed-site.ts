@@ -2,13 +2,15 @@
  * Keeps one site (a function version on this node) in sync with its blocks. It fetches the dispatch
  * from the master, sets the budget, and tells the master which records the site has released.
  */
+
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { type BudgetBlock, fenceOf, isGuarantee } from '../../../protocols/schema/budget.ts';
-import { type Call, type CallResult, NO_INSTANCE } from '../../../protocols/schema/invocation.ts';
+import { type CallResult, NO_INSTANCE } from '../../../protocols/schema/invocation.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { type BudgetRules, budgetOf, returnable } from './budget.ts';
+import type { RoutedCall } from './types.ts';
 import { NO_BUDGET, type Site, type SiteListener, type Sites } from './types.ts';
 
 /**
@@ -20,7 +22,8 @@ const ORDER_LIFETIME_MS = 10_000;
 /** Resolves with null if there is no master, or if it cannot be reached. */
 export type CallMaster = (request: ControlRequest) => Promise<ControlResponse | null>;
 
-export interface PlacedSiteDependencies extends Pick<SiteListener, 'onLog' | 'sizeOf' | 'onCondition'> {
+export interface PlacedSiteDependencies
+  extends Pick<SiteListener, 'onLog' | 'sizeOf' | 'passTo' | 'onCondition'> {
   readonly sites: Pick<Sites, 'open'>;
   readonly callMaster: CallMaster;
   /** Returns a dispatch that this node has made itself, or null if the site should wait for the master's. */
@@ -67,6 +70,7 @@ export class PlacedSite {
         onLog: dependencies.onLog,
         onCondition: dependencies.onCondition,
         sizeOf: dependencies.sizeOf,
+        passTo: dependencies.passTo,
         onUnfit: (reason) => {
           for (const block of this.#blocks()) dependencies.onUnfit(block, reason);
         },
@@ -113,7 +117,7 @@ export class PlacedSite {
     this.#apply();
   }
 
-  call(call: Call): Promise<CallResult> {
+  call(call: RoutedCall): Promise<CallResult> {
     if (!this.takesCalls) return Promise.resolve(NO_INSTANCE);
     this.#calledAtMs = this.#deps.clock.monotonicMs();
     return this.site.call(call);

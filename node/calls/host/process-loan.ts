@@ -1,11 +1,10 @@
 /**
- * One loan to a gateway: the pipes of a process with all its slots, or one slot of a web server. The loan is counted
- * like that many calls in progress, so budgets, cache classes and freezing treat it as they treat the daemon's calls.
+ * One call slot that a gateway uses for as many calls as it has. The loan is counted like a call in progress, so
+ * budgets, cache classes and freezing treat it as they treat any call.
  */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { FinishedCache } from '../../../protocols/schema/invocation.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
-import type { Frame } from '../../code/runtimes/protocol.ts';
 import { isSameCache } from '../../llc/classes/member.ts';
 import type { ClassMember } from '../../llc/classes/types.ts';
 import type { Fault } from '../../worker/handlers/faults.ts';
@@ -34,13 +33,15 @@ export interface LoanDependencies {
   readonly runner: Pick<CallRunner, 'occupy' | 'samplingTerms' | 'addSample'>;
   readonly health: Pick<SiteHealth, 'record'>;
   readonly onLog: (chunk: LogChunk) => void;
-  /** Called when a borrower has given slots back. */
+  /** Called when a borrower has given a slot back. */
   readonly onReturn: () => void;
 }
 
 interface LoanOptions {
   readonly process: HandlerProcess;
   readonly access: LoanAccess;
+  /** Gives the access up. */
+  readonly release: Cancel;
   readonly borrower: Borrower;
   readonly order: Dispatch;
   readonly concurrency: number;
@@ -56,7 +57,7 @@ export interface LoanEvents {
 export class ProcessLoan implements Loan, ProcessBorrower {
   /** Resolves when the function's cache class is ready for the borrower's calls. */
   readonly ready: Promise<void>;
-  slots: number;
+
   /** Counts the loan as this share of a call in its domain's load. */
   readonly weigh: (share: number) => void;
   readonly #options: LoanOptions;
@@ -66,23 +67,21 @@ export class ProcessLoan implements Loan, ProcessBorrower {
   readonly #cleanups: Cancel[] = [];
   /** The cache allocation that the borrower knows. Null until the loan is ready. */
   #cache: FinishedCache | null = null;
-  #vacate: Cancel;
-  /** The number of calls as which the process counts this loan. */
-  #uses = 1;
+
   #reports = 0;
   #isRecalled = false;
 
   constructor(options: LoanOptions, dependencies: LoanDependencies & LoanEvents) {
-    const { process, access, concurrency, order, borrower } = options;
+    const { process, order, borrower } = options;
     const { domains, processes, runner } = dependencies;
     this.#options = options;
     this.#deps = dependencies;
-    this.slots = 'pipes' in access ? concurrency : 1;
+
     processes.beginCall(process);
     process.acquire('call');
     const domain = domains.at(process.order.domain);
     this.#member = domain.member;
-    this.#vacate = runner.occupy(this.slots, domain.id);
+    this.#cleanups.push(runner.occupy(domain.id));
     this.#serverLog = processes.serverLogOf(process);
     const endLog = this.#serverLog?.begin();
     const priority = process.resident?.priority;
@@ -112,7 +111,7 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     const sampling = this.#deps.runner.samplingTerms(process, order, concurrency);
     const { timeLimitMs, maxSlowdown, guaranteedWays } = order;
     const idleMs = LOAN_IDLE_MS[(maxSlowdown ?? guaranteedWays) === undefined ? 'bestEffort' : 'guaranteed'];
-    return { ...access, slots: this.slots, timeLimitMs, idleMs, cache, sampling };
+    return { ...access, process: process.order.runId, timeLimitMs, idleMs, cache, sampling };
   }
 
   get process(): HandlerProcess {
@@ -154,37 +153,17 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     if (activity.calls > 0) processes.beginCall(process);
   }
 
-  handOver(callIds: readonly string[], onFrame: (frame: Frame) => void): void {
-    this.onRecall();
-    this.#options.process.takePipesBack({ callIds, onFrame });
-  }
-
-  send(frame: Buffer): void {
-    this.#options.process.session.write(frame);
-  }
-
-  shrink(slots: number, state: 'usable' | 'unusable', unusedMs = 0): void {
-    const { process } = this.#options;
-    const vacate = this.#vacate;
-    this.#vacate = slots === 0 ? () => undefined : this.#deps.runner.occupy(slots, process.order.domain);
-    this.slots = slots;
-    vacate();
-    if (state === 'unusable') process.retire();
-    for (; this.#uses < slots; this.#uses++) process.acquire('call');
-    for (; this.#uses > slots; this.#uses--) process.release('call', unusedMs);
-    this.#deps.onReturn();
-  }
-
   kill(fault: Fault): void {
     this.#options.process.kill(fault);
   }
 
   close(state: 'usable' | 'unusable', unusedMs = 0): void {
-    const { process, access } = this.#options;
+    const { process, release } = this.#options;
     this.#deps.onClosing(this);
     for (const cleanup of this.#cleanups) cleanup();
     if (state === 'unusable') process.retire();
-    if ('pipes' in access) process.takePipesBack(null);
-    this.shrink(0, state, unusedMs);
+    release();
+    process.release('call', unusedMs);
+    this.#deps.onReturn();
   }
 }

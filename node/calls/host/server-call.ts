@@ -1,4 +1,5 @@
 /** One HTTP request or WebSocket that passes through to a web server, with its time limit and result. */
+
 import type {
   CallStream,
   RequestHead,
@@ -8,6 +9,7 @@ import type {
 import { type CallResult, notStarted, STREAMED_VALUE } from '../../../protocols/schema/invocation.ts';
 import { afterUnpaused } from '../../base/lib/paused-time.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
+import type { Pace } from '../../base/lib/turns.ts';
 import {
   type Fault,
   faultOf,
@@ -27,6 +29,7 @@ import { CANCEL_GRACE_MS } from './handler-stream.ts';
 export const EXIT_WAIT_MS = 250;
 /** A server that sends this much after its client has left writes often enough to notice a closed connection. */
 export const MAX_DISCARDED_BYTES = 1024 ** 2;
+export const MAX_INTERIM_RESPONSES = 8;
 const IDEMPOTENT = new Set(['GET', 'HEAD', 'OPTIONS']);
 
 interface ServerRequest {
@@ -64,6 +67,7 @@ export class ServerCall implements StreamProducer, ResponseListener {
   /** Whether the client left before the server had its whole request. */
   #isBrokenOff = false;
   #sentAtMs = 0;
+  #interims = 0;
 
   /** Reserves the process. The caller must call `start`. */
   constructor(request: ServerRequest, process: ServerProcess, context: CallContext) {
@@ -89,6 +93,10 @@ export class ServerCall implements StreamProducer, ResponseListener {
     return this.#result.promise;
   }
 
+  get pace(): Pace | undefined {
+    return this.#context.pace;
+  }
+
   onDrain(): void {
     if (this.#state === 'open') this.#connection?.resume();
   }
@@ -107,6 +115,7 @@ export class ServerCall implements StreamProducer, ResponseListener {
   }
 
   onHead(response: ResponseHead): void {
+    if (response.status < 200 && response.status !== 101) return this.#inform(response);
     this.#response = response;
     if (this.#discardedBytes !== null) return void this.#discard(response);
     const { stream } = this.#request;
@@ -148,12 +157,19 @@ export class ServerCall implements StreamProducer, ResponseListener {
     else this.#onBroken(cause);
   }
 
+  /** The node itself answers `Expect`. A server could otherwise send interim responses without end. */
+  #inform(response: ResponseHead): void {
+    if (response.status !== 100 && ++this.#interims <= MAX_INTERIM_RESPONSES)
+      this.#request.stream.inform?.(response);
+  }
+
   #send(server: ServerPort): void {
     const { stream, head, traceparent } = this.#request;
     try {
       this.#connection = server.take();
-      this.#connection.send(head, traceparent, this);
-      if (head.input === 'body') this.#connection.pipe(stream.openInput());
+      const body = head.input === 'body' ? (stream.wholeInput?.() ?? null) : null;
+      this.#connection.send(head, traceparent, this, body);
+      if (!this.#connection.isRequestSent) this.#connection.pipe(stream.openInput());
     } catch (error) {
       this.#finish(serverDisconnected(String(error)));
     }

@@ -1,16 +1,18 @@
 /**
- * Lends the processes of one site (a function version on one node) to gateways, which then call the processes
+ * Lends the call slots of one site (a function version on one node) to gateways, which then call the processes
  * without the daemon.
  *
  * Calls that queue at the site take precedence: the site recalls loans for them, and lends fewer slots for a while.
  */
+
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
 import type { CallRunner } from './call-runner.ts';
+import { accessTo, isReachable } from './granted-call.ts';
 import { type LoanDependencies, ProcessLoan } from './process-loan.ts';
 import type { SiteProcesses } from './site-processes.ts';
-import type { Borrower, Budget, Loan, LoanAccess, LoanKind } from './types.ts';
+import type { Borrower, Budget, Loan } from './types.ts';
 
 /**
  * A gateway's request to borrow a process waits this long for an idle process, which is long enough for the scaler to
@@ -37,17 +39,6 @@ interface Request {
   readonly resolve: (loan: Promise<Loan> | null) => void;
 }
 
-function accessTo(process: HandlerProcess, kind: LoanKind): LoanAccess | null {
-  const { server, resident } = process;
-  if (resident?.priority?.pausesNeighbours) return null;
-  if (kind === 'slot') {
-    server?.keepIdle(0);
-    return server && { server: server.address };
-  }
-  const pipes = process.lendPipes();
-  return pipes && { pipes };
-}
-
 export class SiteLoans {
   readonly #deps: SiteLoansDependencies;
   readonly #requests: Request[] = [];
@@ -61,9 +52,7 @@ export class SiteLoans {
 
   /** The number of lent slots that have not been recalled. */
   get slots(): number {
-    let slots = 0;
-    for (const loan of this.#open) slots += loan.slots;
-    return slots;
+    return this.#open.size;
   }
 
   /** When the oldest waiting request for a process arrived. */
@@ -85,26 +74,27 @@ export class SiteLoans {
     for (let first = this.#requests[0]; first !== undefined; first = this.#requests[0]) {
       const nowMs = clock.monotonicMs();
       const [{ borrower, sinceMs }, { busy, concurrency }] = [first, budget];
-      const wanted = borrower.kind === 'pipes' ? concurrency : 1;
+
       const ceiling =
         nowMs < this.#ceiling.setAtMs + CEILING_MS ? this.#ceiling.slots : Number.POSITIVE_INFINITY;
       const isRefused =
         this.#deps.domains.sleepsOnWays ||
-        this.slots + wanted > Math.min(ceiling, busy * concurrency) ||
+        this.slots >= Math.min(ceiling, busy * concurrency) ||
         nowMs - sinceMs >= LOAN_WAIT_MS;
-      const mustWait = runner.executing + wanted > busy * concurrency || sinceMs >= beforeMs;
-      const process = isRefused || mustWait ? null : processes.choose(concurrency - wanted + 1);
+      const mustWait = runner.executing >= busy * concurrency || sinceMs >= beforeMs;
+      const isUsable = (each: HandlerProcess): boolean => isReachable(each, borrower.kind, borrower.gateway);
+      const process = isRefused || mustWait ? null : processes.choose(concurrency, isUsable);
       if (process === null && !isRefused) return;
       this.#requests.shift();
-      const access = process && accessTo(process, borrower.kind);
-      const loan = process && access && this.#lend({ process, access, borrower, order, concurrency });
+      const lent = process && !process.resident?.priority?.pausesNeighbours && accessTo(process, borrower);
+      const loan = process && lent && this.#lend({ process, ...lent, borrower, order, concurrency });
       first.resolve(loan ? loan.ready.then(() => loan) : null);
     }
   }
 
   /**
-   * Recalls the oldest loans for the calls that are queued at the site. A web server's recalled slots may all be taken
-   * by long requests, so the number doubles while the first call waits.
+   * Recalls the oldest loans for the calls that are queued at the site. The recalled slots may all be taken
+   * by long calls, so the number doubles while the first call waits.
    */
   recallFor(queued: number, waitedMs: number): void {
     const nowMs = this.#deps.clock.monotonicMs();
@@ -112,7 +102,7 @@ export class SiteLoans {
     let missing = queued * 2 ** Math.floor(waitedMs / RECALL_GAP_MS);
     for (const loan of this.#open) {
       loan.onRecall();
-      if ('pipes' in loan.terms || --missing === 0) break;
+      if (--missing === 0) break;
     }
     this.#ceiling = { slots: this.slots, setAtMs: nowMs };
   }

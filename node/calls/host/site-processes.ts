@@ -101,11 +101,16 @@ export class SiteProcesses implements Owner {
    * Returns the least busy process of the best domain that has one with a free slot. Ties go to the most recently used
    * process, so that surplus processes expire.
    */
-  choose(concurrency: number): HandlerProcess | null {
+  choose(concurrency: number, isUsable?: (process: HandlerProcess) => boolean): HandlerProcess | null {
     const { domains, onSpread } = this.#deps;
     const warm = new Map<number, HandlerProcess>();
     for (const [process, { isMoving, domain }] of this.#held) {
-      if (process.state !== 'serving' || isMoving || process.isLent || process.uses.call >= concurrency)
+      if (
+        process.state !== 'serving' ||
+        isMoving ||
+        process.uses.call >= concurrency ||
+        isUsable?.(process) === false
+      )
         continue;
       const best = warm.get(domain.id);
       if (best === undefined || (best.uses.call - process.uses.call || process.usedAtMs - best.usedAtMs) > 0)

@@ -2,9 +2,9 @@
  * The queue of a site, shared by the calls of all routers. It passes each call to a process on the best domain, scales
  * up while calls wait, and returns calls that have waited too long.
  */
+
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import {
-  type Call,
   type CallResult,
   NO_INSTANCE,
   type NotStarted,
@@ -15,12 +15,13 @@ import { NO_MEMORY } from '../../worker/handlers/admission.ts';
 import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
 import { CallQueue, type QueuedCall, type Target } from '../queue/call-queue.ts';
 import type { CallRunner } from './call-runner.ts';
+import { isReachable, kindOf } from './granted-call.ts';
 import type { SiteDomains } from './site-domains.ts';
 import type { SiteHealth } from './site-health.ts';
 import type { SiteLoans } from './site-loans.ts';
 import type { SiteProcesses, StartFailure } from './site-processes.ts';
 import type { SiteScaler } from './site-scaler.ts';
-import type { Budget } from './types.ts';
+import type { Budget, RoutedCall } from './types.ts';
 
 /**
  * The longest wait in the queue. After that the call goes back to its router, which may know of a free process by
@@ -74,7 +75,7 @@ interface SiteQueueDependencies {
 export class SiteQueue {
   readonly #site: SiteView;
   readonly #deps: SiteQueueDependencies;
-  readonly #queue: CallQueue<NotStarted>;
+  readonly #queue: CallQueue<NotStarted, RoutedCall>;
   #readyAtMs = 0;
   #cancelScale: Cancel | null = null;
 
@@ -82,7 +83,7 @@ export class SiteQueue {
     this.#site = site;
     this.#deps = dependencies;
     this.#queue = new CallQueue({
-      acquire: () => this.#acquire(),
+      acquire: (call) => this.#acquire(call),
       onEnd: () => {
         this.pump();
         dependencies.onCallEnd();
@@ -100,7 +101,7 @@ export class SiteQueue {
     return this.#queue.length;
   }
 
-  call(call: Call): Promise<CallResult> {
+  call(call: RoutedCall): Promise<CallResult> {
     const result = this.#queue.submit(call);
     this.pump();
     return result;
@@ -158,11 +159,14 @@ export class SiteQueue {
     running?.loans.grant(running.order, budget, this.#queue.sinceMs ?? Number.POSITIVE_INFINITY);
   }
 
-  #acquire(): Target<NotStarted> | null {
+  #acquire(call: RoutedCall): Target<NotStarted, RoutedCall> | null {
     const { running, budget } = this.#site;
     this.#grantLoans();
     if (running === null || this.executing >= budget.busy * budget.concurrency) return null;
-    const process = running.processes.choose(budget.concurrency);
+    const isOwn = (each: HandlerProcess): boolean =>
+      isReachable(each, kindOf(call), call.holder?.gateway ?? null);
+    const process =
+      running.processes.choose(budget.concurrency, isOwn) ?? running.processes.choose(budget.concurrency);
     return process && { execute: (queued) => this.#execute(running, process, queued) };
   }
 
@@ -212,10 +216,16 @@ export class SiteQueue {
     });
   }
 
-  async #execute(parts: Parts, process: HandlerProcess, queued: QueuedCall): Promise<CallResult | null> {
+  async #execute(
+    parts: Parts,
+    process: HandlerProcess,
+    queued: QueuedCall<RoutedCall>,
+  ): Promise<CallResult | null> {
     const { order, scaler, runner } = parts;
     scaler.noteWait(this.#deps.clock.monotonicMs() - Math.max(queued.sinceMs, this.#readyAtMs));
+    const isPassedOn = !isReachable(process, kindOf(queued.call), queued.call.holder?.gateway ?? null);
     const result = await runner.run(queued, process, order, this.#site.budget);
+    if (isPassedOn) return result;
     if (result.type !== 'not-started')
       this.#deps.health.record(1, Number(result.type === 'error'), result.durationMs);
     // If the process died before it read the call, retry the call once instead of failing it.

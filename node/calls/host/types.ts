@@ -1,14 +1,15 @@
 /** The interfaces through which direct calls reach the handler processes of a node. */
+
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { FunctionUse, SiteCondition } from '../../../protocols/schema/budget.ts';
+import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { LogEntry } from '../../../protocols/schema/function-activity.ts';
 import type { Call, CallCache, CallResult, FinishedCache } from '../../../protocols/schema/invocation.ts';
 import type { PreloadStatus } from '../../../protocols/schema/preload.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import type { Frame } from '../../code/runtimes/protocol.ts';
 import type { Fault } from '../../worker/handlers/faults.ts';
-import type { Activity, ProcessBorrower } from '../../worker/handlers/handler-process.ts';
+import type { Activity, PipeUser, ProcessBorrower } from '../../worker/handlers/handler-process.ts';
 import type { PipeReference, ServerAddress } from '../../worker/handlers/process-port.ts';
 import type { SampledProcess } from './sampling/measurement.ts';
 
@@ -26,7 +27,7 @@ export interface FailedRequest {
 
 /** The CPU time of one call that had its process to itself. */
 export interface MeasuredCall {
-  readonly event: Uint8Array;
+  readonly inputSize: number | null;
   readonly cpuMs: number;
   readonly cache: FinishedCache;
 }
@@ -36,12 +37,13 @@ export interface SamplingTerms extends SampledProcess {
   readonly wantsCpuTime: boolean;
 }
 
-/** `pipes`: a whole process, for events. `slot`: one of the simultaneous HTTP requests of a web server. */
-export type LoanKind = 'pipes' | 'slot';
+/** How a call reaches its process: as an event through its pipes, or as an HTTP request to its web server. */
+export type LoanKind = 'pipes' | 'server';
 export type LoanAccess = { readonly pipes: readonly PipeReference[] } | { readonly server: ServerAddress };
 
 export interface Borrower extends ProcessBorrower {
   readonly kind: LoanKind;
+  readonly gateway: PipeUser;
   onPause(isPaused: boolean): void;
   /** Called when the cache allocation of the borrower's calls has changed. */
   onCache(cache: FinishedCache): void;
@@ -55,10 +57,10 @@ export interface Borrower extends ProcessBorrower {
  */
 export const LOAN_IDLE_MS = { bestEffort: 1000, guaranteed: 50 };
 
-/** What a gateway needs in order to call a process itself. */
+/** What a gateway needs in order to use one call slot of a process. */
 export type LoanTerms = LoanAccess & {
-  /** How many calls the borrower may send at the same time. */
-  readonly slots: number;
+  /** Identifies the process. */
+  readonly process: string;
   readonly timeLimitMs: number;
   readonly idleMs: number;
   readonly cache: FinishedCache;
@@ -74,28 +76,63 @@ export interface LoanUse extends Activity {
   readonly sample: MeasuredCall | null;
 }
 
-/** A loan to a gateway. The daemon does not use lent pipes until `handOver` or `close` is called. */
+/** One call slot that is lent to a gateway. The daemon does not use the pipes while a gateway has a slot on them. */
 export interface Loan {
   readonly terms: LoanTerms;
   /** Whether the process was killed or has ended. */
   readonly isStopped: boolean;
   report(use: LoanUse): void;
-  /**
-   * Takes the pipes back while the process still executes some of the borrower's calls. Call `shrink` next.
-   * @param onFrame receives the frames of those calls. A frame's body is valid only during the callback.
-   */
-  handOver(callIds: readonly string[], onFrame: (frame: Frame) => void): void;
-  /** After `handOver`, writes a frame of the borrower to the process. */
-  send(frame: Buffer): void;
-  /** After `handOver`, frees all but this many slots. */
-  shrink(slots: number, state: 'usable' | 'unusable'): void;
+
   kill(fault: Fault): void;
   /**
-   * Ends the loan. Call this once, after the borrower has closed the pipes. An `unusable` process is retired.
+   * Ends the loan. Call this once. An `unusable` process is retired.
    * @param unusedMs the time since the borrower's last call
    */
   close(state: 'usable' | 'unusable', unusedMs?: number): void;
 }
+
+/** A loan for one call that has waited in the daemon's queues. The daemon counts and measures that call itself. */
+export interface Grant {
+  readonly traceparent: string | undefined;
+  /** The output of the process before its first call, and how long it took to start if this call has waited for that. */
+  readonly initOutput: Uint8Array;
+  readonly coldStartMs: number | null;
+  /** Whether the daemon must hear when a streamed response begins. */
+  readonly isSampled: boolean;
+  /** Whether only the daemon's result has the call's cache allocation. */
+  readonly needsAnswer: boolean;
+}
+
+/** The result of a call that a gateway has executed, without its return value and its log tail. */
+export interface HeldResult {
+  readonly result: CallResult;
+  /** The time until its response began, less the gateway's own delay. */
+  readonly handlerMs: number;
+}
+
+/**
+ * The gateway that has a call's payload and its client. The daemon queues and routes the call, and tells the gateway
+ * where to execute it. No method rejects.
+ */
+export interface CallHolder {
+  readonly gateway: PipeUser;
+  readonly kind: LoanKind;
+  readonly eventBytes: number;
+  readonly inputSize: number | null;
+  /** Whether a streamed response has begun. */
+  readonly hasBegun: boolean;
+  /** Resolves once the gateway has sent the response, which is after the call's result. */
+  readonly latencyMs: Promise<number>;
+  /** Executes the call on a process of this node. @param lend is called at once */
+  run(grant: Grant, lend: (borrower: Borrower) => Loan, onHead: () => void): Promise<HeldResult>;
+  /** Sends the call over a call link. Resolves with NODE_UNREACHABLE if there is none. */
+  sendTo(node: NodeId): Promise<CallResult>;
+  /** Passes the call with its payload to another gateway, or with null to the daemon. */
+  passTo(user: PipeUser | null, relay?: Call['relay']): Promise<CallResult>;
+}
+
+/** A call in the daemon. Without a `holder`, the daemon has the payload, because the call came over libp2p. */
+export type RoutedCall = Call & { readonly holder?: CallHolder | undefined };
 
 /** The resources that the master allows one function version to use at one site. */
 export interface Budget {
@@ -165,8 +202,8 @@ export interface Site {
   /**
    * Executes a call. Never rejects, and always settles: the queue, initialization and the call each have a time limit.
    */
-  call(call: Call): Promise<CallResult>;
-  /** Lends a process or a slot to a gateway. Resolves with null if none can be spared soon. */
+  call(call: RoutedCall): Promise<CallResult>;
+  /** Lends a slot to a gateway. Resolves with null if none can be spared soon. */
   lend(borrower: Borrower): Promise<Loan | null>;
   recallLoans(): void;
   /** How many processes have had a call in the last few seconds. */
@@ -192,6 +229,8 @@ export interface SiteListener {
   onShrunk(): void;
   /** The input size of an event; null if it is unknown. */
   sizeOf(event: Uint8Array): number | null;
+  /** Passes a call that the daemon has to the gateway that has the pipes of its process. */
+  passTo(gateway: PipeUser, call: Call): Promise<CallResult>;
 }
 
 export interface Sites {

@@ -2,17 +2,18 @@
  * Authenticates REST requests. A caller is identified by a token, as a member that forwards a request over the mesh,
  * or as a trusted local user. Requests from a proxy or a foreign web page never count as a local user's.
  */
+
 import type { IncomingHttpHeaders } from 'node:http';
-import { isIP, type Socket } from 'node:net';
+import { isIP } from 'node:net';
 import type { Scope } from '../../../protocols/schema/token.ts';
 import { unbracket } from '../../base/net/addresses.ts';
-import type { Client } from './client.ts';
+import type { Client, Endpoints } from './client.ts';
 import { ApiError } from './errors.ts';
 import type { RestOptions } from './options.ts';
 import { includes, type Principal, type Principals, type TokenRejection } from './principal.ts';
 
 /** Returns the name of the trusted local user who owns the client's socket, or null (see `LocalCallers`). */
-export type LocalUser = (socket: Socket) => Promise<string | null>;
+export type LocalUser = (socket: Endpoints) => Promise<string | null>;
 
 export interface Authenticator extends Pick<Principals, 'bearer' | 'accessKey'> {
   /** Returns the principal of a member or a trusted local user, who need no token. Null for anyone else. */

@@ -1,10 +1,30 @@
 /** Who is at the other end of a request, before any credentials are checked. */
 import type { IncomingHttpHeaders } from 'node:http';
-import type { Socket } from 'node:net';
+
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { CLIENT_ADDRESS_HEADER } from './http-headers.ts';
 import type { RestOptions } from './options.ts';
 import { clientAddress, isTrustedProxy, readAddress } from './trusted-proxies.ts';
+
+/** The addresses of a TCP connection. */
+export interface Endpoints {
+  readonly remoteAddress?: string | undefined;
+  readonly remotePort?: number | undefined;
+  readonly localAddress?: string | undefined;
+  readonly localPort?: number | undefined;
+}
+
+export const endpointsOf = ({
+  remoteAddress,
+  remotePort,
+  localAddress,
+  localPort,
+}: Endpoints): Endpoints => ({
+  remoteAddress,
+  remotePort,
+  localAddress,
+  localPort,
+});
 
 export interface Client {
   /**
@@ -18,11 +38,11 @@ export interface Client {
   /** The member that forwarded the request over the mesh, or null if it arrived at one of this node's listeners. */
   readonly member: NodeId | null;
   /** The connection, by which a local user is recognized. */
-  readonly socket: Socket;
+  readonly socket: Endpoints;
 }
 
 export function clientOf(
-  socket: Socket,
+  socket: Endpoints,
   headers: IncomingHttpHeaders,
   { tls, trustedProxies }: Pick<RestOptions, 'tls' | 'trustedProxies'>,
   member: NodeId | null,

@@ -18,6 +18,14 @@ import type { ConnectionLimits } from './connections.ts';
 import { ApiError } from './errors.ts';
 
 const POOL_SHARE = 0.75;
+/** One function alone is refused at two thirds of the pool. */
+const CROWDED_SHARE = 0.55;
+
+/** The REST listener has two pools of half the size: one for direct calls in a gateway, and one in the daemon. */
+export const halved = (limits: ConnectionLimits): ConnectionLimits => ({
+  maxConnections: limits.maxConnections / 2,
+  maxConnectionsPerAddress: limits.maxConnectionsPerAddress,
+});
 
 export interface Holder {
   readonly tenant: string;
@@ -64,8 +72,8 @@ class Pool {
     this.#size = Math.ceil(connections * POOL_SHARE);
   }
 
-  get isHalfUsed(): boolean {
-    return 2 * this.used >= this.#size;
+  get isCrowded(): boolean {
+    return this.used >= CROWDED_SHARE * this.#size;
   }
 
   admits(accounts: readonly Account[]): boolean {
@@ -121,9 +129,9 @@ export class ConnectionShares {
     return () => count(-1);
   }
 
-  /** Like `take`, for a call that a gateway may get later. Such slots never crowd out requests that have arrived. */
-  takeSpare(holder: Holder): Cancel | null {
-    return this.#listener.isHalfUsed ? null : this.take(holder, '');
+  /** Whether a function is about to be refused. */
+  get isCrowded(): boolean {
+    return this.#listener.isCrowded;
   }
 
   /**

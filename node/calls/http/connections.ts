@@ -1,15 +1,10 @@
 /**
- * Limits concurrent connections, in total and per client network. A connection counts from the moment it is accepted,
- * because a TLS client may never finish its handshake. At a limit, the longest-idle connection is evicted; if no
- * connection is idle, the new connection gets a 503. See connection-shares.ts for busy connections.
+ * Limits the connections of one listener in one gateway, in total and per client network. A connection counts from the
+ * moment it is accepted. At a limit, the connection that has been without a request for the longest is evicted, even if
+ * it has never sent one. If all are busy, the new connection gets a 503. See connection-shares.ts for busy connections.
  */
-import type { Server } from 'node:http';
-import type { Socket } from 'node:net';
-import type { Duplex } from 'node:stream';
-import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { isLoopback, networkOf } from '../../base/net/addresses.ts';
-import type { LocalUser } from './auth.ts';
-import { ApiError, rawResponseOf } from './errors.ts';
+import { ApiError } from './errors.ts';
 import { isTrustedProxy, type ProxyRanges } from './trusted-proxies.ts';
 
 export interface ConnectionLimits {
@@ -21,204 +16,97 @@ export interface ConnectionLimits {
 }
 
 /** Extra connections for trusted local users, so that an operator can connect when the limit is reached. */
-const EXTRA_TRUSTED_CONNECTIONS = 64;
-/**
- * At most this many refused connections are sent a 503 at a time. Further refused connections are closed without a
- * response.
- */
-const MAX_PENDING_REFUSALS = 64;
+export const EXTRA_TRUSTED_CONNECTIONS = 64;
+/** The share of the descriptors that is left for pipes, links and refused connections. */
+const RESERVED_SHARE = 1 / 8;
+/** Three quarters of the connections may have a request that waits, and with it a second descriptor. */
+const DESCRIPTORS_PER_CONNECTION = 1.75;
+/** These bound the memory for buffers where descriptors are plentiful. */
+const MOST = { api: 4096, urls: 65_536 };
 
-/** How long a refused client has to read the refusal, including the TLS handshake. */
-const LINGER_MS = 1000;
+/** Divides the descriptors of a gateway between its two listeners. */
+export function connectionsFor(openFiles: number): { maxConnections: number; maxUrlConnections: number } {
+  const total = Math.floor((openFiles * (1 - RESERVED_SHARE)) / DESCRIPTORS_PER_CONNECTION);
+  const maxConnections = Math.min(MOST.api, Math.floor(total / 2));
+  return { maxConnections, maxUrlConnections: Math.min(MOST.urls, total - maxConnections) };
+}
 
-interface Caller {
-  readonly raw: Socket;
-  readonly network: string;
-  /** Requests in progress. A pipelined request may begin before the previous response has closed. */
-  requests: number;
-  /** Stops counting the connection. Idempotent. */
-  leave: Cancel;
-  /** The socket that responses are written to. Null until the TLS handshake has finished. */
-  responseSocket: Socket | null;
-  refusal: ApiError | null;
-  /** Resolves when the connection has been admitted or refused. Null if the decision has already been made. */
-  verdict: Promise<void> | null;
+export const tooManyConnections = (whose = 'there are'): ApiError =>
+  new ApiError('UNAVAILABLE', `${whose} too many connections to this node: close some, or try again later`, {
+    'retry-after': '5',
+  });
+
+/** An admitted connection. It starts idle. */
+export interface Place {
+  /** Whether it is beyond the limit, and may stay only if it belongs to a trusted local user. */
+  readonly needsTrust: boolean;
+  setIdle(isIdle: boolean): void;
+  /** Idempotent. */
+  leave(): void;
+}
+
+interface Group {
+  count: number;
+  /** Closes each idle connection, the longest idle first. */
+  readonly idle: Set<() => void>;
 }
 
 export class Connections {
   readonly #limits: ConnectionLimits;
-  readonly #deps: { readonly clock: Clock; readonly localUser: LocalUser };
-  readonly #callers = new WeakMap<Duplex, Caller>();
-  /**
-   * Connections with an unfinished TLS handshake, keyed by their addresses and ports, because Node does not link a TLS
-   * socket to its TCP socket.
-   */
-  readonly #handshaking = new Map<string, Caller>();
-  /** The number of admitted connections per network. Refused ones do not count. */
-  readonly #counted = new Map<string, number>();
-  /** Connections that are kept alive between requests, the longest idle first. */
-  readonly #idle = new Set<Caller>();
-  #open = 0;
-  #refusing = 0;
+  readonly #all: Group = { count: 0, idle: new Set() };
+  readonly #networks = new Map<string, Group>();
 
-  constructor(
-    limits: ConnectionLimits,
-    dependencies: { readonly clock: Clock; readonly localUser: LocalUser },
-  ) {
+  constructor(limits: ConnectionLimits) {
     this.#limits = limits;
-    this.#deps = dependencies;
   }
 
-  limit(server: Server): void {
-    const byTls = 'setSecureContext' in server;
-    // This listener must run before the server's own listener, which starts reading requests.
-    server.prependListener('connection', (raw: Socket) => this.#arrive(raw, byTls));
-    if (!byTls) return;
-    server.prependListener('secureConnection', (socket: Socket) => this.#onHandshake(socket));
-    // Destroy the socket when its handshake fails. Otherwise a pending refusal would wait forever for the handshake
-    // and keep the connection open.
-    server.prependListener('tlsClientError', (_error: Error, socket: Socket) => socket.destroy());
-  }
-
-  /**
-   * Returns a promise that resolves when the connection has been admitted or refused, or null if that has already
-   * happened.
-   */
-  verdict(socket: Duplex): Promise<void> | null {
-    return this.#callers.get(socket)?.verdict ?? null;
-  }
-
-  /** Whether the connection was refused, in which case its requests must be ignored. */
-  isRefused(socket: Duplex): boolean {
-    return (this.#callers.get(socket)?.refusal ?? null) !== null;
-  }
-
-  /** Whether the connection is within the limits, with no decision pending. */
-  isAdmitted(socket: Duplex): boolean {
-    const caller = this.#callers.get(socket);
-    return caller !== undefined && caller.refusal === null && caller.verdict === null;
-  }
-
-  /** Protects a connection from eviction. Call the returned function once, when the response has closed. */
-  beginRequest(socket: Duplex): Cancel {
-    const caller = this.#callers.get(socket);
-    if (caller === undefined) return () => {};
-    caller.requests += 1;
-    this.#idle.delete(caller);
-    return () => {
-      caller.requests -= 1;
-      if (caller.requests === 0 && !caller.raw.destroyed) this.#idle.add(caller);
-    };
-  }
-
-  #arrive(raw: Socket, byTls: boolean): void {
-    const { remoteAddress: address } = raw;
-    // The client has already disconnected.
-    if (address === undefined) return void destroySoon(raw);
-    const network = networkOf(address);
-    const responseSocket = byTls ? null : raw;
-    const caller: Caller = {
-      raw,
-      network,
-      requests: 0,
-      leave: () => {},
-      responseSocket,
-      refusal: null,
-      verdict: null,
-    };
-    this.#callers.set(raw, caller);
-    if (byTls) this.#expectHandshake(caller);
+  /** @param onEvict closes the connection, which has already left */
+  admit(address: string, onEvict: () => void): Place | ApiError {
     const { maxConnections, maxConnectionsPerAddress, trustedProxies = [] } = this.#limits;
     const isLocal = isLoopback(address);
-    const isExempt = isLocal || isTrustedProxy(address, trustedProxies);
-    if (!isExempt && (this.#counted.get(network) ?? 0) >= maxConnectionsPerAddress && !this.#evict(network))
-      return void this.#refuse(caller, `${network} has`);
-    if (this.#open >= maxConnections) this.#evict(null);
-    if (this.#open >= maxConnections + (isLocal ? EXTRA_TRUSTED_CONNECTIONS : 0))
-      return void this.#refuse(caller, 'there are');
-    const isBeyond = this.#open >= maxConnections;
-    this.#enter(caller);
-    if (isBeyond) caller.verdict = this.#admitIfTrusted(caller);
+    const network = isLocal || isTrustedProxy(address, trustedProxies) ? null : networkOf(address);
+    const own = network === null ? undefined : this.#networks.get(network);
+    if (own !== undefined && own.count >= maxConnectionsPerAddress && !evictFrom(own))
+      return tooManyConnections(`${network} has`);
+    if (this.#all.count >= maxConnections) evictFrom(this.#all);
+    if (this.#all.count >= maxConnections + (isLocal ? EXTRA_TRUSTED_CONNECTIONS : 0))
+      return tooManyConnections();
+    return this.#enter(network, onEvict);
   }
 
-  /** Closes one idle connection from `network`, or from any network if that is null. Returns false if none is idle. */
-  #evict(network: string | null): boolean {
-    const idle = this.#idle.values().find((each) => network === null || each.network === network);
-    idle?.leave();
-    idle?.raw.destroy();
-    return idle !== undefined;
-  }
-
-  async #admitIfTrusted(caller: Caller): Promise<void> {
-    const user = await this.#deps.localUser(caller.raw).catch(() => null);
-    caller.verdict = null;
-    if (user !== null || caller.raw.destroyed) return;
-    caller.leave();
-    this.#refuse(caller, 'there are');
-  }
-
-  #enter(caller: Caller): void {
-    const { raw, network } = caller;
-    this.#open += 1;
-    this.#counted.set(network, (this.#counted.get(network) ?? 0) + 1);
-    let isIn = true;
-    caller.leave = (): void => {
-      this.#idle.delete(caller);
-      if (!isIn) return;
-      isIn = false;
-      this.#open -= 1;
-      const left = (this.#counted.get(network) ?? 1) - 1;
-      if (left === 0) this.#counted.delete(network);
-      else this.#counted.set(network, left);
+  #enter(network: string | null, onEvict: () => void): Place {
+    let groups = [this.#all];
+    if (network !== null) {
+      const own = this.#networks.get(network) ?? { count: 0, idle: new Set() };
+      this.#networks.set(network, own);
+      groups.push(own);
+    }
+    const evict = (): void => {
+      place.leave();
+      onEvict();
     };
-    raw.once('close', caller.leave);
-  }
-
-  #expectHandshake(caller: Caller): void {
-    const ends = endpointsOf(caller.raw);
-    this.#handshaking.set(ends, caller);
-    caller.raw.once('close', () => {
-      if (this.#handshaking.get(ends) === caller) this.#handshaking.delete(ends);
-    });
-  }
-
-  #onHandshake(socket: Socket): void {
-    const ends = endpointsOf(socket);
-    const caller = this.#handshaking.get(ends);
-    if (caller === undefined) return void socket.destroy();
-    this.#handshaking.delete(ends);
-    this.#callers.set(socket, caller);
-    caller.responseSocket = socket;
-    sendRefusal(caller);
-  }
-
-  #refuse(caller: Caller, whose: string): void {
-    const { raw } = caller;
-    const message = `${whose} too many connections to this node: close some, or try again later`;
-    caller.refusal = new ApiError('UNAVAILABLE', message, { 'retry-after': '5' });
-    if (this.#refusing >= MAX_PENDING_REFUSALS) return void destroySoon(raw);
-    this.#refusing += 1;
-    // Closing immediately with unread bytes would reset the connection and could lose the response.
-    const cancel = this.#deps.clock.after(LINGER_MS, () => raw.destroy());
-    raw.once('close', () => {
-      this.#refusing -= 1;
-      cancel();
-    });
-    sendRefusal(caller);
+    const place: Place = {
+      needsTrust: this.#all.count >= this.#limits.maxConnections,
+      setIdle(isIdle) {
+        for (const { idle } of groups)
+          if (isIdle) idle.add(evict);
+          else idle.delete(evict);
+      },
+      leave: () => {
+        place.setIdle(false);
+        for (const group of groups) group.count -= 1;
+        if (network !== null && groups[1]?.count === 0) this.#networks.delete(network);
+        groups = [];
+      },
+    };
+    for (const group of groups) group.count += 1;
+    place.setIdle(true);
+    return place;
   }
 }
 
-function sendRefusal({ responseSocket, refusal }: Caller): void {
-  if (responseSocket === null || refusal === null) return;
-  responseSocket.on('error', () => {});
-  responseSocket.end(rawResponseOf(refusal));
+function evictFrom({ idle }: Group): boolean {
+  const [evict] = idle;
+  evict?.();
+  return evict !== undefined;
 }
-
-/** Destroys the socket asynchronously, because the server's own listeners expect it to be open. */
-function destroySoon(raw: Socket): void {
-  raw.on('error', () => {});
-  setImmediate(() => raw.destroy());
-}
-
-const endpointsOf = ({ remoteAddress, remotePort, localAddress }: Socket): string =>
-  `${remoteAddress} ${remotePort} ${localAddress}`;

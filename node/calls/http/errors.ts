@@ -1,6 +1,8 @@
 /** Error responses of the API. Each has the body `{"message", "code"}` and the HTTP status of its code. */
+
 import type { Duplex } from 'node:stream';
 import { ArchiveUnavailableError } from '../../../protocols/schema/archive.ts';
+import { MAX_EVENT_BYTES } from '../../../protocols/schema/invocation.ts';
 import { type Answer, type ApiFailure, FAILURE_STATUS } from '../../../protocols/schema/outcome.ts';
 import { printable } from '../../../protocols/schema/text.ts';
 
@@ -77,6 +79,17 @@ export const noMaster = (reason: string, retryAfterSeconds = 1): ApiError =>
   failureToError({ code: 'NO_MASTER', message: reason, retryAfterSeconds });
 
 const SEND_JSON = 'send it with "Content-Type: application/json"';
+
+export const eventTooLarge = (): ApiError =>
+  new ApiError('TOO_LARGE', `the event is larger than the limit of ${MAX_EVENT_BYTES} bytes; send less data`);
+
+/** The error for a request that cannot be parsed, by the code that Node or its parser gives. */
+export function brokenRequest(code: string | undefined): ApiError {
+  if (code === 'ERR_HTTP_REQUEST_TIMEOUT')
+    return new ApiError('REQUEST_TIMEOUT', 'the request took too long to arrive');
+  if (code === 'HPE_HEADER_OVERFLOW') return new ApiError('HEADERS_TOO_LARGE', 'the headers are too large');
+  return new ApiError('BAD_REQUEST', 'this is not a valid HTTP request');
+}
 
 export const notJson = (type: string): ApiError =>
   new ApiError(

@@ -1,7 +1,9 @@
-/** One HTTP request and its response, as the call path sees them in the daemon and in a gateway. */
+/** One HTTP request and its response,  as the call path sees them. */
+
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Readable } from 'node:stream';
 import type { Header } from '../../../protocols/schema/call-stream.ts';
+import type { Pace } from '../../base/lib/turns.ts';
 import type { Client } from './client.ts';
 
 /** A request's line and headers, with the names and meanings of Node's `IncomingMessage`. */
@@ -22,6 +24,8 @@ export interface HttpHead {
 export interface Exchange {
   readonly head: HttpHead;
   readonly client: Client;
+  /** All work for the request takes its turns through this. */
+  readonly pace: Pace;
   /** Whether the whole request has arrived. */
   readonly isComplete: boolean;
   /** Whether the response is over, or the client has disconnected. */
@@ -32,6 +36,10 @@ export interface Exchange {
   readBody(): Promise<Buffer>;
   /** Opens the body as a stream, also after `readBody`. For a WebSocket, opens what follows the handshake. */
   openInput(): Readable;
+  /** See `CallStream.wholeInput`. */
+  wholeInput(): Uint8Array | null;
+  /** Sends an interim response, if the client can take one. */
+  inform(status: number, headers: readonly Header[]): void;
   /** Sends a whole response; `headers` include its Content-Length. If a response has begun, breaks that off instead. */
   send(status: number, headers: readonly Header[], body: Uint8Array): void;
   /**

@@ -6,6 +6,9 @@ import { accessKeyIdOf } from './lambda/sigv4.ts';
 
 export const RECHECK_MS = 1000;
 
+/** Thousands of streams must not block the event loop. */
+const CHECKED_AT_ONCE = 64;
+
 export interface OpenResponse {
   isAllowed(): Promise<boolean>;
   /** Ends the response in a way that its client must notice. */
@@ -13,31 +16,44 @@ export interface OpenResponse {
 }
 
 interface Dependencies {
-  readonly clock: Pick<Clock, 'every'>;
+  readonly clock: Pick<Clock, 'every' | 'soon'>;
+  /** Awaited before the responses are checked. */
+  readonly beforeCheck?: () => Promise<void> | undefined;
   readonly logger: Pick<Logger, 'error'>;
 }
 
 export class OpenResponses {
   readonly #deps: Dependencies;
   readonly #open = new Set<OpenResponse>();
+  #stopChecks: Cancel | null = null;
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
   }
 
-  /** Checks periodically, because an expiry is no change of the cluster state. */
-  start(): Cancel {
-    return this.#deps.clock.every(RECHECK_MS, () => void this.check());
-  }
-
+  /** The response is also checked periodically, because an expiry is no change of the cluster state. */
   watch(response: OpenResponse): Cancel {
     this.#open.add(response);
+    this.#stopChecks ??= this.#deps.clock.every(
+      RECHECK_MS,
+      () => void (this.#open.size === 0 ? this.stop() : this.check()),
+    );
     return () => void this.#open.delete(response);
+  }
+
+  stop(): void {
+    this.#stopChecks?.();
+    this.#stopChecks = null;
   }
 
   /** Resolves when every response that is no longer allowed has been aborted. Never rejects. */
   async check(): Promise<void> {
-    await Promise.all([...this.#open].map((response) => this.#checkOne(response)));
+    const open = [...this.#open];
+    for (let at = 0; at < open.length; at += CHECKED_AT_ONCE) {
+      if (at > 0) await new Promise<void>((resolve) => this.#deps.clock.soon(resolve));
+      await this.#deps.beforeCheck?.();
+      await Promise.all(open.slice(at, at + CHECKED_AT_ONCE).map((response) => this.#checkOne(response)));
+    }
   }
 
   async #checkOne(response: OpenResponse): Promise<void> {

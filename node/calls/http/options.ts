@@ -31,8 +31,10 @@ export interface RestOptions {
   readonly maxBodyBytes: number;
   /** Requests per second for each caller. Null means unlimited. @default 200 */
   readonly rateLimit: number | null;
-  /** Maximum open connections per listener. @default 2048 */
+  /** Maximum open connections to the REST listener, in each gateway. @default 4096 */
   readonly maxConnections: number;
+  /** The same for the listener for function URLs. @default 4096 */
+  readonly maxUrlConnections: number;
   /** Maximum open connections from one address. Loopback and trusted proxies are exempt. @default 512 */
   readonly maxConnectionsPerAddress: number;
   /** Maximum open event streams. @default 128 */
@@ -82,7 +84,8 @@ export const restDefaults: RestOptions = {
   maxFileBytes: 4 * 1024 ** 3,
   maxBodyBytes: 1024 * 1024,
   rateLimit: 200,
-  maxConnections: 2048,
+  maxConnections: 4096,
+  maxUrlConnections: 4096,
   maxConnectionsPerAddress: 512,
   maxEventStreams: 128,
   requestRateWindowMs: 10_000,

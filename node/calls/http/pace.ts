@@ -3,7 +3,7 @@
  * connection, a queue slot or an output stream indefinitely. Time counts only while the server is waiting for the
  * client.
  */
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 
 export interface SlowClientOptions {
@@ -20,29 +20,31 @@ interface Mark {
   readonly atMs: number;
 }
 
+/** One connection. */
 export interface Transfer {
-  readonly request: Pick<IncomingMessage, 'socket' | 'complete' | 'readableLength'>;
-  readonly response: Pick<ServerResponse, 'headersSent'>;
+  readonly socket: Pick<Socket, 'bytesRead' | 'bytesWritten' | 'writableLength'>;
+  /** Whether a request's body is incomplete, and the server has taken all of it that has arrived. */
+  readonly awaitsBody: boolean;
 }
 
-interface Exchange extends Transfer {
+interface Marks {
   read: Mark;
   taken: Mark;
 }
 
-export class SlowClientGuard {
+export class SlowClientGuard<Watched extends Transfer> {
   readonly #options: SlowClientOptions;
   readonly #clock: Clock;
-  readonly #onSlow: (exchange: Transfer, what: 'body' | 'answer') => void;
-  readonly #exchanges = new Set<Exchange>();
+  readonly #onSlow: (transfer: Watched, what: 'body' | 'answer') => void;
+  readonly #transfers = new Map<Watched, Marks>();
   #cancel: Cancel = () => {};
 
   constructor(
     options: SlowClientOptions,
     dependencies: {
       readonly clock: Clock;
-      /** Called to abort an exchange that is too slow. */
-      readonly onSlow: (exchange: Transfer, what: 'body' | 'answer') => void;
+      /** Called to close a connection that is too slow. */
+      readonly onSlow: (transfer: Watched, what: 'body' | 'answer') => void;
     },
   ) {
     this.#options = options;
@@ -62,54 +64,39 @@ export class SlowClientGuard {
     });
   }
 
-  /**
-   * Watches the transfer rate of a request and its response, and returns a function that stops watching. Requests that
-   * are not on a socket have no byte counts and are ignored.
-   */
-  watch(request: Transfer['request'], response: Transfer['response']): Cancel {
-    const atMs = this.#clock.monotonicMs();
-    const { bytesRead, bytesWritten } = request.socket;
-    if (bytesRead === undefined) return () => {};
-    const exchange = {
-      request,
-      response,
-      read: { bytes: bytesRead, atMs },
-      taken: { bytes: bytesWritten, atMs },
-    };
-    this.#exchanges.add(exchange);
-    return () => void this.#exchanges.delete(exchange);
+  /** Watches the transfer rates of a connection, and returns a function that stops watching. */
+  watch(transfer: Watched): Cancel {
+    const start = { bytes: 0, atMs: this.#clock.monotonicMs() };
+    this.#transfers.set(transfer, { read: start, taken: start });
+    return () => void this.#transfers.delete(transfer);
   }
 
   stop(): void {
     this.#cancel();
-    this.#exchanges.clear();
+    this.#transfers.clear();
   }
 
   /** A late check means that the event loop stalled. No socket was served meanwhile, which is not the client's fault. */
   #excuse(stalledMs: number, nowMs: number): void {
     if (stalledMs <= 0) return;
     const later = ({ bytes, atMs }: Mark): Mark => ({ bytes, atMs: Math.min(nowMs, atMs + stalledMs) });
-    for (const exchange of this.#exchanges) {
-      exchange.read = later(exchange.read);
-      exchange.taken = later(exchange.taken);
+    for (const marks of this.#transfers.values()) {
+      marks.read = later(marks.read);
+      marks.taken = later(marks.taken);
     }
   }
 
   #check(): void {
     const { requestRateWindowMs, responseRateWindowMs } = this.#options;
-    for (const exchange of this.#exchanges) {
-      const { request, response } = exchange;
-      const { socket } = request;
-      // Buffered bytes mean that the server is the slow side, not the client.
-      const reads = !request.complete && request.readableLength === 0;
-      exchange.read = this.#move(exchange.read, socket.bytesRead, reads, requestRateWindowMs, () =>
-        this.#onSlow(exchange, 'body'),
+    for (const [transfer, marks] of this.#transfers) {
+      const { socket, awaitsBody } = transfer;
+      marks.read = this.#move(marks.read, socket.bytesRead, awaitsBody, requestRateWindowMs, () =>
+        this.#onSlow(transfer, 'body'),
       );
       // `bytesWritten` includes bytes that are still buffered.
       const gone = socket.bytesWritten - socket.writableLength;
-      const takes = response.headersSent && socket.writableLength > 0;
-      exchange.taken = this.#move(exchange.taken, gone, takes, responseRateWindowMs, () =>
-        this.#onSlow(exchange, 'answer'),
+      marks.taken = this.#move(marks.taken, gone, socket.writableLength > 0, responseRateWindowMs, () =>
+        this.#onSlow(transfer, 'answer'),
       );
     }
   }

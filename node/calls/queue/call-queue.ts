@@ -10,8 +10,17 @@ import { Overload } from './overload.ts';
 export const MAX_QUEUED_CALLS = 1024;
 export const MAX_QUEUED_BYTES = 64 * 1024 ** 2;
 
-export interface QueuedCall {
-  readonly call: Call;
+/** A call whose payload may be in another process. Its `event` is then empty. */
+export type Queueable = Call & {
+  readonly holder?: { readonly eventBytes: number; readonly hasBegun: boolean } | undefined;
+};
+
+const bytesOf = ({ holder, event }: Queueable): number => holder?.eventBytes ?? event.length;
+const hasBegun = ({ holder, stream }: Queueable): boolean =>
+  holder?.hasBegun ?? stream?.beganAtMs !== undefined;
+
+export interface QueuedCall<Item = Call> {
+  readonly call: Item;
   /** The monotonic time at which the call arrived. */
   readonly sinceMs: number;
   /** How often a target has returned the call to the queue. */
@@ -19,41 +28,41 @@ export interface QueuedCall {
 }
 
 /** A place with room for one call. `Refusal` is the queue owner's result for a call that has not started. */
-export interface Target<Refusal> {
+export interface Target<Refusal, Item = Call> {
   /**
    * Takes the room before it returns. Resolves with null to return the call to the queue, which is allowed only if the
    * call has certainly not started.
    */
-  execute(queued: QueuedCall): Promise<ExecutedCall | Refusal | null>;
+  execute(queued: QueuedCall<Item>): Promise<ExecutedCall | Refusal | null>;
 }
 
 /** `overload`: the call would probably not be answered before its client gives up. */
 export type DropCause = 'full' | 'abandoned' | 'overload';
 
-export interface QueueOwner<Refusal> {
+export interface QueueOwner<Refusal, Item = Call> {
   /** Returns the target for the next call, or null if the call has to wait. */
-  readonly acquire: () => Target<Refusal> | null;
+  readonly acquire: (call: Item) => Target<Refusal, Item> | null;
   /** Called when a target has ended or returned a call. The owner must then call `dispatch`. */
   readonly onEnd: () => void;
   readonly refusalFor: (cause: DropCause) => Refusal;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
-interface Entry<Refusal> extends QueuedCall {
+interface Entry<Refusal, Item> extends QueuedCall<Item> {
   returns: number;
   readonly isAbandoned: (() => boolean) | undefined;
   readonly resolve: (result: ExecutedCall | Refusal) => void;
   readonly reject: (error: unknown) => void;
 }
 
-export class CallQueue<Refusal extends object> {
-  readonly #owner: QueueOwner<Refusal>;
+export class CallQueue<Refusal extends object, Item extends Queueable = Call> {
+  readonly #owner: QueueOwner<Refusal, Item>;
   readonly #overload = new Overload();
   /** In order of arrival. */
-  #entries: Entry<Refusal>[] = [];
+  #entries: Entry<Refusal, Item>[] = [];
   #bytes = 0;
 
-  constructor(owner: QueueOwner<Refusal>) {
+  constructor(owner: QueueOwner<Refusal, Item>) {
     this.#owner = owner;
   }
 
@@ -75,14 +84,14 @@ export class CallQueue<Refusal extends object> {
    * @param isAbandoned whether the client has disconnected
    */
   submit(
-    call: Call,
+    call: Item,
     maxCalls = MAX_QUEUED_CALLS,
     isAbandoned?: () => boolean,
   ): Promise<ExecutedCall | Refusal> {
     if (this.#entries.length >= maxCalls || this.#bytes >= MAX_QUEUED_BYTES)
       return Promise.resolve(this.#owner.refusalFor('full'));
     const sinceMs = this.#owner.clock.monotonicMs();
-    this.#bytes += call.event.length;
+    this.#bytes += bytesOf(call);
     return new Promise((resolve, reject) =>
       this.#entries.push({ call, sinceMs, returns: 0, isAbandoned, resolve, reject }),
     );
@@ -98,7 +107,7 @@ export class CallQueue<Refusal extends object> {
         this.#take(0).resolve(this.#owner.refusalFor('overload'));
       else if (at > 0 && this.#entries[at]?.isAbandoned?.()) this.#abandon(this.#take(at));
       else {
-        const target = this.#owner.acquire();
+        const target = this.#owner.acquire((this.#entries[at] as Entry<Refusal, Item>).call);
         if (target === null) return;
         void this.#execute(this.#take(at), target);
       }
@@ -112,7 +121,7 @@ export class CallQueue<Refusal extends object> {
   }
 
   /** Ends each queued call for which `resultOf` returns a result. None of these calls has started. */
-  refuse(resultOf: (queued: QueuedCall) => ExecutedCall | Refusal | null): void {
+  refuse(resultOf: (queued: QueuedCall<Item>) => ExecutedCall | Refusal | null): void {
     this.#takeAll((entry) => {
       const result = resultOf(entry);
       if (result !== null) entry.resolve(result);
@@ -124,13 +133,13 @@ export class CallQueue<Refusal extends object> {
     if (this.#entries.length > 0) this.#take(this.#entries.length - 1).resolve(refusal);
   }
 
-  async #execute(entry: Entry<Refusal>, target: Target<Refusal>): Promise<void> {
+  async #execute(entry: Entry<Refusal, Item>, target: Target<Refusal, Item>): Promise<void> {
     try {
       const result = await target.execute(entry);
       if (result === null) this.#putBack(entry);
       else {
         // A client ends a stream by disconnecting, so only a response that has not begun is late.
-        if ('durationMs' in result && entry.call.stream?.beganAtMs === undefined && entry.isAbandoned?.())
+        if ('durationMs' in result && !hasBegun(entry.call) && entry.isAbandoned?.())
           this.#overload.noteGiveUp(entry.sinceMs, this.#owner.clock.monotonicMs(), result.durationMs);
         entry.resolve(result);
       }
@@ -140,33 +149,33 @@ export class CallQueue<Refusal extends object> {
     this.#owner.onEnd();
   }
 
-  #abandon({ sinceMs, resolve }: Entry<Refusal>): void {
+  #abandon({ sinceMs, resolve }: Entry<Refusal, Item>): void {
     this.#overload.noteGiveUp(sinceMs, this.#owner.clock.monotonicMs(), 0);
     resolve(this.#owner.refusalFor('abandoned'));
   }
 
   /** The call was admitted before, so the limits do not apply. */
-  #putBack(entry: Entry<Refusal>): void {
+  #putBack(entry: Entry<Refusal, Item>): void {
     const next = this.#entries.findIndex(({ sinceMs }) => sinceMs >= entry.sinceMs);
     this.#entries.splice(next < 0 ? this.#entries.length : next, 0, entry);
-    this.#bytes += entry.call.event.length;
+    this.#bytes += bytesOf(entry.call);
     entry.returns += 1;
   }
 
   /** @param at the first or the last index */
-  #take(at: number): Entry<Refusal> {
-    const entry = (at === 0 ? this.#entries.shift() : this.#entries.pop()) as Entry<Refusal>;
-    this.#bytes -= entry.call.event.length;
+  #take(at: number): Entry<Refusal, Item> {
+    const entry = (at === 0 ? this.#entries.shift() : this.#entries.pop()) as Entry<Refusal, Item>;
+    this.#bytes -= bytesOf(entry.call);
     return entry;
   }
 
-  #takeAll(matches: (entry: Entry<Refusal>) => boolean): Entry<Refusal>[] {
+  #takeAll(matches: (entry: Entry<Refusal, Item>) => boolean): Entry<Refusal, Item>[] {
     if (this.#entries.length === 0) return [];
     const { taken = [], kept = [] } = Object.groupBy(this.#entries, (each) =>
       matches(each) ? 'taken' : 'kept',
     );
     this.#entries = kept;
-    for (const { call } of taken) this.#bytes -= call.event.length;
+    for (const { call } of taken) this.#bytes -= bytesOf(call);
     return taken;
   }
 }

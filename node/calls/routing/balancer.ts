@@ -239,4 +239,4 @@ export class Balancer {
 }
 
 /** The number of calls that the node can work on at once. */
-export const usefulSlots = ({ slots, capacity }: Host): number => Math.max(1, Math.min(slots, capacity));
+const usefulSlots = ({ slots, capacity }: Host): number => Math.max(1, Math.min(slots, capacity));

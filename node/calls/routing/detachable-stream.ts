@@ -37,6 +37,10 @@ export class DetachableStream implements CallStream {
     return this.#client.openInput();
   }
 
+  inform(head: ResponseHead): void {
+    this.#client.inform?.(head);
+  }
+
   begin(head: ResponseHead): void {
     this.#client.begin(head);
   }

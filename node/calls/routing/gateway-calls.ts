@@ -1,17 +1,20 @@
 /** The daemon's part in the calls that its gateways execute: it lends processes, names nodes, and records the calls. */
+import { LRUCache } from 'lru-cache';
 import type { BudgetBlock } from '../../../protocols/schema/budget.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import type { HostLoad } from '../../../protocols/schema/invocation.ts';
-import { succeed } from '../../../protocols/schema/outcome.ts';
+import { fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { FunctionHost } from '../host/host.ts';
 import type { Borrower, Loan } from '../host/types.ts';
+import { MAX_FUNCTIONS } from './call-stats.ts';
 import type { HostedWork } from './hosted-work.ts';
 import type { Lease } from './lease.ts';
 import { type Policy, policyOf } from './policy.ts';
+import type { LentWork } from './route.ts';
 import type { Router } from './router.ts';
 import type { CallGroup, FinishedCall } from './types.ts';
 import type { UsableBlocks } from './usable-blocks.ts';
@@ -30,13 +33,33 @@ export interface GatewayCallsDependencies {
   readonly record: (call: FinishedCall) => void;
 }
 
-interface Lent {
+/** The calls of one function version that a gateway has received from clients, and served without the daemon's queues. */
+export interface CallReport {
+  readonly taskId: string;
+
+  readonly groups: readonly CallGroup[];
+  /** The calls that a limit on connections or buffers has kept from starting. */
+  readonly rejected: number;
+  /** The time that finished and unfinished calls have spent waiting or in progress. */
+  readonly demandMs: number;
+  readonly remote: LentWork['remote'];
+}
+
+const OVER_SHARE = fail({
+  code: 'QUEUE_FULL' as const,
+  message: "the function is over its share of a gateway's limits",
+});
+
+export interface Hosted {
   readonly task: Task;
-  readonly loan: Loan;
+  /** What the daemon adds to the result of each call that it serves. */
+  readonly load: HostLoad;
 }
 
 export class GatewayCalls {
   readonly #deps: GatewayCallsDependencies;
+  /** Calls can outlast their version, and still count for its tenant. */
+  readonly #reported = new LRUCache<string, Task>({ max: MAX_FUNCTIONS });
   #isDraining = false;
   /** The number of open `beginSending` calls. */
   #senders = 0;
@@ -56,35 +79,38 @@ export class GatewayCalls {
   }
 
   /**
-   * Lends one of this node's processes. Resolves with null if none is available, or if the calls are better served on
-   * another node, which only the daemon's router can weigh against this one.
+   * Lends a slot on this node. Resolves with null if none is available, or if the calls of this node's clients are
+   * better served on another node, which only the daemon's router can weigh against this one.
    */
-  async lend(taskId: string, borrower: Borrower): Promise<Lent | null> {
-    const task = this.#deps.stateStore.task(taskId);
-    return task && !this.#deps.router.isBetterElsewhere(task) ? this.forPeers.lend(taskId, borrower) : null;
+  async lend(taskId: string, borrower: Borrower, isForPeers: boolean): Promise<Loan | null> {
+    const { stateStore, router, host } = this.#deps;
+    const task = stateStore.task(taskId);
+    return task && (isForPeers || !router.isBetterElsewhere(task)) ? host.lend(taskId, borrower) : null;
   }
 
-  /**
-   * Records the calls on a lent process, and recalls the function's loans if another node would serve better.
-   * @param callMs the time that finished and unfinished calls have spent in the process since the last report
-   */
-  recordLent(task: Task, groups: readonly CallGroup[], callMs: number): void {
-    const { work, router, host } = this.#deps;
-    const { calls, latencyMs } = this.#record(task, groups);
-    work.addLent(task.id, callMs);
-    router.countLent(task, { calls, callMs, demandMs: Math.max(callMs, latencyMs) });
+  /** @param callMs the time that finished and unfinished calls have spent on lent slots since the last report */
+  addLentWork(taskId: string, callMs: number): void {
+    this.#deps.work.addLent(taskId, callMs);
+  }
+
+  /** Records calls, and recalls the function's loans if another node would serve better. */
+  record({ taskId, groups, rejected, demandMs, remote }: CallReport): void {
+    const { stateStore, router, host, record } = this.#deps;
+    const task = stateStore.task(taskId) ?? this.#reported.get(taskId);
+    if (task === undefined) return;
+    this.#reported.set(taskId, task);
+    const work = { calls: 0, callMs: 0, demandMs, remote };
+    for (const group of groups) {
+      const { count, latencyMs, durationMs } = group;
+      work.calls += count;
+      work.callMs += count * durationMs;
+      record({ task, answer: succeed(group), latencyMs, count });
+    }
+    if (rejected > 0) record({ task, answer: OVER_SHARE, latencyMs: 0, count: rejected });
+    if (work.calls + demandMs === 0) return;
+    router.countLent(task, work);
     if (router.isBetterElsewhere(task)) host.recallLoans(task.id);
   }
-
-  /** The loans for calls that gateways of other nodes have sent. Their entry nodes keep the statistics. */
-  readonly forPeers: Pick<GatewayCalls, 'lend' | 'recordLent'> = {
-    lend: async (taskId, borrower) => {
-      const task = this.#deps.stateStore.task(taskId);
-      const loan = task ? await this.#deps.host.lend(taskId, borrower) : null;
-      return task && loan ? { task, loan } : null;
-    },
-    recordLent: (task, _groups, callMs) => this.#deps.work.addLent(task.id, callMs),
-  };
 
   /** Returns a function's blocks if a gateway may send its calls to their nodes: while this node has none. */
   remotePlacement(task: Task): { readonly records: readonly BudgetBlock[]; readonly policy: Policy } | null {
@@ -103,33 +129,10 @@ export class GatewayCalls {
     return () => void this.#senders--;
   }
 
-  /** Records the calls that a gateway sent to other nodes. */
-  recordSent(
-    task: Task,
-    groups: readonly CallGroup[],
-    use: { readonly wayMs: number; readonly demandMs: number },
-  ): void {
-    const { calls, durationMs } = this.#record(task, groups);
-    this.#deps.router.countLent(task, { ...use, calls, callMs: durationMs });
-  }
-
-  /** Returns what a host adds to a call's span and result, or null if this node may not serve the version. */
-  describeHosted(taskId: string): { readonly name: string; readonly load: HostLoad } | null {
+  /** Returns what a gateway needs for calls from other nodes, or null if this node may not serve the version. */
+  describeHosted(taskId: string): Hosted | null {
     const { lease, stateStore, work } = this.#deps;
     const task = lease.holds('calls') ? stateStore.task(taskId) : undefined;
-    return task ? { name: task.name, load: work.loadFor(taskId) } : null;
-  }
-
-  /** Returns the sums of the groups. */
-  #record(task: Task, groups: readonly CallGroup[]): Record<'calls' | 'durationMs' | 'latencyMs', number> {
-    const sums = { calls: 0, durationMs: 0, latencyMs: 0 };
-    for (const group of groups) {
-      const { count, latencyMs, durationMs } = group;
-      sums.calls += count;
-      sums.durationMs += count * durationMs;
-      sums.latencyMs += count * latencyMs;
-      this.#deps.record({ task, answer: succeed(group), latencyMs, count });
-    }
-    return sums;
+    return task ? { task, load: work.loadFor(taskId) } : null;
   }
 }

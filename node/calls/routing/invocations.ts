@@ -12,9 +12,8 @@ import {
   NO_INSTANCE,
 } from '../../../protocols/schema/invocation.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
-import { type Answer, type ApiFailure, fail } from '../../../protocols/schema/outcome.ts';
+import { type Answer, fail } from '../../../protocols/schema/outcome.ts';
 import type { PreloadRequest } from '../../../protocols/schema/preload.ts';
-import type { Task } from '../../../protocols/schema/task.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
@@ -23,9 +22,10 @@ import type { Mesh } from '../../cluster/mesh/types.ts';
 import { changesFunctions } from '../../cluster/state/references.ts';
 import { versionsInRelease } from '../../cluster/state/releases.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { HostDependencies } from '../host/host.ts';
 import { FunctionHost } from '../host/host.ts';
 import type { CallMaster } from '../host/placed-site.ts';
-import type { HostedProcesses, Sites } from '../host/types.ts';
+import type { HostedProcesses, RoutedCall, Sites } from '../host/types.ts';
 import { ClusterActivity } from './activity.ts';
 import { CallStats } from './call-stats.ts';
 import { GatewayCalls } from './gateway-calls.ts';
@@ -58,6 +58,7 @@ export interface InvocationsDependencies
   readonly stateStore: StateStore;
   readonly mesh: Pick<Mesh, 'id' | 'call' | 'invoke'>;
   readonly sites: Sites;
+  readonly callGateway: HostDependencies['callGateway'];
   /** The number of CPUs on which this node runs handlers. */
   readonly cpus: number;
   /** The stored logs and statistics of calls. Absent in simulations, which keep no logs. */
@@ -242,7 +243,11 @@ export class Invocations implements DirectInvocations {
     return refusal === null ? this.#resolver.resolveId(taskId, tenant) : fail(refusal);
   }
 
-  async invoke(task: ResolvedTask, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
+  async invoke(
+    task: ResolvedTask,
+    call: RoutedCall,
+    isAbandoned?: () => boolean,
+  ): Promise<Answer<ExecutedCall>> {
     const { stateStore, clock } = this.#deps;
     const startedMs = clock.monotonicMs();
     if (lacksWebProcess(task)) return fail(onlyWorkers(task));
@@ -252,12 +257,11 @@ export class Invocations implements DirectInvocations {
         ? await this.#router.invoke(task, callFor(task, call, stateStore), isAbandoned)
         : fail(obstacle);
     if (!answer.ok && answer.error.code === 'NOT_FOUND') return answer;
-    this.#record({ task, answer, latencyMs: (call.stream?.beganAtMs ?? clock.monotonicMs()) - startedMs });
+    if (answer.ok && call.holder)
+      void call.holder.latencyMs.then((latencyMs) => this.#record({ task, answer, latencyMs }));
+    else
+      this.#record({ task, answer, latencyMs: (call.stream?.beganAtMs ?? clock.monotonicMs()) - startedMs });
     return answer;
-  }
-
-  recordRejection(task: Task, failure: ApiFailure): void {
-    this.#record({ task, answer: fail(failure), latencyMs: 0 });
   }
 
   recordRefusal({ reference, tenant, cause, wasCalled }: Refusal, status: number, count: number): void {
@@ -272,7 +276,7 @@ export class Invocations implements DirectInvocations {
   }
 
   /** Executes a call from any router on an instance of this node. The result carries this node's load. */
-  async serve(taskId: string, call: Call): Promise<CallResult> {
+  async serve(taskId: string, call: RoutedCall): Promise<CallResult> {
     if (taskId === PROBE_TASK) return NO_INSTANCE;
     if (call.relay !== undefined) return this.#peers.passOn(call.relay, taskId, call);
     this.#work.begin(taskId);
@@ -281,7 +285,12 @@ export class Invocations implements DirectInvocations {
     return result.type === 'not-started' ? result : { ...result, load };
   }
 
-  #execute(taskId: string, call: Call): Promise<CallResult> {
+  /** Executes a call that a gateway of this node has passed on with its payload. */
+  servePassed(taskId: string, { relay, ...call }: Call): Promise<CallResult> {
+    return relay === undefined ? this.serve(taskId, call) : this.#peers.call(relay, taskId, call);
+  }
+
+  #execute(taskId: string, call: RoutedCall): Promise<CallResult> {
     if (call.traceparent === undefined) return this.#host.call(taskId, call);
     const name = this.#deps.stateStore.task(taskId)?.name ?? taskId;
     return tracedCall(this.#deps, name, call, (child) => this.#host.call(taskId, child));
@@ -330,7 +339,7 @@ export class Invocations implements DirectInvocations {
     for (const listener of this.#listeners) listener(finished);
   }
 
-  async #send(host: Destination, taskId: string, call: Call): Promise<CallResult> {
+  async #send(host: Destination, taskId: string, call: RoutedCall): Promise<CallResult> {
     const isLocal = host.node === this.#deps.mesh.id;
     const result = await (isLocal ? this.serve(taskId, call) : this.#peers.call(host, taskId, call));
     this.#blocks.noteResult(host.node, taskId, result);

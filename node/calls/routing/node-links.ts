@@ -3,6 +3,7 @@
  * keeps its connection for many seconds, so a call goes only to a node that has just answered a call or a probe. An
  * idle link costs nothing.
  */
+
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import {
   type Call,
@@ -11,6 +12,7 @@ import {
   NODE_UNREACHABLE,
 } from '../../../protocols/schema/invocation.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import type { RoutedCall } from '../host/types.ts';
 import { DetachableStream, NO_CLIENT } from './detachable-stream.ts';
 
 /** A probe is a call to this version, which no node has. Nodes of every release refuse it at once. */
@@ -34,7 +36,7 @@ export interface NodeLinksOptions {
 export const peerTimeoutMs = (electionTimeoutMs: number): number => Math.max(1000, 1.5 * electionTimeoutMs);
 
 export interface NodeLinksDependencies {
-  readonly invoke: (node: NodeId, taskId: string, call: Call) => Promise<CallResult>;
+  readonly invoke: (node: NodeId, taskId: string, call: RoutedCall) => Promise<CallResult>;
   readonly clock: Pick<Clock, 'monotonicMs' | 'every'>;
 }
 
@@ -72,7 +74,7 @@ export class NodeLinks {
    * Resolves with NODE_UNREACHABLE if the call was not sent, and with NODE_LOST if the node is silent after the call's
    * time limit.
    */
-  async call({ node, timeLimitMs }: Destination, taskId: string, call: Call): Promise<CallResult> {
+  async call({ node, timeLimitMs }: Destination, taskId: string, call: RoutedCall): Promise<CallResult> {
     const { invoke, clock } = this.#deps;
     const link = this.#linkTo(node);
     if (link.isSilent || clock.monotonicMs() - link.heardAtMs >= this.#timeoutMs) {

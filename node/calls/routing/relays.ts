@@ -1,7 +1,9 @@
 /** The daemon's calls to other nodes. A call for a node that this one cannot reach goes through a third node. */
+
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { type Call, type CallResult, isUnreachable } from '../../../protocols/schema/invocation.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
+import type { RoutedCall } from '../host/types.ts';
 import {
   type Destination,
   NodeLinks,
@@ -22,14 +24,19 @@ export class Relays {
   constructor(dependencies: RelaysDependencies) {
     const { mesh, clock } = dependencies;
     this.#deps = dependencies;
-    this.#links = new NodeLinks(dependencies, { invoke: (...call) => mesh.invoke(...call), clock });
+    this.#links = new NodeLinks(dependencies, {
+      invoke: (node, taskId, call) => call.holder?.sendTo(node) ?? mesh.invoke(node, taskId, call),
+      clock,
+    });
   }
 
-  async call(destination: Destination, taskId: string, call: Call): Promise<CallResult> {
+  /** A gateway that has no link to the node passes its call to the daemon, which then comes here again with the payload. */
+  async call(destination: Destination, taskId: string, call: RoutedCall): Promise<CallResult> {
+    const { node, timeLimitMs } = destination;
     const result = await this.#links.call(destination, taskId, call);
+    if (call.holder && isUnreachable(result)) return call.holder.passTo(null, { node, timeLimitMs });
     const via = isUnreachable(result) ? this.#relayTo(destination.node) : undefined;
     if (via === undefined) return result;
-    const { node, timeLimitMs } = destination;
     return this.#links.call({ node: via, timeLimitMs }, taskId, { ...call, relay: { node, timeLimitMs } });
   }
 

@@ -4,18 +4,18 @@
  */
 
 import type { BudgetBlock, CallUsage, FunctionLoad, Shortage } from '../../../protocols/schema/budget.ts';
-import type { Call, CallResult, ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import type { CallResult, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { RoutedCall } from '../host/types.ts';
 import { CallQueue, type DropCause, type QueuedCall, type Target } from '../queue/call-queue.ts';
-import { Balancer, type BalancerDependencies, type Host, usefulSlots } from './balancer.ts';
+import { Balancer, type BalancerDependencies, type Host } from './balancer.ts';
 import type { HostedWork } from './hosted-work.ts';
 import type { Destination } from './node-links.ts';
 import { type Policy, policyOf, TICK_MS } from './policy.ts';
-import { ReplyBatch } from './reply-batch.ts';
 
 export const QUEUE_TIMEOUT_MS = 30_000;
 /** Calls wait this long when no node can run the function. A restarting node is back within this time. */
@@ -25,7 +25,7 @@ export interface RouteDependencies extends BalancerDependencies {
   readonly hostedWork: Pick<HostedWork, 'warmSlots'>;
   readonly stateStore: StateStore;
   readonly blocksOf: (taskId: string) => readonly BudgetBlock[];
-  readonly send: (host: Destination, taskId: string, call: Call) => Promise<CallResult>;
+  readonly send: (host: Destination, taskId: string, call: RoutedCall) => Promise<CallResult>;
   /** Returns the input size of an event, or null if the size is unknown. */
   readonly sizeOf: (task: Task, event: Uint8Array) => number | null;
   /** Called when the master should not wait for the next tick: the load has risen, or a node is unreachable. */
@@ -40,8 +40,8 @@ export interface LentWork {
   readonly callMs: number;
   /** The total time of the calls, including the time that they waited in the gateway. */
   readonly demandMs: number;
-  /** The charge for calls on other nodes. By default the calls are charged as on this node. */
-  readonly wayMs?: number;
+  /** The part of `callMs` that was on other nodes, and the charge for that. */
+  readonly remote: { readonly callMs: number; readonly wayMs: number };
 }
 
 interface Period {
@@ -59,14 +59,13 @@ export class Route {
   readonly #task: Task;
   readonly #deps: RouteDependencies;
   readonly #balancer: Balancer;
-  readonly #replies: ReplyBatch;
+
   #policy: Policy;
-  readonly #queue: CallQueue<ApiFailure>;
+  readonly #queue: CallQueue<ApiFailure, RoutedCall>;
   /** When a node last reported that its first process was still starting. The queue timeout runs from that time. */
   #startingAtMs = Number.NEGATIVE_INFINITY;
   #sent = 0;
-  /** Whether the hosts had calls to go on with when the latest result arrived. */
-  #isBacklogged = false;
+
   #period: Period = { peak: 0, lentMs: 0 };
   #previous: Period = { peak: 0, lentMs: 0 };
   #shortage: Shortage | undefined;
@@ -75,7 +74,7 @@ export class Route {
   constructor(task: Task, dependencies: RouteDependencies) {
     this.#task = task;
     this.#deps = dependencies;
-    this.#replies = new ReplyBatch(dependencies.clock);
+
     this.#balancer = new Balancer(dependencies);
     this.#policy = policyOf(dependencies.stateStore, task);
     this.#queue = new CallQueue({
@@ -106,19 +105,15 @@ export class Route {
     return this.#balancer.isBetterElsewhere(this.#deps.clock.monotonicMs());
   }
 
-  invoke(call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
+  invoke(call: RoutedCall, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
     const queued = this.#queue.submit(call, this.#policy.maxQueued, isAbandoned);
     this.#queue.dispatch();
     this.#noteArrival(call);
-    return new Promise((resolve, reject) =>
-      queued.then((result) => {
-        if ('code' in result) resolve(fail(result));
-        else this.#replies.add(() => resolve(succeed(result)), this.#isBacklogged);
-      }, reject),
-    );
+    return queued.then((result) => ('code' in result ? fail(result) : succeed(result)));
   }
 
-  countLent({ calls, callMs, demandMs, wayMs = callMs * this.#balancer.localChargedWays }: LentWork): void {
+  countLent({ calls, callMs, demandMs, remote }: LentWork): void {
+    const wayMs = remote.wayMs + Math.max(0, callMs - remote.callMs) * this.#balancer.localChargedWays;
     this.#period.lentMs += demandMs;
     if (calls > 0) this.#deps.recent.addDuration(callMs / calls);
     this.#deps.onUsage({ tenant: tenantOf(this.#task), calls, callMs, wayMs });
@@ -164,9 +159,10 @@ export class Route {
     this.#queue.refuse(() => failure);
   }
 
-  #noteArrival({ event }: Call): void {
+  #noteArrival({ event, holder }: RoutedCall): void {
     const { sizeOf, onNews } = this.#deps;
-    if (this.#period.inputSize === undefined) this.#period.inputSize = sizeOf(this.#task, event);
+    if (this.#period.inputSize === undefined)
+      this.#period.inputSize = holder ? holder.inputSize : sizeOf(this.#task, event);
     if (this.calls <= this.#period.peak) return;
     this.#period.peak = this.calls;
     // The single call of a quiet function with a budget needs nothing from the master, so the next tick reports it.
@@ -201,12 +197,12 @@ export class Route {
     };
   }
 
-  #acquire(): Target<ApiFailure> | null {
+  #acquire(): Target<ApiFailure, RoutedCall> | null {
     const host = this.#balancer.acquire(this.#deps.clock.monotonicMs(), this.#queue.isOverloaded);
     return host && { execute: (queued) => this.#send(queued, host) };
   }
 
-  async #send(queued: QueuedCall, host: Host): Promise<ExecutedCall | ApiFailure | null> {
+  async #send(queued: QueuedCall<RoutedCall>, host: Host): Promise<ExecutedCall | ApiFailure | null> {
     const { clock, send, onUsage, onNews } = this.#deps;
     const { chargedWays } = host;
     this.#sent += 1;
@@ -220,7 +216,7 @@ export class Route {
     if (result.type !== 'not-started') {
       const callMs = result.durationMs;
       onUsage({ tenant: tenantOf(this.#task), calls: 1, callMs, wayMs: callMs * chargedWays });
-      this.#isBacklogged = this.#queue.length > 0 || host.calls > usefulSlots(host);
+
       return result;
     }
     if (result.waitedFor === 'start') this.#startingAtMs = nowMs;

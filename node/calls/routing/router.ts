@@ -2,6 +2,7 @@
  * Routes the calls that clients send to this node, and reports the load of those calls and this node's resource
  * measurements to the master. The router never commits to the Raft log.
  */
+
 import { LRUCache } from 'lru-cache';
 import {
   type CallUsage,
@@ -10,10 +11,11 @@ import {
   MAX_REPORTED,
 } from '../../../protocols/schema/budget.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
-import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { Answer, ApiFailure } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { CallMaster } from '../host/placed-site.ts';
+import type { RoutedCall } from '../host/types.ts';
 import type { HostedWork } from './hosted-work.ts';
 import { NodeLoads } from './node-loads.ts';
 import { RecentCalls } from './recent-calls.ts';
@@ -54,7 +56,7 @@ export class Router {
     return () => earlier.calls > 0;
   }
 
-  async invoke(task: Task, call: Call, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
+  async invoke(task: Task, call: RoutedCall, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
     const route = this.#routeOf(task);
     const epoch = this.#epoch;
     epoch.calls += 1;

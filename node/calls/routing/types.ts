@@ -145,9 +145,7 @@ export interface DirectInvocations extends Invoker {
   readonly lease: Leases;
   readonly activity: FunctionActivity;
   readonly droppedLogs?: DroppedLogs | undefined;
-  /** Counts a call that a front end refused before `invoke`. */
-  recordRejection(task: Task, failure: ApiFailure): void;
-  recordRefusal(refusal: Refusal, status: number, count: number): void;
+
   onCall(listener: (call: FinishedCall) => void): Cancel;
 }
 

@@ -1,9 +1,7 @@
-/** Makes the direct call for one batch. */
-import type { SourceSettings } from '../../../protocols/schema/event-source.ts';
+/** Makes the direct call for one batch. A gateway executes it, so that the daemon's main thread never has the batch. */
+import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import { reasonOf } from '../../base/net/broker.ts';
-import { drawVersion } from '../routing/resolver.ts';
-import type { Invoker } from '../routing/types.ts';
 import type { CallOutcome } from './types.ts';
 
 /** A call is delayed if it waits longer than this, and longer than it runs. */
@@ -12,23 +10,19 @@ export const TOLERATED_WAIT_MS = 100;
 const SUMMARY = { head: 150, tail: 250 };
 
 export interface CallDependencies {
-  readonly invoker: Invoker;
+  readonly send: (call: Call) => Promise<CallResult>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly random: Random;
+  readonly random: Pick<Random, 'id'>;
 }
 
 export async function callWithBatch(
-  { functionName, tenant }: SourceSettings,
   event: Uint8Array,
-  { invoker, clock, random }: CallDependencies,
+  { send, clock, random }: CallDependencies,
 ): Promise<CallOutcome> {
-  const [requestId, startedAtMs] = [random.id(), clock.monotonicMs()];
-  const found = await invoker.resolve(functionName, tenant);
-  const answer = found.ok
-    ? await invoker.invoke(drawVersion(found.value, random), { requestId, event })
-    : found;
-  if (!answer.ok) return { type: 'not-started', message: reasonOf(answer.error.message) };
-  const result = answer.value;
+  const requestId = random.id();
+  const startedAtMs = clock.monotonicMs();
+  const result = await send({ requestId, event });
+  if (result.type === 'not-started') return { type: 'not-started', message: reasonOf(result.message) };
   if (result.type === 'error') {
     const message = `request ${requestId} failed: ${summaryOf(`${result.error.type}: ${result.error.message}`)}`;
     // A handler that does not load is no fault of the messages.

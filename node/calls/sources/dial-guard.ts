@@ -5,7 +5,8 @@
 import { isIP, Socket } from 'node:net';
 import { type AddressRule, ForbiddenHost, lookupBy } from '../../base/net/permitted-lookup.ts';
 
-export function guardSockets(rules: AddressRule): void {
+/** Returns the only function through which this thread can still connect to a Unix socket. */
+export function guardSockets(rules: AddressRule): (path: string) => Socket {
   const { connect } = Socket.prototype;
   const lookup = lookupBy(rules);
   Socket.prototype.connect = function (this: Socket, ...args: unknown[]): Socket {
@@ -23,4 +24,5 @@ export function guardSockets(rules: AddressRule): void {
     else options.lookup = lookup;
     return Reflect.apply(connect, this, args);
   };
+  return (path) => Reflect.apply(connect, new Socket(), [{ path }]);
 }

@@ -1,9 +1,17 @@
 /** The consumers of one node. It runs in the event source thread, and talks to the daemon only by messages. */
+
 import { isDeepStrictEqual } from 'node:util';
-import type { ConsumerReport, EventSource, TopicOrigin } from '../../../protocols/schema/event-source.ts';
+import type {
+  ConsumerReport,
+  EventSource,
+  SourceSettings,
+  TopicOrigin,
+} from '../../../protocols/schema/event-source.ts';
+import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import { reasonOf } from '../../base/net/broker.ts';
+import { callWithBatch } from './batch-call.ts';
 import { Consumer } from './consumer.ts';
 import type { CallOutcome, QueueSending, Sent, Source, SourceContext } from './types.ts';
 
@@ -42,19 +50,21 @@ export type ToHost =
   | { readonly type: 'assign'; readonly assignments: readonly Assignment[] }
   | { readonly type: 'check'; readonly request: number; readonly access: SourceAccess }
   | { readonly type: 'send'; readonly request: number; readonly sending: QueueSending }
-  | { readonly type: 'result'; readonly request: number; readonly outcome: CallOutcome };
+  /** The reply to `call`: the address of the gateway that takes the call, or why there is none. */
+  | { readonly type: 'gateway'; readonly request: number; readonly address: Outcome<string, string> };
 
 export type FromHost =
   | { readonly type: 'reports'; readonly reports: readonly ConsumerReport[] }
   | { readonly type: 'checked'; readonly request: number; readonly result: Checked }
   | { readonly type: 'sent'; readonly request: number; readonly result: Sent }
-  | { readonly type: 'call'; readonly request: number; readonly id: string; readonly event: Uint8Array };
+  | { readonly type: 'call'; readonly request: number; readonly id: string };
 
 export interface HostDependencies {
   readonly connect: (context: SourceContext) => Promise<Source>;
   /** Never rejects. */
   readonly sendToQueue: (sending: QueueSending) => Promise<Sent>;
   readonly send: (message: FromHost) => void;
+  readonly callGateway: (address: string, settings: SourceSettings, call: Call) => Promise<CallResult>;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -68,7 +78,7 @@ interface Hosted {
 export class SourceHost {
   readonly #deps: HostDependencies;
   readonly #hosted = new Map<string, Hosted>();
-  readonly #calls = new Map<number, (outcome: CallOutcome) => void>();
+  readonly #calls = new Map<number, (address: Outcome<string, string>) => void>();
   #requests = 0;
 
   constructor(dependencies: HostDependencies) {
@@ -80,7 +90,7 @@ export class SourceHost {
     else if (message.type === 'check') void this.#check(message.request, message.access);
     else if (message.type === 'send') void this.#send(message.request, message.sending);
     else {
-      this.#calls.get(message.request)?.(message.outcome);
+      this.#calls.get(message.request)?.(message.address);
       this.#calls.delete(message.request);
     }
   }
@@ -105,23 +115,32 @@ export class SourceHost {
   }
 
   #start({ id, access, concurrency }: Assignment): void {
-    const { connect, send, clock, random } = this.#deps;
+    const { connect, clock, random } = this.#deps;
     const consumer = new Consumer(access.settings, concurrency, {
       clock,
       random,
       credentials: access.credentials,
       connect: (credentials, onProblem) => connect({ ...access, credentials, onProblem, clock }),
-      call: (event) =>
-        new Promise((resolve) => {
-          this.#calls.set(++this.#requests, resolve);
-          send({ type: 'call', request: this.#requests, id, event: new TextEncoder().encode(event) });
-        }),
+      call: (event) => this.#call(id, access.settings, event),
     });
     const hosted = { consumer, access, hasEnded: false };
     this.#hosted.set(id, hosted);
     void consumer.run().then(() => {
       hosted.hasEnded = true;
     });
+  }
+
+  async #call(id: string, settings: SourceSettings, event: string): Promise<CallOutcome> {
+    const { send, callGateway, clock, random } = this.#deps;
+    const address = await new Promise<Outcome<string, string>>((resolve) => {
+      this.#calls.set(++this.#requests, resolve);
+      send({ type: 'call', request: this.#requests, id });
+    });
+    if (!address.ok) return { type: 'not-started', message: address.error };
+    const dependencies = { send: (call: Call) => callGateway(address.value, settings, call), clock, random };
+    return callWithBatch(Buffer.from(event), dependencies).catch(
+      (error: unknown): CallOutcome => ({ type: 'error', message: reasonOf(error) }),
+    );
   }
 
   async #send(request: number, sending: QueueSending): Promise<void> {

@@ -11,12 +11,13 @@ import type {
   ConsumerReport,
 } from '../../../protocols/schema/event-source.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
-import { fail } from '../../../protocols/schema/outcome.ts';
+import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { reasonOf } from '../../base/net/broker.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { type CallDependencies, callWithBatch } from './batch-call.ts';
+
+import type { Invoker } from '../routing/types.ts';
 import {
   type Assignment,
   accessOf,
@@ -26,7 +27,7 @@ import {
   type SourceAccess,
   type ToHost,
 } from './host.ts';
-import type { CallOutcome, QueueSending, Sent } from './types.ts';
+import type { QueueSending, Sent } from './types.ts';
 
 export const SYNC_MS = 1000;
 export const CHECK_MS = 20_000;
@@ -50,7 +51,10 @@ type Reply =
   | Extract<FromHost, { type: 'checked' | 'sent' }>
   | { readonly type: 'none'; readonly cause: string };
 
-export interface RunnerDependencies extends CallDependencies {
+export interface RunnerDependencies {
+  readonly invoker: Pick<Invoker, 'resolve'>;
+  /** Returns the local socket of a gateway, or null while none is ready. */
+  readonly gatewayAddress: () => string | null;
   readonly stateStore: {
     readonly eventSources: Pick<StateStore['eventSources'], 'get' | 'isEmpty'>;
     onApplied(listener: (command: Pick<Command, 'type'>) => void): Cancel;
@@ -215,7 +219,7 @@ export class SourceRunner {
   async #receive(message: FromHost, thread: HostThread): Promise<void> {
     if (message.type === 'checked' || message.type === 'sent') this.#replies.get(message.request)?.(message);
     else if (message.type === 'call')
-      thread.send({ type: 'result', request: message.request, outcome: await this.#call(message) });
+      thread.send({ type: 'gateway', request: message.request, address: await this.#gatewayFor(message.id) });
     else {
       this.#reports = message.reports;
       for (const id of this.#assigned.keys())
@@ -224,14 +228,15 @@ export class SourceRunner {
     }
   }
 
-  async #call({ id, event }: Extract<FromHost, { type: 'call' }>): Promise<CallOutcome> {
+  /** Each batch asks, because its function may be called only under the node's lease. */
+  async #gatewayFor(id: string): Promise<Outcome<string, string>> {
+    const { invoker, gatewayAddress } = this.#deps;
     const settings = this.#assigned.get(id)?.settings;
-    if (settings === undefined) return { type: 'not-started', message: 'the consumer is not assigned' };
-    const outcome = await callWithBatch(settings, event, this.#deps).catch(
-      (error: unknown): CallOutcome => ({ type: 'error', message: reasonOf(error) }),
-    );
-    // A view would be cloned with the whole buffer behind it.
-    return outcome.type === 'value' ? { ...outcome, value: new Uint8Array(outcome.value) } : outcome;
+    if (settings === undefined) return fail('the consumer is not assigned');
+    const found = await invoker.resolve(settings.functionName, settings.tenant);
+    if (!found.ok) return fail(reasonOf(found.error.message));
+    const address = gatewayAddress();
+    return address === null ? fail('no gateway of this node is ready') : succeed(address);
   }
 }
 

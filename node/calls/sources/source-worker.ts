@@ -1,7 +1,9 @@
 /** The entry point of the event source thread. Brokers' clients decompress and parse here, away from Raft. */
+
 import { parentPort, workerData } from 'node:worker_threads';
 import { DialRules } from '../../base/net/dial-rules.ts';
 import { systemClock as clock, systemRandom as random } from '../../base/os/adapters.ts';
+import { LocalLinks } from '../gateway/call-links.ts';
 import { guardSockets } from './dial-guard.ts';
 import { SourceHost, type ToHost } from './host.ts';
 import { KafkaSource } from './kafka/source.ts';
@@ -18,11 +20,14 @@ async function connect(context: SourceContext): Promise<Source> {
   throw new Error('this node does not know the broker; upgrade it');
 }
 
-guardSockets(new DialRules({ listen: [], allowed: workerData }));
+const links = new LocalLinks(clock, guardSockets(new DialRules({ listen: [], allowed: workerData })));
 const host = new SourceHost({
-  ...{ connect, clock, random },
+  connect,
+  clock,
+  random,
+  callGateway: (address, { tenant, functionName }, call) =>
+    links.callByName(address, { tenant, reference: functionName }, call),
   sendToQueue: async (sending) => (await import('./sqs/send.ts')).sendToQueue(sending),
-  send: (message) =>
-    parentPort?.postMessage(message, message.type === 'call' ? [message.event.buffer as ArrayBuffer] : []),
+  send: (message) => parentPort?.postMessage(message),
 });
 parentPort?.on('message', (message: ToHost) => host.receive(message));

@@ -4,7 +4,8 @@
  */
 import type { Connection, Stream } from '@libp2p/interface';
 import { InvokeClient } from '../../../protocols/invoke/client.ts';
-import { INVOKE_PROTOCOL, type Soon } from '../../../protocols/invoke/index.ts';
+import type { Soon } from '../../../protocols/invoke/frames.ts';
+import { INVOKE_PROTOCOL } from '../../../protocols/invoke/index.ts';
 import { type Call, type CallResult, NODE_UNREACHABLE } from '../../../protocols/schema/invocation.ts';
 import { StreamClient } from '../../../protocols/stream/client.ts';
 import { STREAM_PROTOCOL } from '../../../protocols/stream/index.ts';

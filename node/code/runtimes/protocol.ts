@@ -16,8 +16,8 @@ import { MAX_CHUNK_BYTES } from '../../../protocols/stream/flow.ts';
 import { asBuffer } from '../../base/lib/bytes.ts';
 import { membersOf, trimJson } from '../../base/lib/json-parts.ts';
 import { isString, parseString } from '../../base/lib/json-strings.ts';
-import { BULK_BYTES, SLICE_BYTES, type Steps } from '../../base/lib/steps.ts';
-import { checkJson, JsonChecker } from './json-syntax.ts';
+import { BULK_BYTES, SLICE_BYTES, finish, type Steps } from '../../base/lib/steps.ts';
+import { JsonChecker } from './json-syntax.ts';
 import { readErrorDocument } from './provided/error-document.ts';
 
 /** The descriptors of a resident process's pipes. They must match `launcher.h`. */
@@ -42,8 +42,6 @@ const BODY_LIMITS = {
 };
 const HEADER = new RegExp(`^([!-~]+) (${Object.keys(BODY_LIMITS).join('|')}) (\\d{1,15})$`);
 const NEWLINE = 10;
-/** Opening a frame takes about as long as checking this many bytes. */
-const FRAME_COST = 128;
 const EXCEPTION_FIELDS = ['type', 'message', 'stack'] as const;
 const MAX_EXCEPTION_LENGTHS = { type: 256, message: 4096, stack: 16_384 };
 
@@ -51,7 +49,7 @@ export interface Frame {
   readonly id: string;
   readonly kind: keyof typeof BODY_LIMITS;
   readonly body: Buffer;
-  /** `FrameReader` sets this to the decoded body of a `value` or an `exception`. */
+  /** The decoded body of a `value` or an `exception`. */
   readonly response?: Outcome<HandlerResponse, string>;
 }
 
@@ -121,17 +119,12 @@ export class FrameReader {
   }
 
   /**
-   * Returns the frames that `chunk` completes. After the last step, the caller may reuse the chunk and read the next
-   * one. After a failure, the rest of the stream cannot be read.
+   * Returns the frames that `chunk` completes, and keeps no reference to it. A value is checked as it arrives, so the
+   * work grows with the chunk and not with the frame. After a failure, the rest of the stream cannot be read.
    */
-  *read(chunk: Buffer): Steps<Outcome<Frame[], string>> {
+  read(chunk: Buffer): Outcome<Frame[], string> {
     const frames: Frame[] = [];
-    let stepEnd = SLICE_BYTES;
     for (let at = 0; at < chunk.length; ) {
-      if (at >= stepEnd) {
-        yield;
-        stepEnd = at + SLICE_BYTES;
-      }
       if (this.#frame === null) {
         const newline = chunk.indexOf(NEWLINE, at);
         this.#header += chunk.toString('latin1', at, newline < 0 ? chunk.length : newline);
@@ -144,16 +137,15 @@ export class FrameReader {
         this.#filled = 0;
         this.#checker = isResponse(opened.value) ? new JsonChecker() : null;
         at = newline + 1;
-        stepEnd -= FRAME_COST;
       }
       const { id, kind, body } = this.#frame;
-      const copied = chunk.copy(body, this.#filled, at, at + SLICE_BYTES);
+      const copied = chunk.copy(body, this.#filled, at);
       this.#checker?.write(copied === body.length ? body : chunk.subarray(at, at + copied));
       at += copied;
       this.#filled += copied;
       if (this.#filled < body.length) continue;
       if (this.#checker === null) frames.push(this.#frame);
-      else frames.push({ id, kind, body, response: yield* decodeBody(this.#frame, this.#checker.end()) });
+      else frames.push({ id, kind, body, response: decodeBody(this.#frame, this.#checker.end()) });
       this.#frame = null;
     }
     return succeed(frames);
@@ -196,14 +188,8 @@ function* decodeException(body: Buffer): Steps<Outcome<HandlerResponse, string>>
   return succeed({ exception });
 }
 
-/**
- * Validates the body of a response. A returned value is valid UTF-8 JSON, byte for byte as the runtime wrote it.
- * @param isJson the result of the syntax check, if that has been done
- */
-export function* decodeBody(
-  { kind, body }: Frame,
-  isJson?: boolean,
-): Steps<Outcome<HandlerResponse, string>> {
-  if (!(isJson ?? (yield* checkJson(body)))) return invalid('is not valid JSON');
-  return kind === 'value' ? succeed({ value: body }) : yield* decodeException(body);
+/** A returned value is valid UTF-8 JSON, byte for byte as the runtime wrote it. */
+function decodeBody({ kind, body }: Frame, isJson: boolean): Outcome<HandlerResponse, string> {
+  if (!isJson) return invalid('is not valid JSON');
+  return kind === 'value' ? succeed({ value: body }) : finish(decodeException(body));
 }

@@ -60,8 +60,8 @@ export interface NodeConfig {
   /** REST requests per second for each caller. Null means unlimited. @default 200 */
   readonly rateLimit: number | null;
   /**
-   * The number of gateway processes, which serve direct calls alongside the daemon. `auto` starts them only under
-   * load. @default auto
+   * The number of gateway processes, which serve HTTP and direct calls. `auto` starts one, and more under load. With 0,
+   * the daemon does their work. @default auto
    */
   readonly gateways: number | 'auto';
   /** How LLC partitions are enforced. @default auto */

@@ -1,4 +1,5 @@
 /** The `Executor` that runs programs as Linux processes. */
+
 import { realpath, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import pMap from 'p-map';
@@ -16,6 +17,7 @@ import { type CommandFailure, resolveProgram } from '../command.ts';
 import type { ProcessListener, ResidentProcess } from '../handlers/process-port.ts';
 import { readAccounts } from '../isolation/accounts.ts';
 import { openIsolation } from '../isolation/open-isolation.ts';
+import type { PriorityOrder } from '../isolation/priority/types.ts';
 import { recoverClaims } from '../isolation/run-users.ts';
 import { type IsolationOptions, PLAIN, type UidLease } from '../isolation/types.ts';
 import { CLAIMS_DIRECTORY, UidClaims } from '../isolation/uid-claims.ts';
@@ -156,6 +158,11 @@ export class ProcessExecutor implements Executor {
    */
   get connectsAsDaemon(): boolean {
     return this.#ready?.isolator.connectsAsDaemon ?? true;
+  }
+
+  /** See `NodePriority.charge`. */
+  chargeCpu(order: PriorityOrder, hasTarget: boolean, cpuMs: number): void {
+    this.#ready?.isolator.priority.charge({ order, cpuClass: hasTarget ? 'target' : 'normal' }, cpuMs);
   }
 
   processesOn(cpus: readonly number[]) {

@@ -7,7 +7,7 @@ import { DEFAULT_GRACE_MS, isServer } from '../../../protocols/schema/function.t
 import { messageOf, type Outcome } from '../../../protocols/schema/outcome.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
-import { encodeCall, type Frame } from '../../code/runtimes/protocol.ts';
+import { encodeCall } from '../../code/runtimes/protocol.ts';
 import { type Executor, type LaunchFailure, notStarted, type ProcessEnd } from '../exec/executor.ts';
 import type { ManagedOrder } from '../isolation/priority/managed-process.ts';
 import type { UidLease } from '../isolation/types.ts';
@@ -58,6 +58,11 @@ export interface ProcessBorrower {
   onEnd(end: LoanEnd): void;
 }
 
+/** A gateway, as the user of a process's pipes. Other gateways and the daemon pass their calls to this address. */
+export interface PipeUser {
+  readonly address: string;
+}
+
 /** A kind of work in progress. A process with work in progress is neither frozen nor evicted. */
 export type Use = 'call' | 'run' | 'exclusive-run';
 
@@ -102,7 +107,12 @@ export class HandlerProcess {
   #state: ProcessState = LOADING;
   #owner: Owner | null = null;
   readonly #borrowers = new Set<ProcessBorrower>();
-  #arePipesLent = false;
+  /** Who reads and writes the pipes for direct calls. It is the daemon if `user` is null. */
+  #pipes: {
+    readonly user: PipeUser | null;
+    readonly references: readonly PipeReference[];
+    claims: number;
+  } | null = null;
   #usedAtMs: number;
   #launchedAtMs: number | null = null;
   #executing = 0;
@@ -179,9 +189,9 @@ export class HandlerProcess {
     return this.#uses;
   }
 
-  /** Whether a gateway has the pipes, and with them all slots. */
-  get isLent(): boolean {
-    return this.#arePipesLent;
+  /** The gateway that has the pipes. Null if the daemon uses them for a call, and undefined if they are free. */
+  get pipeUser(): PipeUser | null | undefined {
+    return this.#pipes?.user;
   }
 
   get runs(): number {
@@ -288,13 +298,25 @@ export class HandlerProcess {
   }
 
   /**
-   * Stops using the pipes, so that a gateway can open them. Returns null if that is not possible now. Precondition: the
-   * process is unused and serving.
+   * Gives the pipes to a gateway, or with null to the daemon, until all of its claims are released. Returns null if
+   * another has them, or if they cannot be handed over now.
    */
-  lendPipes(): readonly PipeReference[] | null {
-    const pipes = this.session.isInsideFrame ? null : (this.#resident?.lendPipes() ?? null);
-    this.#arePipesLent = pipes !== null;
-    return pipes;
+  claimPipes(
+    user: PipeUser | null,
+  ): { readonly references: readonly PipeReference[]; readonly release: Cancel } | null {
+    if (this.#pipes === null) {
+      const references = user === null ? [] : this.session.isInsideFrame ? null : this.#resident?.lendPipes();
+      this.#pipes = references ? { user, references, claims: 0 } : null;
+    }
+    const pipes = this.#pipes;
+    if (pipes === null || pipes.user !== user) return null;
+    pipes.claims += 1;
+    const release = (): void => {
+      if (--pipes.claims > 0) return;
+      this.#pipes = null;
+      if (user !== null && this.state === 'serving') this.#resident?.takePipesBack();
+    };
+    return { references: pipes.references, release };
   }
 
   /** Adds the activity that a borrower reports. The daemon does not see the calls of a lent process. */
@@ -303,16 +325,6 @@ export class HandlerProcess {
     this.#time.callMs += callMs;
     this.session.served += calls;
     this.#onUse?.();
-  }
-
-  /** @param unfinished the gateway's calls that the process still executes */
-  takePipesBack(
-    unfinished: { readonly callIds: readonly string[]; readonly onFrame: (frame: Frame) => void } | null,
-  ): void {
-    if (!this.#arePipesLent) return;
-    this.#arePipesLent = false;
-    if (unfinished !== null) for (const id of unfinished.callIds) this.session.adopt(id, unfinished.onFrame);
-    if (this.state === 'serving' || unfinished !== null) this.#resident?.takePipesBack();
   }
 
   /** Moves the process and its descendants into a cache partition. Returns the reason for a failure, or null. */

@@ -1,8 +1,10 @@
 /** What `Executor.launchResident` provides. Everything else in this directory is deterministic, given a clock. */
+
 import type { Readable } from 'node:stream';
 import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import type { RequestHead, ResponseHead } from '../../../protocols/schema/call-stream.ts';
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
+import type { Pace } from '../../base/lib/turns.ts';
 import type { Collected, LaunchedProcess } from '../exec/executor.ts';
 
 /**
@@ -53,7 +55,9 @@ export interface ServerAddress {
 }
 
 export interface ResponseListener {
-  /** After the status 101, the data is that of the upgraded connection. */
+  /** Absent if the response is read as it arrives. */
+  readonly pace?: Pace | undefined;
+  /** Also called for interim heads. After the status 101, the data is that of the upgraded connection. */
   onHead(head: ResponseHead): void;
   onData(chunk: Buffer): void;
   /** @param isByClose whether only the end of the connection marked the end of the response */
@@ -67,8 +71,17 @@ export interface ServerConnection {
   readonly isReused: boolean;
   /** Whether the request is complete, with its body. */
   readonly isRequestSent: boolean;
-  /** Sends the head of a request. @throws if the head is not valid HTTP */
-  send(head: RequestHead, traceparent: string | undefined, listener: ResponseListener): void;
+  /**
+   * Sends the head of a request.
+   * @param body the whole body, if the head has a Content-Length and the body is at hand
+   * @throws if the head is not valid HTTP
+   */
+  send(
+    head: RequestHead,
+    traceparent: string | undefined,
+    listener: ResponseListener,
+    body: Uint8Array | null,
+  ): void;
   /** Sends the request's body, or the client's data after an upgrade. */
   pipe(input: Readable): void;
   /** Tells the server that the rest of the body will not come. The response is still read. */

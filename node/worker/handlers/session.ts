@@ -2,10 +2,8 @@
 import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import type { HandlerException } from '../../../protocols/schema/function.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { finish, type Steps } from '../../base/lib/steps.ts';
 import {
   type Call,
-  decodeBody,
   encodeCallParts,
   encodeSignal,
   type Frame,
@@ -52,7 +50,6 @@ type Connection = Pick<ResidentProcess, 'send' | 'drainOutput' | 'unreadBytes'>;
 
 const OK = succeed(undefined);
 const NEWLINE = 0x0a;
-const FRAMES_PER_STEP = 32;
 
 export const protocolError = (message: string): HandlerException => ({
   type: 'Runtime.ProtocolError',
@@ -73,8 +70,7 @@ export class Session implements ProcessListener {
    * the data sent to the process.
    */
   readonly #offsets = new Map<string, number>();
-  /** The calls that a gateway sent before it gave the pipes back, each with the receiver of its frames. */
-  readonly #adopted = new Map<string, (frame: Frame) => void>();
+
   /**
    * For each pipe with an unfinished line: the call that got its start, or null if no call did. The rest goes to the
    * same log, even if other calls have begun or ended since.
@@ -96,18 +92,8 @@ export class Session implements ProcessListener {
     return this.#reader.isInsideFrame;
   }
 
-  /** The ids of the calls that the process may be executing, including abandoned calls. */
-  get executingIds(): string[] {
-    return [...this.#offsets.keys()];
-  }
-
   has(id: string): boolean {
-    return this.#calls.has(id) || this.#adopted.has(id);
-  }
-
-  /** Passes the frames of a call that another session has sent to `onFrame`, up to the call's response. */
-  adopt(id: string, onFrame: (frame: Frame) => void): void {
-    this.#adopted.set(id, onFrame);
+    return this.#calls.has(id);
   }
 
   connect(process: Connection): void {
@@ -162,40 +148,27 @@ export class Session implements ProcessListener {
   }
 
   onResponse(bytes: Buffer): void {
-    finish(this.receive(bytes));
-  }
-
-  /** Handles bytes of the response pipe. Run all steps before changing `bytes`, receiving more, or calling `close`. */
-  *receive(bytes: Buffer): Steps<void> {
-    const handled = yield* this.#handleAll(bytes);
-    if (!handled.ok) this.#break('protocol', protocolError(handled.error));
-  }
-
-  /** Handles a frame that the session which adopted its call has read. */
-  onFrame(frame: Frame): void {
-    const handled = this.#state === 'ready' ? this.#handle(frame) : OK;
+    const handled = this.#handleAll(bytes);
     if (!handled.ok) this.#break('protocol', protocolError(handled.error));
   }
 
   /** Returns the id of the call that output belongs to, or null if the process has other work or none. */
   #onlyCallId(): string | null {
-    if (this.#offsets.size + this.#adopted.size !== 1 || this.#events.hasOtherWork?.()) return null;
-    return this.#adopted.keys().next().value ?? this.#calls.keys().next().value ?? null;
+    if (this.#offsets.size !== 1 || this.#events.hasOtherWork?.()) return null;
+    return this.#calls.keys().next().value ?? null;
   }
 
   #deliver(id: string | null, stream: OutputStream, bytes: Buffer): void {
     this.#lineOwners[stream] = bytes.at(-1) === NEWLINE ? undefined : id;
     if (id === null) this.#events.onOutput(stream, bytes);
-    else this.#adopted.get(id)?.({ id, kind: stream, body: bytes });
+
     for (const call of this.#calls.values()) call.onOutput(stream, bytes, call.id === id);
   }
 
-  *#handleAll(bytes: Buffer): Steps<Outcome<void, string>> {
-    const frames = this.#state === 'broken' ? succeed([]) : yield* this.#reader.read(bytes);
+  #handleAll(bytes: Buffer): Outcome<void, string> {
+    const frames = this.#state === 'broken' ? succeed([]) : this.#reader.read(bytes);
     if (!frames.ok) return frames;
-    let count = 0;
     for (const frame of frames.value) {
-      if (++count % FRAMES_PER_STEP === 0) yield;
       if (this.#state === 'broken') break;
       const handled = this.#state === 'loading' ? this.#handleLoading(frame) : this.#handle(frame);
       if (!handled.ok) return handled;
@@ -217,17 +190,10 @@ export class Session implements ProcessListener {
     return OK;
   }
 
-  #handle(frame: Frame): Outcome<void, string> {
-    const { id, kind, body } = frame;
-    const [call, onFrame] = [this.#calls.get(id), this.#adopted.get(id)];
+  #handle({ id, kind, body, response }: Frame): Outcome<void, string> {
+    const call = this.#calls.get(id);
     if (kind === 'retire') this.#events.onRetire();
-    else if (onFrame !== undefined) {
-      if (kind === 'value' || kind === 'exception') {
-        this.#process?.drainOutput();
-        this.#adopted.delete(id);
-      }
-      onFrame({ id, kind, body });
-    } else if (kind === 'stdout' || kind === 'stderr') {
+    else if (kind === 'stdout' || kind === 'stderr') {
       if (call === undefined) this.#events.onOutput(kind, body);
       else call.onOutput(kind, body, true);
     } else if (kind === 'head' || kind === 'data' || kind === 'end') {
@@ -235,9 +201,7 @@ export class Session implements ProcessListener {
       const isExpected = this.#offsets.has(id) && (call === undefined || call.onStream?.(kind, body));
       if (!isExpected) return invalid('has an unexpected stream frame');
     } else {
-      if (kind === 'ready' || !this.#offsets.has(id)) return invalid('belongs to no call in progress');
-      // Only a frame that comes through `onFrame` has not been decoded.
-      const response = frame.response ?? finish(decodeBody(frame));
+      if (response === undefined || !this.#offsets.has(id)) return invalid('belongs to no call in progress');
       if (!response.ok) return response;
       this.#events.onExecuting?.(-1);
       // Output that the call wrote before its response may still be in the stdout and stderr pipes.

@@ -2,16 +2,15 @@
  * Builds the command line, sandbox and cgroup that isolate each program, from the mechanisms that this machine has.
  */
 
-import { readFileSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { relative } from 'node:path';
 import type { SandboxLacks } from '../../../protocols/schema/capacity.ts';
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
 import type { Isolation } from '../../../protocols/schema/run.ts';
-import { orNull } from '../../base/lib/or-null.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { shareCalls } from '../../base/lib/shared-calls.ts';
 import { isInside } from '../../base/os/installation.ts';
+import { readOpenFilesLimit } from '../../base/os/open-files.ts';
 import { countTasks } from '../../base/os/procfs.ts';
 import { formatUidRange } from '../../base/os/uid-range.ts';
 import { formatCpuList } from '../../llc/cpu-list.ts';
@@ -66,7 +65,7 @@ export class Isolator implements AsyncDisposable {
   readonly #parts: IsolationParts;
   /** Counts the threads of the user that all programs share. */
   #countSharedTasks: (() => Promise<number>) | null = null;
-  readonly #openFilesCeiling = readOpenFilesCeiling();
+  readonly #openFilesCeiling = readOpenFilesLimit();
 
   constructor(
     options: IsolationOptions,
@@ -380,11 +379,4 @@ export class Isolator implements AsyncDisposable {
     this.#countSharedTasks ??= shareCalls(() => countTasks(uid));
     return (await this.#countSharedTasks()) + (isResident ? NEIGHBOUR_TASKS : 0);
   }
-}
-
-/** This process's hard limit on open files, which a run's limit cannot exceed. */
-function readOpenFilesCeiling(): number {
-  const limits = orNull(() => readFileSync('/proc/self/limits', 'latin1')) ?? '';
-  const hard = /^Max open files\s+\S+\s+(\S+)/m.exec(limits)?.[1];
-  return hard === undefined || hard === 'unlimited' ? Number.MAX_SAFE_INTEGER : Number(hard);
 }

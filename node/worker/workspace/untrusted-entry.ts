@@ -2,12 +2,12 @@
  * Reads what a run has left in its directory. The daemon may be root, so each path component is opened relative to the
  * descriptor of its parent, without following links, and is checked before anything reads it.
  */
+
 import { constants, type Stats } from 'node:fs';
 import { type FileHandle, open, opendir } from 'node:fs/promises';
 import { printable } from '../../../protocols/schema/text.ts';
+import { O_PATH } from '../../base/os/open-files.ts';
 
-/** Pins an inode without opening it, so FIFOs and devices see nothing (open(2)). Node has no constant for it. */
-export const O_PATH = 0o10000000;
 const CHUNK_BYTES = 1024 ** 2;
 
 /** A regular file or a directory that the run's user owns. */

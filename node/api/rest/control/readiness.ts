@@ -1,8 +1,5 @@
-/** The probe for load balancers in front of direct calls. Both listeners answer it. */
-import type { IncomingMessage, ServerResponse } from 'node:http';
-import { functionOfHost, hostNameOf } from '../../../../protocols/schema/function-url.ts';
+import { functionOfHost } from '../../../../protocols/schema/function-url.ts';
 import { ApiError, failureToError } from '../../../calls/http/errors.ts';
-import { CALLS_PROBE, isRead } from '../../../calls/http/http-headers.ts';
 import type { RestOptions } from '../../../calls/http/options.ts';
 import type { RestBackend } from '../backend.ts';
 
@@ -19,18 +16,20 @@ export function whyNotServing(backend: Backend): ApiError | null {
 /**
  * Answers the probe on the function URL listener, or returns false if the request is no probe. Under the host name of
  * a function, every path belongs to that function.
+ * @throws ApiError if the node should get no calls
  */
 export function answerProbe(
-  { method = '', url, headers }: IncomingMessage,
-  response: ServerResponse,
+  name: string,
   backend: Backend,
   { functionUrls }: Pick<RestOptions, 'functionUrls'>,
 ): boolean {
-  if (url !== CALLS_PROBE || !isRead(method) || functionUrls === null) return false;
-  const name = hostNameOf(headers.host ?? '');
-  if (functionOfHost(name, functionUrls.domain) !== null || backend.domain(name) !== undefined) return false;
+  if (
+    functionUrls === null ||
+    functionOfHost(name, functionUrls.domain) !== null ||
+    backend.domain(name) !== undefined
+  )
+    return false;
   const error = whyNotServing(backend);
-  response.writeHead(error?.statusCode ?? 200, { ...error?.headers, 'content-type': 'application/json' });
-  response.end(JSON.stringify(error ?? { status: 'ok' }));
+  if (error !== null) throw error;
   return true;
 }

@@ -7,6 +7,7 @@ import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { MAX_RUN_EVENT_BYTES } from '../../../../protocols/schema/async-event.ts';
 import { printable } from '../../../../protocols/schema/text.ts';
+import { inTurns, unaccounted } from '../../../base/lib/turns.ts';
 import { LAMBDA_INVOKE, LAMBDA_STREAM } from '../../../calls/entries/lambda/entry.ts';
 import {
   type InvokeRequest,
@@ -18,7 +19,6 @@ import { ApiError, noMaster, unwrap } from '../../../calls/http/errors.ts';
 import type { HttpHead } from '../../../calls/http/exchange.ts';
 import { identifySigner } from '../../../calls/http/lambda/authenticate.ts';
 import { LambdaError, STS_PATH } from '../../../calls/http/lambda/errors.ts';
-import { type BodyLimit, EVENT_LIMIT, type RawBodies } from '../../../calls/http/lambda/raw-body.ts';
 import { includes, type Principal } from '../../../calls/http/principal.ts';
 import { traceOf } from '../../../calls/http/request-trace.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
@@ -27,6 +27,7 @@ import { type App, idempotencyKey, type RouteContext } from '../routes/context.t
 import { callerIdentityRoute } from './caller-identity.ts';
 import { queryWith } from './management/operation.ts';
 import { managementRoutes } from './management/routes.ts';
+import { type BodyLimit, EVENT_LIMIT, type RawBodies } from './raw-body.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
@@ -76,7 +77,12 @@ export class LambdaApi {
       rawHeaders: raw.rawHeaders,
     };
     const readBody = (): Promise<Buffer> => this.#bodies.read(reply, signedBody);
-    const signed = { head, client: this.#context.clientOf(request), readBody };
+    const signed = {
+      head,
+      client: this.#context.clientOf(request),
+      pace: unaccounted(this.#context.clock),
+      readBody,
+    };
     const service = request.url === STS_PATH ? 'sts' : 'lambda';
     const principal = await identifySigner(signed, this.#context, mayWait, service);
     if (scope === 'operate' && !includes(principal.scope, scope))
@@ -94,7 +100,7 @@ export class LambdaApi {
       scope.addContentTypeParser('*', (_request, _payload, done) => done(null));
       managementRoutes(scope as App, this.#context, this.#bodies);
       callerIdentityRoute(scope as App, this.#bodies);
-      // The first hook has given all other requests for these routes to the call path.
+      // Gateways serve all other requests for these routes.
       for (const url of [LAMBDA_INVOKE, LAMBDA_STREAM])
         scope.route<{ Params: { name: string }; Querystring: { Qualifier?: string | string[] } }>({
           method: 'POST',
@@ -103,13 +109,16 @@ export class LambdaApi {
           schema: { hide: true, querystring: queryWith('Qualifier') },
           handler: async ({ params, query, headers }, reply) => {
             const body = await this.#bodies.read(reply);
-            return this.#submit(parseInvoke(params.name, query.Qualifier?.toString(), headers, body), reply);
+            const parsing = parseInvoke(params.name, query.Qualifier?.toString(), headers, body);
+            return this.#submit(await inTurns(parsing, unaccounted(this.#context.clock)), reply);
           },
         });
     });
   }
 
-  async #submit({ reference, event }: InvokeRequest, reply: FastifyReply): Promise<FastifyReply> {
+  async #submit({ reference, event, type }: InvokeRequest, reply: FastifyReply): Promise<FastifyReply> {
+    if (type !== 'Event')
+      throw new ApiError('BAD_REQUEST', 'the path of a synchronous call must be in its plain form');
     const { backend, nextMaster, forwarder, senderOf } = this.#context;
     const { request } = reply;
     if (event.length > MAX_RUN_EVENT_BYTES)

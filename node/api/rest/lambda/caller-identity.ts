@@ -1,10 +1,10 @@
 /** STS's GetCallerIdentity, with which Terraform's provider validates credentials and learns the account id. */
 import type { IncomingMessage } from 'node:http';
 import { LambdaError, STS_PATH } from '../../../calls/http/lambda/errors.ts';
-import type { BodyLimit, RawBodies } from '../../../calls/http/lambda/raw-body.ts';
 import type { App } from '../routes/context.ts';
 import { ACCOUNT } from './management/operation.ts';
 import { MAX_JSON_BYTES, requestTooLarge } from './management/request-body.ts';
+import type { BodyLimit, RawBodies } from './raw-body.ts';
 
 const signedBody: BodyLimit = { maxBytes: MAX_JSON_BYTES, tooLarge: () => requestTooLarge(MAX_JSON_BYTES) };
 

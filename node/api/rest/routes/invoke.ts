@@ -1,15 +1,14 @@
-/** Invokes a handler as a durable run. The first hook gives direct calls to node/calls/entries/invoke/. */
+/** Invokes a handler as a durable run. Gateways serve direct calls (node/calls/entries/invoke/). */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { MAX_RUN_EVENT_BYTES } from '../../../../protocols/schema/async-event.ts';
 import { MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
 import { isTerminal } from '../../../../protocols/schema/run.ts';
-import { INVOKE_ROUTE, JSON_TYPE, needsRun } from '../../../calls/entries/invoke/entry.ts';
+import { INVOKE_ROUTE, JSON_TYPE } from '../../../calls/entries/invoke/entry.ts';
 import { InvokeParams, InvokeQuery } from '../../../calls/entries/invoke/schema.ts';
 import { functionSubject } from '../../../calls/http/connection-shares.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
-import { eventTooLarge } from '../../../calls/http/lambda/raw-body.ts';
 import { traceOf } from '../../../calls/http/request-trace.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { Event, InvokeAnswer, InvokeFailure } from '../schemas/deployments.ts';
@@ -31,11 +30,7 @@ export function invokeRoutes(app: App, context: RouteContext): void {
     const { name } = request.params as Static<typeof InvokeParams>;
     return functionSubject(name.replace(/@[\w-]+$/, ''));
   };
-  // A direct call comes here only if its declared length exceeds the limit of every request.
-  const tooLarge = ({ headers, query }: FastifyRequest): ApiError =>
-    context.backend.invoker.isSupported && !needsRun(headers, query as Record<string, unknown>)
-      ? eventTooLarge()
-      : new ApiError('TOO_LARGE', DURABLE_TOO_LARGE);
+  const tooLarge = (): ApiError => new ApiError('TOO_LARGE', DURABLE_TOO_LARGE);
   app.route({
     method: 'POST',
     url: INVOKE_ROUTE,

@@ -1,6 +1,8 @@
 /** The entry `POST /functions/NAME/invoke`: the body is the event, and the response is the return value. */
+
 import type { IncomingHttpHeaders } from 'node:http';
 import type { ExecutedCall } from '../../../../protocols/schema/invocation.ts';
+import { inTurns } from '../../../base/lib/turns.ts';
 import { identify, needsToken } from '../../http/auth.ts';
 import { type ApiError, unwrap } from '../../http/errors.ts';
 import { type Exchange, sendBody } from '../../http/exchange.ts';
@@ -13,6 +15,7 @@ import { validated } from '../../http/validation.ts';
 import type { ResolvedTask } from '../../routing/types.ts';
 import { cacheHeader } from '../cache-header.ts';
 import type { Control } from '../control.ts';
+import { payerOf } from '../control.ts';
 import type { CallInput, Entry } from '../serve.ts';
 import { EMPTY_EVENT, eventOf } from './event.ts';
 import { InvokeParams, InvokeQuery } from './schema.ts';
@@ -63,9 +66,14 @@ export class InvokeEntry implements Entry {
     const { head } = this.#exchange;
     checkEncoding(head);
     checkJsonType(head.headers);
-    const event = eventOf(await this.#exchange.readBody());
-    this.#input = { event, wantsLogTail: Object.keys(query).length > 0 && wantsLogs(query) };
     const tenant = tenantAccessOf({ headers: head.headers, principal }).own;
+    // A body that is still arriving is read in its function's turns. The function may be replaced meanwhile.
+    if (!this.#exchange.isComplete) {
+      const early = await this.#control.lookUp('function', name, tenant);
+      await this.#control.charge(this.#exchange, early.ok ? payerOf(early.value) : null);
+    }
+    const event = await inTurns(eventOf(await this.#exchange.readBody()), this.#exchange.pace);
+    this.#input = { event, wantsLogTail: Object.keys(query).length > 0 && wantsLogs(query) };
     const found = await this.#control.lookUp('function', name, tenant);
     if (!found.ok) validated(InvokeParams, { name }, 'path');
     return unwrap(found);

@@ -2,8 +2,12 @@
  * The entries for Lambda's synchronous Invoke and for InvokeWithResponseStream.
  * https://docs.aws.amazon.com/lambda/latest/api/API_Invoke.html
  */
+
 import type { ExecutedCall } from '../../../../protocols/schema/invocation.ts';
 import { isUnpublished } from '../../../../protocols/schema/lambda.ts';
+import { orNull } from '../../../base/lib/or-null.ts';
+import type { Steps } from '../../../base/lib/steps.ts';
+import { inTurns } from '../../../base/lib/turns.ts';
 import { holderOf } from '../../http/connection-shares.ts';
 import { ApiError, unwrap } from '../../http/errors.ts';
 import { type Exchange, sendBody } from '../../http/exchange.ts';
@@ -14,11 +18,18 @@ import type { Principal } from '../../http/principal.ts';
 import { tenantAccessOf } from '../../http/tenancy.ts';
 import { unknownKeyWarning } from '../../http/unknown-keys.ts';
 import type { ResolvedTask } from '../../routing/types.ts';
-import type { Control } from '../control.ts';
+import type { Control, Payer } from '../control.ts';
+import { payerOf } from '../control.ts';
 import type { Query } from '../invoke/entry.ts';
 import type { CallInput, Entry } from '../serve.ts';
 import type { encodeEvent } from './event-encoding.ts';
-import { type InvokeRequest, parseInvoke, refuseUnpublished, retryKeyOf } from './invoke-request.ts';
+import {
+  type InvokeRequest,
+  parseInvoke,
+  referenceOf,
+  refuseUnpublished,
+  retryKeyOf,
+} from './invoke-request.ts';
 import { type CallFacts, type InvokeResult, presentResult } from './invoke-result.ts';
 import { CollectedStream, EventStream } from './response-streams.ts';
 
@@ -68,7 +79,17 @@ export class LambdaEntry implements Entry {
 
   authenticate(countAnonymous: () => Promise<void>): Promise<Principal> {
     this.#call = null;
-    return identifySigner(this.#exchange, this.#control, countAnonymous);
+    const exchange = this.#exchange;
+    const { head, client, pace } = exchange;
+    // The signature covers the body, so the body is read before the function is known.
+    const readBody = async (principal: Principal): Promise<Buffer> => {
+      const tenant = exchange.isComplete
+        ? null
+        : orNull(() => tenantAccessOf({ headers: head.headers, principal }).own);
+      if (tenant !== null) await this.#control.charge(exchange, await this.#payerIn(tenant));
+      return exchange.readBody();
+    };
+    return identifySigner({ head, client, pace, readBody }, this.#control, countAnonymous);
   }
 
   async select(principal: Principal | null): Promise<ResolvedTask | null> {
@@ -76,11 +97,9 @@ export class LambdaEntry implements Entry {
     const { head, client } = this.#exchange;
     const isStreamed = this.route === LAMBDA_STREAM;
     checkEncoding(head);
-    this.#asked ??= parseInvoke(
-      name,
-      query.Qualifier?.toString(),
-      head.headers,
-      await this.#exchange.readBody(),
+    this.#asked ??= await inTurns(
+      parseInvoke(name, query.Qualifier?.toString(), head.headers, await this.#exchange.readBody()),
+      this.#exchange.pace,
     );
     const { reference, type } = this.#asked;
     if (type === 'Event')
@@ -112,15 +131,21 @@ export class LambdaEntry implements Entry {
     return { event, wantsLogTail, stream };
   }
 
-  respond(task: ResolvedTask, result: ExecutedCall): void {
+  respond(task: ResolvedTask, result: ExecutedCall): Promise<void> | void {
+    return inTurns(this.#respond(task, result), this.#exchange.pace);
+  }
+
+  *#respond(task: ResolvedTask, result: ExecutedCall): Steps<void> {
     const stream = this.#call?.stream;
     const response =
-      stream instanceof CollectedStream ? presentResult(stream.resultOf(result), this.#factsOf(task)) : null;
+      stream instanceof CollectedStream
+        ? presentResult(yield* stream.resultOf(result), this.#factsOf(task))
+        : null;
     const type = this.#exchange.isClosed ? 'abandoned' : 'delivered';
     if (this.#claimed !== null) this.#control.retries.settle(this.#claimed, { type, response });
     [this.#claimed, this.#call] = [null, null];
     if (response !== null) this.#send(response);
-    else if (stream instanceof EventStream) stream.complete(result);
+    else if (stream instanceof EventStream) yield* stream.complete(result);
   }
 
   refuse(error: ApiError): void {
@@ -130,6 +155,15 @@ export class LambdaEntry implements Entry {
     if (this.#claimed !== null) this.#control.retries.settle(this.#claimed, { type: 'not-started' });
     const { status, headers, body } = lambdaErrorOf(error);
     sendBody(this.#exchange, status, { ...this.#headers, ...headers }, Buffer.from(body));
+  }
+
+  /** An unknown function's body is charged to no tenant, because its signer can name any. */
+  async #payerIn(tenant: string): Promise<Payer | null> {
+    const reference = orNull(() =>
+      referenceOf(this.#request.name, this.#request.query.Qualifier?.toString()),
+    );
+    const found = reference === null ? null : await this.#control.lookUp('function', reference, tenant);
+    return found?.ok ? payerOf(found.value) : null;
   }
 
   #send({ headers, payload }: InvokeResult): void {

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { isUnpublished } from '../../../../protocols/schema/lambda.ts';
-import { finish, type Steps } from '../../../base/lib/steps.ts';
+import type { Steps } from '../../../base/lib/steps.ts';
 import { checkJson } from '../../../code/runtimes/json-syntax.ts';
 import { ApiError } from '../../http/errors.ts';
 import { LambdaError } from '../../http/lambda/errors.ts';
@@ -23,7 +23,7 @@ export interface InvokeRequest {
 }
 
 /** @throws ApiError */
-export function* parseInvokeInSteps(
+export function* parseInvoke(
   functionName: string,
   qualifier: string | undefined,
   headers: IncomingHttpHeaders,
@@ -44,9 +44,6 @@ export function* parseInvokeInSteps(
   return { reference: referenceOf(functionName, qualifier), type, wantsLogTail, event };
 }
 
-export const parseInvoke = (...request: Parameters<typeof parseInvokeInSteps>): InvokeRequest =>
-  finish(parseInvokeInSteps(...request));
-
 /** Validates that a parameter is one of `choices`, and returns it. The first choice is the default. */
 function choice<T extends string>(parameter: string, given: unknown, choices: readonly T[]): T {
   const found = choices.find((each) => each === (given ?? choices[0]));
@@ -55,7 +52,8 @@ function choice<T extends string>(parameter: string, given: unknown, choices: re
   return found;
 }
 
-function referenceOf(functionName: string, qualifier: string | undefined): string {
+/** @throws ApiError */
+export function referenceOf(functionName: string, qualifier: string | undefined): string {
   const [, name, suffix] = FUNCTION_NAME.exec(functionName) ?? [];
   if (name === undefined)
     throw new ApiError(

@@ -5,7 +5,7 @@ import { MAX_VALUE_BYTES } from '../../../../protocols/schema/function.ts';
 import type { ExecutedCall } from '../../../../protocols/schema/invocation.ts';
 import { asBuffer, concat, slicesOf } from '../../../base/lib/bytes.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
-import { BULK_BYTES, finish, type Steps } from '../../../base/lib/steps.ts';
+import { BULK_BYTES, type Steps } from '../../../base/lib/steps.ts';
 import type { Exchange } from '../../http/exchange.ts';
 import type { encodeEvent } from './event-encoding.ts';
 import { type CallFacts, completionOf } from './invoke-result.ts';
@@ -80,11 +80,7 @@ export class CollectedStream extends HandlerOutput {
     this.#filled += chunk.length;
   }
 
-  resultOf(call: ExecutedCall): ExecutedCall {
-    return finish(this.resultInSteps(call));
-  }
-
-  *resultInSteps(call: ExecutedCall): Steps<ExecutedCall> {
+  *resultOf(call: ExecutedCall): Steps<ExecutedCall> {
     if (this.#bytes > MAX_VALUE_BYTES) {
       const message = `the response is over the limit of ${MAX_VALUE_BYTES} bytes; use InvokeWithResponseStream`;
       return failed(call, 'Function.ResponseSizeTooLarge', message);
@@ -123,15 +119,11 @@ export class EventStream extends HandlerOutput {
     return this.#send(this.#options.encode('PayloadChunk', 'application/octet-stream', chunk));
   }
 
-  complete(call: ExecutedCall): void {
-    finish(this.completeInSteps(call));
-  }
-
   /**
    * Ends the event stream. If the handler did not stream, its return value is sent first. No chunk of that value ends
    * inside a character, because a client may decode each chunk by itself.
    */
-  *completeInSteps(call: ExecutedCall): Steps<void> {
+  *complete(call: ExecutedCall): Steps<void> {
     const { encode, facts } = this.#options;
     if (call.type === 'value' && this.state === 'new')
       for (const chunk of slicesOf(asBuffer(call.value), BULK_BYTES)) {

@@ -40,7 +40,10 @@ const conflict = (problem: string): ApiError =>
 export class RetryGuard implements Retries {
   readonly #shares: Pick<ConnectionShares, 'take'>;
   /** For each running call, the retries that wait for it. */
-  readonly #running = new Map<string, ((end: AttemptEnd) => void)[]>();
+  readonly #running = new Map<
+    string,
+    { readonly retries: ((end: AttemptEnd) => void)[]; readonly onRetry: () => void }
+  >();
   readonly #delivered = new LRUCache<string, true>({ max: MAX_REMEMBERED });
   /**
    * The calls whose client disconnected and will probably retry. These calls have a separate cache, so that ordinary
@@ -52,26 +55,28 @@ export class RetryGuard implements Retries {
     this.#shares = shares;
   }
 
-  async claim({ key, waiter }: Attempt): Promise<InvokeResult | null> {
+  /** @param onRetry called when a retry begins to wait for this attempt's response */
+  async claim({ key, waiter }: Attempt, onRetry: () => void = () => undefined): Promise<InvokeResult | null> {
     for (let waiting = this.#running.get(key); waiting !== undefined; waiting = this.#running.get(key)) {
       if (waiter === null) throw conflict('may have started, and a stream cannot be repeated');
       const release = this.#shares.take(waiter, waiter.address);
       if (release === null)
         throw conflict('may have started, and its function has too many requests in progress to wait for it');
-      const end = await new Promise<AttemptEnd>((resolve) => waiting.push(resolve));
+      waiting.onRetry();
+      const end = await new Promise<AttemptEnd>((resolve) => waiting.retries.push(resolve));
       release();
       if (end.type !== 'not-started' && end.response !== null) return end.response;
     }
     if (this.#delivered.has(key) || this.#abandoned.has(key))
       throw conflict('has already run, and its response was lost');
-    this.#running.set(key, []);
+    this.#running.set(key, { retries: [], onRetry });
     return null;
   }
 
   settle(key: string, end: AttemptEnd): void {
     if (end.type !== 'not-started')
       (end.type === 'abandoned' ? this.#abandoned : this.#delivered).set(key, true);
-    for (const resolve of this.#running.get(key) ?? []) resolve(end);
+    for (const resolve of this.#running.get(key)?.retries ?? []) resolve(end);
     this.#running.delete(key);
   }
 }

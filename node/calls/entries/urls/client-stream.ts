@@ -1,4 +1,5 @@
 /** The HTTP client's end of a streamed call. Frames the response so that a failed response never looks complete. */
+
 import type { Readable } from 'node:stream';
 import type {
   CallStream,
@@ -9,6 +10,7 @@ import type {
 } from '../../../../protocols/schema/call-stream.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import type { Exchange } from '../../http/exchange.ts';
+import { withCookieDomains } from './cookies.ts';
 import { PRELUDE_TYPE, PreludeReader } from './prelude.ts';
 import { frameStream, permittedHeaders } from './response.ts';
 
@@ -53,6 +55,15 @@ export class ClientStream implements CallStream {
 
   openInput(): Readable {
     return this.#exchange.openInput();
+  }
+
+  wholeInput(): Uint8Array | null {
+    return this.#exchange.wholeInput();
+  }
+
+  inform({ status, headers }: ResponseHead): void {
+    if (this.#state === 'new')
+      this.#exchange.inform(status, withCookieDomains(permittedHeaders(headers), []));
   }
 
   begin({ status, headers }: ResponseHead): void {

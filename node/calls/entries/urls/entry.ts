@@ -1,4 +1,5 @@
 /** The entry for function URLs and routes. It has no API routes, and gives local callers no special trust. */
+
 import type { Header } from '../../../../protocols/schema/call-stream.ts';
 import { isServer } from '../../../../protocols/schema/function.ts';
 import { hostNameOf, type PayloadFormat } from '../../../../protocols/schema/function-url.ts';
@@ -8,17 +9,19 @@ import {
   MAX_EVENT_BYTES,
 } from '../../../../protocols/schema/invocation.ts';
 import { isWithin } from '../../../../protocols/schema/tenant.ts';
+import type { Steps } from '../../../base/lib/steps.ts';
+import { inTurns } from '../../../base/lib/turns.ts';
 import { authenticateBearer } from '../../http/auth.ts';
-import { ApiError, failureToError, unwrap } from '../../http/errors.ts';
+import { ApiError, eventTooLarge, failureToError, unwrap } from '../../http/errors.ts';
 import type { Exchange } from '../../http/exchange.ts';
 import { identifySigner } from '../../http/lambda/authenticate.ts';
-import { eventTooLarge } from '../../http/lambda/raw-body.ts';
 import { ALGORITHM } from '../../http/lambda/sigv4.ts';
 import type { Principal } from '../../http/principal.ts';
 import type { Refusal, ResolvedTask } from '../../routing/types.ts';
 import type { Grant } from '../authorizers/grant.ts';
 import { cacheHeader } from '../cache-header.ts';
 import type { Control } from '../control.ts';
+import { payerOf } from '../control.ts';
 import type { CallInput, Entry, OpenEntry } from '../serve.ts';
 import { ClientStream } from './client-stream.ts';
 import { withCookieDomains } from './cookies.ts';
@@ -35,6 +38,7 @@ import { hasEncodedDelimiter } from './path-readings.ts';
 import { describeRequest, isOwnCredential, requestHeadOf } from './request.ts';
 import { decodeHttpResponse, frame, type HttpResponse } from './response.ts';
 
+/** The methods of handlers. A web server gets every method that the parser knows. */
 const METHODS = ['GET', 'HEAD', 'TRACE', 'DELETE', 'OPTIONS', 'PATCH', 'PUT', 'POST', 'QUERY'];
 /** A placeholder event for functions that are web servers, which receive the HTTP request instead of an event. */
 const NO_EVENT = Buffer.from('{}');
@@ -66,11 +70,7 @@ class UrlEntry implements Entry {
   /** Browsers send no credentials with a preflight request. */
   async authenticate(countAnonymous: () => Promise<void>): Promise<Principal | null> {
     const { head } = this.#exchange;
-    if (!METHODS.includes(head.method)) {
-      const allow = METHODS.join(', ');
-      const message = `function URLs do not support ${head.method}; use one of ${allow}`;
-      throw new ApiError('METHOD_NOT_ALLOWED', message, { allow });
-    }
+
     const host = unwrap(await this.#control.lookUp('host', hostNameOf(head.headers.host ?? '')));
     const found = destinationOf(host, head);
     const isParsedTwice =
@@ -81,6 +81,14 @@ class UrlEntry implements Entry {
     this.#isAdmitted = false;
     if (destination.type === 'refused') throw failureToError(destination.failure);
     if (destination.type === 'preflight' || destination.access === 'public') return null;
+    // Checking a signature or a JSON Web Token is costly enough to wait for the tenant's turn.
+    if (destination.type === 'route' || head.headers.authorization?.startsWith(ALGORITHM))
+      await this.#control.charge(
+        this.#exchange,
+        destination.type === 'function' && destination.task
+          ? payerOf(destination.task)
+          : { tenant: destination.tenant, hasTarget: false },
+      );
     const isGuarded = destination.type === 'route' && destination.match.route.authorizer !== undefined;
     if (isGuarded && !isOwnCredential(head.headers.authorization ?? '')) {
       this.#grant = await this.#authorize(destination, countAnonymous);
@@ -114,18 +122,27 @@ class UrlEntry implements Entry {
           this.#target,
         )
       : null;
+    if (request === null && !METHODS.includes(exchange.head.method)) {
+      const allow = METHODS.join(', ');
+      const message = `the URL of a handler does not support ${exchange.head.method}; use one of ${allow}`;
+      throw new ApiError('METHOD_NOT_ALLOWED', message, { allow });
+    }
     const event = request === null ? await this.#eventOf(task) : NO_EVENT;
     const decorate = (headers: readonly Header[]): Header[] => this.#decorate(headers);
     this.#stream = new ClientStream(exchange, { request, decorate, clock });
     return { event, stream: this.#stream };
   }
 
-  respond(task: ResolvedTask, result: ExecutedCall): void {
+  respond(task: ResolvedTask, result: ExecutedCall): Promise<void> | void {
+    return inTurns(this.#respond(task, result), this.#exchange.pace);
+  }
+
+  *#respond(task: ResolvedTask, result: ExecutedCall): Steps<void> {
     const stream = this.#stream as ClientStream;
     if (stream.beganAtMs !== undefined) stream.close();
     else if (stream.problem !== null) this.#send(this.#invalidResponse(stream.problem));
     else {
-      const response = this.#responseTo(task, result);
+      const response = yield* this.#responseTo(task, result);
       this.#send({ ...response, headers: [...response.headers, ...Object.entries(cacheHeader(result))] });
     }
     // A call that failed is already counted as an error.
@@ -203,7 +220,7 @@ class UrlEntry implements Entry {
 
   async #eventOf(task: ResolvedTask): Promise<Buffer> {
     const endpoint = this.#endpoint;
-    const event = encodeEvent(describeRequest(this.#exchange, this.#principal, this.#target), {
+    const encoding = encodeEvent(describeRequest(this.#exchange, this.#principal, this.#target), {
       urlId: endpoint.urlId,
       domain: endpoint.domain?.name,
       match: endpoint.type === 'route' ? endpoint.match : null,
@@ -213,17 +230,22 @@ class UrlEntry implements Entry {
       body: await this.#exchange.readBody(),
       nowMs: this.#control.clock.nowMs(),
     });
+    const event = await inTurns(encoding, this.#exchange.pace);
     if (event.length > MAX_EVENT_BYTES) throw eventTooLarge();
     return event;
   }
 
-  #responseTo(task: ResolvedTask, result: ExecutedCall): HttpResponse {
+  *#responseTo(task: ResolvedTask, result: ExecutedCall): Steps<HttpResponse> {
     if (result.type === 'error') {
       // Callers may be anonymous, so the response does not reveal the function's exception.
       const message = `the function ${describeFailure(result, this.#requestId)}`;
       return errorResponse(502, 'FUNCTION_FAILED', message);
     }
-    const response = decodeHttpResponse(result.value, this.#payloadOf(task), this.#endpoint.type === 'route');
+    const response = yield* decodeHttpResponse(
+      result.value,
+      this.#payloadOf(task),
+      this.#endpoint.type === 'route',
+    );
     return response.ok ? response.value : this.#invalidResponse(response.error);
   }
 

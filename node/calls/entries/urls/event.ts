@@ -7,7 +7,7 @@ import type { PayloadFormat } from '../../../../protocols/schema/function-url.ts
 import { DEFAULT_ROUTE, routeKeyOf } from '../../../../protocols/schema/route-set.ts';
 import { checkUtf8, encodeBase64 } from '../../../base/lib/bytes.ts';
 import { escapeString } from '../../../base/lib/json-strings.ts';
-import { finish, SLICE_BYTES, type Steps } from '../../../base/lib/steps.ts';
+import { SLICE_BYTES, type Steps } from '../../../base/lib/steps.ts';
 import type { Principal } from '../../http/principal.ts';
 import { authorizerContextOf, type Grant } from '../authorizers/grant.ts';
 import { matchesIgnoringCase } from './cors.ts';
@@ -36,7 +36,7 @@ interface EventFacts {
 export const eventOf = (request: HttpRequest, facts: Omit<EventFacts, 'body'>): Record<string, unknown> =>
   facts.payload === '1.0' ? eventV1(request, facts) : eventV2(request, facts);
 
-export function* encodeEventInSteps(request: HttpRequest, facts: EventFacts): Steps<Buffer> {
+export function* encodeEvent(request: HttpRequest, facts: EventFacts): Steps<Buffer> {
   const { body, payload } = facts;
   const isLarge = body.length > SLICE_BYTES;
   const isBase64Encoded =
@@ -55,9 +55,6 @@ export function* encodeEventInSteps(request: HttpRequest, facts: EventFacts): St
     json.subarray(at),
   );
 }
-
-export const encodeEvent = (request: HttpRequest, facts: EventFacts): Buffer =>
-  finish(encodeEventInSteps(request, facts));
 
 function mayBeText({ headers }: HttpRequest, { payload, match }: EventFacts): boolean {
   const types = headers.get('content-type')?.values ?? [];

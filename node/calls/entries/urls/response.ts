@@ -47,7 +47,7 @@ const startOf = (fields: Fields, name: string): string =>
  * @param value valid JSON. The response's body may share its memory.
  * @param isRoute whether the request came through a route, and not a function URL
  */
-export function* decodeHttpResponseInSteps(
+export function* decodeHttpResponse(
   value: Uint8Array,
   payload: PayloadFormat,
   isRoute: boolean,
@@ -69,9 +69,6 @@ export function* decodeHttpResponseInSteps(
   const body = yield* bodyOf(fields);
   return body.ok ? succeed({ status, headers, body: body.value }) : body;
 }
-
-export const decodeHttpResponse = (...response: Parameters<typeof decodeHttpResponseInSteps>) =>
-  finish(decodeHttpResponseInSteps(...response));
 
 /** @param text valid JSON with the fields of payload format 2.0, all of them optional */
 export function decodeStreamHead(text: string): Outcome<Omit<HttpResponse, 'body'>, string> {

@@ -1,14 +1,17 @@
 /**
  * A gateway's copy of the daemon's answers. The daemon pushes an invalidation whenever the cluster state changes, and
- * a short lease proves that none is still unread. Without a lease, every question goes to the daemon.
+ * a short lease proves that none is still unread. The lease is renewed only while it is used, so an idle gateway
+ * sends nothing. If the daemon grants none, every question goes to the daemon.
  */
 import { LRUCache } from 'lru-cache';
 import type { Clock } from '../../../base/lib/ports.ts';
-import type { Lease } from '../messages.ts';
 
 const MAX_ANSWERS = 4096;
 /** Bounds the age of answers that do not come from the cluster state. */
 export const MAX_AGE_MS = 30_000;
+
+/** A lease is renewed once this share of it has passed. */
+const RENEWAL_SHARE = 0.75;
 
 interface Entry {
   readonly value: Promise<unknown>;
@@ -16,38 +19,38 @@ interface Entry {
 }
 
 interface Dependencies {
-  readonly askLease: () => Promise<Lease>;
+  /** Resolves with the lease's `validMs`. */
+  readonly askLease: () => Promise<number>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
 export class AnswerCache {
   readonly #deps: Dependencies;
   readonly #entries = new LRUCache<string, Entry>({ max: MAX_ANSWERS });
-  #lease = { untilMs: Number.NEGATIVE_INFINITY, featureLevel: 0 };
-  #isRenewing = false;
+  #lease = { renewAtMs: Number.NEGATIVE_INFINITY, untilMs: Number.NEGATIVE_INFINITY };
+  #renewal: Promise<void> | null = null;
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
   }
 
-  /** The cluster's feature level, or null without a lease. */
-  get featureLevel(): number | null {
-    return this.#deps.clock.monotonicMs() < this.#lease.untilMs ? this.#lease.featureLevel : null;
-  }
-
-  /** Call this several times per lease. The lease starts when it is requested, so a slow reply does not extend it. */
-  async renew(): Promise<void> {
-    if (this.#isRenewing) return;
-    this.#isRenewing = true;
-    const askedAtMs = this.#deps.clock.monotonicMs();
-    const lease = await this.#deps.askLease().catch(() => null);
-    this.#isRenewing = false;
-    if (lease !== null)
-      this.#lease = { untilMs: askedAtMs + lease.validMs, featureLevel: lease.featureLevel };
+  /** Returns a promise if the lease has lapsed. The lease starts when it is requested, so a slow reply does not extend it. */
+  confirm(): Promise<void> | undefined {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (nowMs < this.#lease.renewAtMs) return undefined;
+    this.#renewal ??= this.#deps
+      .askLease()
+      .catch(() => 0)
+      .then((validMs) => {
+        this.#renewal = null;
+        this.#lease = { renewAtMs: nowMs + RENEWAL_SHARE * validMs, untilMs: nowMs + validMs };
+      });
+    return nowMs < this.#lease.untilMs ? undefined : this.#renewal;
   }
 
   /**
-   * Returns the cached answer, or asks. Simultaneous callers share one question.
+   * Returns the cached answer, or asks. Call `confirm` first, or the question may go to the daemon needlessly.
+   * Simultaneous callers share one question.
    * @param validMsOf for how long an answer may be reused; 0 for a refusal
    */
   get<Value>(key: string, ask: () => Promise<Value>, validMsOf: (value: Value) => number): Promise<Value> {
@@ -71,6 +74,9 @@ export class AnswerCache {
 
   /** Also forgets the questions in flight, because their answers may be from before the change. */
   invalidate(): void {
+    // The lease carries state too.
+    this.#lease.untilMs = Number.NEGATIVE_INFINITY;
+    this.#lease.renewAtMs = Number.NEGATIVE_INFINITY;
     this.#entries.clear();
   }
 }

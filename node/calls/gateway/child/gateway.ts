@@ -1,236 +1,329 @@
-/** One gateway process: the client connections that the daemon has handed to it, and a call path for each listener. */
+/**
+ * One gateway. It accepts the connections of both listeners, serves their direct calls, and relays all other requests to
+ * the daemon. It normally has a process of its own, and runs inside the daemon with `--gateways 0`.
+ */
+
+import { once } from 'node:events';
 import type { Socket } from 'node:net';
-import { availableParallelism } from 'node:os';
+import { connect } from 'node:net';
+import { createSecureContext, type SecureContext } from 'node:tls';
+import { BASE_LEVEL, supports } from '../../../../protocols/schema/features.ts';
+import { hostNameOf } from '../../../../protocols/schema/function-url.ts';
+import { traceIdOf } from '../../../../protocols/schema/trace.ts';
 import type { Logger } from '../../../base/lib/ports.ts';
-import type { Control } from '../../entries/control.ts';
+import { connectLocally, listenLocally } from '../../../base/net/local-socket.ts';
+import { apiEntry } from '../../entries/api-entries.ts';
+import type { Control, Served } from '../../entries/control.ts';
 import { serve } from '../../entries/serve.ts';
+import { urlEntry } from '../../entries/urls/entry.ts';
+import { endpointsOf, proxiedAddress } from '../../http/client.ts';
+import { ConnectionShares, halved } from '../../http/connection-shares.ts';
+import type { ConnectionLimits } from '../../http/connections.ts';
+import type { ApiError } from '../../http/errors.ts';
+import type { Exchange } from '../../http/exchange.ts';
+import { sendBody } from '../../http/exchange.ts';
+import { CALLS_PROBE, isRead, loggable } from '../../http/http-headers.ts';
 import { OpenResponses } from '../../http/open-responses.ts';
-import { SlowClientGuard } from '../../http/pace.ts';
-import { NodeLinks } from '../../routing/node-links.ts';
-import { NodeLoads } from '../../routing/node-loads.ts';
-import { REPORT_MS } from '../call-groups.ts';
-import type { ListenerName } from '../handoff.ts';
-import { Borrower, type BorrowerDependencies } from '../loans/borrower.ts';
-import type { ChannelName, FromGateway, GatewaySettings, ToGateway } from '../messages.ts';
-import type { IssuedPass } from '../peers/link-passes.ts';
-import { PeerHost } from '../peers/peer-host.ts';
-import { PeerLinks } from '../peers/peer-links.ts';
-import { PeerRouter } from '../peers/peer-router.ts';
-import type { PeerReport } from '../peers/placements.ts';
+import { ApiRelay } from '../clients/api-relay.ts';
+import { BufferBudget } from '../clients/buffer-budget.ts';
+import type { ClientConnection } from '../clients/client-connection.ts';
+import { Listener } from '../clients/listener.ts';
+import type { SocketExchange } from '../clients/socket-exchange.ts';
+import type { GatewayParts } from '../loans/borrowed.ts';
+import type {
+  Ask,
+  FromGateway,
+  GatewaySettings,
+  Lease,
+  ListenerName,
+  Purpose,
+  ToGateway,
+} from '../messages.ts';
+import { Accounts } from './accounts.ts';
 import { AnswerCache } from './answer-cache.ts';
-import { ClientConnection } from './client-connection.ts';
+import type { CallParts } from './call-path.ts';
+import { openCallPath } from './call-path.ts';
 import { DaemonChannel } from './daemon-channel.ts';
+import type { Dispatcher } from './dispatcher.ts';
 import { createRemoteControl } from './remote-control.ts';
-import { RequestTally } from './request-tally.ts';
-import { TlsHandshakes } from './tls-handshakes.ts';
+import { remoteRetries } from './remote-retries.ts';
+import { Reports } from './reports.ts';
 
-const SWEEP_MS = 250;
+const DRAIN_POLL_MS = 20;
 
-export interface GatewayDependencies
-  extends Omit<BorrowerDependencies, 'send'>,
-    Pick<Control, 'tracing' | 'random'> {
-  readonly logger: Logger;
+export interface GatewayDependencies extends Omit<GatewayParts, 'send'>, Pick<Control, 'tracing' | 'random'> {
   readonly send: (message: FromGateway) => void;
-}
-
-interface Channel {
-  readonly channel: DaemonChannel;
-  readonly borrower: Borrower;
-}
-
-interface Listener {
-  readonly control: Control;
-  readonly peers: PeerRouter;
+  /** Called once the gateway has drained, and has sent its last report. */
+  readonly onDrained: () => void;
+  /** The time for which the event loop has waited for events, and for which it has not. */
+  readonly loop: { readonly idleMs: () => number; readonly busyMs: () => number };
+  readonly logger: Logger;
+  /** Replaces the execution of admitted calls. */
+  readonly dispatcher?: Pick<Dispatcher, 'invoke' | 'reject'> | undefined;
 }
 
 export class Gateway {
   readonly #settings: GatewaySettings;
   readonly #deps: GatewayDependencies;
+  readonly #channel: DaemonChannel;
   readonly #answers: AnswerCache;
+  readonly #accounts: Accounts;
+  readonly #reports: Reports;
+  readonly #calls: CallParts;
+  readonly #retries: ReturnType<typeof remoteRetries>;
   readonly #responses: OpenResponses;
-  readonly #channels: Readonly<Record<ChannelName, Channel>>;
-  readonly #links: PeerLinks;
-  readonly #nodes: NodeLinks;
-  readonly #host: PeerHost;
-  /** The call links from other nodes. */
-  readonly #linkSockets = new Map<string, Socket>();
+  readonly #buffers = new BufferBudget();
+  readonly #urlShares: ConnectionShares;
   readonly #listeners: Readonly<Record<ListenerName, Listener>>;
-  readonly #connections = new Map<string, ClientConnection>();
-  readonly #ids = new WeakMap<Socket, string>();
-  readonly #tally = new RequestTally();
-  readonly #slowClients: SlowClientGuard;
-  readonly #tls: TlsHandshakes | null;
-  #drain: 'no' | 'draining' | 'stopping' = 'no';
+  readonly #relays = new WeakMap<ClientConnection, ApiRelay>();
+  readonly #stack = new DisposableStack();
+  #node: Lease = { validMs: 0, featureLevel: BASE_LEVEL, weights: new Map(), logsRequests: false };
+  #secureContext: SecureContext | null = null;
+  #wasCrowded = false;
 
   constructor(settings: GatewaySettings, dependencies: GatewayDependencies) {
-    const { clock } = dependencies;
-    const { options, tls } = settings;
+    const { clock, send, loop } = dependencies;
+    const { options } = settings;
+    const channel = new DaemonChannel(send);
+    const answers = new AnswerCache({ clock, askLease: () => this.#askLease() });
+    const accounts = new Accounts({ clock, idleMs: loop.idleMs });
+    const reports = new Reports({ clock, accounts, send: (report) => send({ type: 'report', report }) });
+    const urlLimits = { ...options, maxConnections: options.maxUrlConnections };
     this.#settings = settings;
     this.#deps = dependencies;
-    this.#responses = new OpenResponses(dependencies);
-    this.#channels = {
-      api: this.#openChannel('api'),
-      urls: this.#openChannel('urls'),
-      peers: this.#openChannel('peers'),
-    };
-    const { ask } = this.#channels.peers.channel;
-    this.#answers = new AnswerCache({ clock, askLease: () => ask('lease', null) });
-    this.#links = new PeerLinks({
+    this.#channel = channel;
+    this.#answers = answers;
+    this.#accounts = accounts;
+    this.#reports = reports;
+    this.#calls = openCallPath(settings, {
       ...dependencies,
-      obtainPass: (node, kind) => ask('linkPass', { node, kind }),
+      channel,
+      answers,
+      accounts,
+      reports,
+      node: () => this.#node,
     });
-    this.#nodes = new NodeLinks(settings, { invoke: (...call) => this.#links.call(...call), clock });
-    this.#host = new PeerHost({ ...dependencies, ...this.#channels.peers, answers: this.#answers });
-    // A gateway weighs only other nodes, so it knows no load of its own.
-    const nodeLoads = new NodeLoads('', { current: 0, mean: 0, cpus: availableParallelism() });
+    this.#retries = remoteRetries(channel, clock);
+    this.#responses = new OpenResponses({ ...dependencies, beforeCheck: () => answers.confirm() });
+    this.#urlShares = new ConnectionShares(urlLimits);
     this.#listeners = {
-      api: this.#openListener('api', nodeLoads),
-      urls: this.#openListener('urls', nodeLoads),
+      api: this.#openListener('api', options, new ConnectionShares(halved(options))),
+      urls: this.#openListener('urls', urlLimits, this.#urlShares),
     };
-    this.#tls = tls && new TlsHandshakes(tls.secureContext, options.headersTimeoutMs);
-    this.#slowClients = new SlowClientGuard(options, {
-      clock,
-      onSlow: ({ request }) => request.socket.destroy(),
-    });
   }
 
+  /** @throws if the daemon's local socket cannot be reached */
   async start(): Promise<void> {
-    const { clock, send } = this.#deps;
-    this.#slowClients.start();
-    this.#responses.start();
-    clock.every(REPORT_MS, () => this.#reportSentCalls(false));
-    clock.every(SWEEP_MS, () => {
-      this.#reportRequests();
-      void this.#answers.renew();
-      this.#links.sweep();
-      for (const connection of this.#connections.values()) connection.checkTimeouts();
+    const { daemonAddress, directory } = this.#settings;
+    const { host, sources } = this.#calls;
+    const check = connect(daemonAddress);
+    await once(check, 'connect').finally(() => check.destroy());
+    const local = await listenLocally<Purpose>(directory, (purpose, socket) => {
+      if (purpose.type === 'calls') void host.serve(socket, purpose.kind, false);
+      else if (purpose.type === 'source') void sources.serve(socket, purpose);
+      else socket.destroy();
     });
-    await this.#answers.renew();
-    send({ type: 'alive' });
+    if (this.#stack.disposed) return local[Symbol.dispose]();
+    this.#deps.send({ type: 'ready', address: this.#stack.use(local).path });
   }
 
-  /** Reports what is left. Call this just before the gateway exits. */
-  finish(): void {
-    this.#reportSentCalls(true);
-    this.#reportRequests();
+  /** Closes all connections, and sends what is left to report. */
+  stop(): void {
+    const { borrower, links, local, peers, host } = this.#calls;
+    if (this.#stack.disposed) return;
+    this.#stack.dispose();
+    for (const listener of Object.values(this.#listeners)) listener.close();
+    host.drop(null);
+    links.drop(null);
+    local.close();
+    peers.report(true);
+    borrower.stop();
+    this.#reports.flush();
+    this.#reports.stop();
+    this.#responses.stop();
   }
 
-  receive(message: Exclude<ToGateway, { type: 'exit' }>, socket: Socket | undefined): void {
+  /** @param handle the socket that is attached to the message */
+  receive(message: Exclude<ToGateway, { type: 'settings' }>, handle: object | undefined): void {
+    const { borrower, waiting, links, host } = this.#calls;
     switch (message.type) {
-      case 'settings':
-        if (message.settings.tls !== null) this.#tls?.useCertificate(message.settings.tls.secureContext);
-        break;
-      case 'ping':
-        this.#deps.send({ type: 'alive' });
-        break;
-      case 'connection':
-        if (socket !== undefined) this.#accept(message.connection, message.listener, socket);
-        break;
-      case 'link':
-        if (socket !== undefined) this.#acceptLink(message.connection, message.pass, socket);
-        break;
-      case 'peer-lost':
-        this.#links.drop(message.node);
-        break;
-      case 'close':
-        this.#linkSockets.get(message.connection)?.destroy();
-        this.#connections.get(message.connection)?.closeAfterCall();
-        break;
-      case 'channel': {
-        const { borrower, channel } = this.#channels[message.channel];
-        if (message.message.type === 'loan') borrower.receive(message.message.message);
-        else channel.receive(message.message);
-        break;
-      }
+      case 'loan':
+        return borrower.receive(message.message);
+      case 'call':
+        return waiting.receive(message.message);
+      case 'reply':
+      case 'refusal':
+        return this.#channel.receive(message);
+      case 'retried':
+        return this.#retries.noteRetry(message.key);
       case 'invalidate':
-        this.#answers.invalidate();
-        break;
+        return this.#answers.invalidate();
+      case 'ping':
+        return this.#sendLoad();
+      case 'certificate':
+        this.#secureContext = createSecureContext({ honorCipherOrder: true, ...message.certificate });
+        return;
+      case 'listen':
+        return this.#confirm(message.id, this.#listeners[message.listener].listen(handle ?? {}));
+      case 'unlisten':
+        return this.#listeners[message.listener].unlisten();
+      case 'link':
+        return void (handle && host.accept(handle as Socket, message.pass));
+      case 'peer-lost':
+        links.drop(message.node);
+        return host.drop(message.node);
       case 'sync':
-        void this.#responses.check().then(() => this.#deps.send({ type: 'synced', id: message.id }));
-        break;
+        if (message.what === 'access') return this.#confirm(message.id, this.#responses.check());
+        borrower.report();
+        this.#reports.flush();
+        return this.#confirm(message.id, Promise.resolve());
       case 'drain':
-        this.#drain = message.isStopping ? 'stopping' : 'draining';
-        this.#host.isDraining = true;
-        for (const connection of this.#connections.values()) this.#applyDrain(connection);
+        return this.#drain(message.isStopping);
     }
   }
 
-  #reportSentCalls(isLast: boolean): void {
-    for (const { peers } of Object.values(this.#listeners)) peers.report(isLast);
-  }
-
-  #reportRequests(): void {
-    const groups = this.#tally.take();
-    if (groups.length > 0) this.#deps.send({ type: 'served', groups });
-  }
-
-  #openChannel(name: ChannelName): Channel {
-    const channel = new DaemonChannel((message) =>
-      this.#deps.send({ type: 'channel', channel: name, message }),
+  #confirm(id: number, work: Promise<void>): void {
+    const { send } = this.#deps;
+    work.then(
+      () => send({ type: 'confirmed', id }),
+      ({ code, message }) => send({ type: 'confirmed', id, error: { code, message } }),
     );
-    const borrower = new Borrower({
-      ...this.#deps,
-      send: (message) => channel.send({ type: 'loan', message }),
-    });
-    return { channel, borrower };
   }
 
-  #openListener(name: ListenerName, nodeLoads: NodeLoads): Listener {
-    const { channel, borrower } = this.#channels[name];
-    const review = (report: PeerReport) => channel.ask('placement', report);
-    const peers = new PeerRouter({
-      links: this.#links,
-      nodes: this.#nodes,
-      nodeLoads,
-      review,
-      clock: this.#deps.clock,
-    });
+  #sendLoad(): void {
+    const { send, loop } = this.#deps;
+    this.#wasCrowded = this.#urlShares.isCrowded;
+    send({ type: 'alive', load: { busyMs: loop.busyMs(), isCrowded: this.#wasCrowded } });
+  }
+
+  async #askLease(): Promise<number> {
+    this.#node = await this.#channel.ask('lease', null);
+    this.#accounts.setWeights(this.#node.weights);
+    return this.#node.validMs;
+  }
+
+  #drain(isStopping: boolean): void {
+    const { borrower, host, sources } = this.#calls;
+    const { api, urls } = this.#listeners;
+    host.isDraining = true;
+    for (const listener of [api, urls]) listener.drain(isStopping);
+    const poll = (): void => {
+      if (this.#stack.disposed) return;
+      const isIdle = api.size + urls.size + host.calls + sources.calls === 0;
+      if (isIdle) borrower.giveUp();
+      // A call whose client has gone need not delay the node's stop.
+      if (!isIdle || (borrower.hasLoans && !isStopping))
+        return void this.#deps.clock.after(DRAIN_POLL_MS, poll);
+      this.stop();
+      this.#deps.onDrained();
+    };
+    this.#deps.clock.soon(poll);
+  }
+
+  #openListener(name: ListenerName, limits: ConnectionLimits, shares: ConnectionShares): Listener {
+    const { options } = this.#settings;
+    const accounts = this.#accounts;
     const control = createRemoteControl({
-      ...{ ...this.#deps, channel, borrower, peers, answers: this.#answers, options: this.#settings.options },
-      responses: this.#responses,
-      connectionOf: (socket) => this.#ids.get(socket) ?? '',
-      observe: ({ head }, served) => this.#tally.add(head.method, served),
-    });
-    return { control, peers };
-  }
-
-  #accept(id: string, listener: ListenerName, socket: Socket): void {
-    if (this.#tls === null) return void this.#serve(id, listener, socket);
-    socket.once('close', () => this.#deps.send({ type: 'closed', connection: id }));
-    this.#tls.begin(socket, (secure) => this.#serve(id, listener, secure));
-  }
-
-  #acceptLink(id: string, pass: IssuedPass, socket: Socket): void {
-    this.#linkSockets.set(id, socket);
-    socket.once('close', () => {
-      this.#linkSockets.delete(id);
-      this.#deps.send({ type: 'closed', connection: id });
-    });
-    void this.#host.serve(socket, pass);
-  }
-
-  #serve(id: string, listener: ListenerName, socket: Socket): void {
-    const { control } = this.#listeners[listener];
-    const connection = new ClientConnection({ ...this.#settings, id, listener }, socket, {
       ...this.#deps,
-      serve: (entry, exchange) => void serve(entry, exchange, control),
+      listener: name,
+      options,
+      channel: this.#channel,
+      answers: this.#answers,
+      accounts,
+      shares,
+      dispatcher: this.#deps.dispatcher ?? this.#calls.dispatcher,
+      retries: this.#retries,
+      responses: this.#responses,
+      observe: (exchange, served) => this.#observe(exchange, served),
     });
-    this.#ids.set(socket, id);
-    this.#connections.set(id, connection);
-    // Requests arrive whole, so only responses are watched.
-    const unwatch = this.#slowClients.watch(
-      { socket, complete: true, readableLength: 0 },
-      { headersSent: true },
-    );
-    socket.once('close', () => {
-      unwatch();
-      this.#connections.delete(id);
+    return new Listener({
+      options,
+      limits,
+      acceptsWebSockets: name === 'urls',
+      buffers: this.#buffers,
+      clock: this.#deps.clock,
+      secureContext: () => this.#secureContext,
+      newPace: () => accounts.newPace(accounts.arrivals),
+      onAccept: () => accounts.turns.hurry(),
+      isTrusted: (socket) => this.#channel.ask('isTrusted', endpointsOf(socket)).catch(() => false),
+      serve: (exchange, connection) =>
+        void (name === 'urls'
+          ? this.#serveUrl(exchange, control)
+          : this.#serveApi(exchange, connection, control)),
     });
-    this.#applyDrain(connection);
   }
 
-  #applyDrain(connection: ClientConnection): void {
-    if (this.#drain === 'stopping') connection.stop();
-    else if (this.#drain === 'draining') connection.disableKeepAlive();
+  async #serveUrl(exchange: SocketExchange, control: Control<SocketExchange>): Promise<void> {
+    const { url, method } = exchange.head;
+    const renewal = this.#answers.confirm();
+    if (renewal !== undefined) await renewal;
+    if (url === CALLS_PROBE && isRead(method) && (await answerProbe(exchange, this.#channel.ask))) return;
+    if (!this.#wasCrowded && this.#urlShares.isCrowded) this.#sendLoad();
+    return serve(urlEntry, exchange, control);
   }
+
+  async #serveApi(
+    exchange: SocketExchange,
+    connection: ClientConnection,
+    control: Control<SocketExchange>,
+  ): Promise<void> {
+    const { head } = exchange;
+    const entry = apiEntry(head);
+    const renewal = entry === null ? undefined : this.#answers.confirm();
+    if (renewal !== undefined) await renewal;
+    // Until all members support instances, the daemon executes each call of its own API as a durable run.
+    const isDirect = supports(this.#node.featureLevel, 'instances') || !head.url.startsWith('/functions/');
+    if (entry !== null && isDirect) return serve(entry, exchange, control);
+    await exchange.pace.moveTo(this.#accounts.other);
+    if (!exchange.isClosed) this.#relayOf(connection).relay(exchange);
+  }
+
+  #relayOf(connection: ClientConnection): ApiRelay {
+    const known = this.#relays.get(connection);
+    if (known?.isOpen) return known;
+    const { socket } = connection;
+    const tunnel = connectLocally<Purpose>(this.#settings.daemonAddress, {
+      type: 'api',
+      client: endpointsOf(socket),
+    });
+    const relay = new ApiRelay(tunnel, this.#deps.clock);
+    const close = (): void => relay.close();
+    socket.once('close', close);
+    tunnel.once('close', () => socket.off('close', close));
+    this.#relays.set(connection, relay);
+    return relay;
+  }
+
+  #observe({ head: { method, url }, client }: Exchange, served: Served): void {
+    const { status, seconds, traceparent } = served;
+    this.#reports.addRequest(method, served);
+    if (!this.#node.logsRequests) return;
+    const trace = traceparent === null ? undefined : traceIdOf(traceparent);
+    const line = {
+      method,
+      url: loggable(url),
+      client: proxiedAddress(client),
+      status,
+      seconds,
+      trace_id: trace,
+    };
+    this.#deps.logger.debug(line, 'request');
+  }
+}
+
+/** Returns false if the request is no probe. Under the host name of a function, every path belongs to that function. */
+async function answerProbe(exchange: Exchange, ask: Ask): Promise<boolean> {
+  const outcome = await ask('probe', hostNameOf(exchange.head.headers.host ?? '')).catch(
+    (error: ApiError) => error,
+  );
+  if (outcome === false) return false;
+  const error = outcome === true ? null : outcome;
+  const body = Buffer.from(JSON.stringify(error ?? { status: 'ok' }));
+  sendBody(
+    exchange,
+    error?.statusCode ?? 200,
+    { ...error?.headers, 'content-type': 'application/json' },
+    body,
+  );
+  return true;
 }

@@ -1,83 +1,77 @@
-/**
- * A gateway's side of the call path. It answers from cached decisions of the daemon. A call runs on a borrowed process
- * or on another node if possible, and is otherwise forwarded to the daemon.
- */
-import type { Socket } from 'node:net';
-import { succeed } from '../../../../protocols/schema/outcome.ts';
-import { tenantOf } from '../../../../protocols/schema/tenant.ts';
-import { tracedCall } from '../../../base/tracing/tracing.ts';
+/** A gateway's side of the call path for one listener. It answers from cached decisions of the daemon. */
+
 import { Authorizers } from '../../entries/authorizers/authorizers.ts';
 import type { Control, LookUp } from '../../entries/control.ts';
 import type { Authenticator } from '../../http/auth.ts';
-import { callFor } from '../../routing/policy.ts';
-import type { Borrower } from '../loans/borrower.ts';
-import type { CredentialKind, Queries } from '../messages.ts';
-import type { PeerRouter } from '../peers/peer-router.ts';
+import type { Endpoints } from '../../http/client.ts';
+import { endpointsOf } from '../../http/client.ts';
+import type { ConnectionShares } from '../../http/connection-shares.ts';
+import { holderOf, overShare } from '../../http/connection-shares.ts';
+import { overBudget } from '../clients/buffer-budget.ts';
+import type { SocketExchange } from '../clients/socket-exchange.ts';
+import type { CredentialKind, ListenerName, Queries } from '../messages.ts';
+import type { Accounts } from './accounts.ts';
 import type { AnswerCache } from './answer-cache.ts';
 import type { DaemonChannel } from './daemon-channel.ts';
+import type { Dispatcher } from './dispatcher.ts';
 import { RateCredits } from './rate-credits.ts';
-import { remoteRetries } from './remote-retries.ts';
 
 /** Which local users are trusted can change without a change of the cluster state. */
 const LOCAL_USER_MS = 1000;
 
 export interface RemoteControlDependencies
-  extends Pick<Control, 'options' | 'responses' | 'observe' | 'tracing' | 'clock' | 'random' | 'logger'> {
-  readonly channel: Pick<DaemonChannel, 'ask' | 'send' | 'forward'>;
-  readonly answers: AnswerCache;
-  readonly borrower: Pick<Borrower, 'invoke'>;
-  readonly peers: Pick<PeerRouter, 'invoke' | 'isPlaced'>;
-  readonly connectionOf: (socket: Socket) => string;
+  extends Pick<
+    Control,
+    'options' | 'responses' | 'retries' | 'observe' | 'tracing' | 'clock' | 'random' | 'logger'
+  > {
+  readonly listener: ListenerName;
+  readonly channel: Pick<DaemonChannel, 'ask'>;
+  readonly answers: Pick<AnswerCache, 'get' | 'invalidate'>;
+  readonly accounts: Pick<Accounts, 'of' | 'other'>;
+  readonly shares: Pick<ConnectionShares, 'take'>;
+  readonly dispatcher: Pick<Dispatcher, 'invoke' | 'reject'>;
 }
 
-export function createRemoteControl(dependencies: RemoteControlDependencies): Control {
-  const {
-    channel,
-    answers,
-    borrower,
-    peers,
-    connectionOf,
-    options,
-    observe,
-    tracing,
-    clock,
-    random,
-    logger,
-  } = dependencies;
+export const remoteLookUp = ({
+  channel,
+  answers,
+}: {
+  channel: Pick<DaemonChannel, 'ask'>;
+  answers: Pick<AnswerCache, 'get'>;
+}): LookUp =>
+  ((name, ...words) =>
+    answers.get(
+      // Only the last word of a key can have a space.
+      name === 'signingKeys' ? JSON.stringify(words) : `${name} ${words[1] ?? ''} ${words[0]}`,
+      () => channel.ask('lookUp', { name, words }),
+      ({ ok }) => (ok ? Number.POSITIVE_INFINITY : 0),
+    )) as LookUp;
+
+export function createRemoteControl(dependencies: RemoteControlDependencies): Control<SocketExchange> {
+  const { listener, channel, answers, accounts, shares, dispatcher, clock } = dependencies;
   const credits = new RateCredits({
     clock,
-    reserve: (counter, wanted) => channel.ask('credits', { counter, wanted }),
+    reserve: (counter, wanted) => channel.ask('credits', { listener, counter, wanted }),
   });
   return {
-    ...{ options, observe, tracing, clock, random, logger },
+    ...dependencies,
     authenticator: remoteAuthenticator(dependencies),
-    responses: dependencies.responses,
     authorizers: new Authorizers(),
-    retries: remoteRetries(channel, clock),
-    lookUp: ((name, ...words) =>
-      answers.get(
-        `${name}${JSON.stringify(words)}`,
-        () => channel.ask('lookUp', { name, words }),
-        ({ ok }) => (ok ? Number.POSITIVE_INFINITY : 0),
-      )) as LookUp,
+    lookUp: remoteLookUp(dependencies),
     count: (counter) => credits.count(counter),
-    hold: () => undefined,
-    async invoke(task, call, { client }) {
-      const { featureLevel } = answers;
-      if (featureLevel !== null) {
-        const sent = callFor(task, call, { featureLevel });
-        const local = peers.isPlaced(task.id)
-          ? null
-          : await tracedCall(dependencies, task.name, sent, (child) => borrower.invoke(task, child));
-        const result = local ?? (await peers.invoke(task, sent));
-        if (result !== null) return succeed(result);
-      }
-      const { address, socket } = client;
-      const target = { connection: connectionOf(socket), address, taskId: task.id, tenant: tenantOf(task) };
-      const answer = await channel.forward(
-        target,
-        task.selection ? { ...call, qualifier: task.selection.qualifier } : call,
-      );
+    charge: ({ pace }, payer) => pace.moveTo(payer === null ? accounts.other : accounts.of(payer)),
+    hold(exchange, task) {
+      const isFirst = exchange.task === null && !exchange.isClosed;
+      exchange.task = task;
+      if (!isFirst) return;
+      const holder = holderOf(task);
+      const release = exchange.hasRoom ? shares.take(holder, exchange.client.address) : null;
+      if (release !== null) return exchange.onClose(release);
+      dispatcher.reject(task);
+      throw exchange.hasRoom ? overShare(holder, true) : overBudget();
+    },
+    async invoke(task, call, exchange) {
+      const answer = await dispatcher.invoke(task, call, exchange);
       // The call path resolves the name again, and must not find the deleted version in the cache.
       if (!answer.ok && answer.error.code === 'NOT_FOUND') answers.invalidate();
       return answer;
@@ -85,7 +79,8 @@ export function createRemoteControl(dependencies: RemoteControlDependencies): Co
   };
 }
 
-function remoteAuthenticator({ channel, answers, connectionOf }: RemoteControlDependencies): Authenticator {
+function remoteAuthenticator({ channel, answers, random }: RemoteControlDependencies): Authenticator {
+  const connections = new WeakMap<Endpoints, string>();
   const identify = async (kind: CredentialKind, credential: string, mayWait: () => Promise<void>) => {
     const ask = (isWaiting: boolean): Promise<Queries['credential']['reply']> =>
       channel.ask('credential', { kind, credential, mayWait: isWaiting });
@@ -102,10 +97,11 @@ function remoteAuthenticator({ channel, answers, connectionOf }: RemoteControlDe
     bearer: (token, mayWait) => identify('bearer', token, mayWait) as ReturnType<Authenticator['bearer']>,
     accessKey: (id, mayWait) => identify('accessKey', id, mayWait) as ReturnType<Authenticator['accessKey']>,
     vouchFor({ socket }) {
-      const connection = connectionOf(socket);
+      const connection = connections.get(socket) ?? random.id();
+      connections.set(socket, connection);
       return answers.get(
         `localUser ${connection}`,
-        () => channel.ask('localUser', { connection }),
+        () => channel.ask('localUser', { connection, endpoints: endpointsOf(socket) }),
         () => LOCAL_USER_MS,
       );
     },

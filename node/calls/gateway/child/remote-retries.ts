@@ -1,6 +1,6 @@
 /**
  * A gateway's side of the retry guard. Each attempt is claimed before it starts, so that the daemon knows of it even if
- * this gateway crashes.
+ * this gateway crashes. The daemon gets a response only if a retry waits for it.
  */
 
 import { pause } from '../../../base/lib/pause.ts';
@@ -8,39 +8,47 @@ import type { Clock } from '../../../base/lib/ports.ts';
 import type { Retries } from '../../entries/lambda/retry-guard.ts';
 import type { DaemonChannel } from './daemon-channel.ts';
 
-/** No retry can be waiting for a call that was shorter than this, unless its client has disconnected. */
-const RETRY_AFTER_MS = 20;
 /**
  * With this many attempts in progress, messages wait for each other. Waking the daemon's thread costs it more than a
  * claim does.
  */
 export const COALESCING = { attempts: 8, delayMs: 2 };
 
-export function remoteRetries(channel: Pick<DaemonChannel, 'ask' | 'send'>, clock: Clock): Retries {
-  const claimedAtMs = new Map<string, number>();
-  let claiming = 0;
+export function remoteRetries(
+  channel: Pick<DaemonChannel, 'ask' | 'send'>,
+  clock: Clock,
+): Retries & { noteRetry(key: string): void } {
+  const retried = new Set<string>();
+  let attempts = 0;
   let gathering: Promise<void> | undefined;
-  const isBusy = (): boolean => claiming + claimedAtMs.size >= COALESCING.attempts;
   const nextBatch = (): Promise<void> =>
     (gathering ??= pause(clock, COALESCING.delayMs).then(() => {
       gathering = undefined;
     }));
   return {
     async claim(attempt) {
-      claiming += 1;
-      if (isBusy()) await nextBatch();
-      const earlier = await channel.ask('claim', attempt).finally(() => claiming--);
-      if (earlier === null) claimedAtMs.set(attempt.key, clock.monotonicMs());
-      return earlier;
+      if (++attempts >= COALESCING.attempts) await nextBatch();
+      let isClaimed = false;
+      try {
+        const earlier = await channel.ask('claim', attempt);
+        isClaimed = earlier === null;
+        return earlier;
+      } finally {
+        if (!isClaimed) attempts -= 1;
+      }
     },
     settle(key, end) {
-      const isShort = clock.monotonicMs() - (claimedAtMs.get(key) ?? 0) < RETRY_AFTER_MS;
-      claimedAtMs.delete(key);
-      if (end.type !== 'delivered' || !isShort) return channel.send({ type: 'settle', key, end });
-      // Do not copy every response to the daemon.
+      attempts -= 1;
+      if (retried.delete(key) || end.type === 'not-started')
+        return channel.send({ type: 'settle', key, end });
       const send = (): void => channel.send({ type: 'settle', key, end: { ...end, response: null } });
-      if (isBusy()) void nextBatch().then(send);
+      if (attempts >= COALESCING.attempts) void nextBatch().then(send);
       else send();
+    },
+    noteRetry(key) {
+      // A notice that has crossed its attempt's end would otherwise stay.
+      if (attempts === 0) retried.clear();
+      else retried.add(key);
     },
   };
 }

@@ -1,62 +1,46 @@
-/**
- * A process whose pipes the daemon has lent to this gateway. Calls use the same session, time limits and log rules as
- * in the daemon.
- *
- * A long call must not keep a recalled process from the calls that its other slots could serve. The gateway then hands
- * the pipes over, and the daemon relays the frames of the calls that remain.
- */
+/** A process whose pipes the daemon has lent to this gateway. The gateway has them for as long as it has any slot. */
+
 import type { Call, CallResult } from '../../../../protocols/schema/invocation.ts';
-import type { Cancel } from '../../../base/lib/ports.ts';
-import { explainAbort, type Fault } from '../../../worker/handlers/faults.ts';
+import type { MeteredPace } from '../../../base/lib/turns.ts';
+import type { Fault } from '../../../worker/handlers/faults.ts';
+import { explainAbort } from '../../../worker/handlers/faults.ts';
 import type { PipeReference } from '../../../worker/handlers/process-port.ts';
 import { Session } from '../../../worker/handlers/session.ts';
 import { CallLog } from '../../host/call-log.ts';
-import { type CallContext, type CallProcess, DirectCall } from '../../host/direct-call.ts';
+import type { CallContext, CallProcess } from '../../host/direct-call.ts';
+import { DirectCall } from '../../host/direct-call.ts';
 import type { LoanTerms } from '../../host/types.ts';
-import { Borrowed, type BorrowedDependencies } from './borrowed.ts';
+import type { BorrowedDependencies } from './borrowed.ts';
+import { Borrowed } from './borrowed.ts';
 import type { LoanEvent } from './messages.ts';
-import type { LentPipes } from './ordered-pipes.ts';
-
-/** After a recall, the calls in progress get this long to finish before the pipes are handed over. */
-export const HANDOVER_MS = 10;
-
-type PipeTerms = LoanTerms & { readonly pipes: readonly PipeReference[] };
+import type { LentPipes } from './paced-pipes.ts';
 
 export class BorrowedProcess extends Borrowed implements CallProcess {
   readonly session: Session;
   readonly resident = null;
-  protected readonly loan: number;
-  /** Null once the pipes are closed or handed over. */
+  readonly #pace: MeteredPace;
+  /** Null once the pipes are closed. */
   #pipes: LentPipes | null;
-  #isServing = true;
-  /** The slots that the daemon counts for this loan after a handover. Null before. */
-  #keptSlots: number | null = null;
-  #cancelHandover: Cancel | undefined;
   #unreadBytes = 0;
   #background: CallLog | null = null;
 
-  /** Opens a lent process. If its pipes cannot be opened, gives the process back to the daemon and returns null. */
-  static open(loan: number, terms: PipeTerms, dependencies: BorrowedDependencies): BorrowedProcess | null {
-    try {
-      return new BorrowedProcess(loan, terms, dependencies);
-    } catch {
-      dependencies.send({ type: 'returned', loan, state: 'unopened' });
-      return null;
-    }
-  }
-
-  private constructor(loan: number, terms: PipeTerms, dependencies: BorrowedDependencies) {
+  /** @throws if the pipes cannot be opened */
+  constructor(
+    terms: LoanTerms & { readonly pipes: readonly PipeReference[] },
+    dependencies: BorrowedDependencies,
+  ) {
     super(terms, dependencies);
     const { send, ports, clock } = dependencies;
-    this.loan = loan;
+    this.#pace = dependencies.newPace();
     this.session = new Session(
       {
         onReady: () => undefined,
         onRetire: () => this.retire(),
         onFault: (fault) => {
-          send({ type: 'fault', loan, fault });
+          send({ type: 'fault', loan: this.loan, fault });
           this.retire();
         },
+        hasOtherWork: () => this.otherCalls > 0,
         onOutput: (stream, bytes) => {
           this.#background ??= new CallLog(null, { onLog: this.onLog, clock });
           if (this.state === 'usable' && !this.#background.write(stream, bytes)) this.retire();
@@ -64,17 +48,14 @@ export class BorrowedProcess extends Borrowed implements CallProcess {
       },
       'ready',
     );
-    this.#pipes = ports.openPipes(terms.pipes, this.session);
+    // Only frequent calls gain from saving two system calls, and a call with a target must not wait for that.
+    const mayDelay = (): boolean => this.slots > 0 && !this.#pace.account.isUrgent;
+    this.#pipes = ports.openPipes(terms, { session: this.session, pace: this.#pace, mayDelay });
     this.session.connect({
-      send: (bytes) =>
-        this.#pipes === null ? send({ type: 'write', loan, bytes }) : this.#pipes.send(bytes),
+      send: (bytes) => this.#pipes?.send(bytes),
       drainOutput: () => this.#pipes?.drainOutput(),
       unreadBytes: () => this.#unreadBytes,
     });
-  }
-
-  get slots(): number {
-    return this.#isServing ? this.terms.slots : 0;
   }
 
   get fault(): Fault | null {
@@ -82,14 +63,14 @@ export class BorrowedProcess extends Borrowed implements CallProcess {
   }
 
   override receive(event: LoanEvent): void {
-    if (event.type === 'frame') this.session.onFrame(event.frame);
-    else if (event.type === 'recalled') this.recall();
-    else if (event.type === 'ended') {
-      this.ended = event.end;
-      this.retire();
-      this.#unreadBytes = this.#closePipes();
-      this.session.close();
-    } else super.receive(event);
+    super.receive(event);
+    if (event.type !== 'ended') return;
+    this.#unreadBytes ||= this.#closePipes(false);
+    this.session.close();
+  }
+
+  protected paceOfCall(): MeteredPace {
+    return this.#pace;
   }
 
   protected start(call: Call, context: CallContext): Promise<CallResult> {
@@ -101,44 +82,16 @@ export class BorrowedProcess extends Borrowed implements CallProcess {
     return new DirectCall(call, this, context).start();
   }
 
-  protected giveUp(): void {
-    this.#isServing = false;
-    if (this.terms.slots > 1 && this.pending > 0)
-      this.#cancelHandover ??= this.deps.clock.every(HANDOVER_MS, () => this.#handOver());
-  }
-
-  protected settle(): void {
-    if (this.#isServing || this.isReturned) return;
-    if (this.pending > 0) return void this.#shrink();
-    this.#cancelHandover?.();
+  protected shrink(isLast: boolean): void {
+    if (!isLast) return;
     // The daemon can reuse the process only at a frame boundary and with no call left in the pipe.
-    if (this.#closePipes() > 0 || this.session.isInsideFrame) this.state = 'unusable';
+    if (this.#closePipes(this.state === 'usable') > 0 || this.session.isInsideFrame) this.state = 'unusable';
     this.#background?.endLines();
-    this.finish();
-    this.giveBack(this.loan);
   }
 
-  #closePipes(): number {
-    const pipes = this.#pipes;
+  #closePipes(mayReuse: boolean): number {
+    const unreadBytes = this.#pipes?.close(mayReuse) ?? 0;
     this.#pipes = null;
-    return pipes?.close() ?? 0;
-  }
-
-  #handOver(): void {
-    const pipes = this.#pipes;
-    pipes?.flush();
-    if (pipes === null || this.session.isInsideFrame || pipes.hasUnwritten() || this.uses.call === 0) return;
-    this.#cancelHandover?.();
-    this.#pipes = null;
-    pipes.detach();
-    this.deps.send({ type: 'handover', loan: this.loan, callIds: this.session.executingIds });
-    this.#keptSlots = Number.POSITIVE_INFINITY;
-    this.#shrink();
-  }
-
-  #shrink(): void {
-    if (this.#keptSlots === null || this.#keptSlots === this.pending) return;
-    this.#keptSlots = this.pending;
-    this.deps.send({ type: 'shrunk', loan: this.loan, slots: this.pending, state: this.state });
+    return unreadBytes;
   }
 }

@@ -1,8 +1,12 @@
 /**
- * What a gateway does for any process that it has borrowed: it counts and logs the calls, tracks their cache, measures
- * a sample of them, and reports all this. The daemon still owns the process, so the daemon kills the process and
- * reports its exit.
+ * The call slots that a gateway has on one process. Each is a loan. Most are standing loans, on which the gateway
+ * executes any call of the function: it counts those calls, measures a sample of them, and reports this. They are
+ * interchangeable, so a recalled slot goes back as soon as any is free, and a long call pins only one. The other loans
+ * are each granted for one call, which the daemon counts.
+ *
+ * The daemon still owns the process, so the daemon kills the process and reports its exit.
  */
+
 import type {
   Call,
   CallResult,
@@ -10,23 +14,27 @@ import type {
   FailedCall,
   FinishedCache,
 } from '../../../../protocols/schema/invocation.ts';
+import type { Task } from '../../../../protocols/schema/task.ts';
 import { PausedTime } from '../../../base/lib/paused-time.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
+import type { MeteredPace } from '../../../base/lib/turns.ts';
+import { inTurns } from '../../../base/lib/turns.ts';
+import { sampleSizeInSteps } from '../../../code/runtimes/event-size.ts';
 import { isSameCache, least, withSharers } from '../../../llc/classes/member.ts';
 import { errorChunk } from '../../host/call-log.ts';
 import type { CallContext } from '../../host/direct-call.ts';
 import type { CallSampler } from '../../host/sampling/call-sampler.ts';
-import { Measurement, type ProcessReading } from '../../host/sampling/measurement.ts';
-import type { LoanEnd, LoanTerms, LogChunk } from '../../host/types.ts';
+import type { ProcessReading } from '../../host/sampling/measurement.ts';
+import { Measurement } from '../../host/sampling/measurement.ts';
+import type { HeldResult, LoanEnd, LoanTerms, LogChunk } from '../../host/types.ts';
 import { LoanTally } from './loan-tally.ts';
-import type { LoanEvent, ToLender } from './messages.ts';
+import type { LoanEvent, Order, ToLender } from './messages.ts';
 import type { LoanPorts } from './ports.ts';
 
-/**
- * A process that logs more characters than this between two activity reports is returned to the daemon, which has the
- * rules for dropping logs.
- */
+/** A process that logs more characters than this between two reports loses its standing loans, which slows it down. */
 export const MAX_LOG_CHARS = 1024 ** 2;
+/** The gateway keeps as many slots as it has needed at once in this many reviews. */
+export const DEMAND_PERIODS = 20;
 const MAX_UNSENT_BATCHES = 16;
 const NO_OUTPUT = new Uint8Array();
 
@@ -39,9 +47,12 @@ export interface GatewayParts {
 }
 
 export interface BorrowedDependencies extends GatewayParts {
-  /** Called when the process loses slots for any reason other than a lack of calls. */
-  readonly onChange: () => void;
+  readonly task: Task;
+  /** Returns a new pace on the account of the function. */
+  readonly newPace: () => MeteredPace;
   readonly onReturned: (loan: number) => void;
+  /** Asks the daemon whether the process of a loan has been stopped. */
+  readonly check: (loan: number) => Promise<boolean>;
   readonly sampler: CallSampler;
 }
 
@@ -56,7 +67,8 @@ function leastSince({ cache, next }: CachePeriod): FinishedCache {
   let { sharers = 0, ...had } = cache;
   for (let period: CachePeriod | null = next; period !== null; period = period.next) {
     const { sharers: others = 0, ...later } = period.cache;
-    [had, sharers] = [least(had, later), Math.max(sharers, others)];
+    had = least(had, later);
+    sharers = Math.max(sharers, others);
   }
   return withSharers(had, sharers);
 }
@@ -65,18 +77,25 @@ export abstract class Borrowed {
   readonly uses = { call: 0 };
   readonly startupMs = null;
   usedAtMs: number;
-  isReturned = false;
+  /** Each is called when the process loses standing loans for any reason other than a lack of calls. */
+  readonly onChange = new Set<() => void>();
   protected terms: LoanTerms;
   protected readonly deps: BorrowedDependencies;
   protected readonly tally: LoanTally;
-  /** The number of calls whose result is not in the tally yet. This count decreases later than `uses`. */
-  protected pending = 0;
   protected state: 'usable' | 'unusable' = 'usable';
   protected ended: LoanEnd | null = null;
-  readonly #pauses: PausedTime;
-  #cache: CachePeriod;
   /** The slots of the process that the daemon and other gateways use. */
-  #otherCalls = 0;
+  protected otherCalls = 0;
+  readonly #pauses: PausedTime;
+  /** The standing loans that may take calls, and those that wait for a call to end. Both have the oldest first. */
+  readonly #open: number[] = [];
+  readonly #due: number[] = [];
+  readonly #granted = new Set<number>();
+  /** The number of calls on standing loans. */
+  #pending = 0;
+  /** The most of those in each recent period. The current period is first. */
+  readonly #peaks = [0];
+  #cache: CachePeriod;
 
   constructor(terms: LoanTerms, dependencies: BorrowedDependencies) {
     this.terms = terms;
@@ -87,18 +106,24 @@ export abstract class Borrowed {
     this.#cache = { cache: terms.cache, next: null };
   }
 
-  /** How many calls the process may have now. */
-  abstract get slots(): number;
-  /** The loan under which the process reports. */
-  protected abstract get loan(): number;
+  /** @param context has the pace that `paceOfCall` has returned */
   protected abstract start(call: Call, context: CallContext): Promise<CallResult>;
-  /** Stops taking calls, and returns all loans once the calls in progress have finished. */
-  protected abstract giveUp(): void;
-  /** Returns the loans that are due. */
-  protected abstract settle(): void;
+  /** Returns the pace at which the response of the next call is read. */
+  protected abstract paceOfCall(): MeteredPace;
+  /** Called before loans are returned. @param isLast whether none will remain */
+  protected abstract shrink(isLast: boolean): void;
+
+  /** The number of standing loans that may take calls. */
+  get slots(): number {
+    return this.#open.length;
+  }
 
   get freeSlots(): number {
-    return this.slots - this.uses.call;
+    return this.#open.length - this.#pending;
+  }
+
+  get isReturned(): boolean {
+    return this.#open.length + this.#due.length + this.#granted.size === 0;
   }
 
   get idleMs(): number {
@@ -109,45 +134,87 @@ export abstract class Borrowed {
     return this.ended?.end ?? null;
   }
 
-  /** Executes a call. Resolves with null if the process has certainly not seen the call. */
+  /** The loan under which the process reports. Only a standing loan can report calls. */
+  protected get loan(): number {
+    return this.#open[0] ?? this.#due[0] ?? this.#granted.values().next().value ?? 0;
+  }
+
+  /** Adds a standing loan. */
+  add(loan: number, terms: LoanTerms): void {
+    if (this.#open.length + this.#due.length === 0) this.usedAtMs = this.deps.clock.monotonicMs();
+    this.terms = terms;
+    this.#setCache(terms.cache);
+    (this.state === 'usable' ? this.#open : this.#due).push(loan);
+  }
+
+  /** Executes a call on a standing loan. Resolves with null if the process has certainly not seen the call. */
   async execute(call: Call, queuedAtMs: number): Promise<ExecutedCall | null> {
     const { clock } = this.deps;
-    const [{ timeLimitMs, sampling }, period] = [this.terms, this.#cache];
-    this.pending += 1;
+    const { timeLimitMs, sampling } = this.terms;
+    this.tally.account(this.#pending++, clock.monotonicMs());
+    this.#peaks[0] = Math.max(this.#peaks[0] ?? 0, this.#pending);
     const isWarm = this.tally.totalCallMs > 0;
     const measurement = this.#measure();
-    const context = {
-      clock,
+    const onHead = measurement ? () => measurement.noteHead() : undefined;
+    const { result, handlerMs } = await this.#run(call, {
       timeLimitMs,
-      pauses: this.#pauses,
       queuedAtMs,
-      onLog: this.onLog,
-      onHead: measurement ? () => measurement.noteHead() : undefined,
+      onHead,
       initOutput: NO_OUTPUT,
-    };
-    const result = await this.start(call, context);
-    const executed =
-      result.type === 'not-started' ? null : Object.assign(result, { cache: leastSince(period) });
+    });
+    const executed = result.type === 'not-started' ? null : result;
     if (executed?.type === 'error') this.onError(call.requestId, executed, queuedAtMs);
-    let endedAtMs = this.usedAtMs;
     if (executed !== null && measurement !== null) {
       const cpuMs = measurement.stop();
-      endedAtMs = clock.monotonicMs();
-      if (executed.type === 'value' && isWarm && sampling?.wantsCpuTime)
-        this.tally.sample = { event: Buffer.from(call.event), cpuMs, cache: executed.cache };
-      Object.assign(executed, { timing: measurement.timing(executed.durationMs) });
+      if (executed.type === 'value' && executed.cache && isWarm && sampling?.wantsCpuTime)
+        void this.#addSample(call.event, cpuMs, executed.cache);
+      Object.assign(executed, { timing: measurement.timing(handlerMs) });
     }
-    if (executed !== null) this.tally.addCall(executed, (call.stream?.beganAtMs ?? endedAtMs) - queuedAtMs);
-    this.pending -= 1;
-    this.settle();
+    if (executed !== null) this.tally.addCall(executed.type === 'error');
+    this.usedAtMs = clock.monotonicMs();
+    this.tally.account(this.#pending--, this.usedAtMs);
+    this.#settle();
     return executed;
+  }
+
+  /** Executes the one call of a granted loan, and returns the loan. */
+  async executeGranted(
+    loan: number,
+    call: Call,
+    { terms, grant }: Granted,
+    onHead: () => void,
+  ): Promise<HeldResult> {
+    const { traceparent, initOutput, coldStartMs, isSampled } = grant;
+    this.#granted.add(loan);
+    this.#setCache(terms.cache);
+    const held = await this.#run(traceparent === undefined ? call : { ...call, traceparent }, {
+      timeLimitMs: terms.timeLimitMs,
+      queuedAtMs: 0,
+      onHead: isSampled ? onHead : undefined,
+      initOutput,
+    });
+    if (coldStartMs !== null && held.result.type !== 'not-started')
+      Object.assign(held.result, { coldStartMs });
+    this.shrink(this.#open.length + this.#due.length + this.#granted.size === 1);
+    this.report();
+    this.#granted.delete(loan);
+    this.#giveBack(loan);
+    return held;
   }
 
   receive(event: LoanEvent): void {
     if (event.type === 'paused') this.#pauses.record(event.isPaused);
-    else if (event.type === 'cache') this.setCache(event.cache);
+    else if (event.type === 'cache') this.#setCache(event.cache);
     else if (event.type === 'use')
-      this.#otherCalls = Math.max(0, event.uses - Math.max(this.slots, this.pending));
+      this.otherCalls = Math.max(0, event.uses - this.#open.length - this.#due.length - this.#granted.size);
+    else if (event.type === 'ended') {
+      this.ended = event.end;
+      this.retire();
+    } else if (this.#open.includes(event.loan)) {
+      this.#due.push(...this.#open.splice(this.#open.indexOf(event.loan), 1));
+      for (const listener of this.onChange) listener();
+      this.#settle();
+    }
   }
 
   /**
@@ -155,20 +222,28 @@ export abstract class Borrowed {
    * @param periodMs the time between reports
    */
   review(nowMs: number, periodMs: number): void {
-    this.tally.account(this.uses.call, nowMs);
-    if (this.tally.isDue(nowMs, periodMs)) this.#report();
+    this.tally.account(this.#pending, nowMs);
+    if (this.tally.isDue(nowMs, periodMs)) this.report();
+    const isIdle = this.#pending === 0 && nowMs - this.usedAtMs >= this.idleMs;
     if (this.slots > 0 && this.deps.unsentBatches() > MAX_UNSENT_BATCHES) this.recall();
-    else if (this.pending === 0 && nowMs - this.usedAtMs >= this.idleMs) this.giveUp();
-    this.settle();
+    else this.#due.push(...this.#open.splice(isIdle ? 0 : Math.max(1, ...this.#peaks)));
+    this.#peaks.unshift(this.#pending);
+    this.#peaks.splice(DEMAND_PERIODS);
+    this.#settle();
+  }
+
+  /** Sends the activity and the logs so far, if there are any. */
+  report(): void {
+    this.tally.account(this.#pending, this.deps.clock.monotonicMs());
+    if (!this.tally.isEmpty) this.deps.send({ type: 'report', loan: this.loan, use: this.tally.take() });
   }
 
   acquire(): void {
-    this.tally.account(this.uses.call++, this.deps.clock.monotonicMs());
+    this.uses.call += 1;
   }
 
   release(): void {
-    this.usedAtMs = this.deps.clock.monotonicMs();
-    this.tally.account(this.uses.call--, this.usedAtMs);
+    this.uses.call -= 1;
   }
 
   retire(): void {
@@ -176,18 +251,12 @@ export abstract class Borrowed {
     this.recall();
   }
 
-  protected recall(): void {
-    if (this.isReturned) return;
-    this.giveUp();
-    this.deps.onChange();
+  /** Returns all standing loans once their calls have finished. */
+  recall(): void {
+    this.#due.push(...this.#open.splice(0));
+    for (const listener of this.onChange) listener();
     // This method may run during a read of the pipes, and the pipes must not be closed mid-read.
-    queueMicrotask(() => this.settle());
-  }
-
-  protected setCache(cache: FinishedCache): void {
-    if (isSameCache(cache, this.#cache.cache)) return;
-    this.#cache.next = { cache, next: null };
-    this.#cache = this.#cache.next;
+    queueMicrotask(() => this.#settle());
   }
 
   protected onError(requestId: string, { error }: FailedCall, _queuedAtMs: number): void {
@@ -198,13 +267,60 @@ export abstract class Borrowed {
     if (this.tally.addLog(chunk) > MAX_LOG_CHARS && this.slots > 0) this.recall();
   };
 
-  /** Sends the final report. Call this before the last loan is returned. */
-  protected finish(): void {
-    this.isReturned = true;
-    this.#report();
+  async #run(
+    call: Call,
+    given: Pick<CallContext, 'timeLimitMs' | 'queuedAtMs' | 'onHead' | 'initOutput'>,
+  ): Promise<HeldResult> {
+    const { clock } = this.deps;
+    const period = this.#cache;
+    const pace = this.paceOfCall();
+    const startedAtMs = clock.monotonicMs() - pace.waitedMs;
+    let handlerMs: number | undefined;
+    const elapsedMs = (): number => Math.max(0, clock.monotonicMs() - pace.waitedMs - startedAtMs);
+    const onHead =
+      given.onHead &&
+      ((): void => {
+        handlerMs ??= elapsedMs();
+        given.onHead?.();
+      });
+    const { timeLimitMs, queuedAtMs, initOutput } = given;
+    const context = {
+      clock,
+      timeLimitMs,
+      pauses: this.#pauses,
+      queuedAtMs,
+      onLog: this.onLog,
+      onHead,
+      initOutput,
+      pace,
+    };
+    const result = await this.start(call, context);
+    if (result.type === 'not-started') return { result, handlerMs: 0 };
+    Object.assign(result, { cache: leastSince(period) });
+    return { result, handlerMs: Math.min(result.durationMs, handlerMs ?? elapsedMs()) };
   }
 
-  protected giveBack(loan: number): void {
+  async #addSample(event: Uint8Array, cpuMs: number, cache: FinishedCache): Promise<void> {
+    const inputSize = await inTurns(sampleSizeInSteps(this.deps.task, event), this.deps.newPace());
+    this.tally.sample = { inputSize, cpuMs, cache };
+  }
+
+  #settle(): void {
+    const count = Math.min(this.#due.length, this.#open.length + this.#due.length - this.#pending);
+    if (count <= 0) return;
+    const isLastStanding = this.#open.length === 0 && count === this.#due.length;
+    this.shrink(isLastStanding && this.#granted.size === 0);
+    if (isLastStanding) this.report();
+    for (const loan of this.#due.splice(0, count)) this.#giveBack(loan);
+  }
+
+  #setCache(cache: FinishedCache): void {
+    if (isSameCache(cache, this.#cache.cache)) return;
+    this.#cache.next = { cache, next: null };
+    this.#cache = this.#cache.next;
+  }
+
+  #giveBack(loan: number): void {
     const unusedMs = this.deps.clock.monotonicMs() - this.usedAtMs;
     this.deps.send({ type: 'returned', loan, state: this.state, unusedMs });
     this.deps.onReturned(loan);
@@ -217,19 +333,16 @@ export abstract class Borrowed {
     const weight = sampling && sampler.draw(sampling.taskId);
     if (!weight) return null;
     const read = (): ProcessReading => {
-      this.tally.account(this.uses.call, clock.monotonicMs());
+      this.tally.account(this.#pending, clock.monotonicMs());
       return {
         callMs: this.tally.totalCallMs,
         pausedMs: this.#pauses.pausedMs,
-        otherCalls: this.#otherCalls,
+        otherCalls: this.otherCalls + this.#granted.size,
         sample: ports.sample(sampling.pid),
       };
     };
     return new Measurement({ ...sampling, weight }, { read, sampler, clock });
   }
-
-  #report(): void {
-    this.tally.account(this.uses.call, this.deps.clock.monotonicMs());
-    this.deps.send({ type: 'report', loan: this.loan, report: this.tally.take() });
-  }
 }
+
+export type Granted = Pick<Extract<Order, { type: 'run' }>, 'terms' | 'grant'>;

@@ -1,19 +1,14 @@
 /** Sums the activity of a borrowed process between two reports, and decides when the next one is due. Pure. */
-import type { FailedRequest, LogChunk, MeasuredCall } from '../../host/types.ts';
-import { CallGroups, type Result } from '../call-groups.ts';
-import type { LoanReport } from './messages.ts';
+import type { FailedRequest, LoanUse, LogChunk, MeasuredCall } from '../../host/types.ts';
 
-/**
- * A report of at least `calls` calls is held until it covers `periodMs`. In a shorter report, nearly every call would
- * be a group of its own.
- */
+/** A report of at least `calls` calls is held until it covers `periodMs`, because the process is clearly busy. */
 export const LONG_REPORT = { calls: 16, periodMs: 200 };
 
 export class LoanTally {
   sample: MeasuredCall | null = null;
   /** The sum of the durations of all calls, over all reports. */
   totalCallMs = 0;
-  readonly #groups = new CallGroups();
+
   #failures: FailedRequest[] = [];
   #logs: LogChunk[] = [];
   #logChars = 0;
@@ -26,11 +21,15 @@ export class LoanTally {
     this.#takenAtMs = nowMs;
   }
 
+  get isEmpty(): boolean {
+    return this.#use.calls + this.#use.callMs + this.#logs.length + this.#failures.length === 0;
+  }
+
   /** A failure never waits, because the daemon links it to recent output. */
   isDue(nowMs: number, periodMs: number): boolean {
-    const { calls, callMs } = this.#use;
+    const { calls } = this.#use;
     if (this.#failures.length > 0) return true;
-    if (calls + callMs + this.#logs.length === 0) return false;
+
     return (
       nowMs - this.#takenAtMs >= Math.max(periodMs, calls >= LONG_REPORT.calls ? LONG_REPORT.periodMs : 0)
     );
@@ -45,10 +44,9 @@ export class LoanTally {
     this.#accountedAtMs = nowMs;
   }
 
-  addCall(result: Result, latencyMs: number): void {
+  addCall(hasFailed: boolean): void {
     this.#use.calls += 1;
-    if (result.type === 'error') this.#use.failedCalls += 1;
-    this.#groups.add(result, latencyMs);
+    if (hasFailed) this.#use.failedCalls += 1;
   }
 
   /** Adds a log chunk, and returns the number of characters logged since the last report. */
@@ -62,7 +60,7 @@ export class LoanTally {
     this.#failures.push(failure);
   }
 
-  take(): LoanReport {
+  take(): LoanUse {
     const periodMs = this.#accountedAtMs - this.#takenAtMs;
     const use = { ...this.#use, periodMs, logs: this.#logs, failures: this.#failures, sample: this.sample };
     this.sample = null;
@@ -71,6 +69,6 @@ export class LoanTally {
     this.#logs = [];
     this.#logChars = 0;
     this.#use = { calls: 0, failedCalls: 0, busyMs: 0, callMs: 0 };
-    return { groups: this.#groups.take(), use };
+    return use;
   }
 }

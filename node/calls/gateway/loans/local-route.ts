@@ -10,8 +10,8 @@ import type { Borrowed } from './borrowed.ts';
 export const BORROW_BACKOFF: BackOffRange = { firstMs: 250, longestMs: 2000 };
 
 interface RouteDependencies {
-  /** Borrows a process, or one more slot of a web server. `onChange` is called when that process loses slots. */
-  readonly borrow: (onChange: () => void) => Promise<Borrowed | null>;
+  /** Borrows one more slot. */
+  readonly borrow: () => Promise<Borrowed | null>;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
 }
 
@@ -35,7 +35,7 @@ export class LocalRoute {
     });
   }
 
-  /** Executes a call on a borrowed process. Resolves with null if the call has not started and must be forwarded. */
+  /** Executes a call on a borrowed process. Resolves with null if the call has not started and must queue in the daemon. */
   invoke(call: Call): Promise<ExecutedCall | null> {
     return this.#queue.invoke(call);
   }
@@ -69,22 +69,25 @@ export class LocalRoute {
     const isFrequent = slots > 0 || nowMs - this.#wantedAtMs < this.#idleMs;
     this.#wantedAtMs = nowMs;
     if (isFrequent && !this.#isBorrowing && nowMs >= this.#borrowAtMs) void this.#borrow();
-    // Calls wait for the first process. Forwarded calls would queue at the daemon, which would then take it back.
+    // Calls wait for the first slot. If they queued in the daemon, it would take that slot back.
     return slots === 0 && this.#isBorrowing ? Number.POSITIVE_INFINITY : slots;
   }
 
   async #borrow(): Promise<void> {
     this.#isBorrowing = true;
-    const process = await this.#deps.borrow(() => this.#pause(BORROW_BACKOFF.firstMs));
+    const process = await this.#deps.borrow();
     this.#isBorrowing = false;
     // Without a process, every call costs the daemon more than a request for one.
     if (process === null) return this.#pause(backOff(BORROW_BACKOFF, this.#slots() && this.#refusals++));
     this.#refusals = 0;
     this.#idleMs = process.idleMs;
+    process.onChange.add(this.#onRecall);
     if (!this.#processes.includes(process)) this.#processes.push(process);
     this.#queue.dispatch();
     if (this.#queue.length > 0) this.#expectSlots();
   }
+
+  readonly #onRecall = (): void => this.#pause(BORROW_BACKOFF.firstMs);
 
   #pause(forMs: number): void {
     this.#borrowAtMs = this.#deps.clock.monotonicMs() + forMs;

@@ -1,43 +1,57 @@
-/** The messages between a gateway's `Borrower` and its `Lender` in the daemon. They must arrive in order. */
-import type { FinishedCache } from '../../../../protocols/schema/invocation.ts';
-import type { Frame } from '../../../code/runtimes/protocol.ts';
-import type { Fault } from '../../../worker/handlers/faults.ts';
-import type { LoanEnd, LoanKind, LoanTerms, LoanUse } from '../../host/types.ts';
-import type { CallGroup } from '../../routing/types.ts';
+/**
+ * The messages about loans, and about the calls that wait in the daemon's queues. They must arrive in order. The gateway
+ * numbers both. A call's loan has the number of the call.
+ */
 
-/** What a borrowed process has done since its last report. */
-export interface LoanReport {
-  readonly groups: readonly CallGroup[];
-  readonly use: LoanUse;
+import type { NodeId } from '../../../../protocols/schema/fields.ts';
+import type { Call, CallResult, FinishedCache } from '../../../../protocols/schema/invocation.ts';
+import type { Answer } from '../../../../protocols/schema/outcome.ts';
+import type { Fault } from '../../../worker/handlers/faults.ts';
+import type {
+  CallHolder,
+  Grant,
+  HeldResult,
+  LoanEnd,
+  LoanKind,
+  LoanTerms,
+  LoanUse,
+} from '../../host/types.ts';
+
+/** What the daemon needs to know of a call whose payload stays in the gateway. */
+export interface Ticket extends Pick<CallHolder, 'kind' | 'eventBytes' | 'inputSize'> {
+  readonly taskId: string;
+  /** Null for a call that another node or gateway has routed to this node. */
+  readonly tenant: string | null;
+  readonly requestId: string;
+  readonly traceparent: string | undefined;
 }
 
-/** A process that is `unusable` must get no further call. */
-type State = 'usable' | 'unusable';
-
-/** The borrower numbers its loans. */
 export type ToLender = { readonly loan: number } & (
-  | { readonly type: 'borrow'; readonly taskId: string; readonly kind: LoanKind }
-  | { readonly type: 'report'; readonly report: LoanReport }
+  | {
+      readonly type: 'borrow';
+      readonly taskId: string;
+      readonly kind: LoanKind;
+      readonly isForPeers: boolean;
+    }
+  | { readonly type: 'report'; readonly use: LoanUse }
   | { readonly type: 'fault'; readonly fault: Fault }
   /** Asks whether the process has been stopped. The reply is `checked`. */
   | { readonly type: 'check' }
-  /** Gives the pipes back while these calls go on. Their frames then travel as `frame` and `write` messages. */
-  | { readonly type: 'handover'; readonly callIds: readonly string[] }
-  | { readonly type: 'write'; readonly bytes: Buffer }
-  /** After a handover, gives all but this many slots back. */
-  | { readonly type: 'shrunk'; readonly slots: number; readonly state: State }
-  /** Ends a loan. `unopened` means that the gateway could not open the pipes of the process. */
-  | { readonly type: 'returned'; readonly state: State | 'unopened'; readonly unusedMs?: number }
+  /** Ends a loan. A process that is `unusable` must get no further call. `unopened`: its pipes could not be opened. */
+  | {
+      readonly type: 'returned';
+      readonly state: 'usable' | 'unusable' | 'unopened';
+      readonly unusedMs?: number;
+    }
 );
 
-/** The messages about a process that the gateway has borrowed. */
+/** The messages about a slot that the gateway has borrowed. */
 export type LoanEvent = { readonly loan: number } & (
   | { readonly type: 'recalled' }
   | { readonly type: 'paused'; readonly isPaused: boolean }
   | { readonly type: 'ended'; readonly end: LoanEnd }
   | { readonly type: 'cache'; readonly cache: FinishedCache }
   | { readonly type: 'use'; readonly uses: number }
-  | { readonly type: 'frame'; readonly frame: Frame }
 );
 
 /** `lent` is the reply to `borrow`, and the first message of a loan. Null terms are a refusal. */
@@ -45,3 +59,27 @@ export type ToBorrower =
   | { readonly type: 'lent'; readonly loan: number; readonly terms: LoanTerms | null }
   | { readonly type: 'checked'; readonly isStopped: boolean }
   | LoanEvent;
+
+export type FromHolder = { readonly call: number } & (
+  | { readonly type: 'queue'; readonly ticket: Ticket }
+  /** The client has gone. */
+  | { readonly type: 'abandon' }
+  | { readonly type: 'head' }
+  /** The reply to each order. */
+  | { readonly type: 'done'; readonly held: HeldResult; readonly hasBegun: boolean }
+  /** The last message of a call from a client. */
+  | { readonly type: 'latency'; readonly latencyMs: number }
+);
+
+/** A call may get several orders, one after the other, as long as it has not started. */
+export type Order =
+  | { readonly type: 'run'; readonly terms: LoanTerms; readonly grant: Grant }
+  | { readonly type: 'send'; readonly node: NodeId }
+  /** A null address is the daemon's. */
+  | { readonly type: 'pass'; readonly address: string | null; readonly relay: Call['relay'] };
+
+/** The daemon leaves out an `answer` that would add nothing to the result that the gateway has. */
+export type ToHolder = { readonly call: number } & (
+  | Order
+  | { readonly type: 'answer'; readonly answer: Answer<CallResult> }
+);

@@ -7,8 +7,8 @@ import type { PeerView } from '../../../../protocols/schema/views.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import type { Mesh } from '../../../cluster/mesh/types.ts';
 
-/** A member has at most 16 gateways by default, each with two links. */
-export const MAX_UNUSED_PASSES = 64;
+/** Each gateway of a member opens up to four links for each tenant. */
+export const MAX_UNUSED_PASSES = 256;
 
 export interface IssuedPass {
   readonly member: NodeId;

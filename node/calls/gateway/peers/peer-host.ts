@@ -1,78 +1,104 @@
-/** Serves the calls that gateways of other nodes send to this gateway: on borrowed processes, or through the daemon. */
+/** Serves the calls that other nodes, other gateways and the daemon send to this gateway, on this node's processes. */
+
 import type { Socket } from 'node:net';
 import { secureInbound } from '../../../../protocols/call-link/index.ts';
-import { streamOf } from '../../../../protocols/call-link/socket-stream.ts';
-import { serveInvocations } from '../../../../protocols/invoke/handler.ts';
-import {
-  type Call,
-  type CallResult,
-  type HostLoad,
-  NO_INSTANCE,
-  notStarted,
-} from '../../../../protocols/schema/invocation.ts';
-import { serveStreams } from '../../../../protocols/stream/handler.ts';
-import { ByteBudget } from '../../../../protocols/wire/budget.ts';
+import type { LinkKind } from '../../../../protocols/schema/call-link.ts';
+import type { NodeId } from '../../../../protocols/schema/fields.ts';
+import type { Call, CallResult } from '../../../../protocols/schema/invocation.ts';
+import { NO_INSTANCE, notStarted } from '../../../../protocols/schema/invocation.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
-import { type Tracing, tracedCall } from '../../../base/tracing/tracing.ts';
+import type { MeteredPace } from '../../../base/lib/turns.ts';
+import { inTurns } from '../../../base/lib/turns.ts';
+import { pacedDuplex } from '../../../base/net/paced-duplex.ts';
+import type { Tracing } from '../../../base/tracing/tracing.ts';
+import { tracedCall } from '../../../base/tracing/tracing.ts';
+import { sampleSizeInSteps } from '../../../code/runtimes/event-size.ts';
+import { payerOf } from '../../entries/control.ts';
 import { PROBE_TASK } from '../../routing/node-links.ts';
+import { serveLink } from '../call-links.ts';
+import type { Accounts } from '../child/accounts.ts';
 import type { AnswerCache } from '../child/answer-cache.ts';
 import type { DaemonChannel } from '../child/daemon-channel.ts';
+import type { Reports } from '../child/reports.ts';
 import type { Borrower } from '../loans/borrower.ts';
+import type { WaitingCalls } from '../loans/waiting-calls.ts';
 import type { IssuedPass } from './link-passes.ts';
 
 /** The refusal after which the calling side closes the link. The host would lose the calls that are on their way. */
 export const LINK_CLOSING = 'the gateway of its node is stopping';
 export const LINK_KEEP_ALIVE_MS = 5000;
-const UNFINISHED_BYTES = 64 * 1024 ** 2;
 /** How long the daemon's figures of a function are attached to results. */
 const HOSTED_MS = 100;
 
-/** What the daemon adds to the result of each call that it serves. */
-export interface Hosted {
-  readonly name: string;
-  readonly load: HostLoad;
-}
-
 interface Dependencies {
-  readonly channel: Pick<DaemonChannel, 'ask' | 'serve'>;
+  readonly channel: Pick<DaemonChannel, 'ask'>;
   readonly borrower: Pick<Borrower, 'invoke'>;
-  readonly answers: Pick<AnswerCache, 'get'>;
+  readonly waiting: Pick<WaitingCalls, 'queue'>;
+  readonly answers: Pick<AnswerCache, 'get' | 'confirm'>;
+  readonly accounts: Pick<Accounts, 'of' | 'other' | 'newPace'>;
+  readonly reports: Pick<Reports, 'addPath'>;
   readonly tracing?: Tracing | undefined;
   readonly clock: Clock;
 }
 
 export class PeerHost {
   isDraining = false;
+  /** The number of calls in progress. */
+  calls = 0;
   readonly #deps: Dependencies;
+  /** The call links, each with its node. */
+  readonly #links = new Map<Socket, NodeId>();
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
   }
 
-  /** Serves one link until it closes. Never rejects. */
-  async serve(socket: Socket, { kind, key }: IssuedPass): Promise<void> {
+  /** Serves a link from another node until it closes. Never rejects. */
+  async accept(socket: Socket, { kind, key, member }: IssuedPass): Promise<void> {
+    this.#links.set(socket, member);
+    socket.once('close', () => this.#links.delete(socket));
     const secure = await secureInbound(socket.setKeepAlive(true, LINK_KEEP_ALIVE_MS), key);
-    if (secure === null) return;
-    await (kind === 'buffered' ? serveInvocations : serveStreams)(streamOf(secure), {
-      soon: (task) => this.#deps.clock.soon(task),
-      budget: new ByteBudget(UNFINISHED_BYTES),
-      onCall: (taskId, call) => this.#execute(taskId, call),
-    }).catch(() => secure.destroy());
+    if (secure !== null) await this.serve(secure, kind, true);
   }
 
-  async #execute(taskId: string, call: Call): Promise<CallResult> {
-    const { channel, borrower, answers } = this.#deps;
-    if (this.isDraining) return notStarted(LINK_CLOSING);
+  /** A link is charged to the tenant of its latest call. This release uses one link for each tenant. */
+  serve(socket: Socket, kind: LinkKind, isRemote: boolean): Promise<void> {
+    const { accounts, clock } = this.#deps;
+    const pace = accounts.newPace(accounts.other);
+    const onCall = (taskId: string, call: Call): Promise<CallResult> => {
+      // A local caller has no other way to the pipes that this gateway still has.
+      if (this.isDraining && isRemote) return Promise.resolve(notStarted(LINK_CLOSING));
+      this.calls += 1;
+      return this.#execute(taskId, call, pace).finally(() => this.calls--);
+    };
+    return serveLink(pacedDuplex(socket, pace), kind, { onCall, clock });
+  }
+
+  /** Closes the links from one node, or with null from all. */
+  drop(node: NodeId | null): void {
+    for (const [socket, member] of this.#links) if (node === null || member === node) socket.destroy();
+  }
+
+  async #execute(taskId: string, call: Call, pace: MeteredPace): Promise<CallResult> {
+    const { channel, borrower, waiting, answers, accounts, reports } = this.#deps;
     // The daemon must answer too, because calls need it.
     if (taskId === PROBE_TASK) return channel.ask('lease', null).then(() => NO_INSTANCE);
+    await answers.confirm();
     const hosted = await answers.get(
       `hosted ${taskId}`,
       () => channel.ask('hosted', { taskId }),
-      () => HOSTED_MS,
+      (answer) => (answer === null ? 0 : HOSTED_MS),
     );
-    const result =
-      hosted &&
-      (await tracedCall(this.#deps, hosted.name, call, (child) => borrower.invoke({ id: taskId }, child)));
-    return hosted && result ? { ...result, load: hosted.load } : channel.serve(taskId, call);
+    if (hosted === null) return NO_INSTANCE;
+    const { task, load } = hosted;
+    pace.account = accounts.of(payerOf(task));
+    reports.addPath('received');
+    const result = await tracedCall(this.#deps, task.name, call, (child) =>
+      borrower.invoke(task, child, true),
+    );
+    if (result !== null) return { ...result, load };
+    const inputSize = await inTurns(sampleSizeInSteps(task, call.event), pace);
+    const answer = await waiting.queue(task, call, { isFromClient: false, inputSize }).answer;
+    return answer.ok ? answer.value : notStarted(answer.error.message);
   }
 }

@@ -2,44 +2,53 @@
  * Sends the calls of one function version to other nodes, while this node has no instance of it. The nodes are chosen
  * by the daemon's own balancer.
  */
+
 import type { NodeId } from '../../../../protocols/schema/fields.ts';
 import type { Call, ExecutedCall } from '../../../../protocols/schema/invocation.ts';
+import type { Task } from '../../../../protocols/schema/task.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
+import type { Payer } from '../../entries/control.ts';
+import { payerOf } from '../../entries/control.ts';
 import type { QueuedCall } from '../../queue/call-queue.ts';
 import { Balancer, type Host } from '../../routing/balancer.ts';
 import type { NodeLinks } from '../../routing/node-links.ts';
 import type { NodeLoads } from '../../routing/node-loads.ts';
 import { RecentCalls } from '../../routing/recent-calls.ts';
-import { CallGroups } from '../call-groups.ts';
+import { linkKindOf } from '../call-links.ts';
+import type { Reports } from '../child/reports.ts';
 import { ShortQueue, type Supply } from '../short-queue.ts';
-import { linkKindOf, type PeerLinks } from './peer-links.ts';
-import type { PeerReport, Placement } from './placements.ts';
+import type { PeerLinks } from './peer-links.ts';
+import type { Placement } from './placements.ts';
 
-/** A route asks for twice its recent peak of simultaneous calls, and at least for this many. */
-export const FEWEST_WANTED = 4;
+/** The most calls of one function version that a gateway sends by itself at once. The others queue in the daemon. */
+export const MAX_PEER_CALLS = 64;
 
 export interface PeerRouteDependencies {
   readonly links: Pick<PeerLinks, 'want'>;
-  readonly nodes: Pick<NodeLinks, 'call'>;
+  /** Returns the links of one tenant, with their probes. */
+  readonly nodesOf: (payer: Payer) => Pick<NodeLinks, 'call'>;
+  readonly reports: Pick<Reports, 'of'>;
   readonly nodeLoads: NodeLoads;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
 }
 
 export class PeerRoute {
   readonly #taskId: string;
+  readonly #payer: Payer;
+  readonly #links: Pick<NodeLinks, 'call'>;
   readonly #deps: PeerRouteDependencies;
   readonly #balancer: Balancer;
   readonly #queue: ShortQueue;
-  readonly #groups = new CallGroups();
-  #nodes: readonly NodeId[] = [];
-  #maxCalls = 0;
-  #calls = 0;
-  #period = { peak: 0, wayMs: 0, demandMs: 0 };
-  #accountedAtMs = 0;
 
-  constructor(taskId: string, dependencies: PeerRouteDependencies) {
+  #nodes: readonly NodeId[] = [];
+  isPlaced = false;
+  #calls = 0;
+
+  constructor(task: Task, dependencies: PeerRouteDependencies) {
     const { nodeLoads, clock } = dependencies;
-    this.#taskId = taskId;
+    this.#taskId = task.id;
+    this.#payer = payerOf(task);
+    this.#links = dependencies.nodesOf(this.#payer);
     this.#deps = dependencies;
     this.#balancer = new Balancer({ self: '', nodeLoads, recent: new RecentCalls() });
     this.#queue = new ShortQueue({
@@ -50,17 +59,12 @@ export class PeerRoute {
     });
   }
 
-  get isPlaced(): boolean {
-    return this.#maxCalls > 0;
-  }
-
-  /** Whether calls went to the daemon because the placement allows too few at once. */
-  get isShort(): boolean {
-    return this.isPlaced && this.#period.peak > this.#maxCalls;
+  get calls(): number {
+    return this.#calls;
   }
 
   follow(placement: Placement | null): void {
-    this.#maxCalls = placement?.maxCalls ?? 0;
+    this.isPlaced = placement !== null;
     if (placement === null) this.#queue.forwardAll();
     else {
       this.#nodes = [...new Set(placement.records.map(({ assignment }) => assignment.node))];
@@ -69,50 +73,31 @@ export class PeerRoute {
     }
   }
 
-  /** Returns or resolves with null if the call has not started, and must be forwarded to the daemon. */
+  /** Returns or resolves with null if the call has not started, and must queue in the daemon. */
   invoke(call: Call): Promise<ExecutedCall | null> | null {
-    const load = this.#calls + this.#queue.length + 1;
-    this.#period.peak = Math.max(this.#period.peak, load);
-    if (load > this.#maxCalls) return null;
+    if (!this.isPlaced || this.#calls + this.#queue.length >= MAX_PEER_CALLS) return null;
     // Use links only if every node has one, because the others would get no calls.
     const kind = linkKindOf(call);
-    if (this.#nodes.filter((node) => !this.#deps.links.want(node, kind)).length > 0) return null;
-    this.#account();
+    if (this.#nodes.filter((node) => this.#deps.links.want(node, kind, this.#payer) !== true).length > 0)
+      return null;
     return this.#queue.invoke(call);
   }
 
-  /** @param isBusy whether more calls are expected */
-  report(isBusy: boolean): Omit<PeerReport, 'taskId' | 'tenant'> {
-    this.#account();
-    const { peak, wayMs, demandMs } = this.#period;
-    const wanted = isBusy ? Math.max(FEWEST_WANTED, 2 * peak) : 0;
-    this.#period = { peak: 0, wayMs: 0, demandMs: 0 };
-    if (!isBusy) this.follow(null);
-    return { groups: this.#groups.take(), wayMs, demandMs, calls: this.#calls, wanted };
-  }
-
   #acquire(): ReturnType<Supply['acquire']> {
-    const host = this.#calls < this.#maxCalls ? this.#balancer.acquire(this.#deps.clock.monotonicMs()) : null;
+    const host = this.isPlaced ? this.#balancer.acquire(this.#deps.clock.monotonicMs()) : null;
     return host && ((queued) => this.#send(queued, host));
   }
 
-  async #send({ call, sinceMs }: QueuedCall, host: Host): Promise<ExecutedCall | null> {
+  async #send({ call }: QueuedCall, host: Host): Promise<ExecutedCall | null> {
     const { chargedWays } = host;
     this.#calls += 1;
-    const result = await this.#deps.nodes.call(host, this.#taskId, call);
-    const nowMs = this.#account();
+    const result = await this.#links.call(host, this.#taskId, call);
     this.#calls -= 1;
-    this.#balancer.release(host, result, nowMs);
+    this.#balancer.release(host, result, this.#deps.clock.monotonicMs());
     if (result.type === 'not-started') return null;
-    this.#period.wayMs += result.durationMs * chargedWays;
-    this.#groups.add(result, (call.stream?.beganAtMs ?? nowMs) - sinceMs);
+    const { remote } = this.#deps.reports.of(this.#taskId);
+    remote.callMs += result.durationMs;
+    remote.wayMs += result.durationMs * chargedWays;
     return result;
-  }
-
-  #account(): number {
-    const nowMs = this.#deps.clock.monotonicMs();
-    this.#period.demandMs += (this.#calls + this.#queue.length) * (nowMs - this.#accountedAtMs);
-    this.#accountedAtMs = nowMs;
-    return nowMs;
   }
 }

@@ -1,12 +1,13 @@
 /** Identifies the API token whose access key signed a request. */
-import { hash, subtle } from 'node:crypto';
+
 import { type Clock, systemMs } from '../../../base/lib/ports.ts';
+import { inTurns } from '../../../base/lib/turns.ts';
 import type { Authenticator } from '../auth.ts';
 import { failureToError } from '../errors.ts';
 import type { Exchange } from '../exchange.ts';
 import type { Principal, TokenRejection } from '../principal.ts';
 import { LambdaError } from './errors.ts';
-import { invalidSignature, isSignedBy, parseSignature, type Service } from './sigv4.ts';
+import { invalidSignature, isSignedBy, parseSignature, type Service, sha256 } from './sigv4.ts';
 
 const REMEDY = 'use credentials from "fsched token create --aws"';
 const FAULTS: Readonly<Record<Exclude<TokenRejection, 'UNDECIDED'>, readonly [string, string]>> = {
@@ -17,16 +18,18 @@ const FAULTS: Readonly<Record<Exclude<TokenRejection, 'UNDECIDED'>, readonly [st
     'the access key\'s token has expired; renew it with "fsched token rotate"',
   ],
 };
-/** Larger bodies are hashed on the thread pool. */
-const INLINE_HASH_BYTES = 256 * 1024;
+export interface SignedExchange extends Pick<Exchange, 'head' | 'client' | 'pace'> {
+  /** Called only once the access key is known to be valid. */
+  readBody(principal: Principal): Promise<Buffer>;
+}
 
 /**
- * @param request its body is read only once the access key is known to be valid
+ 
  * @param mayWait throws if the caller is over its rate limit
  * @throws ApiError
  */
 export async function identifySigner(
-  request: Pick<Exchange, 'head' | 'client' | 'readBody'>,
+  request: SignedExchange,
   { authenticator, clock }: { readonly authenticator: Authenticator; readonly clock: Pick<Clock, 'nowMs'> },
   mayWait: () => Promise<void>,
   service?: Service,
@@ -52,7 +55,7 @@ export async function identifySigner(
   // Do not verify a forwarded request again, because forwarding changes headers. The forwarding member has verified
   // the signature, and could derive the signing secret anyway.
   if (request.client.member !== null) return principal;
-  const bodySha256 = await sha256(await request.readBody());
+  const bodySha256 = await inTurns(sha256(await request.readBody(principal)), request.pace);
   if (isSignedBy(secret, signature, { method, url, headers, bodySha256 })) return principal;
   throw invalidSignature(
     'the signature does not match the request; check the secret access key, and that no proxy changes the Host header or the path',
@@ -68,8 +71,3 @@ function distinctHeaders(rawHeaders: readonly string[]): Record<string, string[]
   }
   return headers;
 }
-
-const sha256 = async (body: Buffer): Promise<string> =>
-  body.length <= INLINE_HASH_BYTES
-    ? hash('sha256', body)
-    : Buffer.from(await subtle.digest('SHA-256', body as Buffer<ArrayBuffer>)).toString('hex');

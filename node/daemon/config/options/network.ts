@@ -142,7 +142,7 @@ export const NETWORK_OPTIONS: readonly NodeOption[] = [
   option(
     'gateways',
     'N',
-    'processes that serve direct calls beside the daemon; auto starts one per four CPUs under load',
+    'processes that serve HTTP and direct calls; auto starts one, and more under load; 0 serves inside the daemon',
     (value) => (value === 'auto' ? succeed(value) : parseCount(0, 64)(value)),
   ),
 ];

@@ -1,9 +1,10 @@
 /** The daemon's ends of the four pipes of a resident process. No other process relays their data. */
+
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
 import { Socket } from 'node:net';
 import type { Clock } from '../../../base/lib/ports.ts';
+import { O_PATH } from '../../../base/os/open-files.ts';
 import type { PipeReference, ProcessListener } from '../../handlers/process-port.ts';
-import { O_PATH } from '../../workspace/untrusted-entry.ts';
 
 const CHUNK_BYTES = 65_536;
 /**
@@ -53,6 +54,8 @@ function openReader(path: string, buffer: Buffer, onData: (bytes: Buffer) => voi
   const fd = openForReading(path);
   let paidAtMs = 0;
   let isLent = false;
+  /** Whether the pipe's consumer has enough for now. */
+  let isHeld = false;
   /**
    * The pipe counts as throttled until this time. The time is later than the end of the pause, because polling does
    * not resume immediately.
@@ -71,7 +74,7 @@ function openReader(path: string, buffer: Buffer, onData: (bytes: Buffer) => voi
     throttledUntilMs = Number.POSITIVE_INFINITY;
     clock.after(pauseMs, () => {
       throttledUntilMs = clock.monotonicMs() + THROTTLE.burstMs;
-      if (!isLent) socket.resume();
+      if (!isLent && !isHeld) socket.resume();
     });
     return false;
   };
@@ -80,7 +83,17 @@ function openReader(path: string, buffer: Buffer, onData: (bytes: Buffer) => voi
   return {
     fd,
     socket,
-    isThrottled: (): boolean => clock.monotonicMs() < throttledUntilMs,
+    isUnpolled: (): boolean => isHeld || clock.monotonicMs() < throttledUntilMs,
+    pause(): void {
+      isHeld = true;
+      socket.pause();
+    },
+    resume(): void {
+      isHeld = false;
+      if (isLent || throttledUntilMs === Number.POSITIVE_INFINITY) return;
+      throttledUntilMs = clock.monotonicMs() + THROTTLE.burstMs;
+      socket.resume();
+    },
     drain(): void {
       if (!socket.destroyed && !isLent) drain(fd, buffer, onData);
     },
@@ -128,25 +141,26 @@ export function openPipes(paths: readonly string[], listener: ProcessListener, c
     stderr.drain();
   };
   const hasUnwritten = (): boolean => calls.writableLength > 0;
+  let references: PipeReference[] | undefined;
   return {
-    hasUnwritten,
+    sources: { responses, stdout, stderr },
     send: (frame: Buffer): void => void calls.write(frame),
     drainOutput,
     /** Reads only the pipes that the event loop is not polling. */
-    drainThrottledOutput(): void {
-      if (stdout.isThrottled()) stdout.drain();
-      if (stderr.isThrottled()) stderr.drain();
+    drainUnpolledOutput(): void {
+      if (stdout.isUnpolled()) stdout.drain();
+      if (stderr.isUnpolled()) stderr.drain();
     },
     lend(): PipeReference[] | null {
       if (calls.destroyed || hasUnwritten() || readers.some(({ socket }) => socket.destroyed)) return null;
       setLent(true);
-      return [unread, ...readers.map((reader) => reader.fd)].map((each) => ({
+      references ??= [unread, ...readers.map((reader) => reader.fd)].map((each) => ({
         fd: each,
         inode: inodeOf(each),
       }));
+      return references;
     },
-    /** Closes these ends of the pipes, and leaves all data in them for the daemon. */
-    detach: (): void => opened.dispose(),
+
     takeBack: (): void => setLent(false),
     /**
      * Closes the pipes; call it only once. Delivers the remaining data, and returns the number of bytes that the

@@ -1,10 +1,15 @@
 /** One HTTP/1.1 connection to a function's web server. It carries one request at a time. */
+
 import type { OnReadOpts, Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import type { RequestHead } from '../../../../protocols/schema/call-stream.ts';
+import type { ByteConsumer } from '../../../base/lib/paced-reader.ts';
+import { PacedReader } from '../../../base/lib/paced-reader.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
+import type { Pace } from '../../../base/lib/turns.ts';
+import { pipeBody } from '../../../base/net/pipe-body.ts';
+import { ResponseParser } from '../../../base/net/response-parser.ts';
 import type { ResponseListener, ServerConnection } from '../../handlers/process-port.ts';
-import { ResponseParser } from './response-parser.ts';
 
 /** Reads are synchronous and the parser copies what it passes on, so all connections share this buffer. */
 const BUFFER = Buffer.allocUnsafe(65_536);
@@ -34,15 +39,19 @@ function encodeHead({ method, target, headers, input }: RequestHead, traceparent
   return { text: `${text}\r\n\r\n`, isChunked };
 }
 
-export class HttpConnection implements ServerConnection {
+export class HttpConnection implements ServerConnection, ByteConsumer {
   isReused = false;
   isRequestSent = false;
   readonly #socket: Socket;
   readonly #parser: ResponseParser;
+  readonly #reader: PacedReader;
   readonly #onIdle: (connection: HttpConnection) => void;
   #listener: ResponseListener | null = null;
   #isChunked = false;
+  /** Whether the server has closed its side, and whether all bytes before that have been parsed. */
+  #isDone = false;
   #hasEnded = false;
+  #isDestroyed = false;
   #detachInput: Cancel | null = null;
 
   /** @param onIdle called when the connection can take another request */
@@ -55,65 +64,68 @@ export class HttpConnection implements ServerConnection {
     });
     this.#parser = parser;
     const callback = (length: number): boolean => {
-      const problem = parser.read(BUFFER.subarray(0, length));
-      if (problem !== null) this.#fail(problem);
+      this.#reader.push(BUFFER.subarray(0, length), true);
       return true;
     };
+    const onEnd = (): void => {
+      this.#hasEnded = true;
+      if (this.#isDestroyed) return;
+      if (parser.isUpgraded) this.#listener?.onEnd(true);
+      else parser.finish();
+      this.#fail('it closed the connection');
+    };
     this.#socket = dial({ buffer: BUFFER, callback })
-      .on('error', (error) => this.#fail(error.message))
+      .on('error', (error) => this.#reader.whenEmpty(() => this.#fail(error.message)))
       .on('end', () => {
-        this.#hasEnded = true;
-        if (parser.isUpgraded) this.#listener?.onEnd(true);
-        else parser.finish();
-        this.#fail('it closed the connection');
+        this.#isDone = true;
+        this.#reader.whenEmpty(onEnd);
       })
-      .on('close', () => {
-        this.#fail('the connection was closed');
-        parser.close();
-      });
+      .on('close', () => this.#reader.whenEmpty(() => this.#fail('the connection was closed')));
+    this.#reader = new PacedReader(this.#socket, this);
+  }
+
+  get pace(): Pace | null {
+    return this.#listener?.pace ?? null;
+  }
+
+  get sliceBytes(): number {
+    return this.#parser.sliceBytes;
+  }
+
+  consume(bytes: Buffer): void {
+    const problem = this.#isDestroyed ? null : this.#parser.read(bytes);
+    if (problem !== null) this.#fail(problem);
   }
 
   get isOpen(): boolean {
-    return this.#socket.writable;
+    return this.#socket.writable && !this.#isDone;
   }
 
-  send(head: RequestHead, traceparent: string | undefined, listener: ResponseListener): void {
+  send(
+    head: RequestHead,
+    traceparent: string | undefined,
+    listener: ResponseListener,
+    body: Uint8Array | null,
+  ): void {
     const { text, isChunked } = encodeHead(head, traceparent);
     this.#listener = listener;
     this.#isChunked = isChunked;
     this.#parser.expects = head.input === 'websocket' ? 'upgrade' : head.method === 'HEAD' ? 'head' : 'body';
-    this.isRequestSent = head.input !== 'body';
-    if (!this.isRequestSent) {
-      // A body that has already arrived shares one write with the head.
-      this.#socket.cork();
-      setImmediate(() => this.#socket.uncork());
-    }
-    this.#socket.write(text, 'latin1');
+    this.isRequestSent = head.input !== 'body' || body !== null;
+    if (body === null) return void this.#socket.write(text, 'latin1');
+    const message = Buffer.allocUnsafe(text.length + body.length);
+    message.set(body, message.write(text, 'latin1'));
+    this.#socket.write(message);
   }
 
   pipe(input: Readable): void {
-    const socket = this.#socket;
-    const onDrain = (): void => void input.resume();
-    const onData = (chunk: Uint8Array): void => {
-      if (chunk.length === 0 || !socket.writable) return;
-      socket.cork();
-      if (this.#isChunked) socket.write(`${chunk.length.toString(16)}\r\n`);
-      socket.write(chunk);
-      if (this.#isChunked) socket.write('\r\n');
-      socket.uncork();
-      if (socket.writableNeedDrain) input.pause();
-    };
-    const onEnd = (): void => {
+    const detach = pipeBody(input, this.#socket, this.#isChunked, () => {
       this.isRequestSent = true;
-      if (this.#parser.isUpgraded) socket.end();
-      else if (this.#isChunked && socket.writable) socket.write('0\r\n\r\n');
-    };
-    socket.on('drain', onDrain);
-    input.on('data', onData).on('end', onEnd).resume();
+      if (this.#parser.isUpgraded) this.#socket.end();
+    });
     this.#detachInput = () => {
       this.#detachInput = null;
-      socket.off('drain', onDrain);
-      input.off('data', onData).off('end', onEnd).pause();
+      detach();
     };
   }
 
@@ -123,11 +135,11 @@ export class HttpConnection implements ServerConnection {
   }
 
   pause(): void {
-    this.#socket.pause();
+    this.#reader.setHeld(true);
   }
 
   resume(): void {
-    this.#socket.resume();
+    this.#reader.setHeld(false);
   }
 
   release(): void {
@@ -135,14 +147,18 @@ export class HttpConnection implements ServerConnection {
     this.#listener = null;
     this.#detachInput?.();
     const isWhole = expects === null && this.isRequestSent && this.#socket.writableLength === 0;
-    if (!isWhole || !keepsAlive || this.#hasEnded || !this.isOpen) return void this.destroy();
+    if (!isWhole || !keepsAlive || this.#reader.waitingBytes > 0 || !this.isOpen) return void this.destroy();
     this.isReused = true;
-    if (this.#socket.isPaused()) this.resume();
+    this.resume();
     this.#onIdle(this);
   }
 
   destroy(): void {
+    if (this.#isDestroyed) return;
+    this.#isDestroyed = true;
     this.#socket.destroy();
+    // This may run inside an event of the parser.
+    queueMicrotask(() => this.#parser.close());
   }
 
   #fail(cause: string): void {

@@ -2,12 +2,13 @@
  * The connections of the daemon or a gateway to a function's web server. They go through a Unix socket, from which a bridge process
  * relays them to the server.
  */
+
 import { closeSync, constants, fstatSync, openSync } from 'node:fs';
 import { type OnReadOpts, Socket } from 'node:net';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
+import { O_PATH } from '../../../base/os/open-files.ts';
 import { SOCKET_NAME } from '../../../code/runtimes/http/runtime.ts';
 import type { ServerAddress, ServerConnection, ServerPort } from '../../handlers/process-port.ts';
-import { O_PATH } from '../../workspace/untrusted-entry.ts';
 import { HttpConnection } from './server-connection.ts';
 
 /**

@@ -2,9 +2,11 @@
  * Schedules the processes of one LLC domain. It measures them, lets `ShareLevels` find their levels, and applies those
  * as kernel priorities and `Turns`. `CallProtection` acts on single calls. Deterministic, given a clock.
  */
+
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import { CallProtection, type ProtectionOptions } from './call-protection.ts';
 import { type ManagedOrder, ManagedProcess } from './managed-process.ts';
+import type { Owner } from './share-levels.ts';
 import { accountOf, type Load, ShareLevels } from './share-levels.ts';
 import { Turns } from './turns.ts';
 import type { PriorityControl, Work } from './types.ts';
@@ -91,6 +93,17 @@ export class CpuDomain {
     const rest = process.finish(cpuMs);
     if (this.#active.delete(process)) this.#ended.push(rest);
     if (this.#targets.delete(process)) this.#deps.onChange();
+  }
+
+  /** Counts CPU time that was used outside the account's processes. A domain without work has no shares to keep. */
+  charge({ order, cpuClass }: Owner, cpuMs: number): void {
+    if (this.#active.size === 0) return;
+    this.#ended.push((intervalMs) => ({
+      order,
+      cpuClass,
+      usedCpus: cpuMs / intervalMs,
+      wantedCpus: cpuMs / intervalMs,
+    }));
   }
 
   /** Call this only when no process is left. */

@@ -1,4 +1,5 @@
 /** Chooses how this node sets CPU priorities, and connects real processes to the `CpuDomain` of their CPUs. */
+
 import { getPriority } from 'node:os';
 import type { LimitStatus } from '../../../../protocols/schema/limits.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
@@ -10,6 +11,7 @@ import { type ControlDependencies, type ControlledProgram, KernelControl } from 
 import type { ManagedOrder, ManagedProcess } from './managed-process.ts';
 import { idleMsOf } from './process-tree.ts';
 import { ResumeGuard } from './resume-guard.ts';
+import type { Owner } from './share-levels.ts';
 import { canRaisePriority, setAutogroupNice, type ThreadTools } from './thread-priority.ts';
 import { IDLE, NORMAL } from './types.ts';
 
@@ -93,6 +95,11 @@ export class NodePriority {
     const { cgroups } = this.#options;
     if (cgroups === null) setAutogroupNice(pid, IDLE.nice);
     else cgroups.moveToBackground(pid);
+  }
+
+  /** Counts CPU time that the node has spent for an account as the account's own, in equal parts on all domains. */
+  charge(owner: Owner, cpuMs: number): void {
+    for (const domain of this.#domains.values()) domain.charge(owner, cpuMs / this.#domains.size);
   }
 
   /** The processes with current or recent work on the CPUs of one LLC domain. */

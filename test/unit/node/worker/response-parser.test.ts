@@ -1,7 +1,7 @@
 /** The parser relies on the callbacks of the undocumented node:_http_common, and on the order of their arguments. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ResponseParser } from '../../../../node/worker/exec/resident/response-parser.ts';
+import { ResponseParser } from '../../../../node/base/net/response-parser.ts';
 
 function parse(text: string, expects: ResponseParser['expects'] = 'body') {
   const events: unknown[] = [];

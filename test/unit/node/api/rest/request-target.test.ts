@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { framingError, normalizeTarget } from '../../../../../node/api/rest/request-target.ts';
 import { readHead } from '../../../../../node/calls/gateway/simple-request.ts';
+import { framingError, normalizeTarget } from '../../../../../node/calls/http/request-target.ts';
 
 function normalized(url: string, ...rawHeaders: string[]) {
   const request = { method: 'OPTIONS', url, rawHeaders, headers: { host: rawHeaders[1] } };

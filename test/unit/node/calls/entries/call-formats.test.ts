@@ -6,7 +6,7 @@ import { configuredHost } from '../../../../../node/api/rest/control/configured-
 import { finish } from '../../../../../node/base/lib/steps.ts';
 import { withCors } from '../../../../../node/calls/entries/urls/cors.ts';
 import { destinationOf } from '../../../../../node/calls/entries/urls/destination.ts';
-import { encodeEventInSteps } from '../../../../../node/calls/entries/urls/event.ts';
+import { encodeEvent } from '../../../../../node/calls/entries/urls/event.ts';
 import { describeRequest } from '../../../../../node/calls/entries/urls/request.ts';
 import {
   decodeHttpResponse,
@@ -36,7 +36,7 @@ function requestOf(
 const event = (payload: '1.0' | '2.0', request: ReturnType<typeof requestOf>, facts: object = {}) =>
   JSON.parse(
     finish(
-      encodeEventInSteps(request, {
+      encodeEvent(request, {
         urlId: 'f',
         payload,
         match: null,
@@ -153,7 +153,7 @@ test('an event of format 1.0 without a route has a catch-all resource, the last 
 test('a return value gives its headers once each, or is refused with the field at fault', () => {
   const decode = (fields: object) => {
     const value = Buffer.from(JSON.stringify({ statusCode: 204, ...fields }));
-    const response = decodeHttpResponse(value, '1.0', false);
+    const response = finish(decodeHttpResponse(value, '1.0', false));
     return response.ok ? [...response.value.headers, response.value.body].join(' ').trim() : response.error;
   };
   for (const [fields, expected] of [
@@ -265,7 +265,7 @@ test('a host label finds its alias at any double dash, and in another case only 
 
 test("a return value's own content type is not followed by a default one", () => {
   const value = Buffer.from('{"statusCode":200,"headers":{"a":"1","Content-Type":"t"}}');
-  const response = decodeHttpResponse(value, '2.0', false);
+  const response = finish(decodeHttpResponse(value, '2.0', false));
   assert.equal(response.ok && response.value.headers.join(' '), 'a,1 content-type,t');
 });
 

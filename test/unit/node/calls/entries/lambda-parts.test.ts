@@ -3,12 +3,13 @@ import assert from 'node:assert/strict';
 import { IncomingMessage, ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import { test } from 'node:test';
+import { finish } from '../../../../../node/base/lib/steps.ts';
+import { RawBodies } from '../../../../../node/api/rest/lambda/raw-body.ts';
 import { parseInvoke } from '../../../../../node/calls/entries/lambda/invoke-request.ts';
 import { presentResult } from '../../../../../node/calls/entries/lambda/invoke-result.ts';
 import { CollectedStream, EventStream } from '../../../../../node/calls/entries/lambda/response-streams.ts';
 import { RetryGuard } from '../../../../../node/calls/entries/lambda/retry-guard.ts';
 import { ApiError } from '../../../../../node/calls/http/errors.ts';
-import { RawBodies } from '../../../../../node/calls/http/lambda/raw-body.ts';
 import { MAX_VALUE_BYTES } from '../../../../../protocols/schema/function.ts';
 import { LOG_TAIL_BYTES } from '../../../../../protocols/schema/invocation.ts';
 import { aNodeExchange, unexpected } from '../../../../support/builders/calls.ts';
@@ -20,7 +21,7 @@ const FACTS = { requestId: 'r', version: '2', wantsLogTail: false };
 
 test('Invoke takes the version or alias from the function name or the query, and refuses unsupported parameters', () => {
   const parse = (name: string, qualifier?: string, headers = {}, body = '') =>
-    parseInvoke(name, qualifier, headers, Buffer.from(body));
+    finish(parseInvoke(name, qualifier, headers, Buffer.from(body)));
   const event = Buffer.from('{}');
   assert.deepEqual(parse('f'), { reference: 'f', type: 'RequestResponse', wantsLogTail: false, event });
   const headers = {
@@ -104,9 +105,9 @@ test('when Invoke buffers a streamed response, it cancels the handler once, at t
   stream.attach({ onCancel: () => void cancels++, onDrain: () => undefined });
   assert.equal(stream.write(Buffer.alloc(MAX_VALUE_BYTES)), true);
   stream.end();
-  assert.deepEqual([stream.resultOf(RETURNED).type, cancels], ['value', 0]);
+  assert.deepEqual([finish(stream.resultOf(RETURNED)).type, cancels], ['value', 0]);
   assert.deepEqual([stream.write(Buffer.of(1)), stream.write(Buffer.of(1)), cancels], [true, true, 1]);
-  assert.partialDeepStrictEqual(stream.resultOf(RETURNED), {
+  assert.partialDeepStrictEqual(finish(stream.resultOf(RETURNED)), {
     error: { type: 'Function.ResponseSizeTooLarge' },
   });
 });

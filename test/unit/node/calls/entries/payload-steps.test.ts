@@ -5,15 +5,15 @@ import { hash } from 'node:crypto';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { finish, SLICE_BYTES } from '../../../../../node/base/lib/steps.ts';
-import { eventOfInSteps } from '../../../../../node/calls/entries/invoke/event.ts';
-import { parseInvokeInSteps } from '../../../../../node/calls/entries/lambda/invoke-request.ts';
+import { eventOf } from '../../../../../node/calls/entries/invoke/event.ts';
+import { parseInvoke } from '../../../../../node/calls/entries/lambda/invoke-request.ts';
 import { CollectedStream, EventStream } from '../../../../../node/calls/entries/lambda/response-streams.ts';
-import { encodeEventInSteps } from '../../../../../node/calls/entries/urls/event.ts';
+import { encodeEvent } from '../../../../../node/calls/entries/urls/event.ts';
 import { describeRequest } from '../../../../../node/calls/entries/urls/request.ts';
-import { decodeHttpResponseInSteps } from '../../../../../node/calls/entries/urls/response.ts';
+import { decodeHttpResponse } from '../../../../../node/calls/entries/urls/response.ts';
 import { ApiError } from '../../../../../node/calls/http/errors.ts';
 import { sha256 } from '../../../../../node/calls/http/lambda/sigv4.ts';
-import { jsonMistake, jsonMistake, jsonMistakeInSteps, readText } from '../../../../../protocols/input/text.ts';
+import { jsonMistake, jsonMistakeInSteps, readText } from '../../../../../protocols/input/text.ts';
 import { aClient } from '../../../../support/builders/calls.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { recordedExchange } from '../../../../support/recorded-exchange.ts';
@@ -41,10 +41,10 @@ function encode(body: Buffer, payload: '1.0' | '2.0' = '2.0') {
     rawHeaders: ['Content-Type', 'text/plain'],
   };
   const facts = { urlId: 'f', payload, match: null, requestId: 'r', nowMs: 0, body, grant: null };
-  return encodeEventInSteps(describeRequest({ head, client: aClient() }, null), facts);
+  return encodeEvent(describeRequest({ head, client: aClient() }, null), facts);
 }
 
-const decode = (json: string) => decodeHttpResponseInSteps(Buffer.from(json), '1.0', false);
+const decode = (json: string) => decodeHttpResponse(Buffer.from(json), '1.0', false);
 
 /** The reference for reading a body in steps. */
 function eventAtOnce(body: Buffer): string {
@@ -127,7 +127,7 @@ test("an invocation's event or error is that of parsing the whole body, in any e
           Buffer.from(hex, 'hex'),
         ]);
         assert.equal(
-          outcomeOf(() => finish(eventOfInSteps(body))),
+          outcomeOf(() => finish(eventOf(body))),
           outcomeOf(() => eventAtOnce(body)),
         );
       },
@@ -157,9 +157,9 @@ test('small payloads are converted without yielding', () => {
   const conversions = [
     encode(bytes),
     decode(json),
-    eventOfInSteps(bytes),
-    eventOfInSteps(bytes.subarray(0, 2000)),
-    parseInvokeInSteps('f', undefined, {}, bytes),
+    eventOf(bytes),
+    eventOf(bytes.subarray(0, 2000)),
+    parseInvoke('f', undefined, {}, bytes),
     sha256(bytes),
   ];
   assert.deepEqual(conversions.map(yieldsOf), [0, 0, 0, 0, 0, 0]);
@@ -174,16 +174,16 @@ test('large payloads of every shape take a step for each slice of each pass', ()
       SLICE_PASS,
       shape,
     );
-    assertYields(parseInvokeInSteps('f', undefined, {}, bytes), SLICE_PASS, shape);
-    assertYields(eventOfInSteps(Buffer.from(`\ufeff${json}`)), 2 * SLICE_PASS, shape);
+    assertYields(parseInvoke('f', undefined, {}, bytes), SLICE_PASS, shape);
+    assertYields(eventOf(Buffer.from(`\ufeff${json}`)), 2 * SLICE_PASS, shape);
   }
   assertYields(decode(`${large(' ')}1${large(' ')}`), 2 * SLICE_PASS);
   assertYields(decode(`{"body":"${large('\\n')}"}`), 2 * SLICE_PASS);
   assertYields(decode(`{"body":"${large('Q U ')}","isBase64Encoded":true}`), 2 * SLICE_PASS);
-  assertYields(eventOfInSteps(Buffer.from(`"${large('x')}"`, 'utf16le')), 3 * SLICE_PASS);
-  assertYields(eventOfInSteps(Buffer.from(`${large('\n')}\xff`, 'latin1')), 3 * SLICE_PASS);
+  assertYields(eventOf(Buffer.from(`"${large('x')}"`, 'utf16le')), 3 * SLICE_PASS);
+  assertYields(eventOf(Buffer.from(`${large('\n')}\xff`, 'latin1')), 3 * SLICE_PASS);
   // Each of the ten patterns of a hint is a pass over the start of the body.
-  assertYields(eventOfInSteps(Buffer.from(large(',a'))), 300);
+  assertYields(eventOf(Buffer.from(large(',a'))), 300);
 });
 
 test('thousands of headers take many steps', () => {
@@ -204,8 +204,8 @@ test('Invoke joins the chunks of a stream in steps', () => {
     const stream = new CollectedStream();
     for (let at = 0; at < body.length; at += size) stream.write(body.subarray(at, at + size));
     stream.end();
-    assert.deepEqual(finish(stream.resultInSteps(RETURNED)), { ...RETURNED, value: body });
-    assertYields(stream.resultInSteps(RETURNED), BULK_PASS - 1);
+    assert.deepEqual(finish(stream.resultOf(RETURNED)), { ...RETURNED, value: body });
+    assertYields(stream.resultOf(RETURNED), BULK_PASS - 1);
   }
 });
 
@@ -221,6 +221,6 @@ test('InvokeWithResponseStream sends a large value in chunks of whole characters
     headers: {},
     clock: new FakeClock(),
   });
-  assert.equal(yieldsOf(stream.completeInSteps({ ...RETURNED, value: Buffer.from(value) })), 4);
+  assert.equal(yieldsOf(stream.complete({ ...RETURNED, value: Buffer.from(value) })), 4);
   assert.deepEqual([chunks.length, chunks.join('')], [4, value]);
 });

@@ -1,6 +1,7 @@
 /** What a client gets for each way in which a function's stream can begin, go on and end. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { finish } from '../../../../../node/base/lib/steps.ts';
 import { EventStream } from '../../../../../node/calls/entries/lambda/response-streams.ts';
 import { ClientStream } from '../../../../../node/calls/entries/urls/client-stream.ts';
 import { PRELUDE_TYPE } from '../../../../../node/calls/entries/urls/prelude.ts';
@@ -126,7 +127,7 @@ test('InvokeWithResponseStream sends a return value as a chunk, but nothing for 
       facts: { requestId: 'r', version: '1', wantsLogTail: false },
       encode: (type) => Buffer.from(type),
     });
-    stream.complete(result);
+    finish(stream.complete(result));
     assert.deepEqual(
       [client.steps, stream.beganAtMs],
       [['begin 200', ...events, 'write InvokeComplete', 'end'], 7],

@@ -1,6 +1,7 @@
 /** The prelude and framing of streamed responses, and which calls may stream. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { finish } from '../../../../../node/base/lib/steps.ts';
 import { CollectedStream } from '../../../../../node/calls/entries/lambda/response-streams.ts';
 import { PreludeReader } from '../../../../../node/calls/entries/urls/prelude.ts';
 import { frameStream } from '../../../../../node/calls/entries/urls/response.ts';
@@ -45,12 +46,12 @@ test('a streamed response has a body and a Content-Length only where HTTP allows
 test("Invoke returns the bytes of a handler's stream only if the stream has ended", () => {
   const returned = { type: 'value', value: Buffer.from('null'), durationMs: 1 } as const;
   const stream = new CollectedStream();
-  assert.equal(stream.resultOf(returned), returned);
+  assert.equal(finish(stream.resultOf(returned)), returned);
   stream.begin();
   for (const byte of [255, 0, 1]) stream.write(Uint8Array.of(byte));
-  assert.equal(stream.resultOf(returned).type, 'error');
+  assert.equal(finish(stream.resultOf(returned)).type, 'error');
   stream.end();
-  assert.deepEqual(stream.resultOf(returned), { ...returned, value: Buffer.of(255, 0, 1) });
+  assert.deepEqual(finish(stream.resultOf(returned)), { ...returned, value: Buffer.of(255, 0, 1) });
 });
 
 test('calls are not streamed while the cluster may have older nodes', () => {

@@ -4,7 +4,7 @@ import {
   ARRIVAL_MS,
   ClientConnection,
   IDLE_MS,
-} from '../../../../../node/calls/gateway/child/client-connection.ts';
+} from '../../../../../node/calls/gateway/clients/client-connection.ts';
 import type { Notice } from '../../../../../node/calls/gateway/messages.ts';
 import { MAX_HEAD_BYTES } from '../../../../../node/calls/gateway/simple-request.ts';
 import type { Exchange } from '../../../../../node/calls/http/exchange.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
-import { SocketExchange } from '../../../../../node/calls/gateway/child/socket-exchange.ts';
+import { SocketExchange } from '../../../../../node/calls/gateway/clients/socket-exchange.ts';
 import type { Header } from '../../../../../protocols/schema/call-stream.ts';
 import { aClient, memorySocket } from '../../../../support/builders/calls.ts';
 import { settled } from '../../../../support/fake-clock.ts';

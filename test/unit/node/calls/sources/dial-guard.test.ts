@@ -1,8 +1,12 @@
 /** The guard relies on Node's clients calling `Socket.prototype.connect`, and on the form of their arguments. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { mkdtempDisposable } from 'node:fs/promises';
 import { get } from 'node:http';
 import { type AddressInfo, connect, createServer, Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { connect as connectTls } from 'node:tls';
 import { ForbiddenHost } from '../../../../../node/base/net/permitted-lookup.ts';
@@ -38,3 +42,18 @@ for (const [name, open] of Object.entries(CLIENTS))
     for (const host of hosts) await Promise.allSettled([once(open(host, port), 'close')]);
     assert.equal(accepted, hosts.length);
   });
+
+test('only the returned function connects to a Unix socket', async (t) => {
+  const original = Socket.prototype.connect;
+  t.after(() => {
+    Socket.prototype.connect = original;
+  });
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'fsched-dial-'));
+  const path = join(directory.path, 'socket');
+  await using server = createServer((socket) => socket.end('hello'));
+  await once(server.listen(path), 'listening');
+  const dial = guardSockets({ permitsOutside: () => true });
+
+  await assert.rejects(once(connect(path), 'close'), /only TCP connections/);
+  assert.equal(await text(dial(path)), 'hello');
+});

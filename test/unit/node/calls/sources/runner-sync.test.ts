@@ -5,7 +5,7 @@ import type { FromHost, ToHost } from '../../../../../node/calls/sources/host.ts
 import { IDLE_MS, SourceRunner, SYNC_MS } from '../../../../../node/calls/sources/runner.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import type { ControlResponse } from '../../../../../protocols/schema/messages.ts';
-import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { aReport, aSource } from './fixtures.ts';
@@ -19,17 +19,19 @@ function setUp() {
     ...{ source: aSource(), isEmpty: false, last: null as ToHost | null },
     ...{ apply: (_: Pick<Command, 'type'>) => {}, tell: (_: FromHost) => {}, crash: (_: string) => {} },
     get: () => world.source,
+    gateway: '/gateway' as string | null,
   };
   const onApplied = (apply: typeof world.apply) => {
     world.apply = apply;
     return () => {};
   };
   const runner = new SourceRunner({
-    ...{ clock, random: { id: () => 'r', next: () => 0 }, logger: { error: () => log.push('error') } },
+    clock,
+    logger: { error: () => log.push('error') },
+    gatewayAddress: () => world.gateway,
     stateStore: { eventSources: world, onApplied },
     invoker: {
       resolve: async () => succeed(handlerTask('f')),
-      invoke: () => Promise.reject(new Error('bug')),
     },
     callMaster(request) {
       assert.ok(request.type === 'source-sync');
@@ -116,15 +118,17 @@ test('a check fails with the crash of its thread', async () => {
   assert.match(await after(world.crash('out of memory')), /crashed.*out of memory$/);
 });
 
-test('a call of an unknown consumer does not start, and one that throws is an error', async () => {
+test('only an assigned consumer gets a gateway for its call, and only if one is ready', async () => {
   const { world, after } = await consuming();
   // This late reply is to an assignment from before the consumer's.
   world.tell({ type: 'reports', reports: [] });
-  for (const [id, outcome] of [
-    ['other', { type: 'not-started', message: 'the consumer is not assigned' }],
-    ['jobs', { type: 'error', message: 'bug' }],
+  for (const [id, gateway, address] of [
+    ['other', '/gateway', fail('the consumer is not assigned')],
+    ['jobs', null, fail('no gateway of this node is ready')],
+    ['jobs', '/gateway', succeed('/gateway')],
   ] as const) {
-    await after(world.tell({ type: 'call', request: 7, id, event: new Uint8Array() }));
-    assert.deepEqual(world.last, { type: 'result', request: 7, outcome });
+    world.gateway = gateway;
+    await after(world.tell({ type: 'call', request: 7, id }));
+    assert.deepEqual(world.last, { type: 'gateway', request: 7, address });
   }
 });

@@ -12,8 +12,8 @@ import {
 } from '../../../../../node/calls/sources/runner.ts';
 import type { Source, SourceContext } from '../../../../../node/calls/sources/types.ts';
 import type { ConsumerReport } from '../../../../../protocols/schema/event-source.ts';
-import type { CallFailure, ExecutedCall } from '../../../../../protocols/schema/invocation.ts';
-import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { type CallFailure, notStarted } from '../../../../../protocols/schema/invocation.ts';
+import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { aMessage, aSource, settingsOf } from './fixtures.ts';
@@ -51,12 +51,13 @@ async function start() {
     close: async () => void world.log.push('closed'),
   });
   const runner = new SourceRunner({
-    ...{ clock, random, logger: { error() {} } },
+    clock,
+    logger: { error() {} },
+    gatewayAddress: () => '/gateway',
     stateStore: { eventSources: { get: () => world.source, isEmpty: false }, onApplied: () => () => {} },
     invoker: {
       resolve: async () =>
         world.hasFunction ? succeed(handlerTask('f')) : fail({ code: 'NOT_FOUND', message: 'gone' }),
-      invoke: () => new Promise((resolve) => calls.push(() => resolve(succeed(VALUE)))),
     },
     async callMaster(request) {
       const { password, revision, hasMaster } = world;
@@ -73,6 +74,7 @@ async function start() {
         sendToQueue: ({ message }) =>
           message.body === 'hangs' ? new Promise(() => {}) : Promise.resolve({ ok: true, value: undefined }),
         send: (message) => queueMicrotask(() => send(message)),
+        callGateway: () => new Promise((resolve) => calls.push(() => resolve(VALUE))),
         clock,
         random,
       });
@@ -165,33 +167,29 @@ test('a message for a queue is sent by the thread, and can be sent again if the 
 });
 
 test('only a call that reached the handler counts against its messages, and a long wait is a delay', async () => {
-  const outcomeOf = async (answer: Answer<ExecutedCall>, elapsedMs = 0) => {
+  const outcomeOf = async (result: CallResult, elapsedMs = 0) => {
     const clock = new FakeClock();
-    const invoke = async () => {
+    const send = async () => {
       clock.advance(elapsedMs);
-      return answer;
+      return result;
     };
-    const outcome = await callWithBatch(settingsOf(), Buffer.from('{}'), {
-      clock,
-      random,
-      invoker: { resolve: async () => succeed(handlerTask('f')), invoke },
-    });
+    const outcome = await callWithBatch(Buffer.from('{}'), { clock, random, send });
     return outcome.type === 'value' ? outcome.isDelayed : outcome.type;
   };
-  const failed = (failure: CallFailure): Answer<ExecutedCall> =>
-    succeed({ type: 'error', failure, error: { type: 'E', message: 'm', stack: '' }, durationMs: 0 });
+  const failed = (failure: CallFailure): CallResult => ({
+    type: 'error',
+    failure,
+    error: { type: 'E', message: 'm', stack: '' },
+    durationMs: 0,
+  });
   assert.deepEqual(
-    await Promise.all(
-      [fail({ code: 'QUEUE_FULL', message: 'full' } as const), failed('init'), failed('timeout')].map(
-        (each) => outcomeOf(each),
-      ),
-    ),
+    await Promise.all([notStarted('full'), failed('init'), failed('timeout')].map((each) => outcomeOf(each))),
     ['not-started', 'not-started', 'error'],
   );
-  const slow = succeed({ ...VALUE, durationMs: 500, coldStartMs: 1000 });
+  const slow = { ...VALUE, durationMs: 500, coldStartMs: 1000 };
   const waits = [
-    [succeed(VALUE), TOLERATED_WAIT_MS],
-    [succeed(VALUE), TOLERATED_WAIT_MS + 1],
+    [VALUE, TOLERATED_WAIT_MS],
+    [VALUE, TOLERATED_WAIT_MS + 1],
     [slow, 2000],
     [slow, 2001],
   ] as const;
@@ -209,18 +207,15 @@ test("a handler's error becomes one line, which keeps the end of a long tracebac
     [100, /^request r1 failed: BatchError: all failed File .{1,150} … .{1,250} ValueError: the cause$/],
   ] as const) {
     const message = `all failed\n\n${'  File "x"\n'.repeat(lines)}ValueError: the cause\n`;
-    const outcome = await callWithBatch(settingsOf(), new Uint8Array(), {
-      ...{ clock: new FakeClock(), random: { id: () => 'r1', next: () => 0 } },
-      invoker: {
-        resolve: async () => succeed(handlerTask('f')),
-        invoke: async () =>
-          succeed({
-            type: 'error',
-            failure: 'exception',
-            error: { type: 'BatchError', message, stack: '' },
-            durationMs: 0,
-          }),
-      },
+    const outcome = await callWithBatch(new Uint8Array(), {
+      clock: new FakeClock(),
+      random: { id: () => 'r1' },
+      send: async () => ({
+        type: 'error',
+        failure: 'exception',
+        error: { type: 'BatchError', message, stack: '' },
+        durationMs: 0,
+      }),
     });
     assert.match(Object(outcome).message, expected);
   }

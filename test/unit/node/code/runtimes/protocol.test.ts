@@ -1,18 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { finish } from '../../../../../node/base/lib/steps.ts';
 import { encodeCall, FrameReader } from '../../../../../node/code/runtimes/protocol.ts';
 import { Session } from '../../../../../node/worker/handlers/session.ts';
 import { replayFrames } from '../../../../../node/worker/workspace/replay-frames.ts';
 import {
-  assertYields,
   escapedText,
   large,
   nearBorder,
-  SLICE_PASS,
   seeded,
-  yieldsOf,
 } from '../../../../support/steps.ts';
 
 const READY = '- ready 0\n';
@@ -24,7 +20,7 @@ const documentOf = (body: Buffer) =>
 function responseOf(...chunks: Buffer[]) {
   const reader = new FrameReader();
   const [frame] = chunks.flatMap((chunk) => {
-    const read = finish(reader.read(chunk));
+    const read = reader.read(chunk);
     return read.ok ? read.value : assert.fail(read.error);
   });
   return frame?.response?.ok ? frame.response.value : null;
@@ -109,10 +105,6 @@ describe('runtime protocol', () => {
       }),
       seeded(600),
     );
-    const frame = frameOf('value', large('1'));
-    const reader = new FrameReader();
-    assertYields(reader.read(frame.subarray(0, -1)), SLICE_PASS);
-    assert.equal(yieldsOf(reader.read(frame.subarray(-1))), 0);
   });
 
   test('an error document is read wherever a slice ends, even if it is not JSON or not UTF-8', () => {
@@ -130,16 +122,5 @@ describe('runtime protocol', () => {
     assert.deepEqual(responseOf(documentOf(Buffer.of(0x61, 0xc3))), {
       exception: { type: 'Header', message: 'a\ufffd', stack: '' },
     });
-  });
-
-  test('large exceptions and floods of frames are read in steps', () => {
-    const read = (bytes: Buffer) => new FrameReader().read(bytes);
-    assertYields(
-      read(frameOf('exception', `{"type":"","message":"","stack":"${large('\\n')}"}`)),
-      3 * SLICE_PASS,
-    );
-    assertYields(read(documentOf(Buffer.from(`{"trace":["${large('x')}"]}`))), 7 * SLICE_PASS);
-    assertYields(read(documentOf(Buffer.from(`{"trace":[${'1,'.repeat(2000)}1]}`))), 15);
-    assertYields(read(Buffer.from('a stdout 0\n'.repeat(700))), 10);
   });
 });

@@ -1,14 +1,12 @@
-/** Reads request bodies unparsed, within a memory budget that all requests of a listener share. */
+/** Reads request bodies unparsed, within a memory budget that all requests share. */
+
 import type { ServerResponse } from 'node:http';
 import { MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
-import { ApiError, failureToError } from '../errors.ts';
+import { ApiError, eventTooLarge, failureToError } from '../../../calls/http/errors.ts';
 
 const BUDGET_BYTES = 256 * 1024 ** 2;
 /** Bodies up to this size are accepted even when large bodies have used up the memory budget. */
 const SMALL_BYTES = 64 * 1024;
-
-export const eventTooLarge = (): ApiError =>
-  new ApiError('TOO_LARGE', `the event is larger than the limit of ${MAX_EVENT_BYTES} bytes; send less data`);
 
 export interface BodyLimit {
   readonly maxBytes: number;

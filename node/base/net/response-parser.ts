@@ -1,31 +1,15 @@
-/**
- * Parses the HTTP/1.1 responses of one connection with llhttp, the parser inside node:http. Node's client around that
- * parser takes four times the CPU time per request, and undici's twice.
- */
-import { createRequire } from 'node:module';
-import type { ResponseHead } from '../../../../protocols/schema/call-stream.ts';
-import { endToEndPairs, hasOtherCoding } from '../../../base/net/hop-by-hop.ts';
+/** Parses the HTTP/1.1 responses of one connection. */
 
-interface Llhttp {
-  [callback: number]: unknown;
-  initialize(type: number, resource: object): void;
-  /** Returns the number of bytes that were parsed. */
-  execute(bytes: Uint8Array): number | Error;
-  finish(): Error | undefined;
-  close(): void;
-}
+import type { ResponseHead } from '../../../protocols/schema/call-stream.ts';
+import { endToEndPairs, hasOtherCoding } from './hop-by-hop.ts';
+import type { ParsedHead } from './llhttp.ts';
+import { BodyChunks, HTTPParser } from './llhttp.ts';
 
-type Constant =
-  | 'RESPONSE'
-  | `kOn${'MessageBegin' | 'Headers' | 'HeadersComplete' | 'Body' | 'MessageComplete'}`;
-/** Node does not document this module. The tests of server calls cover it for the Node release that fsched pins. */
-const { HTTPParser } = createRequire(import.meta.url)('node:_http_common') as {
-  readonly HTTPParser: (new () => Llhttp) & Readonly<Record<Constant, number>>;
-};
 /** What the parser does after a head. */
 const NEXT = { body: 0, noBody: 1, upgrade: 2 };
 
 export interface ParserEvents {
+  /** Called for each head, also for an interim one such as 103. */
   onHead(head: ResponseHead): void;
   /** The chunk is a copy, and may be retained. */
   onData(chunk: Buffer): void;
@@ -41,6 +25,9 @@ export class ResponseParser {
   isUpgraded = false;
   readonly #events: ParserEvents;
   readonly #parser = new HTTPParser();
+  readonly #body = new BodyChunks();
+  /** Whether the bytes so far end in a body without chunks. */
+  #isPlain = false;
   /** The parser delivers long heads in parts. */
   #parts: string[] = [];
   #isInterim = false;
@@ -54,25 +41,35 @@ export class ResponseParser {
       if (this.expects === null) this.#problem ??= 'it sent data without a request';
     };
     parser[HTTPParser.kOnHeaders] = (part: string[]) => void this.#parts.push(...part);
-    parser[HTTPParser.kOnHeadersComplete] = (...[, , headers, , , status, , isUpgrade, keepsAlive]: Head) =>
-      this.#onHead(status, headers ?? this.#parts, isUpgrade, keepsAlive);
+    parser[HTTPParser.kOnHeadersComplete] = (
+      ...[, , headers, , , status, , isUpgrade, keepsAlive]: ParsedHead
+    ) => this.#onHead(status, headers ?? this.#parts, isUpgrade, keepsAlive);
     parser[HTTPParser.kOnBody] = (chunk: Buffer) => {
-      if (this.#problem === null) events.onData(chunk);
+      if (this.#problem === null) this.#body.add(chunk);
     };
     parser[HTTPParser.kOnMessageComplete] = () => {
       // Trailers are dropped.
       if (this.#parts.length > 0) this.#parts = [];
       if (this.#isInterim || this.isUpgraded || this.#problem !== null) return;
+      this.#passBody();
+      this.#isPlain = false;
       this.expects = null;
       events.onComplete();
     };
+  }
+
+  get sliceBytes(): number {
+    return this.#body.sliceBytes;
   }
 
   /** Parses the next bytes. Returns what is wrong with them, or null. */
   read(bytes: Buffer): string | null {
     if (this.expects === null) return 'it sent data without a request';
     const parsed = this.isUpgraded ? 0 : this.#parser.execute(bytes);
-    if (typeof parsed !== 'number') return this.#problem ?? `it sent invalid HTTP: ${reasonOf(parsed)}`;
+    this.#passBody();
+    this.#body.endSlice(bytes.length, !this.#isPlain);
+    if (typeof parsed !== 'number')
+      return this.#problem ?? `it sent invalid HTTP: ${parsed.reason ?? parsed.message}`;
     if (this.isUpgraded && parsed < bytes.length) this.#events.onData(Buffer.from(bytes.subarray(parsed)));
     return this.#problem;
   }
@@ -87,18 +84,25 @@ export class ResponseParser {
     this.#parser.close();
   }
 
+  #passBody(): void {
+    const chunk = this.#body.take();
+    if (chunk !== null) this.#events.onData(chunk);
+  }
+
   #onHead(status: number, rawHeaders: string[], isUpgrade: boolean, keepsAlive: boolean): number {
     this.#parts = [];
     this.#isInterim = status >= 100 && status < 200 && status !== 101;
-    if (this.#isInterim || this.#problem !== null) return NEXT.noBody;
+    if (this.#problem !== null) return NEXT.noBody;
     this.isUpgraded = status === 101 && isUpgrade && this.expects === 'upgrade';
-    if (status < 200 && !this.isUpgraded) {
+    if (status < 200 && !this.isUpgraded && !this.#isInterim) {
       this.#problem = `it sent the status ${status}`;
       return NEXT.noBody;
     }
     this.keepsAlive = keepsAlive;
-    const hasBody = this.expects !== 'head' && status !== 204 && status !== 304;
-    if (hasBody && hasOtherCoding(listOf('transfer-encoding', rawHeaders))) {
+    const hasBody = this.expects !== 'head' && status >= 200 && status !== 204 && status !== 304;
+    const codings = listOf('transfer-encoding', rawHeaders);
+    this.#isPlain = this.isUpgraded || (hasBody && codings === '');
+    if (hasBody && codings !== '' && hasOtherCoding(codings)) {
       this.#problem = 'it sent a transfer coding other than "chunked"';
       return NEXT.noBody;
     }
@@ -107,20 +111,6 @@ export class ResponseParser {
     return this.isUpgraded ? NEXT.upgrade : hasBody ? NEXT.body : NEXT.noBody;
   }
 }
-
-type Head = [
-  major: number,
-  minor: number,
-  headers: string[] | undefined,
-  method: undefined,
-  url: undefined,
-  status: number,
-  message: string,
-  isUpgrade: boolean,
-  keepsAlive: boolean,
-];
-
-const reasonOf = (error: Error & { readonly reason?: string }): string => error.reason ?? error.message;
 
 function listOf(name: string, rawHeaders: readonly string[]): string {
   let options = '';

@@ -1,0 +1,61 @@
+/** The daemon's side of the call path: it answers its gateways from this node's state. */
+
+import type { Clock, Logger } from '../../../base/lib/ports.ts';
+import { DialRules } from '../../../base/net/dial-rules.ts';
+import { getJsonBy } from '../../../base/net/http-client.ts';
+import { KEY_FETCH_LIMITS, SigningKeys } from '../../../calls/entries/authorizers/signing-keys.ts';
+import type { LookUp, Lookups } from '../../../calls/entries/control.ts';
+import { RetryGuard } from '../../../calls/entries/lambda/retry-guard.ts';
+import type { GatewayControl } from '../../../calls/gateway/gateway-service.ts';
+import type { Authenticator } from '../../../calls/http/auth.ts';
+import { ConnectionShares, halved } from '../../../calls/http/connection-shares.ts';
+import { unwrap } from '../../../calls/http/errors.ts';
+import type { RestOptions } from '../../../calls/http/options.ts';
+import { RateLimits } from '../../../calls/http/rate-limits.ts';
+import type { RestBackend } from '../backend.ts';
+import { describeHost } from './hosts.ts';
+import { answerProbe } from './readiness.ts';
+
+interface Dependencies extends Pick<GatewayControl, 'authenticator' | 'localUser' | 'observeRequest'> {
+  readonly backend: RestBackend;
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, 'error' | 'warn' | 'debug'>;
+}
+
+/** Accepts credentials only under the lease for `tokens`. Every entry and every gateway authenticates through this. */
+function underLease(authenticator: Authenticator, backend: Pick<RestBackend, 'invoker'>): Authenticator {
+  const confirm = async (): Promise<void> => unwrap(await backend.invoker.lease.confirm('tokens'));
+  return {
+    bearer: (token, mayWait) => confirm().then(() => authenticator.bearer(token, mayWait)),
+    accessKey: (id, mayWait) => confirm().then(() => authenticator.accessKey(id, mayWait)),
+    async vouchFor(client) {
+      const principal = await authenticator.vouchFor(client);
+      if (principal !== null) await confirm();
+      return principal;
+    },
+  };
+}
+
+/** The REST API shares `rates.api`, `shares` and `signingKeys` with the gateways. */
+export function createGatewayControl(options: RestOptions, dependencies: Dependencies) {
+  const { backend, authenticator, localUser, observeRequest, clock, logger } = dependencies;
+  const shares = new ConnectionShares(halved(options));
+  const getJson = getJsonBy(KEY_FETCH_LIMITS, new DialRules({ listen: [], allowed: options.allowDial }));
+  const signingKeys = new SigningKeys({ getJson, clock, logger });
+  const lookups: Lookups = {
+    signingKeys: (source, kid) => signingKeys.find(source, kid),
+    function: (reference, tenant) => backend.invoker.resolve(reference, tenant),
+    host: (hostName) => describeHost(backend, options, hostName),
+  };
+  return {
+    shares,
+    signingKeys,
+    localUser,
+    observeRequest,
+    authenticator: underLease(authenticator, backend),
+    lookUp: ((name, ...query) => Reflect.apply(lookups[name], lookups, query)) as LookUp,
+    probe: (hostName: string) => answerProbe(hostName, backend, options),
+    retries: new RetryGuard(shares),
+    rates: { api: new RateLimits(options, { clock }), urls: new RateLimits(options, { clock }) },
+  };
+}

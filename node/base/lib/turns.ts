@@ -1,0 +1,228 @@
+/**
+ * Shares one event loop between accounts, by hierarchical weighted fair queueing. Deterministic, given a clock.
+ *
+ * A turn is the work between two polls for I/O. Work runs as it arrives until the turn has lasted TURN_MS. The rest
+ * waits, and the account that has used the least time for its weight goes first. An account that was idle therefore
+ * waits for at most one turn, however much work the others have.
+ *
+ * Time is charged to the account that ran last, so the promise callbacks of a job count as that job.
+ */
+import type { Clock } from './ports.ts';
+import type { Steps } from './steps.ts';
+
+export const TURN_MS = 0.15;
+/** An account that was idle may use this much time before those that wait. Urgent work may overdraw by as much. */
+export const CREDIT_MS = 2;
+/** After this many turns in a row that `hurry` has shortened, one has its full length. */
+export const MAX_HURRIED_TURNS = 4;
+
+/** Lets one piece of work take part in the turns. */
+export interface Pace {
+  /** Whether an I/O event may be handled at once. If not, pass its work to `later`. */
+  mayRun(): boolean;
+  /** Runs the job in a turn of its account, after the account's earlier jobs. */
+  later(job: () => void): void;
+}
+
+/** For an event loop without accounts: each job waits only for the next poll. */
+export const unaccounted = (clock: Pick<Clock, 'soon'>): Pace => ({
+  mayRun: () => true,
+  later: (job) => clock.soon(job),
+});
+
+export class Account {
+  /** The time that the account has used. Its reader resets it. */
+  usedMs = 0;
+  weight = 1;
+  /** An urgent account need not wait for the next turn, unless it has used more than its share. */
+  readonly isUrgent: boolean;
+  readonly parent: Account | null;
+  readonly jobs: (() => void)[] = [];
+  /** The children that have jobs, or children with jobs. */
+  readonly waiting = new Set<Account>();
+  /** The used time divided by the weight. */
+  virtualMs = 0;
+  /** The virtual time of the child that has run last in its order. */
+  floorMs = 0;
+
+  constructor(parent: Account | null, isUrgent = false) {
+    this.parent = parent;
+    this.isUrgent = isUrgent;
+  }
+}
+
+export interface TurnsDependencies {
+  /** The total time for which the event loop has waited for events. */
+  readonly idleMs: () => number;
+  readonly clock: Pick<Clock, 'monotonicMs' | 'soon'>;
+}
+
+export class Turns {
+  readonly root = new Account(null);
+  readonly #deps: TurnsDependencies;
+  #running: Account | null = null;
+  #chargedAtMs = 0;
+  #isOpen = false;
+  #startedAtMs = Number.NEGATIVE_INFINITY;
+  #idleMs = 0;
+  /** How long the events of this turn had waited on average when it began. */
+  #unreadMs = 0;
+  #hurry = { isAsked: false, turns: 0 };
+
+  constructor(dependencies: TurnsDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** Estimates how long the I/O event for which `mayRun` was just called had waited before it was read. */
+  get lateMs(): number {
+    return this.#unreadMs + this.#chargedAtMs - this.#startedAtMs;
+  }
+
+  mayRun(account: Account): boolean {
+    const nowMs = this.charge(account);
+    if (account.jobs.length > 0) return false;
+    if (this.root.waiting.size === 0 && nowMs - this.#startedAtMs < TURN_MS) return true;
+    return account.isUrgent && !isOverdrawn(account);
+  }
+
+  later(account: Account, job: () => void): void {
+    if (!this.#isOpen) this.charge(account);
+    if (account.jobs.push(job) > 1) return;
+    for (let each = account; each.parent !== null; each = each.parent) {
+      limitCredit(each, each.parent);
+      each.parent.waiting.add(each);
+    }
+  }
+
+  /** Ends this turn after one job, because more events wait in the kernel, and they may be more urgent. */
+  hurry(): void {
+    this.#hurry.isAsked = true;
+  }
+
+  /** Charges the time from now on to this account. Returns the time. */
+  charge(next: Account | null): number {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const usedMs = nowMs - this.#chargedAtMs;
+    if (this.#running !== null) this.#running.usedMs += usedMs;
+    for (let each = this.#running; each?.parent; each = each.parent) {
+      limitCredit(each, each.parent);
+      each.virtualMs += usedMs / each.weight;
+      // Time that no other account wanted is no debt.
+      if (each.parent.waiting.size === 0) each.parent.floorMs = Math.max(each.parent.floorMs, each.virtualMs);
+    }
+    this.#running = next;
+    this.#chargedAtMs = nowMs;
+    if (!this.#isOpen && next !== null) this.#open(nowMs);
+    return nowMs;
+  }
+
+  #open(nowMs: number): void {
+    const idleMs = this.#deps.idleMs();
+    // A loop that has slept since the previous turn was woken by this turn's events.
+    const isBusy = idleMs === this.#idleMs && Number.isFinite(this.#startedAtMs);
+    this.#unreadMs = isBusy ? (nowMs - this.#startedAtMs) / 2 : 0;
+    this.#idleMs = idleMs;
+    this.#startedAtMs = nowMs;
+    this.#isOpen = true;
+    this.#deps.clock.soon(this.#runWaiting);
+  }
+
+  /** Runs one job even in a turn that is used up, so that a flood of events cannot starve the jobs. */
+  readonly #runWaiting = (): void => {
+    let account = this.root;
+    for (let next = leastServed(account); next !== null; next = leastServed(account)) {
+      account.floorMs = Math.max(account.floorMs, next.virtualMs);
+      account = next;
+    }
+    const job = account.jobs.shift();
+    if (job === undefined) return this.#close();
+    for (
+      let each = account;
+      each.parent !== null && each.jobs.length + each.waiting.size === 0;
+      each = each.parent
+    )
+      each.parent.waiting.delete(each);
+    this.charge(account);
+    // A tick that a microtask has queued runs after all microtasks.
+    queueMicrotask(this.#afterMicrotasks);
+    job();
+  };
+
+  readonly #afterMicrotasks = (): void => process.nextTick(this.#goOn);
+
+  readonly #goOn = (): void => {
+    const isHurried = this.#hurry.isAsked && this.#hurry.turns < MAX_HURRIED_TURNS;
+    if (isHurried || this.#deps.clock.monotonicMs() - this.#startedAtMs >= TURN_MS) this.#close();
+    else this.#runWaiting();
+  };
+
+  #close(): void {
+    const hurry = this.#hurry;
+    const nowMs = this.charge(null);
+    hurry.turns = hurry.isAsked && hurry.turns < MAX_HURRIED_TURNS ? hurry.turns + 1 : 0;
+    hurry.isAsked = false;
+    this.#isOpen = false;
+    if (this.root.waiting.size > 0) this.#open(nowMs);
+  }
+}
+
+function limitCredit(account: Account, parent: Account): void {
+  account.virtualMs = Math.max(account.virtualMs, parent.floorMs - CREDIT_MS / account.weight);
+}
+
+const isOverdrawn = ({ parent, virtualMs, weight }: Account): boolean =>
+  parent !== null && (virtualMs > parent.floorMs + CREDIT_MS / weight || isOverdrawn(parent));
+
+function leastServed({ waiting }: Account): Account | null {
+  let least: Account | null = null;
+  for (const each of waiting) if (least === null || each.virtualMs < least.virtualMs) least = each;
+  return least;
+}
+
+/** The pace of one request, connection or process. It sums the time for which that work has waited for the loop. */
+export class MeteredPace implements Pace {
+  account: Account;
+  waitedMs = 0;
+  readonly #turns: Turns;
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+
+  constructor(account: Account, turns: Turns, clock: Pick<Clock, 'monotonicMs'>) {
+    this.account = account;
+    this.#turns = turns;
+    this.#clock = clock;
+  }
+
+  mayRun(): boolean {
+    const mayRun = this.#turns.mayRun(this.account);
+    this.waitedMs += this.#turns.lateMs;
+    return mayRun;
+  }
+
+  later(job: () => void): void {
+    const sinceMs = this.#clock.monotonicMs();
+    this.#turns.later(this.account, () => {
+      this.waitedMs += this.#clock.monotonicMs() - sinceMs;
+      job();
+    });
+  }
+
+  /** Goes on as another account's work. Returns a promise if that has to wait for its turn. */
+  moveTo(account: Account): Promise<void> | undefined {
+    this.account = account;
+    return this.#turns.mayRun(account) ? undefined : new Promise((resolve) => this.later(resolve));
+  }
+}
+
+/** Runs the first step at once, and each further one as a job. */
+export function inTurns<Result>(steps: Steps<Result>, pace: Pace): Result | Promise<Result> {
+  const step = steps.next();
+  return step.done ? step.value : finishLater(steps, pace);
+}
+
+async function finishLater<Result>(steps: Steps<Result>, pace: Pace): Promise<Result> {
+  for (;;) {
+    await new Promise<void>((resolve) => pace.later(resolve));
+    const step = steps.next();
+    if (step.done) return step.value;
+  }
+}

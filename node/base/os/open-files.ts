@@ -1,0 +1,14 @@
+/** File descriptors of this process. */
+
+import { readFileSync } from 'node:fs';
+import { orNull } from '../lib/or-null.ts';
+
+/** Pins an inode without opening it, so FIFOs and devices see nothing (open(2)). Node has no constant for it. */
+export const O_PATH = 0o10000000;
+
+/** The hard limit on open files. Node raises its soft limit to that when it starts. */
+export function readOpenFilesLimit(): number {
+  const limits = orNull(() => readFileSync('/proc/self/limits', 'latin1')) ?? '';
+  const hard = /^Max open files\s+\S+\s+(\S+)/m.exec(limits)?.[1];
+  return hard === undefined || hard === 'unlimited' ? Number.MAX_SAFE_INTEGER : Number(hard);
+}

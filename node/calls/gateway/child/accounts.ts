@@ -1,0 +1,76 @@
+/** The accounts in which a gateway's event loop is shared: one for each tenant, and two for work that has none. */
+
+import { LRUCache } from 'lru-cache';
+import type { TurnsDependencies } from '../../../base/lib/turns.ts';
+import { Account, MeteredPace, Turns } from '../../../base/lib/turns.ts';
+import { TARGET_WEIGHT } from '../../../worker/isolation/priority/cpu-shares.ts';
+import type { Payer } from '../../entries/control.ts';
+
+/** A request waits in `arrivals` until its tenant is known, so that account must not fall behind. */
+const ARRIVALS_WEIGHT = 8;
+const MAX_ACCOUNTS = 16_384;
+
+interface TenantAccounts {
+  /** The parent of the tenant's own work and of its sub-tenants. */
+  readonly all: Account;
+  readonly target: Account;
+  readonly normal: Account;
+}
+
+export class Accounts {
+  readonly turns: Turns;
+  readonly arrivals: Account;
+  /** The REST API, refusals, and calls from other nodes whose function is not known yet. */
+  readonly other: Account;
+  readonly #clock: TurnsDependencies['clock'];
+  readonly #tenants = new LRUCache<string, TenantAccounts>({ max: MAX_ACCOUNTS });
+  #weights: ReadonlyMap<string, number> = new Map();
+
+  constructor(dependencies: TurnsDependencies) {
+    this.#clock = dependencies.clock;
+    this.turns = new Turns(dependencies);
+    this.arrivals = new Account(this.turns.root, true);
+    this.arrivals.weight = ARRIVALS_WEIGHT;
+    this.other = new Account(this.turns.root);
+  }
+
+  of({ tenant, hasTarget }: Payer): Account {
+    const accounts = this.#tenants.get(tenant) ?? this.#open(tenant);
+    return hasTarget ? accounts.target : accounts.normal;
+  }
+
+  newPace(account: Account): MeteredPace {
+    return new MeteredPace(account, this.turns, this.#clock);
+  }
+
+  /** @param weights those that differ from 1, by tenant */
+  setWeights(weights: ReadonlyMap<string, number>): void {
+    if (weights.size + this.#weights.size === 0) return;
+    this.#weights = weights;
+    for (const [tenant, { all }] of this.#tenants) all.weight = weights.get(tenant) ?? 1;
+  }
+
+  /** Returns the time that each tenant's traffic has taken since the previous call. */
+  takeUsage(): (Payer & { readonly usedMs: number })[] {
+    const usage = [];
+    for (const [tenant, { target, normal }] of this.#tenants)
+      for (const account of [target, normal]) {
+        if (account.usedMs > 0) usage.push({ tenant, hasTarget: account === target, usedMs: account.usedMs });
+        account.usedMs = 0;
+      }
+    return usage;
+  }
+
+  /** The hierarchy is that of CPU shares (worker/isolation/priority/cpu-shares.ts). */
+  #open(tenant: string): TenantAccounts {
+    const parentName = tenant.slice(0, Math.max(0, tenant.lastIndexOf('.')));
+    const parent = parentName === '' ? null : (this.#tenants.get(parentName) ?? this.#open(parentName));
+    const all = new Account(parent?.all ?? this.turns.root);
+    const own = new Account(all);
+    const accounts = { all, target: new Account(own, true), normal: new Account(own) };
+    all.weight = this.#weights.get(tenant) ?? 1;
+    accounts.target.weight = TARGET_WEIGHT;
+    this.#tenants.set(tenant, accounts);
+    return accounts;
+  }
+}

@@ -1,0 +1,98 @@
+/** Assembles the parts through which a gateway executes calls: loans, the daemon's queues, and links to other nodes. */
+
+import { availableParallelism } from 'node:os';
+import { supports } from '../../../../protocols/schema/features.ts';
+import { NODE_UNREACHABLE } from '../../../../protocols/schema/invocation.ts';
+import type { Clock, Logger, Random } from '../../../base/lib/ports.ts';
+import type { MeteredPace } from '../../../base/lib/turns.ts';
+import type { Tracing } from '../../../base/tracing/tracing.ts';
+import type { Payer } from '../../entries/control.ts';
+import { payerOf } from '../../entries/control.ts';
+import { NodeLinks } from '../../routing/node-links.ts';
+import { NodeLoads } from '../../routing/node-loads.ts';
+import { LocalLinks, linkKindOf } from '../call-links.ts';
+import type { GatewayParts } from '../loans/borrowed.ts';
+import { Borrower } from '../loans/borrower.ts';
+import { WaitingCalls } from '../loans/waiting-calls.ts';
+import type { GatewaySettings, Lease } from '../messages.ts';
+import { PeerHost } from '../peers/peer-host.ts';
+import { keyOfPayer, PeerLinks } from '../peers/peer-links.ts';
+import { PeerRouter } from '../peers/peer-router.ts';
+import type { Accounts } from './accounts.ts';
+import type { AnswerCache } from './answer-cache.ts';
+import type { DaemonChannel } from './daemon-channel.ts';
+import { Dispatcher } from './dispatcher.ts';
+import type { Reports } from './reports.ts';
+import { SourceCalls } from './source-calls.ts';
+
+export interface CallPathDependencies extends Omit<GatewayParts, 'send'> {
+  readonly channel: DaemonChannel;
+  readonly answers: AnswerCache;
+  readonly accounts: Accounts;
+  readonly reports: Reports;
+  readonly node: () => Lease;
+  readonly tracing?: Tracing | undefined;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export type CallParts = ReturnType<typeof openCallPath>;
+
+export function openCallPath(settings: GatewaySettings, dependencies: CallPathDependencies) {
+  const { channel, accounts, reports, node, clock } = dependencies;
+  const newPace = (payer: Payer): MeteredPace => accounts.newPace(accounts.of(payer));
+  const borrower = new Borrower({
+    ...dependencies,
+    send: (message) => channel.send({ type: 'loan', message }),
+    newPace: (task) => newPace(payerOf(task)),
+  });
+  const links = new PeerLinks({
+    ...dependencies,
+    newPace,
+    obtainPass: (member, kind) => channel.ask('linkPass', { node: member, kind }),
+  });
+  const local = new LocalLinks(clock);
+  const waiting = new WaitingCalls({
+    borrower,
+    send: (message) => channel.send({ type: 'call', message }),
+    onPath: (path) => reports.addPath(path),
+    async sendTo(member, task, call, isWanted) {
+      const payer = payerOf(task);
+      const opening =
+        supports(node().featureLevel, 'callLinks') && links.want(member, linkKindOf(call), payer);
+      if (opening instanceof Promise) await within(opening, settings.peerTimeoutMs, clock);
+      return isWanted() ? links.call(member, payer, task.id, call) : NODE_UNREACHABLE;
+    },
+    passTo(address, task, call) {
+      const payer = payerOf(task);
+      return local.call(address ?? settings.daemonAddress, task.id, call, {
+        key: keyOfPayer(payer),
+        pace: newPace(payer),
+      });
+    },
+  });
+  const peers = new PeerRouter({
+    links,
+    reports,
+    clock,
+    nodesOf: (payer) =>
+      new NodeLinks(settings, {
+        invoke: (member, taskId, call) => links.call(member, payer, taskId, call),
+        clock,
+      }),
+    // A gateway weighs only other nodes, so it knows no load of its own.
+    nodeLoads: new NodeLoads('', { current: 0, mean: 0, cpus: availableParallelism() }),
+    review: (report) => channel.ask('placement', report),
+  });
+  const parts = { ...dependencies, borrower, waiting, peers };
+  const dispatcher = new Dispatcher(parts);
+  const sources = new SourceCalls({ ...parts, dispatcher });
+  return { borrower, links, local, waiting, peers, dispatcher, sources, host: new PeerHost(parts) };
+}
+
+function within(work: Promise<void>, limitMs: number, clock: Pick<Clock, 'after'>): Promise<void> {
+  return new Promise((resolve) => {
+    const cancel = clock.after(limitMs, resolve);
+    void work.then(cancel).then(resolve);
+  });
+}

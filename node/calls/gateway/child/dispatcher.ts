@@ -1,0 +1,98 @@
+/**
+ * Executes the calls that a gateway has admitted. A call runs on a standing loan or on another node if that is possible
+ * at once, and otherwise waits in the daemon's queues. Its latency includes its waits for this gateway's event loop.
+ */
+
+import type { Call, ExecutedCall } from '../../../../protocols/schema/invocation.ts';
+import type { Answer } from '../../../../protocols/schema/outcome.ts';
+import { succeed } from '../../../../protocols/schema/outcome.ts';
+import type { Task } from '../../../../protocols/schema/task.ts';
+import type { Clock } from '../../../base/lib/ports.ts';
+import { inTurns } from '../../../base/lib/turns.ts';
+import type { Tracing } from '../../../base/tracing/tracing.ts';
+import { tracedCall } from '../../../base/tracing/tracing.ts';
+import { sampleSizeInSteps } from '../../../code/runtimes/event-size.ts';
+import { callFor } from '../../routing/policy.ts';
+import type { ResolvedTask } from '../../routing/types.ts';
+import type { SocketExchange } from '../clients/socket-exchange.ts';
+import type { Borrower } from '../loans/borrower.ts';
+import type { WaitingCalls } from '../loans/waiting-calls.ts';
+import type { Lease } from '../messages.ts';
+import type { PeerRouter } from '../peers/peer-router.ts';
+import type { Reports } from './reports.ts';
+
+export interface DispatcherDependencies {
+  readonly borrower: Pick<Borrower, 'invoke'>;
+  readonly peers: Pick<PeerRouter, 'invoke' | 'isPlaced'>;
+  readonly waiting: Pick<WaitingCalls, 'queue'>;
+  readonly reports: Pick<Reports, 'of' | 'addPath'>;
+  readonly node: () => Pick<Lease, 'featureLevel'>;
+  readonly tracing?: Tracing | undefined;
+  readonly clock: Clock;
+}
+
+/** The client of a call. `task` is the version whose response it waits for, which is not that of an authorizer. */
+export type Caller = Pick<SocketExchange, 'task' | 'pace' | 'isClosed' | 'onClose'>;
+
+export class Dispatcher {
+  readonly #deps: DispatcherDependencies;
+
+  constructor(dependencies: DispatcherDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** Counts a call that a limit of this gateway has kept from starting. */
+  reject({ id }: Task): void {
+    this.#deps.reports.of(id).rejected += 1;
+  }
+
+  /** See `Invoker.invoke`. A queued call is dropped once its caller has closed. */
+  async invoke(task: ResolvedTask, given: Call, caller: Caller): Promise<Answer<ExecutedCall>> {
+    const { borrower, peers, reports, node, clock } = this.#deps;
+    const call = callFor(task, given, node());
+    const startedAtMs = clock.monotonicMs();
+    const sinceMs = startedAtMs - caller.pace.waitedMs;
+    const tally = reports.of(task.id);
+    tally.count(1, startedAtMs);
+    const local = peers.isPlaced(task.id)
+      ? null
+      : await tracedCall(this.#deps, task.name, call, (child) => borrower.invoke(task, child, false));
+    const result = local ?? (await peers.invoke(task, call));
+    tally.count(-1, clock.monotonicMs());
+    if (result === null) return this.#queue(task, call, caller, sinceMs);
+    reports.addPath(local === null ? 'sent' : 'borrowed');
+    this.#measure(task, call, caller, sinceMs, (latencyMs) =>
+      reports.of(task.id).groups.add(result, latencyMs),
+    );
+    return succeed(result);
+  }
+
+  async #queue(
+    task: ResolvedTask,
+    call: Call,
+    caller: Caller,
+    sinceMs: number,
+  ): Promise<Answer<ExecutedCall>> {
+    const inputSize = await inTurns(sampleSizeInSteps(task, call.event), caller.pace);
+    const queued = this.#deps.waiting.queue(task, call, { isFromClient: true, inputSize });
+    if (caller.isClosed) queued.abandon();
+    else caller.onClose(queued.abandon);
+    const answer = (await queued.answer) as Answer<ExecutedCall>;
+    if (answer.ok) this.#measure(task, call, caller, sinceMs, queued.record);
+    return answer;
+  }
+
+  /** A streamed response counts until its head. Any other also counts the turns that it waits for until it is sent. */
+  #measure(
+    task: Task,
+    { stream }: Call,
+    caller: Caller,
+    sinceMs: number,
+    record: (latencyMs: number) => void,
+  ): void {
+    const latencyMs = (stream?.beganAtMs ?? this.#deps.clock.monotonicMs()) - sinceMs;
+    if (stream?.beganAtMs !== undefined || caller.isClosed || caller.task !== task) return record(latencyMs);
+    const beforeMs = caller.pace.waitedMs;
+    caller.onClose(() => record(latencyMs + caller.pace.waitedMs - beforeMs));
+  }
+}

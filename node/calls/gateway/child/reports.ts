@@ -1,0 +1,108 @@
+/** Sums what a gateway does, and reports it, so that the daemon's work does not grow with the call rate. */
+
+import type { Cancel, Clock } from '../../../base/lib/ports.ts';
+import type { Served } from '../../entries/control.ts';
+import type { CallReport } from '../../routing/gateway-calls.ts';
+import { CallGroups, REPORT_MS, reportPeriodMs } from '../call-groups.ts';
+import type { CallPath, GatewayReport } from '../messages.ts';
+import type { Accounts } from './accounts.ts';
+import { RequestTally } from './request-tally.ts';
+
+/** Reports that show no demand for instances are not urgent. */
+export const QUIET_REPORT_MS = 500;
+const BUSY_SHARE = 0.1;
+
+/** The calls of one function version that the daemon does not see. */
+export class CallTally {
+  readonly groups = new CallGroups();
+  remote = { callMs: 0, wayMs: 0 };
+  rejected = 0;
+  calls = 0;
+  #demandMs = 0;
+  #countedAtMs = 0;
+
+  /** Adds a call that is waiting or in progress, or with -1 removes it. */
+  count(change: 0 | 1 | -1, nowMs: number): void {
+    this.#demandMs += this.calls * (nowMs - this.#countedAtMs);
+    this.#countedAtMs = nowMs;
+    this.calls += change;
+  }
+
+  take(taskId: string, nowMs: number): CallReport {
+    this.count(0, nowMs);
+    const { rejected, remote } = this;
+    const report = { taskId, groups: this.groups.take(), rejected, demandMs: this.#demandMs, remote };
+    this.remote = { callMs: 0, wayMs: 0 };
+    this.rejected = 0;
+    this.#demandMs = 0;
+    return report;
+  }
+}
+
+interface Dependencies {
+  readonly send: (report: GatewayReport) => void;
+  readonly accounts: Pick<Accounts, 'takeUsage'>;
+  readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
+}
+
+const noPaths = (): Record<CallPath, number> => ({ borrowed: 0, forwarded: 0, sent: 0, received: 0 });
+
+export class Reports {
+  readonly #deps: Dependencies;
+  readonly #requests = new RequestTally();
+  readonly #calls = new Map<string, CallTally>();
+  #paths = noPaths();
+  #cancel: Cancel | null = null;
+  #periodMs = REPORT_MS;
+
+  constructor(dependencies: Dependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** The tally stays the same object for as long as it counts a call. */
+  of(taskId: string): CallTally {
+    let tally = this.#calls.get(taskId);
+    if (tally === undefined) {
+      tally = new CallTally();
+      this.#calls.set(taskId, tally);
+    }
+    this.#expect();
+    return tally;
+  }
+
+  addRequest(method: string, served: Served): void {
+    this.#requests.add(method, served);
+    this.#expect();
+  }
+
+  addPath(path: CallPath): void {
+    this.#paths[path] += 1;
+    this.#expect();
+  }
+
+  flush(): void {
+    const { send, accounts, clock } = this.#deps;
+    const nowMs = clock.monotonicMs();
+    const calls = Array.from(this.#calls, ([taskId, tally]) => tally.take(taskId, nowMs));
+    const traffic = accounts.takeUsage();
+    for (const [taskId, tally] of this.#calls) if (tally.calls === 0) this.#calls.delete(taskId);
+    send({ requests: this.#requests.take(), calls, paths: this.#paths, traffic });
+    this.#paths = noPaths();
+    this.stop();
+    // The master must soon learn of a function that keeps several calls busy, and CPU shares of much traffic.
+    const isBusy =
+      calls.some(({ demandMs }) => demandMs > this.#periodMs) ||
+      traffic.some(({ usedMs }) => usedMs > BUSY_SHARE * this.#periodMs);
+    this.#periodMs = isBusy ? reportPeriodMs(calls.length) : QUIET_REPORT_MS;
+    if (this.#calls.size + traffic.length > 0) this.#expect();
+  }
+
+  stop(): void {
+    this.#cancel?.();
+    this.#cancel = null;
+  }
+
+  #expect(): void {
+    this.#cancel ??= this.#deps.clock.after(this.#periodMs, () => this.flush());
+  }
+}

@@ -1,0 +1,152 @@
+/** One of the node's two listening sockets in a gateway: accepts connections, within the limits, and times them out. */
+
+import { once } from 'node:events';
+import { createServer, type Server, type Socket } from 'node:net';
+import { type SecureContext, TLSSocket } from 'node:tls';
+import type { Cancel, Clock } from '../../../base/lib/ports.ts';
+import type { Steps } from '../../../base/lib/steps.ts';
+import { inTurns } from '../../../base/lib/turns.ts';
+import type { Endpoints } from '../../http/client.ts';
+import type { ConnectionLimits } from '../../http/connections.ts';
+import { Connections, tooManyConnections } from '../../http/connections.ts';
+import { ApiError } from '../../http/errors.ts';
+import { SlowClientGuard } from '../../http/pace.ts';
+import type { ConnectionDependencies } from './client-connection.ts';
+import { ClientConnection } from './client-connection.ts';
+
+const BACKLOG = 4096;
+/** At most this many refused connections are sent a 503 at a time. Further ones are closed without a response. */
+export const MAX_PENDING_REFUSALS = 64;
+/** How long a refused client has to read the refusal, including the TLS handshake. */
+export const REFUSAL_MS = 1000;
+const SWEEP_MS = 1000;
+const SWEPT_PER_STEP = 500;
+
+export interface ListenerDependencies extends ConnectionDependencies {
+  readonly limits: ConnectionLimits;
+  /** Null for plain HTTP. */
+  readonly secureContext: () => SecureContext | null;
+  readonly isTrusted: (socket: Endpoints) => Promise<boolean>;
+  readonly onAccept: () => void;
+
+  readonly clock: Clock;
+}
+
+export class Listener {
+  readonly #deps: ListenerDependencies;
+  readonly #limits: Connections;
+  readonly #connections = new Set<ClientConnection>();
+  readonly #slowClients: SlowClientGuard<ClientConnection>;
+  #server: Server | null = null;
+  #refusing = 0;
+  #cancelSweeps: Cancel | null = null;
+
+  constructor(dependencies: ListenerDependencies) {
+    this.#deps = dependencies;
+    this.#limits = new Connections(dependencies.limits);
+    this.#slowClients = new SlowClientGuard(dependencies.options, {
+      clock: dependencies.clock,
+      onSlow: endSlow,
+    });
+  }
+
+  get size(): number {
+    return this.#connections.size;
+  }
+
+  /** @param handle the bound socket, which the daemon and the other gateways also have */
+  async listen(handle: object): Promise<void> {
+    this.unlisten();
+    this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (raw) => this.#accept(raw));
+    // An error after the start means that one connection could not be accepted.
+    this.#server.on('error', () => undefined);
+    await once(this.#server.listen(handle, BACKLOG), 'listening');
+  }
+
+  /** Leaves new connections to the other gateways. */
+  unlisten(): void {
+    this.#server?.close();
+    this.#server = null;
+  }
+
+  /** Closes each connection after its next response. With `isUrgent`, those without a request close at once. */
+  drain(isUrgent: boolean): void {
+    this.unlisten();
+    for (const connection of this.#connections) connection.stop(isUrgent);
+  }
+
+  close(): void {
+    this.unlisten();
+    for (const { socket } of this.#connections) socket.destroy();
+    this.#stopTimers();
+  }
+
+  #accept(raw: Socket): void {
+    const { secureContext, onAccept, isTrusted } = this.#deps;
+    const { remoteAddress } = raw;
+    onAccept();
+    if (remoteAddress === undefined) return void raw.destroy();
+    const place = this.#limits.admit(remoteAddress, () => connection.evict());
+    if (place instanceof ApiError && this.#refusing >= MAX_PENDING_REFUSALS) return void raw.destroy();
+    const context = secureContext();
+    const socket = context
+      ? new TLSSocket(raw, { isServer: true, secureContext: context, ALPNProtocols: ['http/1.1'] })
+      : raw;
+    const connection = this.#add(socket);
+    if (place instanceof ApiError) return this.#refuse(connection, place);
+    connection.place = place;
+    if (!place.needsTrust) return;
+    socket.pause();
+    void isTrusted(socket).then((mayStay) => {
+      if (!mayStay && !socket.destroyed) this.#refuse(connection, tooManyConnections());
+      socket.resume();
+    });
+  }
+
+  #add(socket: Socket): ClientConnection {
+    const { clock, options } = this.#deps;
+    const connection = new ClientConnection(socket, this.#deps);
+    const unwatch = this.#slowClients.watch(connection);
+    this.#connections.add(connection);
+    if (this.#cancelSweeps === null) {
+      this.#slowClients.start();
+      this.#cancelSweeps = clock.every(Math.min(SWEEP_MS, options.headersTimeoutMs), () => {
+        if (this.#connections.size === 0) this.#stopTimers();
+        else void inTurns(this.#sweep(), this.#deps.newPace());
+      });
+    }
+    socket.on('close', () => {
+      unwatch();
+      this.#connections.delete(connection);
+    });
+    return connection;
+  }
+
+  #refuse(connection: ClientConnection, error: ApiError): void {
+    this.#refusing += 1;
+    connection.socket.once('close', () => void this.#refusing--);
+    connection.place?.leave();
+    connection.fail(error, REFUSAL_MS);
+  }
+
+  *#sweep(): Steps<void> {
+    const nowMs = this.#deps.clock.monotonicMs();
+    let count = 0;
+    for (const connection of this.#connections) {
+      connection.checkTimeouts(nowMs);
+      if (++count % SWEPT_PER_STEP === 0) yield;
+    }
+  }
+
+  #stopTimers(): void {
+    this.#cancelSweeps?.();
+    this.#cancelSweeps = null;
+    this.#slowClients.stop();
+  }
+}
+
+function endSlow(connection: ClientConnection, what: 'body' | 'answer'): void {
+  const message = 'the request body arrived too slowly: retry on a faster connection';
+  if (what === 'answer') connection.socket.destroy();
+  else connection.fail(new ApiError('REQUEST_TIMEOUT', message), REFUSAL_MS);
+}
