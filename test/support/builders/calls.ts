@@ -1,10 +1,9 @@
 /** Builders of the values that a direct call passes around. Each returns a complete value. */
 import assert from 'node:assert/strict';
-import type { ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import type { DuplexOptions } from 'node:stream';
+import { unaccounted } from '../../../node/base/lib/turns.ts';
 import type { InvokeResult } from '../../../node/calls/entries/lambda/invoke-result.ts';
-import { NodeExchange, type NodeExchangeDependencies } from '../../../node/calls/entries/node-exchange.ts';
 import type { Client } from '../../../node/calls/http/client.ts';
 import type { Exchange, HttpHead } from '../../../node/calls/http/exchange.ts';
 import type { Principal } from '../../../node/calls/http/principal.ts';
@@ -13,10 +12,11 @@ import type { CallHistory } from '../../../node/calls/routing/types.ts';
 import type { Fault } from '../../../node/worker/handlers/faults.ts';
 import type { CallStream, RequestHead } from '../../../protocols/schema/call-stream.ts';
 import type { Call, ExecutedCall, FinishedCache } from '../../../protocols/schema/invocation.ts';
-import { FakeClock } from '../fake-clock.ts';
 
 /** Fills a method that the test must not reach. */
 export const unexpected = (): never => assert.fail('the test does not expect this call');
+
+export const UNPACED = unaccounted({ soon: (job) => void setImmediate(job) });
 
 export const A_CALL: Call = { requestId: 'r', event: Buffer.from('1') };
 export const A_FAULT: Fault = { failure: 'limit', error: { type: 'E', message: 'm', stack: '' } };
@@ -77,11 +77,14 @@ export const aStream = (changes: Partial<CallStream> = {}): CallStream => ({
 export const anExchange = (changes: Partial<Exchange> = {}): Exchange => ({
   head: anHttpHead(),
   client: aClient(),
+  pace: UNPACED,
   isComplete: false,
   isClosed: false,
   status: null,
   readBody: unexpected,
   openInput: unexpected,
+  wholeInput: () => null,
+  inform: unexpected,
   send: unexpected,
   begin: unexpected,
   flush: unexpected,
@@ -93,19 +96,6 @@ export const anExchange = (changes: Partial<Exchange> = {}): Exchange => ({
   onClose: unexpected,
   ...changes,
 });
-
-export const aNodeExchange = (
-  response: ServerResponse,
-  changes: Partial<NodeExchangeDependencies> = {},
-): NodeExchange =>
-  new NodeExchange(response, aClient(), {
-    bodies: { read: unexpected },
-    mustClose: unexpected,
-    awaitsContinue: unexpected,
-    lingerMs: 1,
-    clock: new FakeClock(),
-    ...changes,
-  });
 
 export const aHistory = (changes: Partial<CallHistory> = {}): CallHistory => ({
   recent: new CallStats(),

@@ -1,8 +1,10 @@
 import { ClusterActivity } from '../../../../../node/calls/routing/activity.ts';
+import type { Invocations } from '../../../../../node/calls/routing/invocations.ts';
 import type { DirectInvocations, FinishedCall, LeaseKind } from '../../../../../node/calls/routing/types.ts';
 import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import type { Call } from '../../../../../protocols/schema/invocation.ts';
-import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { type ApiFailure, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import type { Task } from '../../../../../protocols/schema/task.ts';
 import { TASK } from '../../cluster/state/fixtures.ts';
 
 /** A fake invoker in which every function name resolves to a handler that returns its event. */
@@ -30,9 +32,9 @@ export class FakeInvoker implements DirectInvocations {
     this.listeners.push(listener);
     return () => {};
   };
-  readonly refusals: Parameters<DirectInvocations['recordRefusal']>[] = [];
-  recordRefusal: DirectInvocations['recordRefusal'] = (...refusal) => void this.refusals.push(refusal);
-  recordRejection: DirectInvocations['recordRejection'] = (task, failure) => {
+  readonly refusals: Parameters<Invocations['recordRefusal']>[] = [];
+  recordRefusal: Invocations['recordRefusal'] = (...refusal) => void this.refusals.push(refusal);
+  recordRejection = (task: Task, failure: ApiFailure): void => {
     for (const listener of this.listeners) listener({ task, answer: fail(failure), latencyMs: 0 });
   };
   /** The activity of a cluster without members. */

@@ -5,11 +5,7 @@ import { connect } from 'node:net';
 import { type Duplex, duplexPair } from 'node:stream';
 import type { Authority } from '../../../../../node/api/rest/backend.ts';
 import { LocalCallers, trustedUsers } from '../../../../../node/api/rest/local-callers.ts';
-import {
-  createRestServer,
-  type RestDependencies,
-  type RestServer,
-} from '../../../../../node/api/rest/server.ts';
+import { createRestServer, type RestServer } from '../../../../../node/api/rest/server.ts';
 import type { Clock } from '../../../../../node/base/lib/ports.ts';
 import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { SocketOwners } from '../../../../../node/base/os/socket-owners.ts';
@@ -17,6 +13,7 @@ import type { RestOptions } from '../../../../../node/calls/http/options.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { FakeBackend } from './fake-backend.ts';
+import { fakeGateways, type GatewayChanges } from './fake-gateways.ts';
 
 export interface Reply {
   readonly status: number;
@@ -28,7 +25,7 @@ export interface Reply {
 
 interface RestParts {
   readonly clock?: Clock;
-  readonly createGateways?: RestDependencies['createGateways'];
+  readonly gateways?: GatewayChanges;
   readonly trusts?: ReturnType<typeof localUser>;
 }
 
@@ -54,8 +51,9 @@ export const nobodyTrusted = async (): Promise<null> => null;
 export async function startRest(
   options: Partial<RestOptions> = {},
   backend = new FakeBackend(),
-  { clock = systemClock, trusts = localUser(), createGateways }: RestParts = {},
+  { clock = systemClock, trusts = localUser(), gateways }: RestParts = {},
 ): Promise<Rest> {
+  const createGateways = fakeGateways(backend, clock, gateways);
   const server = createRestServer(
     { port: 0, masterRetryMs: 5, electionGraceMs: 0, stopTimeoutMs: 200, lingerMs: 500, ...options },
     { backend, logger: silentLogger, clock, random: systemRandom, localUser: trusts, createGateways },

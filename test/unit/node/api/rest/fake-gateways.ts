@@ -1,0 +1,64 @@
+/** A real pool with one gateway in this process, whose admitted calls go to the invoker of a fake backend. */
+
+import { tmpdir } from 'node:os';
+import type { RestDependencies } from '../../../../../node/api/rest/server.ts';
+import type { Clock } from '../../../../../node/base/lib/ports.ts';
+import type { GatewayDependencies } from '../../../../../node/calls/gateway/child/gateway.ts';
+import { GatewayPool, type GatewayPoolDependencies } from '../../../../../node/calls/gateway/gateway-pool.ts';
+import { gatewayInDaemon } from '../../../../../node/calls/gateway/spawn-gateway.ts';
+import { BASE_LEVEL, SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
+import { unexpected } from '../../../../support/builders/calls.ts';
+import { silentLogger } from '../../../../support/silent-logger.ts';
+import type { FakeBackend } from './fake-backend.ts';
+
+export interface GatewayChanges extends Partial<GatewayPoolDependencies> {
+  /** Whether the gateway caches the daemon's answers. Without that, it sees every change of the backend at once. */
+  readonly isCaching?: boolean;
+  readonly overrides?: Partial<GatewayDependencies>;
+}
+
+export function fakeGateways(
+  backend: FakeBackend,
+  clock: Clock,
+  { isCaching = false, overrides, ...changes }: GatewayChanges = {},
+): RestDependencies['createGateways'] {
+  const dispatcher: GatewayDependencies['dispatcher'] = {
+    invoke: (task, call, caller) => backend.invoker.invoke(task, call, () => caller.isClosed),
+    reject: (task) =>
+      backend.invoker.recordRejection(task, { code: 'QUEUE_FULL', message: 'over its share' }),
+  };
+  const options = { gateways: 0, cpus: 1, directory: tmpdir(), tracing: null, peerTimeoutMs: 1000 };
+  return (listeners) =>
+    new GatewayPool(options, listeners, {
+      clock,
+      logger: silentLogger,
+      spawn: unexpected,
+      spawnInDaemon: gatewayInDaemon({ clock, dispatcher, ...overrides }),
+      invocations: {
+        lease: { remainingMs: (kind) => (isCaching ? backend.invoker.lease.remainingMs(kind) : 0) },
+        recordRefusal: (...refusal) => backend.invoker.recordRefusal(...refusal),
+        invoke: unexpected,
+        serve: unexpected,
+        resolveId: unexpected,
+      },
+      gatewayCalls: {
+        lend: unexpected,
+        addLentWork: unexpected,
+        record: unexpected,
+        remotePlacement: unexpected,
+        beginSending: unexpected,
+        describeHosted: unexpected,
+      },
+      mesh: { call: unexpected, peers: unexpected },
+      servePassed: unexpected,
+      describeNode: () => ({
+        featureLevel: backend.invoker.isSupported ? SUPPORTED_LEVEL : BASE_LEVEL,
+        weights: new Map(),
+        logsRequests: false,
+      }),
+      expiryOf: () => null,
+      charge: () => undefined,
+      onChange: () => () => undefined,
+      ...changes,
+    });
+}
