@@ -30,6 +30,8 @@ export class PacedReader {
   #isHeld = false;
   #isPaused = false;
   #isScheduled = false;
+  /** A consumer that holds the reader during the last slice has not consumed that slice yet. */
+  #isConsuming = false;
 
   constructor(source: ByteSource, consumer: ByteConsumer) {
     this.#source = source;
@@ -46,7 +48,7 @@ export class PacedReader {
     let rest = bytes;
     if (this.#waitingBytes === 0 && !this.#isHeld && consumer.pace?.mayRun() !== false) {
       const { sliceBytes } = consumer;
-      if (bytes.length <= sliceBytes) return consumer.consume(bytes);
+      if (bytes.length <= sliceBytes) return void consumer.consume(bytes);
       rest = bytes.subarray(sliceBytes);
       this.#add(rest, isBorrowed);
       consumer.consume(bytes.subarray(0, sliceBytes));
@@ -84,7 +86,9 @@ export class PacedReader {
     if (slice.length === first.length) this.#waiting.shift();
     else this.#waiting[0] = first.subarray(slice.length);
     this.#waitingBytes -= slice.length;
+    this.#isConsuming = true;
     this.#consumer.consume(slice);
+    this.#isConsuming = false;
   }
 
   readonly #step = (): void => {
@@ -94,6 +98,7 @@ export class PacedReader {
   };
 
   #review(): void {
+    if (this.#isConsuming) return;
     // Tiny reads count for the memory around them.
     const isFull = this.#waitingBytes + 256 * this.#waiting.length >= PAUSE_BYTES;
     if (isFull !== this.#isPaused) {
