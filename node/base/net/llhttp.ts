@@ -22,10 +22,16 @@ type Constant =
   | `kOn${'MessageBegin' | 'Headers' | 'HeadersComplete' | 'Body' | 'MessageComplete'}`;
 
 /** Node does not document this module. The tests of both parsers cover it for the Node release that fsched pins. */
-export const { HTTPParser, methods: METHODS } = createRequire(import.meta.url)('node:_http_common') as {
+const common = createRequire(import.meta.url)('node:_http_common') as {
   readonly HTTPParser: (new () => Llhttp) & Readonly<Record<Constant, number>>;
   readonly methods: readonly string[];
 };
+export const { HTTPParser } = common;
+
+/** The methods of HTTP by llhttp's number. Node's list omits those of RTSP and HTTP/2, which come before QUERY. */
+export const METHODS: ReadonlyMap<number, string> = new Map(
+  common.methods.map((name, at) => [name === 'QUERY' ? 46 : at, name]),
+);
 
 /** The arguments of `kOnHeadersComplete`. A long head has come through `kOnHeaders`, and has no `headers` here. */
 export type ParsedHead = [

@@ -20,6 +20,9 @@ export interface RequestEvents {
   onComplete(): void;
 }
 
+/** What the parser does after a head. */
+const NEXT = { body: 0, error: -1 };
+
 /** Of these headers, Node's server retains only the first. */
 const SINGLE: ReadonlySet<string> = new Set([
   'authorization',
@@ -98,12 +101,14 @@ export class RequestParser {
   }
 
   readonly #onHead = (
-    ...[major, minor, given, method, url, , , isUpgrade, keepsAlive]: ParsedHead
+    ...[major, minor, given, methodNumber, url, , , isUpgrade, keepsAlive]: ParsedHead
   ): number => {
+    const method = METHODS.get(methodNumber);
+    if (method === undefined) return NEXT.error;
     const rawHeaders = given ?? this.#parts;
     const headers = headersOf(rawHeaders);
     const head = {
-      method: METHODS[method] as string,
+      method,
       url: url ?? this.#url,
       httpVersion: major === 1 && minor === 1 ? '1.1' : `${major}.${minor}`,
       headers,
@@ -113,7 +118,7 @@ export class RequestParser {
     this.#dropParts();
     if (this.#events.onHead(head) && isUpgrade) this.state = 'upgraded';
     else this.state = headers['transfer-encoding'] === undefined ? 'body' : 'chunks';
-    return 0;
+    return NEXT.body;
   };
 
   #dropParts(): void {

@@ -1,0 +1,133 @@
+import assert from 'node:assert/strict';
+import { createServer, METHODS } from 'node:http';
+import { Duplex } from 'node:stream';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { FIRST_SLICE_BYTES, MAX_SLICE_BYTES } from '../../../../../node/base/lib/paced-reader.ts';
+import { BodyChunks } from '../../../../../node/base/net/llhttp.ts';
+import { type ParsedRequest, RequestParser } from '../../../../../node/base/net/request-parser.ts';
+
+const head = (line: string, ...headers: string[]) => [`${line} HTTP/1.1`, ...headers, '', ''].join('\r\n');
+const UPGRADE = ['Connection: upgrade', 'Upgrade: websocket'];
+const CHUNKED = head('POST /c', 'Transfer-Encoding: chunked');
+
+/** Parses the parts from a buffer that is reused. `transcript` has each target, its body, and `;` at its end. */
+function parse(parts: readonly string[], mayUpgrade = false) {
+  const heads: ParsedRequest[] = [];
+  const events: (string | Buffer)[] = [];
+  const parser = new RequestParser({
+    onHead: (parsed) => heads.push(parsed) > 0 && events.push(`${parsed.url} `) > 0 && mayUpgrade,
+    onData: (chunk) => events.push(chunk),
+    onComplete: () => events.push(';'),
+  });
+  const buffer = Buffer.alloc(20_000);
+  let error: string | undefined;
+  for (const part of parts) error ??= parser.read(buffer.subarray(0, buffer.write(part, 'latin1')))?.code;
+  buffer.fill(0);
+  const { state, sliceBytes } = parser;
+  parser.close();
+  return { heads, events, transcript: events.join(''), error, state, sliceBytes };
+}
+
+test('every method of HTTP has its name, and other protocols are refused', () => {
+  const names = METHODS.map((method) => parse([head(`${method} /`)]).heads[0]?.method);
+  assert.deepEqual(names, METHODS);
+  for (const text of ['DESCRIBE / RTSP/1.0\r\n\r\n', 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', '\x16\x03\x01']) {
+    const { heads, error } = parse([text]);
+    assert.deepEqual([heads, typeof error], [[], 'string'], text);
+  }
+});
+
+test("a head has the fields of Node's server, also if it is long or repeats headers", async () => {
+  const names = [
+    'Host',
+    'Authorization',
+    'Content-Type',
+    'User-Agent',
+    'Referer',
+    'Cookie',
+    'X-A',
+    'constructor',
+  ];
+  const repeated = names.flatMap((name) => [`${name}: 1`, `${name.toUpperCase()}:\t\xe9 `]);
+  for (const lines of [
+    repeated,
+    [...repeated, ...Array.from({ length: 100 }, (_, index) => `h${index}: v`)],
+  ]) {
+    const text = head('GET /a?b', ...lines);
+    const expected = await new Promise((resolve) => {
+      const socket = new Duplex({ read() {}, write: (_chunk, _encoding, done) => done() });
+      createServer(({ method, url, httpVersion, headers, rawHeaders }) =>
+        resolve({ method, url, httpVersion, headers: { ...headers }, rawHeaders, keepsAlive: true }),
+      ).emit('connection', socket);
+      socket.push(text, 'latin1');
+    });
+    assert.deepEqual(parse([text]).heads, [expected]);
+  }
+});
+
+test('requests are the same wherever their bytes are split, and trailers reach no head', () => {
+  const text = [
+    `${head('POST /p', 'Content-Length: 3')}abc`,
+    `${CHUNKED}1;x=y\r\nd\r\n2\r\nef\r\n0\r\nTrailer: t\r\n\r\n`,
+    head('GET /u', ...UPGRADE),
+    `${head('POST /v', ...UPGRADE, 'Content-Length: 1')}g`,
+    head('GET /g', 'A: b'),
+  ].join('');
+  const whole = parse([text]);
+  assert.equal(whole.transcript, '/p abc;/c def;/u ;/v g;/g ;');
+  const property = fc.property(fc.array(fc.nat(text.length)), (cuts) => {
+    const sorted = cuts.toSorted((a, b) => a - b);
+    const parts = [0, ...sorted].map((from, index) => text.slice(from, sorted[index])).filter(Boolean);
+    const { heads, transcript, error } = parse(parts);
+    assert.deepEqual([heads, transcript, error], [whole.heads, whole.transcript, undefined]);
+  });
+  fc.assert(property, { seed: 1, numRuns: 200 });
+});
+
+test('after an accepted upgrade, all bytes are data', () => {
+  const { transcript, state } = parse([`${head('GET /', ...UPGRADE)}early`, '\0late'], true);
+  assert.deepEqual([transcript, state], ['/ early\0late', 'upgraded']);
+  assert.equal(parse([head('GET /')], true).state, 'between');
+});
+
+test('errors have their codes, and the requests before them are complete', () => {
+  for (const [bad, code] of [
+    [head('GET /', `A: ${'a'.repeat(17_000)}`), 'HPE_HEADER_OVERFLOW'],
+    [head('GET /', 'Content-Length: +7'), 'HPE_INVALID_CONTENT_LENGTH'],
+    [head('GET /', 'A: b', ' folded'), 'HPE_INVALID_HEADER_TOKEN'],
+  ])
+    assert.partialDeepStrictEqual(parse([head('GET /') + bad]), { transcript: '/ ;', error: code });
+});
+
+test('the chunks of one slice are joined, and only a plain body is read in the largest slices', () => {
+  assert.equal(parse([CHUNKED + '1\r\na\r\n'.repeat(500)]).events.length, 2);
+  assert.deepEqual(
+    ['GET /', head('POST /', 'Content-Length: 9'), CHUNKED].map((text) => {
+      const { state, sliceBytes } = parse([text]);
+      return [state, sliceBytes];
+    }),
+    [
+      ['head', FIRST_SLICE_BYTES],
+      ['body', MAX_SLICE_BYTES],
+      ['chunks', FIRST_SLICE_BYTES],
+    ],
+  );
+});
+
+test('the finer the chunks of a slice were, the smaller is the next slice', () => {
+  const body = new BodyChunks();
+  const next = (count: number) => {
+    for (let index = 0; index < count; index++) body.add(Buffer.from('a'));
+    assert.deepEqual([body.take()?.length ?? 0, body.take()], [count, null]);
+    body.endSlice(4096, true);
+    return body.sliceBytes;
+  };
+  assert.deepEqual([680, 256, 64, 1, 0].map(next), [
+    1024,
+    2048,
+    8192,
+    MAX_SLICE_BYTES / 2,
+    FIRST_SLICE_BYTES,
+  ]);
+});
