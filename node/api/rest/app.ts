@@ -94,6 +94,9 @@ export interface AppContext extends RouteContext {
   readonly mustClose: (request: IncomingMessage) => boolean;
 }
 
+/** `/runs/` means `/runs`, not a run with an empty id. Gateways match the paths of calls in the same way. */
+export const ROUTER_OPTIONS = { maxParamLength: 512, ignoreTrailingSlash: true };
+
 export function buildApp(context: AppContext): App {
   const { options } = context;
   let admit: Admission;
@@ -102,8 +105,7 @@ export function buildApp(context: AppContext): App {
     bodyLimit: options.maxBodyBytes,
     exposeHeadRoutes: true,
     rewriteUrl: routeSts,
-    // `/runs/` means `/runs`, not a run with an empty id.
-    routerOptions: { maxParamLength: 512, ignoreTrailingSlash: true },
+    routerOptions: ROUTER_OPTIONS,
     schemaController: NO_SCHEMAS,
     clientErrorHandler: answerBrokenRequest,
     // No hook runs for a path that the router rejects, so authenticate and rate-limit such requests here.

@@ -7,25 +7,26 @@ import { INVOKE_ROUTE, InvokeEntry, needsRun, type Query } from './invoke/entry.
 import { LAMBDA_INVOKE, LAMBDA_STREAM, LambdaEntry } from './lambda/entry.ts';
 import type { OpenEntry } from './serve.ts';
 
-/** As in the daemon's router, a final slash is ignored, and a name has at most 512 characters. */
+/** As in the daemon's router, a final slash is ignored. */
 const ROUTES = [INVOKE_ROUTE, LAMBDA_INVOKE, LAMBDA_STREAM].map((route) => ({
   route,
-  pattern: new RegExp(`^${route.replace(':name', '([^/?#]{0,512})')}/?(?:[?#](.*))?$`),
+  pattern: new RegExp(`^${route.replace(':name', '([^/?#]*)')}/?(?:[?#](.*))?$`),
 }));
+const MAX_NAME_LENGTH = 512;
 const NO_QUERY: Query = {};
 
-/** The router decodes these characters before it compares a path. */
-const withPlainLetters = (url: string): string =>
-  url.replace(/%(2d|3\d|[46][1-9a-f]|[57][\da])/gi, (code) => decodeURIComponent(code));
+/** The router decodes all but the reserved characters before it compares a path. Returns '' for an invalid path. */
+const withPlainPath = (url: string): string =>
+  orNull(() => url.replace(/^[^?#]*/, (path) => decodeURI(path.replaceAll('%25', '%2525')))) ?? '';
 
 /** Returns the entry for a request to the REST listener. Returns null if the request is no direct call. */
 export function apiEntry({ method, url, headers }: HttpHead): OpenEntry | null {
   if (method !== 'POST') return null;
-  const target = url.includes('%') ? withPlainLetters(url) : url;
+  const target = url.includes('%') ? withPlainPath(url) : url;
   for (const { route, pattern } of ROUTES) {
     const [, encoded, search] = pattern.exec(target) ?? [];
-    const name = encoded?.includes('%') ? orNull(() => decodeURIComponent(encoded)) : encoded;
-    if (name == null) continue;
+    const name = encoded?.includes('%') ? decodeURIComponent(encoded) : encoded;
+    if (name === undefined || name.length > MAX_NAME_LENGTH) continue;
     const query = search === undefined ? NO_QUERY : parseQuery(search);
     if (route === INVOKE_ROUTE)
       return needsRun(headers, query)
