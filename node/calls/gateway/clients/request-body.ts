@@ -32,13 +32,14 @@ export class RequestBody {
   #bytes = 0;
   #reader: Collector | null = null;
   #whole: Promise<Buffer> | null = null;
+  #isDiscarded = false;
 
   constructor(owner: BodyOwner) {
     this.#owner = owner;
   }
 
   push(chunk: Buffer): void {
-    if (this.#reader !== null) return this.#reader.onChunk(chunk);
+    if (this.#reader !== null) return void this.#reader.onChunk(chunk);
     this.#bytes += chunk.length;
     if (this.#bytes + 256 * this.#chunks.push(chunk) >= UNREAD_BYTES) this.#hold(true);
   }
@@ -49,11 +50,12 @@ export class RequestBody {
     this.#reader?.onEnd(true);
   }
 
-  /** Drops the rest of the body. A pending `read` fails. */
+  /** Drops the rest of the body. A pending or later `read` fails. */
   discard(): void {
     if (this.isComplete) return;
     this.#reader?.onEnd(false);
     this.#attach({ onChunk: () => undefined, onEnd: () => undefined });
+    this.#isDiscarded = true;
   }
 
   /** Returns the body if it arrived before it had a reader. It is then small. */
@@ -98,8 +100,8 @@ export class RequestBody {
       };
       const onChunk = (chunk: Buffer): void => {
         const end = size + chunk.length;
-        if (end > MAX_EVENT_BYTES) return stop(eventTooLarge());
-        if (!reserve(chunk.length)) return stop(overBudget());
+        if (end > MAX_EVENT_BYTES) return void stop(eventTooLarge());
+        if (!reserve(chunk.length)) return void stop(overBudget());
         if (end > body.length) {
           const larger = Buffer.allocUnsafe(
             declaredBytes || (end > UNREAD_BYTES ? MAX_EVENT_BYTES : 2 * end),
@@ -119,6 +121,7 @@ export class RequestBody {
   }
 
   #attach(reader: Collector): void {
+    if (this.#isDiscarded) return void reader.onEnd(false);
     this.#reader = reader;
     this.#hold(false);
     for (const chunk of this.#chunks.splice(0)) this.#reader?.onChunk(chunk);
