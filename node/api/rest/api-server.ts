@@ -10,8 +10,10 @@ import {
   type Server,
   type ServerResponse,
 } from 'node:http';
+import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../../base/lib/ports.ts';
+import type { Endpoints } from '../../calls/http/client.ts';
 import { respondAndClose } from '../../calls/http/errors.ts';
 import type { RestOptions } from '../../calls/http/options.ts';
 import { framingError, normalizeTarget } from '../../calls/http/request-target.ts';
@@ -37,7 +39,7 @@ export class ApiServer {
   ) {
     const serve = (request: IncomingMessage, response: ServerResponse): void => {
       const ambiguity = normalizeTarget(request) ?? framingError(request);
-      if (ambiguity !== null) return respondAndClose(request.socket, ambiguity);
+      if (ambiguity !== null) return void respondAndClose(request.socket, ambiguity);
       this.#inProgress += 1;
       response.setMaxListeners(MAX_RESPONSE_LISTENERS).once('close', () => {
         if (--this.#inProgress === 0) this.#whenIdle();
@@ -63,6 +65,18 @@ export class ApiServer {
     this.#streams.add(stream);
     stream.once('close', () => this.#streams.delete(stream));
     this.server.emit('connection', stream);
+  }
+
+  /** Like `accept`, for the requests that a gateway relays for one client. */
+  acceptRelayed(socket: Socket, client: Endpoints): void {
+    // Rate limits and the trust in local users depend on the client's own addresses.
+    for (const [key, value] of Object.entries(client)) Object.defineProperty(socket, key, { value });
+    // Node calls this after a last response. The gateway would lose that response if its write of the body then failed.
+    socket.destroySoon = () => {
+      const cancel = this.#clock.after(this.#options.lingerMs, () => socket.destroy());
+      socket.end().once('close', cancel);
+    };
+    this.accept(socket);
   }
 
   /**

@@ -110,11 +110,8 @@ class FastifyRestServer implements RestServer {
   readonly gateways: GatewayPool;
   readonly #server: ApiServer;
   readonly #app: App;
-
   readonly #certificate: Certificate | null;
-
   readonly #responses: OpenResponses;
-
   readonly #senders = new WeakMap<Duplex, NodeId>();
   #state: 'new' | 'serving' | 'stopping' = 'new';
   readonly #stopping = new AbortController();
@@ -162,11 +159,7 @@ class FastifyRestServer implements RestServer {
       options,
       control,
       tls: () => this.#certificate?.pair ?? null,
-      acceptRelayed: (socket, client) => {
-        // Rate limits and the trust in local users depend on the client's own addresses.
-        for (const [key, value] of Object.entries(client)) Object.defineProperty(socket, key, { value });
-        this.#server.accept(socket);
-      },
+      acceptRelayed: (socket, client) => this.#server.acceptRelayed(socket, client),
     });
     metrics.watchGateways(this.gateways);
     const onAttempt = (outcome: string) => metrics.countForward(outcome);
