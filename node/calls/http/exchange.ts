@@ -1,4 +1,4 @@
-/** One HTTP request and its response,  as the call path sees them. */
+/** One HTTP request and its response, as the call path sees them. */
 
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Readable } from 'node:stream';

@@ -6,7 +6,7 @@
 import type { Socket } from 'node:net';
 import type { ResponseHead } from '../../../../protocols/schema/call-stream.ts';
 import type { ByteConsumer } from '../../../base/lib/paced-reader.ts';
-import { PacedReader } from '../../../base/lib/paced-reader.ts';
+import { MAX_SLICE_BYTES, PacedReader } from '../../../base/lib/paced-reader.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import type { Pace } from '../../../base/lib/turns.ts';
 import { pipeBody } from '../../../base/net/pipe-body.ts';
@@ -18,6 +18,8 @@ import type { SocketExchange } from './socket-exchange.ts';
 export const RELAY_IDLE_MS = 5000;
 
 export class ApiRelay implements ByteConsumer {
+  /** A head must pass in one slice, or the connection could write its own bytes into the middle of it. */
+  readonly sliceBytes = MAX_SLICE_BYTES;
   readonly #socket: Socket;
   readonly #reader: PacedReader;
   readonly #parser: ResponseParser;
@@ -25,6 +27,8 @@ export class ApiRelay implements ByteConsumer {
   #cancelIdle: Cancel | undefined;
   #exchange: SocketExchange | null = null;
   #isSent = false;
+  /** The daemon omits `Connection: close` from an early response, even if the request has asked for it. */
+  #isLast = false;
 
   constructor(socket: Socket, clock: Pick<Clock, 'after'>) {
     this.#socket = socket;
@@ -33,7 +37,7 @@ export class ApiRelay implements ByteConsumer {
     this.#parser = new ResponseParser({
       onHead: (head) => this.#onHead(head),
       onData: () => undefined,
-      onComplete: () => this.#finish(this.#parser.keepsAlive),
+      onComplete: () => this.#finish(this.#parser.keepsAlive && !this.#isLast),
     });
     socket.on('data', (bytes: Buffer) => this.#reader.push(bytes, false));
     socket.on('close', () =>
@@ -52,21 +56,20 @@ export class ApiRelay implements ByteConsumer {
     return this.#exchange?.pace ?? null;
   }
 
-  get sliceBytes(): number {
-    return this.#parser.sliceBytes;
-  }
-
   relay(exchange: SocketExchange): void {
-    const { method, url, httpVersion, headers, rawHeaders } = exchange.head;
+    const { method, url, httpVersion, headers, rawHeaders, keepsAlive } = exchange.head;
+    this.#isLast = !exchange.beginVerbatim() || !keepsAlive;
+    const addsClose = this.#isLast && keepsAlive;
     let text = `${method} ${url} HTTP/${httpVersion}\r\n`;
-    for (let at = 0; at < rawHeaders.length; at += 2) text += `${rawHeaders[at]}: ${rawHeaders[at + 1]}\r\n`;
-    const head = Buffer.from(`${text}\r\n`, 'latin1');
+    for (let at = 0; at < rawHeaders.length; at += 2)
+      if (!addsClose || rawHeaders[at]?.toLowerCase() !== 'connection')
+        text += `${rawHeaders[at]}: ${rawHeaders[at + 1]}\r\n`;
+    const head = Buffer.from(addsClose ? `${text}Connection: close\r\n\r\n` : `${text}\r\n`, 'latin1');
     const body = hasBody(exchange.head) ? exchange.wholeInput() : Buffer.alloc(0);
     this.#cancelIdle?.();
     this.#exchange = exchange;
     this.#parser.expects = method === 'HEAD' ? 'head' : 'body';
     this.#isSent = body !== null;
-    exchange.beginVerbatim();
     exchange.onDrain(() => this.#reader.setHeld(false));
     exchange.onClose(() => this.#exchange === exchange && this.close());
     this.#socket.write(body === null ? head : Buffer.concat([head, body]));
@@ -80,7 +83,7 @@ export class ApiRelay implements ByteConsumer {
   }
 
   consume(bytes: Buffer): void {
-    if (this.#exchange === null) return this.close();
+    if (this.#exchange === null) return void this.close();
     if (!this.#exchange.write(bytes)) this.#reader.setHeld(true);
     if (this.#parser.read(bytes) !== null) this.close();
   }
@@ -102,7 +105,6 @@ export class ApiRelay implements ByteConsumer {
   #finish(keepsAlive: boolean): void {
     const exchange = this.#exchange;
     this.#exchange = null;
-
     this.#reader.setHeld(false);
     if (!keepsAlive || !this.#isSent) this.close();
     else this.#cancelIdle = this.#clock.after(RELAY_IDLE_MS, () => this.close());

@@ -24,7 +24,6 @@ import { SocketExchange } from './socket-exchange.ts';
 
 /** Every response begins with this byte. */
 const FIRST_BYTE = Buffer.from('H');
-const EMPTY = Buffer.alloc(0);
 
 export interface ConnectionDependencies {
   readonly options: RestOptions;
@@ -53,7 +52,7 @@ export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
   /** When the connection last began to wait for a request, or for the rest of one. */
   #sinceMs: number;
   #hasServed = false;
-  #keepsAlive = true;
+  #stop: 'no' | 'announced' | 'urgent' = 'no';
   /** `ignored`: nothing that the client sends from now on is a request. */
   #input: 'open' | 'ignored' | 'ended' = 'open';
   #isBodyHeld = false;
@@ -95,7 +94,8 @@ export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
   }
 
   get awaitsBody(): boolean {
-    return this.#serving?.isComplete === false && !this.#isBodyHeld && this.#reader.waitingBytes === 0;
+    const isDue = this.#serving?.isComplete === false && !this.#serving.awaitsContinue;
+    return isDue && !this.#isBodyHeld && this.#reader.waitingBytes === 0;
   }
 
   consume(bytes: Buffer): void {
@@ -108,9 +108,9 @@ export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
     this.#serveNext();
   }
 
-  /** Closes the connection now if it has no request, and otherwise after the response. */
+  /** Closes the connection after the next response that can say so. With `isUrgent`, as soon as it has no request. */
   stop(isUrgent: boolean): void {
-    this.#keepsAlive = false;
+    this.#stop = isUrgent ? 'urgent' : 'announced';
     if (isUrgent && this.#serving === null) this.socket.destroy();
   }
 
@@ -134,7 +134,7 @@ export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
   checkTimeouts(nowMs: number): void {
     const { headersTimeoutMs, requestTimeoutMs, keepAliveMs, keepAliveGraceMs } = this.#deps.options;
     const elapsedMs = nowMs - this.#sinceMs;
-    if (this.#isProbing) this.socket.write(EMPTY);
+    if (this.#input === 'ended') this.#closeIfReset();
     if (this.#cancelLinger !== null || this.#serving?.isComplete || this.#reader.waitingBytes > 0) return;
     if (this.#serving === null && this.#hasServed && this.#parser.state === 'between') {
       if (elapsedMs >= keepAliveMs + keepAliveGraceMs) this.socket.destroy();
@@ -143,7 +143,7 @@ export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
   }
 
   keepAliveSeconds(): number | null {
-    const isLast = !this.#keepsAlive || this.#parser.state === 'upgraded';
+    const isLast = this.#stop !== 'no' || this.#isHandshake;
     return isLast ? null : Math.floor(this.#deps.options.keepAliveMs / 1000);
   }
 
@@ -168,12 +168,17 @@ export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
     this.#hasServed = true;
     this.#sinceMs = clock.monotonicMs();
     const isLast = this.#input !== 'open' && this.#waiting.length === 0;
-    if (!keepsAlive || !this.#keepsAlive || isLast) return this.#close(options.lingerMs);
+    if (!keepsAlive || this.#stop === 'urgent' || isLast) return void this.#close(options.lingerMs);
     // The pipelined request must not start inside the code that has ended this one.
-    if (this.#waiting.length > 0) return this.#nextPace.later(() => this.#serveNext());
+    if (this.#waiting.length > 0) return void this.#nextPace.later(() => this.#serveNext());
     this.place?.setIdle(true);
     if (this.#receiving !== null)
       this.#cancelLinger = clock.after(options.lingerMs, () => this.socket.destroy());
+  }
+
+  /** Whether the request in progress asks for a WebSocket. */
+  get #isHandshake(): boolean {
+    return this.#parser.state === 'upgraded' && this.#serving === this.#receiving;
   }
 
   #onHead(head: ParsedRequest): boolean {
@@ -206,8 +211,8 @@ export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
     if (this.#input !== 'open') return;
     this.#input = 'ignored';
     this.#receiving = null;
-    if (broken?.isClosed) return this.#close(0);
-    if (broken !== null && broken === this.#serving) return this.fail(error);
+    if (broken?.isClosed) return void this.#close(0);
+    if (broken !== null && broken === this.#serving) return void this.fail(error);
     if (broken !== null) this.#waiting.pop();
     this.#waiting.push(error);
   }
@@ -216,7 +221,7 @@ export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
     const next = this.#serving === null && this.socket.writable ? this.#waiting.shift() : undefined;
     this.setHeld(this.#isBodyHeld);
     if (next === undefined) return;
-    if (next instanceof ApiError) return this.fail(next);
+    if (next instanceof ApiError) return void this.fail(next);
     this.#serving = next;
     this.place?.setIdle(false);
     this.#deps.serve(next, this);
@@ -227,28 +232,35 @@ export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
     const serving = this.#serving;
     const isOver = this.#cancelLinger !== null || (serving === null && this.#waiting.length === 0);
     this.#input = 'ended';
-    if (serving?.status === 101) return this.#onComplete();
-    // A client ends a stream by closing its connection, and nothing can be inserted into a stream to find that out.
-    const isStream = serving?.framing === 'chunked' || serving?.framing === 'endless';
+    if (serving?.status === 101) return void this.#onComplete();
     if (isOver) this.socket.destroySoon();
-    else if (isStream || (serving !== null && serving === this.#receiving)) this.socket.destroy();
+    // A client ends a stream by closing its connection, and nothing can be inserted into a stream to find that out.
+    else if (serving?.isStreaming || this.#isHandshake) this.socket.destroy();
+    else if (serving !== null && serving === this.#receiving)
+      this.fail(brokenRequest('HPE_INVALID_EOF_STATE'));
     else this.#probe();
   }
 
   /**
    * A client that has only closed its sending side looks like one that has gone, until it gets a byte. One that has
-   * gone then resets the connection, and the next write fails.
+   * gone then resets the connection.
    */
   #probe(): void {
     if (this.#isProbing || this.#serving?.status !== null) return;
     this.#isProbing = true;
-    this.socket.write(FIRST_BYTE, () => this.socket.writable && this.socket.write(EMPTY));
+    this.socket.write(FIRST_BYTE, () => this.#closeIfReset());
+  }
+
+  /** A socket is not polled after its end, and TLS hides the failure of an empty write. A reset one has no peer. */
+  #closeIfReset(): void {
+    const { _handle: handle } = this.socket as { _handle?: { getpeername(address: object): number } | null };
+    if (handle && handle.getpeername({}) !== 0) this.socket.destroy();
   }
 
   /** Closing with unread bytes would reset the connection, and the client could lose the response. */
   #close(lingerMs: number): void {
-    const isQuiet =
-      this.#input === 'ended' || (this.#input === 'open' && this.#hasServed && this.#receiving === null);
+    const isSending = this.#receiving !== null || this.#waiting.length + this.#reader.waitingBytes > 0;
+    const isQuiet = this.#input === 'ended' || (this.#input === 'open' && this.#hasServed && !isSending);
     if (this.#input === 'open') this.#input = 'ignored';
     this.#waiting.length = 0;
     this.setHeld(false);

@@ -28,7 +28,6 @@ export interface ListenerDependencies extends ConnectionDependencies {
   readonly secureContext: () => SecureContext | null;
   readonly isTrusted: (socket: Endpoints) => Promise<boolean>;
   readonly onAccept: () => void;
-
   readonly clock: Clock;
 }
 
@@ -89,11 +88,9 @@ export class Listener {
     const place = this.#limits.admit(remoteAddress, () => connection.evict());
     if (place instanceof ApiError && this.#refusing >= MAX_PENDING_REFUSALS) return void raw.destroy();
     const context = secureContext();
-    const socket = context
-      ? new TLSSocket(raw, { isServer: true, secureContext: context, ALPNProtocols: ['http/1.1'] })
-      : raw;
+    const socket = context === null ? raw : secured(raw, context);
     const connection = this.#add(socket);
-    if (place instanceof ApiError) return this.#refuse(connection, place);
+    if (place instanceof ApiError) return void this.#refuse(connection, place);
     connection.place = place;
     if (!place.needsTrust) return;
     socket.pause();
@@ -143,6 +140,12 @@ export class Listener {
     this.#cancelSweeps = null;
     this.#slowClients.stop();
   }
+}
+
+function secured(raw: Socket, secureContext: SecureContext): TLSSocket {
+  const socket = new TLSSocket(raw, { isServer: true, secureContext, ALPNProtocols: ['http/1.1'] });
+  // Without a tls.Server, only this undocumented event reports a corrupt record or too many renegotiations.
+  return socket.on('_tlsError', () => socket.destroy());
 }
 
 function endSlow(connection: ClientConnection, what: 'body' | 'answer'): void {

@@ -46,12 +46,13 @@ export class SocketExchange implements Exchange, BodyOwner {
   task: ResolvedTask | null = null;
   isClosed = false;
   status: number | null = null;
-  /** After the head, only the end of the connection or the last chunk ends a response that is not `plain`. */
-  framing: 'none' | 'plain' | 'chunked' | 'endless' = 'none';
+  /** Whether the client may be holding its body back until it gets `100 Continue`. */
+  awaitsContinue: boolean;
   readonly #owner: ExchangeOwner;
+  /** Only the end of the connection ends an `endless` response. */
+  #framing: 'none' | 'plain' | 'chunked' | 'endless' = 'none';
   /** The response's head, until it is written. */
   #unwritten = '';
-  #awaitsContinue: boolean;
   #keepsAlive = false;
   #isEnded = false;
   #buffered: { readonly owner: object; bytes: number } | null = null;
@@ -63,11 +64,16 @@ export class SocketExchange implements Exchange, BodyOwner {
     this.client = client;
     this.pace = pace;
     this.#owner = owner;
-    this.#awaitsContinue = head.headers.expect?.toLowerCase() === '100-continue';
+    this.awaitsContinue = head.headers.expect?.toLowerCase() === '100-continue';
   }
 
   get isComplete(): boolean {
     return this.body.isComplete || !hasBody(this.head);
+  }
+
+  /** Whether a response of unknown length has begun, and has not ended. */
+  get isStreaming(): boolean {
+    return !this.#isEnded && (this.#framing === 'chunked' || this.#framing === 'endless');
   }
 
   /** Whether the tenant's large bodies leave room for another call. */
@@ -94,8 +100,8 @@ export class SocketExchange implements Exchange, BodyOwner {
   }
 
   onWanted(): void {
-    if (this.#awaitsContinue) this.inform(100, []);
-    this.#awaitsContinue = false;
+    if (this.awaitsContinue) this.inform(100, []);
+    this.awaitsContinue = false;
   }
 
   /** HTTP/1.0 has no interim responses. */
@@ -107,8 +113,8 @@ export class SocketExchange implements Exchange, BodyOwner {
   send(status: number, headers: readonly Header[], body: Uint8Array): void {
     if (this.status !== null) return void this.breakOff();
     this.begin(status, headers);
-    if (this.framing === 'none' || body.length <= MAX_SLICE_BYTES)
-      return this.#finish(this.framing === 'none' ? EMPTY : body, '');
+    if (this.#framing === 'none' || body.length <= MAX_SLICE_BYTES)
+      return void this.#finish(this.#framing === 'none' ? EMPTY : body, '');
     this.#buffer(body.length);
     this.#sendSlices(body);
   }
@@ -126,32 +132,33 @@ export class SocketExchange implements Exchange, BodyOwner {
       hasDate ||= name === 'date';
       hasConnection ||= name === 'connection';
     }
-    if (method === 'HEAD' || status === 204 || status === 304) this.framing = 'none';
-    else if (hasLength) this.framing = 'plain';
-    else this.framing = status === 101 || httpVersion !== '1.1' ? 'endless' : 'chunked';
+    if (method === 'HEAD' || status === 204 || status === 304) this.#framing = 'none';
+    else if (hasLength) this.#framing = 'plain';
+    else this.#framing = status === 101 || httpVersion !== '1.1' ? 'endless' : 'chunked';
     // A client that was refused its `100 Continue` may or may not send the body.
-    const isUnclear = this.#awaitsContinue && !this.isComplete;
-    const mustClose = hasConnection || !keepsAlive || isUnclear || this.framing === 'endless';
+    const isUnclear = this.awaitsContinue && !this.isComplete;
+    const mustClose = hasConnection || !keepsAlive || isUnclear || this.#framing === 'endless';
     const seconds = mustClose ? null : this.#owner.keepAliveSeconds();
     this.#keepsAlive = seconds !== null;
     if (!hasDate) text += `Date: ${httpDate(this.#owner.nowMs())}\r\n`;
     if (seconds !== null) text += `Connection: keep-alive\r\nKeep-Alive: timeout=${seconds}\r\n`;
     else if (!hasConnection) text += 'Connection: close\r\n';
     this.#unwritten =
-      this.framing === 'chunked' ? `${text}Transfer-Encoding: chunked\r\n\r\n` : `${text}\r\n`;
+      this.#framing === 'chunked' ? `${text}Transfer-Encoding: chunked\r\n\r\n` : `${text}\r\n`;
     this.status = status;
     if (status === 101) this.#owner.socket.setKeepAlive(true, WEBSOCKET_KEEP_ALIVE_MS);
   }
 
-  /** Begins a response whose bytes, with its head and framing, all come through `write`. */
-  beginVerbatim(): void {
-    this.framing = 'plain';
-    this.#awaitsContinue = false;
+  /** Begins a response whose bytes, with its head and framing, all come through `write`. Returns false if it must be the last. */
+  beginVerbatim(): boolean {
+    this.#framing = 'plain';
+    this.awaitsContinue = false;
+    return this.#owner.keepAliveSeconds() !== null;
   }
 
   noteVerbatimHead(status: number, hasLength: boolean): void {
     this.status = status;
-    this.framing = hasLength ? 'plain' : 'endless';
+    this.#framing = hasLength ? 'plain' : 'endless';
   }
 
   endVerbatim(keepsAlive: boolean): void {
@@ -164,20 +171,22 @@ export class SocketExchange implements Exchange, BodyOwner {
   }
 
   write(chunk: Uint8Array): boolean {
-    if (!this.#isWritable || this.framing === 'none' || chunk.length === 0) return true;
-    if (this.framing !== 'chunked') return this.#write(chunk, '');
+    if (this.#isEnded || this.isClosed || this.#framing === 'none' || chunk.length === 0) return true;
+    // The socket is about to report its close.
+    if (!this.#isWritable) return false;
+    if (this.#framing !== 'chunked') return this.#write(chunk, '');
     this.#unwritten += `${chunk.length.toString(16)}\r\n`;
     return this.#writeSoon(chunk, '\r\n');
   }
 
   end(): void {
-    this.#finish(EMPTY, this.framing === 'chunked' ? '0\r\n\r\n' : '');
+    this.#finish(EMPTY, this.#framing === 'chunked' ? '0\r\n\r\n' : '');
   }
 
   /** The client notices that the last chunk or the rest of the declared length is missing. */
   breakOff(): void {
     if (this.#isEnded) return;
-    if (this.head.httpVersion !== '1.1') return this.abort();
+    if (this.head.httpVersion !== '1.1') return void this.abort();
     this.endVerbatim(false);
   }
 
@@ -234,7 +243,7 @@ export class SocketExchange implements Exchange, BodyOwner {
   }
 
   #sendSlices(rest: Uint8Array): void {
-    if (rest.length <= MAX_SLICE_BYTES) return this.#finish(rest, '');
+    if (rest.length <= MAX_SLICE_BYTES) return void this.#finish(rest, '');
     const next = (): void => this.pace.later(() => this.#sendSlices(rest.subarray(MAX_SLICE_BYTES)));
     if (this.#isWritable) this.#write(rest.subarray(0, MAX_SLICE_BYTES), '', next);
   }

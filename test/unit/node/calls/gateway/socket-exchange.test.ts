@@ -1,33 +1,56 @@
 /** The bytes and the life cycle of one response in a gateway. */
 import assert from 'node:assert/strict';
-import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
+import { MAX_SLICE_BYTES } from '../../../../../node/base/lib/paced-reader.ts';
+import { Accounts } from '../../../../../node/calls/gateway/child/accounts.ts';
+import {
+  BUFFER_BYTES,
+  BufferBudget,
+  SMALL_BYTES,
+} from '../../../../../node/calls/gateway/clients/buffer-budget.ts';
 import { SocketExchange } from '../../../../../node/calls/gateway/clients/socket-exchange.ts';
 import type { Header } from '../../../../../protocols/schema/call-stream.ts';
 import { aClient, memorySocket } from '../../../../support/builders/calls.ts';
-import { settled } from '../../../../support/fake-clock.ts';
+import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 const DATE: Header = ['date', 'today'];
 const KEPT = 'Connection: keep-alive\r\nKeep-Alive: timeout=5\r\n';
 const A = Buffer.from('a');
 
-function open({ method = 'GET', headers = {}, seconds = 5 as number | null, nowMs = 0 } = {}) {
+function open({
+  method = 'GET',
+  httpVersion = '1.1',
+  headers = {},
+  seconds = 5 as number | null,
+  nowMs = 0,
+  isTls = false,
+  buffers = new BufferBudget(),
+  accounts = new Accounts({ clock: new FakeClock(), idleMs: () => 0 }),
+  tenant = 'a',
+} = {}) {
   const seen = { packets: [] as string[], events: [] as string[] };
   const onPacket = (packet: string, done: () => void) => {
-    seen.packets.push(packet);
+    if (packet !== '') seen.packets.push(packet);
     setImmediate(done);
   };
   const socket = memorySocket(onPacket, { highWaterMark: 20_000 });
-  Object.assign(socket, { setKeepAlive: (isOn: boolean) => seen.events.push(`probes ${isOn}`) });
-  const head = { method, url: '/', httpVersion: '1.1', headers, rawHeaders: [] };
-  const exchange = new SocketExchange(head, Buffer.from('input'), aClient({ socket }), {
+  Object.assign(socket, {
+    setKeepAlive: (isOn: boolean) => seen.events.push(`probes ${isOn}`),
+    resetAndDestroy: () => seen.events.push('reset'),
+  });
+  const head = { method, url: '/', httpVersion, headers, rawHeaders: [], keepsAlive: true };
+  const pace = accounts.newPace(accounts.of({ tenant, hasTarget: false }));
+  const exchange = new SocketExchange(head, aClient({ socket, isTls }), pace, {
+    socket,
+    buffers,
     keepAliveSeconds: () => seconds,
     nowMs: () => nowMs,
-    releaseSocket: () => seen.events.push('released'),
+    setHeld: () => undefined,
+    write: (bytes, onWritten) => socket.write(bytes, onWritten),
     onFinished: (keepsAlive) => seen.events.push(keepsAlive ? 'kept' : 'closing'),
   });
-  const sent = async () => {
-    for (let turn = 0; turn < 3; turn++) await settled();
+  const sent = async (turns = 3) => {
+    for (let turn = 0; turn < turns; turn++) await settled();
     return seen.packets.splice(0);
   };
   return { exchange, socket, sent, events: seen.events };
@@ -113,10 +136,96 @@ test('a second response breaks off the first, and nothing is sent once the clien
   assert.deepEqual([leaving.events, leaving.socket.destroyed], [[], true]);
 });
 
-test("the input is the request's body, or the socket of a WebSocket, whose peer is then probed", async () => {
-  assert.equal(await text(open().exchange.openInput()), 'input');
-  const { exchange, socket, events } = open({ headers: { upgrade: 'websocket', connection: 'upgrade' } });
-  assert.equal(exchange.openInput(), socket);
-  exchange.begin(101, []);
-  assert.deepEqual(events, ['released', 'probes true']);
+test('a writer must wait from the failure of the socket until the exchange closes', () => {
+  const { exchange, socket } = open();
+  exchange.begin(200, []);
+  socket.destroy();
+  assert.equal(exchange.write(A), false);
+  exchange.close();
+  assert.equal(exchange.write(A), true);
+});
+
+test("a WebSocket's bytes have no framing, and its peer is probed", async () => {
+  const { exchange, sent, events } = open();
+  exchange.begin(101, [DATE, ['connection', 'upgrade']]);
+  exchange.write(A);
+  exchange.end();
+  assert.deepEqual(await sent(), [
+    'HTTP/1.1 101 Switching Protocols\r\ndate: today\r\nconnection: upgrade\r\n\r\na',
+  ]);
+  assert.deepEqual(events, ['probes true', 'closing']);
+});
+
+test('an HTTP/1.0 client gets no chunks, and learns of a broken response from a reset', async () => {
+  const whole = open({ httpVersion: '1.0' });
+  whole.exchange.begin(200, [DATE]);
+  whole.exchange.write(A);
+  whole.exchange.end();
+  whole.exchange.breakOff();
+  assert.deepEqual(await whole.sent(), ['HTTP/1.1 200 OK\r\ndate: today\r\nConnection: close\r\n\r\na']);
+  assert.deepEqual(whole.events, ['closing']);
+  for (const isTls of [false, true]) {
+    const { exchange, socket, events } = open({ httpVersion: '1.0', isTls });
+    exchange.begin(200, []);
+    exchange.breakOff();
+    assert.deepEqual([events, socket.destroyed], [isTls ? [] : ['reset'], isTls]);
+  }
+});
+
+test('100 Continue is sent once, when the body is wanted, and never after the response has begun', async () => {
+  const headers = { expect: '100-Continue', 'content-length': '1' };
+  const wanted = open({ headers });
+  assert.deepEqual(await wanted.sent(), []);
+  void wanted.exchange.readBody();
+  wanted.exchange.openInput();
+  assert.deepEqual(await wanted.sent(), ['HTTP/1.1 100 Continue\r\n\r\n']);
+  const refused = open({ headers });
+  refused.exchange.begin(403, []);
+  refused.exchange.openInput();
+  refused.exchange.end();
+  assert.match((await refused.sent()).join(), /^HTTP\/1.1 403 .*Connection: close/s);
+});
+
+test('a large response leaves in slices, each after the previous one was taken', async () => {
+  const { exchange, sent, events } = open();
+  const body = Buffer.alloc(3 * MAX_SLICE_BYTES + 1, 'abc');
+  exchange.send(200, [['content-length', String(body.length)]], body);
+  const packets = (await sent(12)).map((packet) => packet.replace(/^HTTP.*?\r\n\r\n/s, ''));
+  assert.deepEqual(
+    packets.map(({ length }) => length),
+    [MAX_SLICE_BYTES, MAX_SLICE_BYTES, MAX_SLICE_BYTES, 1],
+  );
+  assert.deepEqual([packets.join(''), events], [String(body), ['kept']]);
+});
+
+test("large bodies count against the top-level tenant's buffers until their exchange closes", async () => {
+  const shared = {
+    buffers: new BufferBudget(),
+    accounts: new Accounts({ clock: new FakeClock(), idleMs: () => 0 }),
+  };
+  const upload = (tenant: string, bytes: number) => {
+    const { exchange } = open({ ...shared, tenant, headers: { 'content-length': String(bytes) } });
+    const read = exchange.readBody();
+    exchange.body.push(Buffer.alloc(bytes));
+    exchange.body.end();
+    return read
+      .then(
+        () => 'read',
+        ({ code }) => code,
+      )
+      .finally(() => exchange.close());
+  };
+  shared.buffers.add({}, BUFFER_BYTES - 3 * 2 ** 20);
+  const { exchange: unread } = open({ ...shared, tenant: 'a.x' });
+  unread.send(200, [], Buffer.alloc(2 * 2 ** 20));
+  assert.deepEqual(
+    [
+      await upload('a.y', SMALL_BYTES + 1),
+      await upload('a', SMALL_BYTES),
+      await upload('b', SMALL_BYTES + 1),
+    ],
+    ['QUEUE_FULL', 'read', 'read'],
+  );
+  unread.close();
+  assert.equal(await upload('a.y', 2 ** 20), 'read');
 });
