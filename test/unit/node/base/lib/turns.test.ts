@@ -1,0 +1,211 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Steps } from '../../../../../node/base/lib/steps.ts';
+import {
+  Account,
+  CREDIT_MS,
+  inTurns,
+  MAX_HURRIED_TURNS,
+  MeteredPace,
+  TURN_MS,
+  Turns,
+} from '../../../../../node/base/lib/turns.ts';
+import { settled } from '../../../../support/fake-clock.ts';
+
+/** An event loop whose time and turns the test controls. */
+function newLoop() {
+  const time = { nowMs: 0, idleMs: 0 };
+  const due: (() => void)[] = [];
+  const clock = { monotonicMs: () => time.nowMs, soon: (task: () => void) => void due.push(task) };
+  const turns = new Turns({ clock, idleMs: () => time.idleMs });
+  const ran: string[] = [];
+  const work = (ms: number): void => {
+    time.nowMs += ms;
+  };
+  return {
+    turns,
+    time,
+    due,
+    work,
+    account: (parent = turns.root, isUrgent = false) => new Account(parent, isUrgent),
+    paceOf: (account: Account) => new MeteredPace(account, turns, clock),
+    queue(account: Account, name: string, count: number, costMs = 1) {
+      const job = () => ran.push(name) && work(costMs);
+      for (let index = 0; index < count; index++) turns.later(account, job);
+    },
+    /** Ends this many turns, and returns the names of the jobs that have run. */
+    async run(count = 1) {
+      for (let turn = 0; turn < count; turn++) {
+        for (const task of due.splice(0)) task();
+        await settled();
+      }
+      return ran.splice(0).join('');
+    },
+  };
+}
+
+const countOf = (name: string, ran: string) => ran.split(name).length - 1;
+
+test('events run as they arrive until the turn is used up, and an idle loop schedules nothing', async () => {
+  const { turns, account, work, run, due } = newLoop();
+  const a = account();
+  assert.equal(turns.mayRun(a), true);
+  work(TURN_MS / 2);
+  assert.equal(turns.mayRun(a), true);
+  work(TURN_MS / 2);
+  assert.deepEqual([turns.mayRun(a), turns.mayRun(account())], [false, false]);
+  await run();
+  assert.equal(due.length, 0);
+  assert.equal(turns.mayRun(a), true);
+});
+
+test('a turn runs jobs until it is used up, and at least one', async () => {
+  const { account, queue, work, run } = newLoop();
+  queue(account(), 'a', 6, 0.4 * TURN_MS);
+  work(1);
+  assert.deepEqual([await run(), await run(), await run(), await run()], ['a', 'aaa', 'aa', '']);
+});
+
+test("an account's jobs run in order, and its events do not overtake them", async () => {
+  const { turns, account, queue, run } = newLoop();
+  const urgent = account(turns.root, true);
+  for (const name of 'abc') queue(urgent, name, 1, 0);
+  assert.deepEqual([turns.mayRun(urgent), await run()], [false, 'abc']);
+});
+
+test('accounts share time, not jobs, by their weights', async () => {
+  const { account, queue, run } = newLoop();
+  queue(account(), 'a', 100);
+  queue(Object.assign(account(), { weight: 3 }), 'b', 100);
+  queue(account(), 'c', 100, 5);
+  const ran = await run(84);
+  assert.deepEqual(
+    [...'abc'].map((name) => countOf(name, ran)),
+    [20, 60, 4],
+  );
+});
+
+test('a parent gets one share, however many children it has', async () => {
+  const { account, queue, run } = newLoop();
+  const parent = account();
+  for (const name of 'abcd') queue(account(parent), name, 40);
+  queue(account(), 'z', 40);
+  const ran = await run(40);
+  assert.deepEqual(
+    [...'abcdz'].map((name) => countOf(name, ran)),
+    [5, 5, 5, 5, 20],
+  );
+});
+
+test('an account that was idle goes first, but has only a small credit', async () => {
+  const { account, queue, run } = newLoop();
+  queue(account(), 'a', 100);
+  await run(50);
+  queue(account(), 'b', 100);
+  assert.match(await run(10), new RegExp(`^b{${CREDIT_MS},${CREDIT_MS + 2}}(ab)+a?$`));
+});
+
+test('time that no other account wanted is no debt', async () => {
+  const { turns, account, queue, work, run } = newLoop();
+  const a = account();
+  turns.mayRun(a);
+  work(1000);
+  await run();
+  queue(account(), 'b', 20);
+  queue(a, 'a', 20);
+  assert.ok(countOf('a', await run(20)) >= 10 - CREDIT_MS);
+});
+
+test('an urgent account need not wait, until it has overdrawn its share', async () => {
+  const { turns, account, queue, work } = newLoop();
+  const urgent = account(account(), true);
+  queue(account(), 'a', 1);
+  assert.deepEqual([turns.mayRun(account()), turns.mayRun(urgent)], [false, true]);
+  work(CREDIT_MS);
+  assert.equal(turns.mayRun(urgent), true);
+  work(1);
+  assert.equal(turns.mayRun(urgent), false);
+});
+
+test("a job's promise callbacks are charged to it, and the time between turns to no account", async () => {
+  const { turns, account, queue, work, run } = newLoop();
+  const a = account();
+  const b = account();
+  turns.later(
+    a,
+    () =>
+      void Promise.resolve()
+        .then()
+        .then(() => work(3)),
+  );
+  queue(b, 'b', 1);
+  await run(2);
+  work(100);
+  turns.mayRun(a);
+  assert.deepEqual([a.usedMs, b.usedMs], [3, 1]);
+});
+
+test('a hurried turn ends after one job, but not every turn is hurried', async () => {
+  const { turns, account, queue, run } = newLoop();
+  queue(account(), 'a', MAX_HURRIED_TURNS + 3, 0);
+  const lengths = [];
+  for (let turn = 0; turn <= MAX_HURRIED_TURNS; turn++) {
+    turns.hurry();
+    lengths.push((await run()).length);
+  }
+  assert.deepEqual(lengths, [...Array(MAX_HURRIED_TURNS).fill(1), 3]);
+});
+
+test('a pace sums its waits for turns, and moves to another account', async () => {
+  const { account, paceOf, work, run } = newLoop();
+  const pace = paceOf(account());
+  const other = account();
+  assert.equal(pace.moveTo(account()), undefined);
+  work(1);
+  const turn = pace.moveTo(other);
+  work(2);
+  assert.deepEqual([pace.account, other.jobs.length], [other, 1]);
+  await Promise.all([turn, run()]);
+  assert.equal(pace.waitedMs, 2);
+});
+
+test('an event has waited for the events before it, and for half of the previous turn unless the loop has slept', async () => {
+  for (const [sleptMs, expected] of [
+    [0, 3],
+    [50, 1],
+  ] as const) {
+    const { turns, time, account, paceOf, work, run } = newLoop();
+    turns.mayRun(account());
+    work(4);
+    await run();
+    work(sleptMs);
+    time.idleMs += sleptMs;
+    turns.mayRun(account());
+    work(1);
+    const pace = paceOf(account());
+    pace.mayRun();
+    assert.equal(pace.waitedMs, expected);
+  }
+});
+
+test('work in steps runs its first step at once, and each further one in a turn', async () => {
+  const { account, paceOf, work, run } = newLoop();
+  const pace = paceOf(account());
+  let done = 0;
+  function* steps(count: number, error?: Error): Steps<number> {
+    for (done = 1; done < count; done++) yield work(1);
+    if (error) throw error;
+    return done;
+  }
+  assert.equal(inTurns(steps(1), pace), 1);
+  const result = inTurns(steps(3), pace);
+  for (const expected of [1, 2, 3]) {
+    assert.equal(done, expected);
+    await run();
+  }
+  assert.equal(await result, 3);
+  await Promise.all([
+    assert.rejects(async () => inTurns(steps(2, new RangeError()), pace), RangeError),
+    run(),
+  ]);
+});
