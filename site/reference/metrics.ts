@@ -12,7 +12,7 @@ type Registered = ReturnType<Registry['getMetricsAsArray']>[number] & {
 export function metricsPart(): string {
   const metrics = new RestMetrics(new FakeBackend());
   const calls = { borrowed: 0, forwarded: 0, sent: 0, received: 0 };
-  metrics.watchGateways({ status: { running: 0, failures: 0, calls } });
+  metrics.watchGateways({ status: { running: 0, failures: 0, calls }, sync: async () => undefined });
   const all: readonly Registered[] = metrics.registries.flatMap((registry) => registry.getMetricsAsArray());
   return tableOf(
     ['Metric', 'Type', 'Labels', 'Meaning'],

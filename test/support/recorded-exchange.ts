@@ -1,6 +1,7 @@
 import { PassThrough } from 'node:stream';
 import type { Exchange } from '../../node/calls/http/exchange.ts';
 import type { Header } from '../../protocols/schema/call-stream.ts';
+import { UNPACED } from './builders/calls.ts';
 
 /** An exchange that records what is done to its response. */
 export function recordedExchange(method = 'GET') {
@@ -20,12 +21,21 @@ export function recordedExchange(method = 'GET') {
   };
   const step = (name: string) => () => void client.steps.push(name);
   const exchange: Omit<Exchange, 'client' | 'isComplete' | 'status' | 'readBody' | 'send'> = {
-    ...{ flush: step('flush'), end: step('end'), breakOff: step('breakOff'), abort: step('abort') },
+    flush: step('flush'),
+    end: step('end'),
+    breakOff: step('breakOff'),
+    abort: step('abort'),
+    pace: UNPACED,
     head: { method, url: '/', httpVersion: '1.1', headers: {}, rawHeaders: [] },
     get isClosed() {
       return client.isClosed;
     },
     openInput: () => client.input,
+    wholeInput: () => null,
+    inform(status, headers) {
+      client.steps.push(`inform ${status}`);
+      client.headers = headers;
+    },
     begin(status, headers) {
       client.steps.push(`begin ${status}`);
       client.headers = headers;

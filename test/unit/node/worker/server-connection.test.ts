@@ -16,7 +16,7 @@ const GET: RequestHead = { method: 'GET', target: '/', headers: [], input: 'none
 const OK = 'HTTP/1.1 200 OK\r\n';
 const EMPTY = `${OK}Content-Length: 0\r\n\r\n`;
 
-function open(head: Partial<RequestHead> = {}, traceparent?: string) {
+function open(head: Partial<RequestHead> = {}, traceparent?: string, body: Buffer | null = null) {
   const [packets, events]: [string[], string[]] = [[], []];
   const server = { isReading: true, resume() {} };
   const socket = new Duplex({
@@ -37,12 +37,17 @@ function open(head: Partial<RequestHead> = {}, traceparent?: string) {
     () => events.push('idle'),
   );
   const send = () =>
-    connection.send({ ...GET, ...head }, traceparent, {
-      onHead: ({ status, headers }) => events.push([status, ...headers.map(([name]) => name)].join(' ')),
-      onData: (chunk) => events.push(String(chunk)),
-      onEnd: (isByClose) => events.push(isByClose ? 'closed' : 'end'),
-      onError: (cause) => events.push(cause),
-    });
+    connection.send(
+      { ...GET, ...head },
+      traceparent,
+      {
+        onHead: ({ status, headers }) => events.push([status, ...headers.map(([name]) => name)].join(' ')),
+        onData: (chunk) => events.push(String(chunk)),
+        onEnd: (isByClose) => events.push(isByClose ? 'closed' : 'end'),
+        onError: (cause) => events.push(cause),
+      },
+      body,
+    );
   send();
   const receive = (text: string) => {
     const buffer = onread.buffer as Buffer;
@@ -50,6 +55,19 @@ function open(head: Partial<RequestHead> = {}, traceparent?: string) {
   };
   return { connection, socket, server, packets, events, send, receive };
 }
+
+test('a body that has arrived whole shares one packet with the head', () => {
+  const headers = [['content-length', '2']] as const;
+  const { packets, connection } = open(
+    { method: 'POST', input: 'body', headers },
+    undefined,
+    Buffer.from('ab'),
+  );
+  assert.deepEqual(
+    [packets.length, packets[0]?.endsWith('\r\n\r\nab'), connection.isRequestSent],
+    [1, true, true],
+  );
+});
 
 test("a request has this connection's own framing, and the call's trace context in place of the client's", async () => {
   const keptAlive = 'Connection: keep-alive';
@@ -66,7 +84,7 @@ test("a request has this connection's own framing, and the call's trace context 
     [{ input: 'websocket' }, undefined, ['Connection: Upgrade', 'Upgrade: websocket']],
   ] as const) {
     const { packets } = open(head, traceparent);
-    assert.equal(packets.length, 'input' in head && head.input === 'body' ? 0 : 1);
+    assert.equal(packets.length, 1);
     await settled();
     assert.deepEqual(packets.join().split('\r\n').slice(1), [...lines, '', '']);
   }
@@ -206,7 +224,7 @@ test('idle connections close in the order of their last use, and the warmest is 
   try {
     for (const connection of connections) {
       await new Promise((onEnd, onError) =>
-        connection.send(GET, undefined, { onHead() {}, onData() {}, onEnd, onError }),
+        connection.send(GET, undefined, { onHead() {}, onData() {}, onEnd, onError }, null),
       );
       connection.release();
       clock.advance(100);

@@ -5,6 +5,7 @@ import { isLoopback, networkOf } from '../../../../../node/base/net/addresses.ts
 import { systemClock, systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { FakeBackend } from './fake-backend.ts';
+import { fakeGateways } from './fake-gateways.ts';
 import { nobodyTrusted, sendRaw, startRest, until } from './harness.ts';
 
 const dependencies = () => ({
@@ -13,6 +14,7 @@ const dependencies = () => ({
   clock: systemClock,
   random: systemRandom,
   localUser: nobodyTrusted,
+  createGateways: fakeGateways(new FakeBackend(), systemClock),
 });
 
 test('only loopback addresses and localhost count as loopback', () => {

@@ -3,14 +3,24 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MAX_RUN_EVENT_BYTES } from '../../../../../protocols/schema/async-event.ts';
 import { MAX_EVENT_BYTES } from '../../../../../protocols/schema/invocation.ts';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { aPrincipal } from '../../../../support/builders/calls.ts';
 import { other, type Rest, sendRaw, startRest } from './harness.ts';
 
 const OPTIONS = { maxBodyBytes: 300_000, maxUploadBytes: 10_000_000, maxFileBytes: 20_000_000 };
 const HUGE = 30_000_000;
 
+/** A gateway identifies the signer of a call before it looks at the body, which it needs to check the signature. */
+function signature(): string {
+  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
+  const credential = `KEY/${time.slice(0, 8)}/us-east-1/lambda/aws4_request`;
+  const authorization = `AWS4-HMAC-SHA256 Credential=${credential}, SignedHeaders=host, Signature=${'0'.repeat(64)}`;
+  return `X-Amz-Date: ${time}\r\nAuthorization: ${authorization}\r\n`;
+}
+
 /** Announces a body without sending it, and returns the message of the 413. */
 async function refusalOf({ port }: Rest, route: string, bytes: number): Promise<string> {
-  const head = `${route} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: ${bytes}\r\n\r\n`;
+  const head = `${route} HTTP/1.1\r\nHost: localhost\r\n${route.endsWith('/invocations') ? signature() : ''}Content-Type: application/json\r\nContent-Length: ${bytes}\r\n\r\n`;
   const response = await sendRaw(port, head, /"\}$/);
   assert.match(response, /^HTTP\/1\.1 413 /, route);
   return JSON.parse(response.slice(response.indexOf('{'))).message;
@@ -21,6 +31,7 @@ const assertNames = (message: unknown, limit: number, remedy: string) =>
 
 test("a body just above its route's limit, or above every limit, is refused with that route's limit", async () => {
   await using rest = await startRest(OPTIONS);
+  rest.backend.accessKey = async () => succeed({ principal: aPrincipal(), secret: 's' });
   for (const [route, sizes, limit, remedy] of [
     ['POST /submit', [300_001, HUGE], 300_000, 'POST /files'],
     ['PUT /projects/p', [300_001, HUGE], 300_000, 'split the project'],

@@ -3,7 +3,9 @@
 import { tmpdir } from 'node:os';
 import type { RestDependencies } from '../../../../../node/api/rest/server.ts';
 import type { Clock } from '../../../../../node/base/lib/ports.ts';
+import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import type { GatewayDependencies } from '../../../../../node/calls/gateway/child/gateway.ts';
+import type { SpawnGateway } from '../../../../../node/calls/gateway/gateway-link.ts';
 import { GatewayPool, type GatewayPoolDependencies } from '../../../../../node/calls/gateway/gateway-pool.ts';
 import { gatewayInDaemon } from '../../../../../node/calls/gateway/spawn-gateway.ts';
 import { BASE_LEVEL, SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
@@ -15,12 +17,13 @@ export interface GatewayChanges extends Partial<GatewayPoolDependencies> {
   /** Whether the gateway caches the daemon's answers. Without that, it sees every change of the backend at once. */
   readonly isCaching?: boolean;
   readonly overrides?: Partial<GatewayDependencies>;
+  readonly wrap?: (spawn: SpawnGateway) => SpawnGateway;
 }
 
 export function fakeGateways(
   backend: FakeBackend,
   clock: Clock,
-  { isCaching = false, overrides, ...changes }: GatewayChanges = {},
+  { isCaching = false, overrides, wrap = (spawn) => spawn, ...changes }: GatewayChanges = {},
 ): RestDependencies['createGateways'] {
   const dispatcher: GatewayDependencies['dispatcher'] = {
     invoke: (task, call, caller) => backend.invoker.invoke(task, call, () => caller.isClosed),
@@ -30,10 +33,11 @@ export function fakeGateways(
   const options = { gateways: 0, cpus: 1, directory: tmpdir(), tracing: null, peerTimeoutMs: 1000 };
   return (listeners) =>
     new GatewayPool(options, listeners, {
-      clock,
+      // A fake clock that leaps would fail the gateway's health checks, and one that stands still would never end a stop.
+      clock: systemClock,
       logger: silentLogger,
       spawn: unexpected,
-      spawnInDaemon: gatewayInDaemon({ clock, dispatcher, ...overrides }),
+      spawnInDaemon: wrap(gatewayInDaemon({ clock, dispatcher, ...overrides })),
       invocations: {
         lease: { remainingMs: (kind) => (isCaching ? backend.invoker.lease.remainingMs(kind) : 0) },
         recordRefusal: (...refusal) => backend.invoker.recordRefusal(...refusal),

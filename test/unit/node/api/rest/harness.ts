@@ -1,7 +1,8 @@
 /** A REST server with a fake backend, over real HTTP on a free port of loopback. */
 
+import { once } from 'node:events';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
-import { connect } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { type Duplex, duplexPair } from 'node:stream';
 import type { Authority } from '../../../../../node/api/rest/backend.ts';
 import { LocalCallers, trustedUsers } from '../../../../../node/api/rest/local-callers.ts';
@@ -124,6 +125,17 @@ export function sendRaw(port: number, bytes: string | Buffer, until?: RegExp): P
     socket.on('error', () => {});
     socket.on('close', () => resolve(received));
   });
+}
+
+/** Opens connections that cannot be evicted, because each has a request whose body is due. */
+export async function busyConnections({ port, backend }: Rest, count: number): Promise<Socket[]> {
+  backend.addToken('busy', 'submit');
+  const head =
+    'POST /submit HTTP/1.1\r\nHost: n\r\nAuthorization: Bearer busy\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n';
+  const sockets = Array.from({ length: count }, () => connect(port, '127.0.0.1').on('error', () => {}));
+  for (const socket of sockets) socket.write(head);
+  await Promise.all(sockets.map((socket) => once(socket, 'data')));
+  return sockets;
 }
 
 export async function until(condition: () => boolean, what = 'condition'): Promise<void> {

@@ -8,8 +8,9 @@ import { NODE_LOST } from '../../../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { requestUrl } from '../../../../support/lambda/url-request.ts';
 import { FakeBackend } from './fake-backend.ts';
+import type { GatewayChanges } from './fake-gateways.ts';
 import { aTask } from './fixtures.ts';
-import { startRest, until } from './harness.ts';
+import { sendRaw, startRest, until } from './harness.ts';
 import { sign } from './lambda-client.ts';
 
 const PATH = '/2015-03-31/functions/f%3A1/invocations?Qualifier=1';
@@ -39,14 +40,26 @@ async function start(invoke = echo, time = '12:04', limits: Partial<RestOptions>
   Object.assign(backend.invoker, { resolve, invoke });
   backend.accessKey = async () => succeed({ principal: CALLER, secret: 'secret' });
   const clock = { ...systemClock, nowMs: () => Date.parse(`2025-01-31T${time}Z`) };
+  /** Resolves once the gateway knows that a retry waits for one of its calls. */
+  const retried = Promise.withResolvers<void>();
+  const wrap: GatewayChanges['wrap'] = (spawn) => (receive) => {
+    const gateway = spawn(receive);
+    const send: typeof gateway.send = (messages, handle) => {
+      gateway.send(messages, handle);
+      if (messages.some(({ type }) => type === 'retried')) retried.resolve();
+    };
+    return { ...gateway, send };
+  };
   const rest = await startRest(
     { ...limits, functionUrls: { host: '127.0.0.1', port: 0, domain: 'fn.test' } },
     backend,
-    {
-      clock,
-    },
+    { clock, gateways: { wrap } },
   );
-  return { ...rest, urlOf: (name: string) => rest.server.functionUrls?.replace('*', name) ?? '' };
+  return {
+    ...rest,
+    retried: retried.promise,
+    urlOf: (name: string) => rest.server.functionUrls?.replace('*', name) ?? '',
+  };
 }
 
 test('a signature covers the path, query, body, headers and time', async () => {
@@ -94,11 +107,7 @@ test('an SDK retry gets the response of the call that is still running, instead 
   const attempt = () => rest.call('POST', PATH, '[1]', { ...SIGNED, 'amz-sdk-invocation-id': 'a' });
   const first = attempt();
   await until(() => ids.length === 1);
-  const { accessKey } = rest.backend;
-  rest.backend.accessKey = (...query) => {
-    setImmediate(() => setImmediate(turn.resolve));
-    return accessKey(...query);
-  };
+  void rest.retried.then(turn.resolve);
   const replies = await Promise.all([attempt(), first]);
   assert.deepEqual(
     replies.map(({ headers }) => headers['x-amzn-requestid']),
@@ -125,8 +134,9 @@ test('the function URL listener serves only functions that enabled a URL, and tr
       status,
       JSON.stringify([name, headers]),
     );
-  const { port } = new URL(rest.urlOf('open'));
-  assert.equal((await fetch(`http://127.0.0.1:${port}`, { method: 'PROPFIND' })).status, 405);
+  const { port, host } = new URL(rest.urlOf('open'));
+  const propfind = `PROPFIND / HTTP/1.1\r\nHost: ${host}\r\nConnection: close\r\n\r\n`;
+  assert.match(await sendRaw(Number(port), propfind), /^HTTP\/1.1 405 /);
   for (const size of [5, 7]) {
     const body = Buffer.alloc(size * 1024 ** 2);
     assert.equal(
@@ -255,7 +265,7 @@ test("calls beyond a function's share of the connections get 429 on every endpoi
     }
     return echo(task, call);
   };
-  await using rest = await start(invoke, '12:04', { maxConnections: 16 });
+  await using rest = await start(invoke, '12:04', { maxConnections: 32, maxUrlConnections: 16 });
   const lambda = (id: string) => rest.call('POST', PATH, '[1]', { ...SIGNED, 'amz-sdk-invocation-id': id });
   const direct = (name: string) => rest.call('POST', `/functions/${name}/invoke`, '{}');
   const held = Array.from({ length: 8 }, (_, index) => [
@@ -270,11 +280,9 @@ test("calls beyond a function's share of the connections get 429 on every endpoi
     Array(3).fill([429, '1']),
   );
   assert.equal(refused[1]?.headers['x-amzn-errortype'], 'TooManyRequestsException');
-  assert.equal(
-    (await lambda('0')).status,
-    409,
-    'a retry of a running call is not told that it did not start',
-  );
+  // A retry of a running call is not told that it did not start. It waits in the daemon's pool.
+  held.push(lambda('0'));
+  await rest.retried;
   assert.equal(waiting, 16);
   const metrics = (await rest.call('GET', '/metrics')).text;
   for (const [name, count] of [

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readHead } from '../../../../../node/calls/gateway/simple-request.ts';
 import { framingError, normalizeTarget } from '../../../../../node/calls/http/request-target.ts';
 
 function normalized(url: string, ...rawHeaders: string[]) {
@@ -20,15 +19,12 @@ test('a request whose host is ambiguous is refused', () => {
   for (const url of ['http://user@a/', 'ftp://a/', 'http:///b']) assert.equal(normalized(url), 'BAD_REQUEST');
 });
 
-test('an invalid Host is refused, and a gateway leaves it to the daemon', () => {
-  const verdicts = (host: string) => [
-    normalized('/', 'Host', host) !== 'BAD_REQUEST',
-    readHead(`GET / HTTP/1.1\r\nHost: ${host}`, 'urls') !== null,
-  ];
+test('an invalid Host is refused', () => {
+  const isValid = (host: string) => normalized('/', 'Host', host) !== 'BAD_REQUEST';
   for (const host of ['a b', 'a/b', 'u@a', 'a:x', 'a:1:2', '[::1', 'a%', 'a#', 'a\\b', 'é'])
-    assert.deepEqual(verdicts(host), [false, false], host);
+    assert.equal(isValid(host), false, host);
   for (const host of ['A_b-c.d.', 'a:', '10.0.0.1:80', '[::1]:80', '[fe80::1%eth0]'])
-    assert.deepEqual(verdicts(host), [true, true], host);
+    assert.equal(isValid(host), true, host);
   assert.equal(normalized('http://a:x/'), 'BAD_REQUEST');
   assert.equal(normalizeTarget({ method: 'GET', url: '*', headers: {}, rawHeaders: [] })?.statusCode, 400);
 });

@@ -10,7 +10,7 @@ import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { SlowClientGuard } from '../../../../../node/calls/http/pace.ts';
 import { Authority, noCertificates } from '../../../../support/certificates.ts';
 import { FakeBackend } from './fake-backend.ts';
-import { nobodyTrusted, other, sendRaw, startRest, until } from './harness.ts';
+import { busyConnections, nobodyTrusted, other, sendRaw, startRest, until } from './harness.ts';
 
 const QUICK = { requestRateWindowMs: 200, responseRateWindowMs: 200, slowestBytesPerSecond: 500 };
 
@@ -56,7 +56,7 @@ describe('a slow request body', () => {
     const clock = { ...systemClock, every, monotonicMs: () => nowMs };
     const guard = new SlowClientGuard(QUICK, { clock, onSlow: () => void aborted.push(nowMs) });
     guard.start();
-    guard.watch({ socket: new Socket(), complete: false, readableLength: 0 }, { headersSent: false });
+    guard.watch({ socket: new Socket(), awaitsBody: true });
     for (nowMs of [1000, 2000, 3000, 4000]) check();
     assert.deepEqual(aborted, [4000]);
   });
@@ -188,8 +188,7 @@ describe('a response that the client does not read', () => {
 describe('connections', () => {
   test('connections beyond the limit get 503, while connections within the limit are served', async () => {
     await using rest = await startRest({ maxConnections: 3 }, new FakeBackend(), { trusts: nobodyTrusted });
-    const held = [1, 2, 3].map(() => connect(rest.port, '127.0.0.1'));
-    await Promise.all(held.map((socket) => once(socket, 'connect')));
+    const held = await busyConnections(rest, 3);
     const refused = await sendRaw(
       rest.port,
       'POST /submit HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n{}',

@@ -11,6 +11,7 @@ import { certificateWarning, loadTls } from '../../../../../node/calls/http/tls.
 import { Authority, noCertificates } from '../../../../support/certificates.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { FakeBackend } from './fake-backend.ts';
+import { fakeGateways } from './fake-gateways.ts';
 import { localUser, sendRaw } from './harness.ts';
 
 const DAY_MS = 86_400_000;
@@ -34,6 +35,7 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
         clock: systemClock,
         random: systemRandom,
         localUser: localUser(),
+        createGateways: fakeGateways(new FakeBackend(), systemClock),
       },
     );
     const { port } = await server.start();

@@ -65,7 +65,9 @@ async function start(settings: Partial<Authorizer>, options: Partial<RestOptions
   Object.assign(backend.invoker, { resolve, invoke });
   backend.routeSet = ({ name, tenant }) => (name === 'shop' ? aRouteSet({ ...set, tenant }) : undefined);
   const functionUrls = { host: '127.0.0.1', port: 0, domain: 'fn.test' };
-  const rest = await startRest({ functionUrls, ...options }, backend, { clock });
+  // A leap of the clock must not close the connection that the next request takes.
+  const keepAliveGraceMs = Number.POSITIVE_INFINITY;
+  const rest = await startRest({ functionUrls, keepAliveGraceMs, ...options }, backend, { clock });
   const ask = (path: string, headers: OutgoingHttpHeaders = ALICE, host = 'shop', body?: string) =>
     requestUrl(`${rest.server.functionUrls?.replace('*', host)}${path}`, headers, body);
   const statusOf = async (...request: Parameters<typeof ask>) => (await ask(...request)).status;
@@ -279,6 +281,7 @@ test("a refusal counts in the statistics of the route's function", async () => {
   await using rest = await start({});
   rest.set.routes.push(aRoute('GET /open/{rest+}'));
   for (const path of ['/1/a', '/open/a', '/open/..%2F1/a', '/none']) await rest.ask(path, {}, 'shop.acme');
+  await rest.server.gateways.sync('reports');
   assert.deepEqual(
     rest.backend.invoker.refusals.map(([{ tenant, reference }, status, count]) => [
       tenant,

@@ -6,7 +6,7 @@ import { apiEntry } from '../../../../../node/calls/entries/api-entries.ts';
 import { Authorizers } from '../../../../../node/calls/entries/authorizers/authorizers.ts';
 import { cacheHeader } from '../../../../../node/calls/entries/cache-header.ts';
 import type { Control, LookUp, Lookups, Served } from '../../../../../node/calls/entries/control.ts';
-import { INVOKE_ROUTE, needsRun, type Query } from '../../../../../node/calls/entries/invoke/entry.ts';
+import { INVOKE_ROUTE, needsRun } from '../../../../../node/calls/entries/invoke/entry.ts';
 import { watchCredentials } from '../../../../../node/calls/entries/revocation.ts';
 import { type OpenEntry, serve } from '../../../../../node/calls/entries/serve.ts';
 import { ApiError } from '../../../../../node/calls/http/errors.ts';
@@ -50,9 +50,12 @@ function lookUpWith(find: Lookups['function']): LookUp {
   return (name, ...query) => Reflect.apply(lookups[name], undefined, query);
 }
 
+const invokeHead = (name: string, query: Record<string, string>, headers = {}) =>
+  anHttpHead({ method: 'POST', url: `/functions/${name}/invoke?${new URLSearchParams(query)}`, headers });
+
 interface Request {
   readonly name?: string;
-  readonly query?: Query;
+  readonly query?: Record<string, string>;
   readonly headers?: object;
   readonly body?: string | Buffer;
   readonly result?: ExecutedCall;
@@ -88,6 +91,7 @@ async function call({ name = 'f', query = {}, headers = {}, body = '1', result =
     clock,
     options: restDefaults,
     hold() {},
+    charge: () => undefined,
     responses: {
       watch() {
         seen.watched++;
@@ -108,7 +112,7 @@ async function call({ name = 'f', query = {}, headers = {}, body = '1', result =
       return succeed(result);
     },
   };
-  const open = entry ?? apiEntry(INVOKE_ROUTE, name, query, {}) ?? assert.fail();
+  const open = entry ?? apiEntry(invokeHead(name, query)) ?? assert.fail();
   await serve(open, exchange, control);
   return { ...seen, ...response };
 }
@@ -124,7 +128,7 @@ test('a call needs a durable run only if it asks for something that a direct cal
     [{}, { time_limit_seconds: '1' }, true],
   ] as const) {
     assert.equal(needsRun(headers, query), expected, JSON.stringify([headers, query]));
-    assert.equal(apiEntry(INVOKE_ROUTE, 'f', query, headers) === null, expected);
+    assert.equal(apiEntry(invokeHead('f', query, headers)) === null, expected);
   }
 });
 
@@ -192,7 +196,7 @@ test('an event is passed on unchanged or in UTF-8, and an invalid request calls 
     [{ body: '{' }, 400],
     [{ body: utf16(`"${'€'.repeat(MAX_EVENT_BYTES / 3 + 1)}"`) }, 413],
     [{ query: { log: 'true' } }, 400],
-    [{ name: 'f'.repeat(1000) }, 400],
+    [{ name: 'f'.repeat(500) }, 400],
     [{ name: 'other' }, 404],
   ] as const) {
     const { status, calls, errors } = await call(request);
@@ -244,7 +248,6 @@ test('a stream is aborted if its token is gone or its node is cut off, but not b
     const [clock, events] = [new FakeClock(), [] as string[]];
     const unknown = fail('UNKNOWN_TOKEN' as const);
     const responses = new OpenResponses({ clock, logger: { error: () => events.push('logged') } });
-    responses.start();
     watchCredentials(
       {
         head: anHttpHead({ headers: { authorization } }),

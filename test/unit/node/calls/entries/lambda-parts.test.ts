@@ -5,6 +5,7 @@ import { Socket } from 'node:net';
 import { test } from 'node:test';
 import { finish } from '../../../../../node/base/lib/steps.ts';
 import { RawBodies } from '../../../../../node/api/rest/lambda/raw-body.ts';
+import { finish } from '../../../../../node/base/lib/steps.ts';
 import { parseInvoke } from '../../../../../node/calls/entries/lambda/invoke-request.ts';
 import { presentResult } from '../../../../../node/calls/entries/lambda/invoke-result.ts';
 import { CollectedStream, EventStream } from '../../../../../node/calls/entries/lambda/response-streams.ts';
@@ -12,8 +13,9 @@ import { RetryGuard } from '../../../../../node/calls/entries/lambda/retry-guard
 import { ApiError } from '../../../../../node/calls/http/errors.ts';
 import { MAX_VALUE_BYTES } from '../../../../../protocols/schema/function.ts';
 import { LOG_TAIL_BYTES } from '../../../../../protocols/schema/invocation.ts';
-import { aNodeExchange, unexpected } from '../../../../support/builders/calls.ts';
+import { unexpected } from '../../../../support/builders/calls.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
+import { recordedExchange } from '../../../../support/recorded-exchange.ts';
 
 const MIB = 1024 ** 2;
 const RETURNED = { type: 'value', value: Buffer.from('1'), durationMs: 1.5 } as const;
@@ -113,16 +115,18 @@ test('when Invoke buffers a streamed response, it cancels the handler once, at t
 });
 
 test('InvokeWithResponseStream notifies the handler when the client can take more data or has disconnected', () => {
-  for (const [destroyed, expected] of [
+  for (const [isClosed, expected] of [
     [false, ['drain', 'cancel']],
     [true, ['cancel', 'drain']],
   ] as const) {
-    const raw = Object.assign(new ServerResponse(new IncomingMessage(new Socket())), { destroyed });
+    const { exchange, client } = recordedExchange();
+    client.isClosed = isClosed;
     const seen: string[] = [];
     const producer = { onDrain: () => seen.push('drain'), onCancel: () => seen.push('cancel') };
     const options = { encode: unexpected, facts: FACTS, headers: {}, clock: new FakeClock() };
-    new EventStream(aNodeExchange(raw), options).attach(producer);
-    for (const event of ['drain', 'close']) raw.emit(event);
+    new EventStream(exchange, options).attach(producer);
+    client.drain();
+    client.disconnect();
     assert.deepEqual(seen, expected);
   }
 });

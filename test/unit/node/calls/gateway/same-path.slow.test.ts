@@ -1,7 +1,8 @@
-/** A gateway and the daemon answer alike, byte for byte, and a gateway's cached decisions follow the daemon's. */
+/** What a gateway sends to its clients, byte for byte, and how its cached decisions follow the daemon's. */
 import assert from 'node:assert/strict';
 import { createHmac, hash } from 'node:crypto';
 import { once } from 'node:events';
+import { METHODS } from 'node:http';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
@@ -51,9 +52,8 @@ const comparable = (wire: string) =>
     ].join('|');
   });
 
-test('a gateway sends the same bytes as the daemon, in order, for every framing of a response', async () => {
-  await using daemon = await startNode('daemon', scripted);
-  await using gateway = await startNode('gateway', scripted);
+test('a gateway sends its responses in order, in every framing', async () => {
+  await using gateway = await startNode(scripted);
   const last = web('GET /200/1/z/end', '', CLOSE);
   for (const [first, expected] of [
     [web('GET /200/5/ab+cde/end'), /content-length: 5.*abcdeHTTP.*z$/s],
@@ -74,17 +74,13 @@ test('a gateway sends the same bytes as the daemon, in order, for every framing 
     [request('GET /', ['Host: locked.fn.test']), /^HTTP\/1.1 401 .*www-authenticate.*z$/],
   ] as const) {
     const wire = comparable(await sendRaw(gateway.urlPort, first + last));
-    assert.equal(wire, comparable(await sendRaw(daemon.urlPort, first + last)), first);
     assert.match(wire, expected);
   }
-  assert.ok(gateway.forwarded() > 20);
 });
 
-test('a gateway admits, decodes and refuses calls to the REST listener as the daemon does', async () => {
-  await using daemon = await startNode('daemon', echo);
-  await using gateway = await startNode('gateway', echo);
-  for (const { backend } of [daemon, gateway])
-    for (const scope of ['read', 'submit'] as const) backend.addToken(scope, scope);
+test('a gateway admits, decodes and refuses calls to the REST listener', async () => {
+  await using gateway = await startNode(echo);
+  for (const scope of ['read', 'submit'] as const) gateway.backend.addToken(scope, scope);
   const token = 'Authorization: Bearer submit';
   for (const [sent, status] of [
     [invoke('f/invoke', '[1]', token), 200],
@@ -104,14 +100,12 @@ test('a gateway admits, decodes and refuses calls to the REST listener as the da
   ] as const) {
     const bytes = Buffer.from(sent.replace('\r\n', `\r\n${CLOSE}\r\n`), 'latin1');
     const wire = comparable(await sendRaw(gateway.port, bytes));
-    assert.equal(wire, comparable(await sendRaw(daemon.port, bytes)), sent);
     assert.equal(wire.slice(9, 12), String(status), sent);
   }
-  assert.equal(gateway.forwarded(), 3);
 });
 
 test('a gateway follows a revocation at once, and asks the daemon again when a token expires', async () => {
-  await using node = await startNode('gateway', echo);
+  await using node = await startNode(echo);
   const status = async () =>
     (await node.call('POST', '/functions/f/invoke', {}, { authorization: 'Bearer t' })).status;
   node.backend.addToken('t', 'submit');
@@ -127,7 +121,7 @@ test('a gateway follows a revocation at once, and asks the daemon again when a t
 });
 
 test('a gateway lets the daemon wait for an unknown token only while the address is within its rate limit', async () => {
-  await using node = await startNode('gateway', echo, { rateLimit: 0.4 });
+  await using node = await startNode(echo, { rateLimit: 0.4 });
   const waited: string[] = [];
   const principal = { scope: 'submit', tokenId: 'id', who: '', trusted: false, tenant: null } as const;
   node.backend.bearer = async (token, mayWait) => {
@@ -149,159 +143,151 @@ test('a gateway lets the daemon wait for an unknown token only while the address
   );
 });
 
-for (const place of ['daemon', 'gateway'] as const) {
-  test(`in the ${place}, a WebSocket passes bytes both ways until its token is revoked or its node is cut off`, async () => {
-    await using node = await startNode(place, async (_task, { stream = assert.fail() }) => {
-      const cancelled = Promise.withResolvers<void>();
-      stream.attach({ onDrain() {}, onCancel: cancelled.resolve });
-      const input = stream.openInput();
-      stream.begin({ status: 101, headers: [] });
-      input.on('data', (bytes: Buffer) => stream.write(Buffer.from(String(bytes).toUpperCase()))).resume();
-      await cancelled.promise;
-      return returns(STREAMED_VALUE);
-    });
-    const open = async (token: string) => {
-      node.backend.addToken(token, 'submit');
-      const headers = [
-        'Host: private.fn.test',
-        'Connection: Upgrade',
-        'Upgrade: websocket',
-        `Authorization: Bearer ${token}`,
-      ];
-      const socket = connect(node.urlPort, '127.0.0.1').on('error', () => {});
-      let received = '';
-      socket.on('data', (bytes) => (received += bytes)).write(`${request('GET /', headers)}early`);
-      await until(() => /^HTTP\/1.1 101 .*\r\n\r\nEARLY$/s.test(received));
-      return { socket, echoes: () => socket.write('late') && until(() => received.endsWith('LATE')) };
-    };
-    const [revoked, other] = [await open('a'), await open('b')];
-    node.backend.authenticator.set('a', fail('REVOKED'));
-    node.world.change();
-    await once(revoked.socket, 'close');
-    await other.echoes();
-    node.backend.invoker.leaseMs.tokens = 0;
-    node.world.change();
-    await until(() => other.socket.closed);
+test('a WebSocket passes bytes both ways until its token is revoked or its node is cut off', async () => {
+  await using node = await startNode(async (_task, { stream = assert.fail() }) => {
+    const cancelled = Promise.withResolvers<void>();
+    stream.attach({ onDrain() {}, onCancel: cancelled.resolve });
+    const input = stream.openInput();
+    stream.begin({ status: 101, headers: [] });
+    input.on('data', (bytes: Buffer) => stream.write(Buffer.from(String(bytes).toUpperCase()))).resume();
+    await cancelled.promise;
+    return returns(STREAMED_VALUE);
   });
-
-  test(`in the ${place}, credentials end with the node's lease for tokens, and public URLs go on`, async () => {
-    await using node = await startNode(place, echo);
-    node.backend.addToken('t', 'submit');
-    const token = 'Authorization: Bearer t';
-    const visit = async (name: string, ...headers: string[]) =>
-      Number(
-        (await sendRaw(node.urlPort, request('GET /', [`Host: ${name}.fn.test`, CLOSE, ...headers]))).split(
-          ' ',
-        )[1],
-      );
-    // No change of the state announces the end, so a gateway must not reuse what it has learned in the last moment.
-    node.backend.invoker.leaseMs.tokens = 1;
-    assert.equal(await visit('locked', token), 200);
-    node.backend.invoker.leaseMs.tokens = 0;
-    await setTimeout(5);
-    const asLocalUser = (await node.call('POST', '/functions/f/invoke', {})).status;
-    assert.deepEqual(
-      [await visit('locked', token), asLocalUser, await visit('open'), await visit('open', token)],
-      [503, 503, 200, 200],
-    );
-  });
-
-  test(`in the ${place}, a revoked token's stream has ended when the server has synced`, async () => {
-    const revoked = Promise.withResolvers<void>();
-    await using node = await startNode(place, async (_task, { stream = assert.fail() }) => {
-      stream.attach(IGNORED);
-      stream.begin({ status: 200, headers: [] });
-      stream.write(Buffer.from('before'));
-      await revoked.promise;
-      stream.write(Buffer.from('after'));
-      stream.end();
-      return returns(STREAMED_VALUE);
-    });
-    node.backend.addToken('t', 'submit');
+  const open = async (token: string) => {
+    node.backend.addToken(token, 'submit');
+    const headers = [
+      'Host: private.fn.test',
+      'Connection: Upgrade',
+      'Upgrade: websocket',
+      `Authorization: Bearer ${token}`,
+    ];
     const socket = connect(node.urlPort, '127.0.0.1').on('error', () => {});
     let received = '';
-    socket.on('data', (bytes) => (received += bytes));
-    socket.write(request('GET /', ['Host: private.fn.test', 'Authorization: Bearer t', CLOSE]));
-    await until(() => received.includes('before'));
-    node.backend.authenticator.set('t', fail('REVOKED'));
-    node.world.change();
-    await node.server.sync();
-    revoked.resolve();
-    await until(() => socket.closed);
-    assert.doesNotMatch(received, /after/);
-  });
+    socket.on('data', (bytes) => (received += bytes)).write(`${request('GET /', headers)}early`);
+    await until(() => /^HTTP\/1.1 101 .*\r\n\r\nEARLY$/s.test(received));
+    return { socket, echoes: () => socket.write('late') && until(() => received.endsWith('LATE')) };
+  };
+  const [revoked, other] = [await open('a'), await open('b')];
+  node.backend.authenticator.set('a', fail('REVOKED'));
+  node.world.change();
+  await once(revoked.socket, 'close');
+  await other.echoes();
+  node.backend.invoker.leaseMs.tokens = 0;
+  node.world.change();
+  await until(() => other.socket.closed);
+});
 
-  test(`in the ${place}, waiting calls get only a share of their own listener's connections, and return it`, async () => {
-    const gate = Promise.withResolvers<void>();
-    let waiting = 0;
-    const held: Invoker['invoke'] = async (task, call) => {
-      waiting += 1;
-      await gate.promise;
-      return echo(task, call);
+test("credentials end with the node's lease for tokens, and public URLs go on", async () => {
+  await using node = await startNode(echo);
+  node.backend.addToken('t', 'submit');
+  const token = 'Authorization: Bearer t';
+  const visit = async (name: string, ...headers: string[]) =>
+    Number(
+      (await sendRaw(node.urlPort, request('GET /', [`Host: ${name}.fn.test`, CLOSE, ...headers]))).split(
+        ' ',
+      )[1],
+    );
+  // No change of the state announces the end, so a gateway must not reuse what it has learned in the last moment.
+  node.backend.invoker.leaseMs.tokens = 1;
+  assert.equal(await visit('locked', token), 200);
+  node.backend.invoker.leaseMs.tokens = 0;
+  await setTimeout(5);
+  const asLocalUser = (await node.call('POST', '/functions/f/invoke', {})).status;
+  assert.deepEqual(
+    [await visit('locked', token), asLocalUser, await visit('open'), await visit('open', token)],
+    [503, 503, 200, 200],
+  );
+});
+
+test("a revoked token's stream has ended when the server has synced", async () => {
+  const revoked = Promise.withResolvers<void>();
+  await using node = await startNode(async (_task, { stream = assert.fail() }) => {
+    stream.attach(IGNORED);
+    stream.begin({ status: 200, headers: [] });
+    stream.write(Buffer.from('before'));
+    await revoked.promise;
+    stream.write(Buffer.from('after'));
+    stream.end();
+    return returns(STREAMED_VALUE);
+  });
+  node.backend.addToken('t', 'submit');
+  const socket = connect(node.urlPort, '127.0.0.1').on('error', () => {});
+  let received = '';
+  socket.on('data', (bytes) => (received += bytes));
+  socket.write(request('GET /', ['Host: private.fn.test', 'Authorization: Bearer t', CLOSE]));
+  await until(() => received.includes('before'));
+  node.backend.authenticator.set('t', fail('REVOKED'));
+  node.world.change();
+  await node.server.sync();
+  revoked.resolve();
+  await until(() => socket.closed);
+  assert.doesNotMatch(received, /after/);
+});
+
+test("waiting calls get only a share of their own listener's connections, and return it", async () => {
+  const gate = Promise.withResolvers<void>();
+  let waiting = 0;
+  const held: Invoker['invoke'] = async (task, call) => {
+    waiting += 1;
+    await gate.promise;
+    return echo(task, call);
+  };
+  await using node = await startNode(held, { maxConnections: 32, maxUrlConnections: 16 });
+  const principal = { scope: 'submit', tokenId: 'id', who: '', trusted: false, tenant: null } as const;
+  node.backend.accessKey = async () => succeed({ principal, secret: SECRET });
+  const signed = (path: string) => async () =>
+    (await node.call('POST', path, '1', signedHeaders(path, '1'))).status;
+  const url = async () =>
+    Number((await sendRaw(node.urlPort, request('GET /', ['Host: open.fn.test', CLOSE]))).slice(9, 12));
+  const direct = async () => (await node.call('POST', '/functions/open/invoke', {})).status;
+  const lambda = signed('/2015-03-31/functions/open/invocations');
+  const entries = [url, direct, lambda, signed('/2021-11-15/functions/open/response-streaming-invocations')];
+  const statuses = () => Promise.all(entries.map((call) => call()));
+  const first = [url, url, direct, lambda].flatMap((call) => Array.from({ length: 4 }, call));
+  await until(() => waiting === 16);
+  assert.deepEqual(await statuses(), [429, 429, 429, 429]);
+  gate.resolve();
+  assert.deepEqual(new Set([...(await Promise.all(first)), ...(await statuses())]), new Set([200]));
+});
+
+test('a slow reader holds a stream back, and a disconnect cancels it', async () => {
+  const seen = { writes: 0, isBlocked: false, isCancelled: false };
+  await using node = await startNode(async (_task, { stream = assert.fail() }) => {
+    const cancelled = Promise.withResolvers<void>();
+    const pump = () => {
+      do seen.writes += 1;
+      while (stream.write(Buffer.alloc(65_536)));
+      seen.isBlocked = true;
     };
-    await using node = await startNode(place, held, { maxConnections: 16 });
-    const principal = { scope: 'submit', tokenId: 'id', who: '', trusted: false, tenant: null } as const;
-    node.backend.accessKey = async () => succeed({ principal, secret: SECRET });
-    const signed = (path: string) => async () =>
-      (await node.call('POST', path, '1', signedHeaders(path, '1'))).status;
-    const url = async () =>
-      Number((await sendRaw(node.urlPort, request('GET /', ['Host: open.fn.test', CLOSE]))).slice(9, 12));
-    const direct = async () => (await node.call('POST', '/functions/open/invoke', {})).status;
-    const lambda = signed('/2015-03-31/functions/open/invocations');
-    const entries = [
-      url,
-      direct,
-      lambda,
-      signed('/2021-11-15/functions/open/response-streaming-invocations'),
-    ];
-    const statuses = () => Promise.all(entries.map((call) => call()));
-    const first = [url, url, direct, lambda].flatMap((call) => Array.from({ length: 4 }, call));
-    await until(() => waiting === 16);
-    assert.deepEqual(await statuses(), [429, 429, 429, 429]);
-    gate.resolve();
-    assert.deepEqual(new Set([...(await Promise.all(first)), ...(await statuses())]), new Set([200]));
-  });
-
-  test(`in the ${place}, a slow reader holds a stream back, and a disconnect cancels it`, async () => {
-    const seen = { writes: 0, isBlocked: false, isCancelled: false };
-    await using node = await startNode(place, async (_task, { stream = assert.fail() }) => {
-      const cancelled = Promise.withResolvers<void>();
-      const pump = () => {
-        do seen.writes += 1;
-        while (stream.write(Buffer.alloc(65_536)));
-        seen.isBlocked = true;
-      };
-      stream.attach({
-        onDrain: () => setImmediate(() => seen.isCancelled || pump()),
-        onCancel: cancelled.resolve,
-      });
-      stream.begin({ status: 200, headers: [] });
-      pump();
-      await cancelled.promise;
-      seen.isCancelled = true;
-      return returns(STREAMED_VALUE);
+    stream.attach({
+      onDrain: () => setImmediate(() => seen.isCancelled || pump()),
+      onCancel: cancelled.resolve,
     });
-    const socket = connect(node.urlPort, '127.0.0.1').pause();
-    socket.write(web('GET /'));
-    await until(() => seen.isBlocked);
-    socket.resume();
-    await until(() => socket.bytesRead > 2 ** 24);
-    assert.ok(seen.writes * 65_536 < socket.bytesRead + 2 ** 25);
-    socket.destroy();
-    await until(() => seen.isCancelled);
+    stream.begin({ status: 200, headers: [] });
+    pump();
+    await cancelled.promise;
+    seen.isCancelled = true;
+    return returns(STREAMED_VALUE);
   });
-}
+  const socket = connect(node.urlPort, '127.0.0.1').pause();
+  socket.write(web('GET /'));
+  await until(() => seen.isBlocked);
+  socket.resume();
+  await until(() => socket.bytesRead > 2 ** 24);
+  assert.ok(seen.writes * 65_536 < socket.bytesRead + 2 ** 25);
+  socket.destroy();
+  await until(() => seen.isCancelled);
+});
 
-test("a forwarded call uses the version that the gateway drew, and counts against the listener's shares", async () => {
+test("a call uses the version that the gateway drew, and counts against the listener's shares", async () => {
   const [gate, ids] = [Promise.withResolvers<void>(), [] as string[]];
   await using node = await startNode(
-    'gateway',
     async (task, call) => {
-      ids.push(`${task.id} ${call.qualifier}`);
+      ids.push(`${task.id} ${task.selection?.qualifier}`);
       await gate.promise;
       return echo(task, call);
     },
-    { maxConnections: 16 },
+    { maxConnections: 32 },
   );
   const { resolve } = node.backend.invoker;
   node.backend.invoker.resolve = async (name, tenant) => {
@@ -322,48 +308,81 @@ test("a forwarded call uses the version that the gateway drew, and counts agains
 });
 
 test('a call whose version is deleted before it starts goes to the version that its name then has', async () => {
-  for (const place of ['daemon', 'gateway'] as const) {
-    const ids: string[] = [];
-    await using node = await startNode(place, async (task, call) => {
-      ids.push(task.id);
-      if (task.id !== 'f') return echo(task, call);
-      const { resolve } = node.backend.invoker;
-      node.backend.invoker.resolve = (_name, tenant) => resolve('older', tenant);
-      return fail({ code: 'NOT_FOUND', message: 'deleted' } as const);
-    });
-    const { status } = await node.call('POST', '/functions/f/invoke', {});
-    assert.deepEqual([status, ids], [200, ['f', 'older']], place);
-  }
+  const ids: string[] = [];
+  await using node = await startNode(async (task, call) => {
+    ids.push(task.id);
+    if (task.id !== 'f') return echo(task, call);
+    const { resolve } = node.backend.invoker;
+    node.backend.invoker.resolve = (_name, tenant) => resolve('older', tenant);
+    return fail({ code: 'NOT_FOUND', message: 'deleted' } as const);
+  });
+  const { status } = await node.call('POST', '/functions/f/invoke', {});
+  assert.deepEqual([status, ids], [200, ['f', 'older']]);
 });
 
 test("an SDK's retry does not repeat a call that was in a gateway when it crashed", async () => {
   let calls = 0;
-  await using node = await startNode('gateway', () => new Promise(() => void calls++));
+  await using node = await startNode(() => new Promise(() => void calls++));
   const principal = { scope: 'submit', tokenId: 'id', who: '', trusted: false, tenant: null } as const;
   node.backend.accessKey = async () => succeed({ principal, secret: SECRET });
   const attempt = async () => {
     const path = '/2015-03-31/functions/f/invocations';
     return node.call('POST', path, '1', { ...signedHeaders(path, '1'), 'amz-sdk-invocation-id': 'a' });
   };
-  const first = attempt().catch(() => 'reset');
+  attempt().catch(() => undefined);
   await until(() => calls === 1);
   node.world.crash();
-  assert.deepEqual([await first, (await attempt()).status, calls], ['reset', 409, 1]);
+  await until(() => node.server.gateways.status.failures === 1 && node.server.gateways.nextAddress !== null);
+  await node.server.sync();
+  assert.deepEqual([(await attempt()).status, calls], [409, 1]);
 });
 
 test('a gateway serves a custom domain with its cookies, and only until the domain is removed', async () => {
   const response = { statusCode: 200, cookies: ['a=1; Domain=shop.example', 'b=1; Domain=fn.test'] };
-  await using node = await startNode('gateway', async () => returns(Buffer.from(JSON.stringify(response))));
+  await using node = await startNode(async () => returns(Buffer.from(JSON.stringify(response))));
   const target = { type: 'function', name: 'open', alias: null } as const;
   const domain = { name: 'shop.example', tenant: 'default', target, updatedAtMs: 0 };
   const view = { domain, host: { name: 'open', tenant: 'default' }, cookieDomains: ['shop.example'] };
   node.backend.domain = (name) => (name === 'shop.example' ? view : undefined);
   const visit = () => sendRaw(node.urlPort, request('GET /', ['Host: Shop.Example:80', CLOSE]));
   assert.match(await visit(), /^HTTP\/1.1 200 .*a=1; Domain=shop.example\r\nset-cookie: b=1\r\n/s);
-  await until(() => node.forwarded() === 1);
   node.backend.domain = () => undefined;
   node.world.change();
   assert.match(await visit(), /^HTTP\/1.1 404 /);
+});
+
+test('a web server gets every method, and a handler only the usual ones', async () => {
+  const methods: (string | undefined)[] = [];
+  await using node = await startNode((task, call) => {
+    methods.push(call.stream?.request?.method);
+    return scripted(task, call);
+  });
+  const send = (method: string, name: string) =>
+    sendRaw(node.urlPort, request(`${method} /200/0//end`, [`Host: ${name}.fn.test`, CLOSE]));
+  const all = METHODS.filter((method) => method !== 'CONNECT');
+  for (const method of all) assert.match(await send(method, 'web'), /^HTTP\/1.1 200 /, method);
+  assert.deepEqual(methods.splice(0), all);
+  assert.match(await send('PROPFIND', 'open'), /^HTTP\/1.1 405 .*allow: GET, /s);
+  assert.match(await send('PROPFIND', 'private'), /^HTTP\/1.1 401 /);
+  assert.deepEqual(methods, []);
+  assert.match(await send('QUERY', 'open'), /^HTTP\/1.1 200 /);
+});
+
+test('an interim response precedes the final one, except for HTTP/1.0', async () => {
+  await using node = await startNode((task, call) => {
+    const headers: Header[] = [
+      ['link', '</a.css>'],
+      ['connection', 'close'],
+    ];
+    call.stream?.inform?.({ status: 103, headers });
+    return scripted(task, call);
+  });
+  const sent = web('GET /200/1/z/end', '', CLOSE);
+  assert.match(
+    await sendRaw(node.urlPort, sent),
+    /^HTTP\/1.1 103 Early Hints\r\nlink: <\/a.css>\r\n\r\nHTTP\/1.1 200 .*z$/s,
+  );
+  assert.match(await sendRaw(node.urlPort, sent.replace('1.1', '1.0')), /^HTTP\/1.1 200 .*z$/s);
 });
 
 const SECRET = 'secret';

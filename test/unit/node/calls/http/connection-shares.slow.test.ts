@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cancel } from '../../../../../node/base/lib/ports.ts';
-import { ConnectionShares } from '../../../../../node/calls/http/connection-shares.ts';
+import { ConnectionShares, halved } from '../../../../../node/calls/http/connection-shares.ts';
 import { restDefaults } from '../../../../../node/calls/http/options.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { FakeBackend } from '../../api/rest/fake-backend.ts';
@@ -17,16 +17,18 @@ function fill(shares: ConnectionShares, tenant: string, subject: string, address
   }
 }
 
-test('gateways reserve at most half of the connections in advance', () => {
+test('a pool is crowded before one function alone is refused', () => {
   const shares = new ConnectionShares({ maxConnections: 80, maxConnectionsPerAddress: 80 });
-  const holder = (index: number) => ({ tenant: `t${index}`, subject: 'f' });
-  let reserved = 0;
-  while (shares.takeSpare(holder(reserved)) !== null) reserved += 1;
-  assert.deepEqual([reserved, shares.take(holder(0), '') !== null], [30, true]);
+  const held = fill(shares, 'a', 'f');
+  assert.equal(held.length, 40);
+  for (const release of held.splice(34)) release();
+  assert.equal(shares.isCrowded, true);
+  for (const release of held.splice(32)) release();
+  assert.equal(shares.isCrowded, false);
 });
 
 test('one function cannot take all connections, and can take as many again after releasing its connections', () => {
-  const shares = new ConnectionShares(restDefaults);
+  const shares = new ConnectionShares(halved(restDefaults));
   const held = [fill(shares, 'a', 'f'), fill(shares, 'a', 'g'), fill(shares, 'b', 'f')];
   assert.deepEqual(
     held.map(({ length }) => length),
@@ -41,19 +43,19 @@ test('a tenant cannot take the whole connection pool by using many functions or 
     [() => 'a', 205],
     [(index: number) => `a.t${index}`, 114],
   ] as const) {
-    const shares = new ConnectionShares(restDefaults);
+    const shares = new ConnectionShares(halved(restDefaults));
     for (let index = 0; index < 2000; index++) fill(shares, tenantOf(index), `f${index}`);
     assert.equal(fill(shares, 'b', 'f').length, left);
   }
 });
 
 test('tenants, however many, leave a quarter of the connections free for health probes and operators', () => {
-  const shares = new ConnectionShares(restDefaults);
+  const shares = new ConnectionShares(halved(restDefaults));
   assert.equal(Array.from({ length: 100 }, (_, index) => fill(shares, `t${index}`, 'f')).flat().length, 1536);
 });
 
 test('competing tenants converge on equal shares of the connections', () => {
-  const shares = new ConnectionShares(restDefaults);
+  const shares = new ConnectionShares(halved(restDefaults));
   const [first, late] = [fill(shares, 'a', 'f'), fill(shares, 'b', 'f')];
   for (let turn = 0; turn < 5000; turn++) {
     for (const held of [first, late]) held.shift()?.();
@@ -65,7 +67,7 @@ test('competing tenants converge on equal shares of the connections', () => {
 });
 
 test('one tenant cannot use up the connection limit of a remote address that other tenants also use', () => {
-  const shares = new ConnectionShares(restDefaults);
+  const shares = new ConnectionShares(halved(restDefaults));
   const held = fill(shares, 'a', 'f', '192.0.2.1');
   assert.deepEqual([held.length, fill(shares, 'b', 'f', '192.0.2.1').length], [256, 86]);
   assert.equal(fill(shares, 'a', 'f', '192.0.2.2').length, 256);
@@ -88,7 +90,7 @@ test('waits for runs and output streams count against the connection limits of t
     ['POST', '/functions/f/invoke?durable=true'],
     ['GET', '/runs/r1/output?follow=true'],
   ] as const) {
-    await using entry = await startRest({ maxConnections: 8 });
+    await using entry = await startRest({ maxConnections: 16 });
     entry.backend.authorityNow = other(master);
     const send = (to: string = path) =>
       entry.call(method, to, method === 'POST' ? { function_name: 'f' } : undefined);
