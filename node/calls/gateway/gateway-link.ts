@@ -62,7 +62,8 @@ export class GatewayLink {
       send: (message) => this.#batch.add(message),
     });
     this.exited = this.#process.exited.then((cause) => {
-      const isExpected = this.#state === 'ended' || (this.#state === 'draining' && cause === 'status 0');
+      const isExpected =
+        this.#state === 'ended' || (this.#state === 'draining' && cause.startsWith('status 0'));
       this.#state = 'ended';
       this.#service.close();
       for (const confirm of this.#unconfirmed.values())
@@ -93,9 +94,11 @@ export class GatewayLink {
   }
 
   /** Resolves with the error if the gateway cannot listen. */
-  listen(listener: ListenerName, handle: object): Promise<Confirmation> {
+  async listen(listener: ListenerName, handle: object): Promise<Confirmation> {
     this.listeners.add(listener);
-    return this.#request((id) => this.send({ type: 'listen', id, listener }, handle));
+    const error = await this.#request((id) => this.send({ type: 'listen', id, listener }, handle));
+    if (error !== undefined) this.listeners.delete(listener);
+    return error;
   }
 
   unlisten(listener: ListenerName): void {
@@ -116,7 +119,7 @@ export class GatewayLink {
 
   /** Starts to drain the gateway, which exits once it has no work left. */
   drain(isStopping: boolean): void {
-    if (this.address === '') return this.kill();
+    if (this.address === '') return void this.kill();
     if (this.#state === 'ended') return;
     this.#state = 'draining';
     this.send({ type: 'drain', isStopping });
@@ -161,7 +164,7 @@ export class GatewayLink {
     const atMs = this.#deps.clock.monotonicMs();
     const isNews = isCrowded && !this.isCrowded;
     this.isCrowded = isCrowded;
-    if (isNews) return this.#deps.onChange();
+    if (isNews) return void this.#deps.onChange();
     this.busyShare = (busyMs - this.#busy.totalMs) / Math.max(1, atMs - this.#busy.atMs);
     this.#busy = { totalMs: busyMs, atMs };
   }

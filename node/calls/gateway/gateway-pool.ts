@@ -68,7 +68,7 @@ export class GatewayPool {
   #address = '';
   /** Why the daemon runs a gateway itself although it should not. */
   #fallback: string | null = null;
-  #failures = { total: 0, starts: 0, atMs: Number.NEGATIVE_INFINITY };
+  #failures = { total: 0, starts: 0, atMs: Number.NEGATIVE_INFINITY, cause: '' };
   #turn = 0;
 
   constructor(options: GatewayPoolOptions, listeners: CallListeners, dependencies: GatewayPoolDependencies) {
@@ -107,6 +107,10 @@ export class GatewayPool {
 
   get #isInDaemon(): boolean {
     return this.#options.gateways === 0 || this.#fallback !== null;
+  }
+
+  get #isFailing(): boolean {
+    return !this.#isInDaemon && this.#failures.starts >= MAX_FAILED_STARTS && this.#ready().length === 0;
   }
 
   /** Starts the gateways. Idempotent. Call it early, so that they load while the daemon starts. */
@@ -182,6 +186,7 @@ export class GatewayPool {
   }
 
   async #stop(): Promise<void> {
+    this.#firstReady.reject(new Error('the node is stopping'));
     await this.#started?.catch(() => undefined);
     const links = [...this.#links];
     for (const link of links) link.drain(true);
@@ -218,8 +223,11 @@ export class GatewayPool {
   #review(): void {
     if (this.#stopped !== null) return;
     const ready = this.#ready();
-    const wanted = this.#isInDaemon ? 1 : this.#demand.wanted;
     const active = [...this.#links].filter(({ isDraining }) => !isDraining);
+    // The starts in progress decide. With further ones, there might always be one in progress.
+    if (this.#isFailing && active.length > 0) return;
+    if (this.#isFailing) this.#fallback = this.#failures.cause;
+    const wanted = this.#isInDaemon ? 1 : this.#demand.wanted;
     if (active.length > wanted) active.findLast(({ isCrowded }) => !isCrowded)?.drain(false);
     for (let count = active.length; count < wanted; count++) this.#startOne();
     if (ready.length > 0) this.#firstReady.resolve();
@@ -256,14 +264,14 @@ export class GatewayPool {
 
   #onExit(link: GatewayLink, failure: string | null): void {
     const { clock, logger } = this.#deps;
+    const nowMs = clock.monotonicMs();
     const { total, starts, atMs } = this.#failures;
     const hasStarted = link.address !== '';
     this.#links.delete(link);
     if (failure === null) return;
-    this.#failures = { total: total + 1, starts: hasStarted ? 0 : starts + 1, atMs: clock.monotonicMs() };
+    this.#failures = { total: total + 1, starts: hasStarted ? 0 : starts + 1, atMs: nowMs, cause: failure };
     logger.warn({ failure }, 'a gateway process failed: its connections were closed, and it is replaced');
-    if (this.#isInDaemon) return this.#firstReady.reject(new Error(`its gateway failed: ${failure}`));
-    if (this.#failures.starts >= MAX_FAILED_STARTS && this.#links.size === 0) this.#fallback = failure;
-    if (this.#fallback !== null || this.#failures.atMs - atMs >= STABLE_MS) this.#review();
+    if (this.#isInDaemon) this.#firstReady.reject(new Error(`its gateway failed: ${failure}`));
+    else if (this.#isFailing || nowMs - atMs >= STABLE_MS) this.#review();
   }
 }
