@@ -29,6 +29,7 @@ export class AnswerCache {
   readonly #entries = new LRUCache<string, Entry>({ max: MAX_ANSWERS });
   #lease = { renewAtMs: Number.NEGATIVE_INFINITY, untilMs: Number.NEGATIVE_INFINITY };
   #renewal: Promise<void> | null = null;
+  #invalidations = 0;
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
@@ -38,11 +39,13 @@ export class AnswerCache {
   confirm(): Promise<void> | undefined {
     const nowMs = this.#deps.clock.monotonicMs();
     if (nowMs < this.#lease.renewAtMs) return undefined;
+    const invalidations = this.#invalidations;
     this.#renewal ??= this.#deps
       .askLease()
       .catch(() => 0)
       .then((validMs) => {
         this.#renewal = null;
+        if (invalidations !== this.#invalidations) return;
         this.#lease = { renewAtMs: nowMs + RENEWAL_SHARE * validMs, untilMs: nowMs + validMs };
       });
     return nowMs < this.#lease.untilMs ? undefined : this.#renewal;
@@ -75,6 +78,7 @@ export class AnswerCache {
   /** Also forgets the questions in flight, because their answers may be from before the change. */
   invalidate(): void {
     // The lease carries state too.
+    this.#invalidations += 1;
     this.#lease.untilMs = Number.NEGATIVE_INFINITY;
     this.#lease.renewAtMs = Number.NEGATIVE_INFINITY;
     this.#entries.clear();
