@@ -10,7 +10,7 @@ import {
 } from '../../../../protocols/schema/invocation.ts';
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
-import type { Logger } from '../../../base/lib/ports.ts';
+import type { Clock, Logger } from '../../../base/lib/ports.ts';
 import type { PipeUser } from '../../../worker/handlers/handler-process.ts';
 import type {
   Borrower,
@@ -43,6 +43,7 @@ export interface HeldCallsDependencies {
   readonly send: (message: ToHolder) => void;
   readonly lender: Pick<Lender, 'grant'>;
   readonly invocations: Pick<Invocations, 'invoke' | 'serve' | 'resolveId'>;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly logger: Pick<Logger, 'error'>;
 }
 
@@ -51,6 +52,7 @@ class HeldCall implements CallHolder {
   readonly kind: LoanKind;
   readonly eventBytes: number;
   readonly inputSize: number | null;
+  readonly queuedAtMs: number;
   readonly latency = Promise.withResolvers<number>();
   hasBegun = false;
   isAbandoned = false;
@@ -68,6 +70,7 @@ class HeldCall implements CallHolder {
     this.kind = ticket.kind;
     this.eventBytes = ticket.eventBytes;
     this.inputSize = ticket.inputSize;
+    this.queuedAtMs = dependencies.clock.monotonicMs();
     this.#id = id;
     this.#ticket = ticket;
     this.#deps = dependencies;
@@ -143,7 +146,7 @@ export class HeldCalls {
       call.isLost = true;
       call.isAbandoned = true;
       call.order?.resolve(GATEWAY_LOST);
-      call.latency.resolve(0);
+      call.latency.resolve(this.#deps.clock.monotonicMs() - call.queuedAtMs);
     }
     this.#calls.clear();
   }
@@ -164,10 +167,16 @@ export class HeldCalls {
   /** Uses the version that the gateway drew. A second draw would favour the version that has no lent slot. */
   async #route(
     holder: HeldCall,
-    { taskId, tenant, requestId, traceparent }: Ticket,
+    { taskId, tenant, requestId, traceparent, wantsLogTail }: Ticket,
   ): Promise<Answer<CallResult>> {
     const { invocations } = this.#deps;
-    const call: RoutedCall = { requestId, event: NO_EVENT, holder, ...(traceparent && { traceparent }) };
+    const call: RoutedCall = {
+      requestId,
+      event: NO_EVENT,
+      wantsLogTail,
+      holder,
+      ...(traceparent && { traceparent }),
+    };
     if (tenant === null) return succeed(await invocations.serve(taskId, call));
     const task = invocations.resolveId(taskId, tenant);
     return task.ok ? invocations.invoke(task.value, call, () => holder.isAbandoned) : task;

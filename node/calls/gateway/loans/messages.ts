@@ -24,6 +24,8 @@ export interface Ticket extends Pick<CallHolder, 'kind' | 'eventBytes' | 'inputS
   readonly tenant: string | null;
   readonly requestId: string;
   readonly traceparent: string | undefined;
+  /** The daemon has the output of a process that has failed to load. */
+  readonly wantsLogTail: boolean;
 }
 
 export type ToLender = { readonly loan: number } & (

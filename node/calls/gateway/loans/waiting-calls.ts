@@ -71,6 +71,7 @@ export class WaitingCalls {
       tenant: isFromClient ? tenantOf(task) : null,
       requestId,
       traceparent,
+      wantsLogTail: call.wantsLogTail === true,
       kind: kindOf(call),
       eventBytes: event.length,
       inputSize,
