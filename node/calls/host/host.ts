@@ -97,7 +97,9 @@ export class FunctionHost implements HostedProcesses {
     const best = hosted && leastBusy(hosted);
     if (hosted === undefined || best === undefined) return NO_INSTANCE;
     const result = await best.call(call);
-    if (result.type === 'error') hosted.log(errorChunk(call.requestId, result.error));
+    // A result with a load is that of a call that was passed on, and its error was logged where it ran.
+    if (result.type === 'error' && result.load === undefined)
+      hosted.log(errorChunk(call.requestId, result.error));
     let capacity = 0;
     for (const { site } of hosted.sites.values()) capacity += site.capacity;
     return capacity > 0 ? { ...result, capacity } : result;
