@@ -63,6 +63,8 @@ export class CallRunner {
     if (!isReachable(process, kind, holder?.gateway ?? null))
       return holder ? holder.passTo(process.pipeUser ?? null) : passTo(process.pipeUser as PipeUser, call);
     const lent = holder && accessTo(process, holder);
+    // The daemon keeps pipes that are inside a frame, or one of which the handler has closed.
+    if (holder && lent === null && kind === 'pipes') return holder.passTo(null);
     if (lent === null) {
       process.retire();
       return notStarted("the function's process cannot take calls any more");
