@@ -1,5 +1,6 @@
 /** A process whose pipes the daemon has lent to this gateway. The gateway has them for as long as it has any slot. */
 
+import { isServer } from '../../../../protocols/schema/function.ts';
 import type { Call, CallResult } from '../../../../protocols/schema/invocation.ts';
 import type { MeteredPace } from '../../../base/lib/turns.ts';
 import type { Fault } from '../../../worker/handlers/faults.ts';
@@ -40,7 +41,8 @@ export class BorrowedProcess extends Borrowed implements CallProcess {
           send({ type: 'fault', loan: this.loan, fault });
           this.retire();
         },
-        hasOtherWork: () => this.otherCalls > 0,
+        // Only a web server has calls that bypass its pipes. Other uses are loans that this gateway has just returned.
+        hasOtherWork: () => isServer(dependencies.task) && this.otherCalls > 0,
         onOutput: (stream, bytes) => {
           this.#background ??= new CallLog(null, { onLog: this.onLog, clock });
           if (this.state === 'usable' && !this.#background.write(stream, bytes)) this.retire();
