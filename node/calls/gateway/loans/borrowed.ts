@@ -126,6 +126,10 @@ export abstract class Borrowed {
     return this.#open.length + this.#due.length + this.#granted.size === 0;
   }
 
+  get isUsable(): boolean {
+    return this.state === 'usable';
+  }
+
   get idleMs(): number {
     return this.terms.idleMs;
   }

@@ -1,5 +1,6 @@
 /** A gateway's side of its loans: executes calls on slots that it borrows from the daemon. */
 
+import { LRUCache } from 'lru-cache';
 import type { Call, ExecutedCall } from '../../../../protocols/schema/invocation.ts';
 import { notStarted } from '../../../../protocols/schema/invocation.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
@@ -16,6 +17,8 @@ import { BorrowedServer } from './borrowed-server.ts';
 import { LocalRoute } from './local-route.ts';
 import type { ToBorrower } from './messages.ts';
 
+const MAX_RETIRED = 256;
+
 export interface BorrowerDependencies extends GatewayParts {
   readonly newPace: (task: Task) => MeteredPace;
 }
@@ -28,6 +31,8 @@ export class Borrower {
   readonly #loans = new Map<number, Borrowed>();
   /** By the kind of loan and the process. */
   readonly #processes = new Map<string, Borrowed>();
+  /** The processes that were returned as unusable. The daemon may have lent them again before it heard that. */
+  readonly #retired = new LRUCache<string, true>({ max: MAX_RETIRED });
   /** The checks that wait for their replies, oldest first. */
   readonly #checks: ((isStopped: boolean) => void)[] = [];
   readonly #sampler: CallSampler;
@@ -73,7 +78,7 @@ export class Borrower {
   ): Promise<HeldResult> {
     const process = this.#open(loan, granted.terms, task);
     return process === null
-      ? { result: notStarted("a gateway could not open the pipes of the function's process"), handlerMs: 0 }
+      ? { result: notStarted("a gateway could not use the function's process"), handlerMs: 0 }
       : process.executeGranted(loan, call, granted, onHead);
   }
 
@@ -129,11 +134,14 @@ export class Borrower {
     });
   }
 
-  /** Returns the process of a new loan. If its pipes cannot be opened, gives the loan back and returns null. */
+  /** Returns the process of a new loan. If it cannot be used, gives the loan back and returns null. */
   #open(loan: number, terms: LoanTerms, task: Task): Borrowed | null {
     const key = `${'pipes' in terms} ${terms.process}`;
-    const process = this.#processes.get(key) ?? orNull(() => this.#create(key, terms, task));
-    if (process === null) this.#deps.send({ type: 'returned', loan, state: 'unopened' });
+    const known = this.#processes.get(key);
+    const isRetired = known?.isUsable === false || this.#retired.has(key);
+    const process = isRetired ? null : (known ?? orNull(() => this.#create(key, terms, task)));
+    if (process === null)
+      this.#deps.send({ type: 'returned', loan, state: isRetired ? 'unusable' : 'unopened' });
     else {
       this.#processes.set(key, process);
       this.#loans.set(loan, process);
@@ -145,6 +153,7 @@ export class Borrower {
   #create(key: string, terms: LoanTerms, task: Task): Borrowed {
     const onReturned = (loan: number): void => {
       this.#loans.delete(loan);
+      if (!process.isUsable) this.#retired.set(key, true);
       if (process.isReturned) this.#processes.delete(key);
     };
     const newPace = (): MeteredPace => this.#deps.newPace(task);
