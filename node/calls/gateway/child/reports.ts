@@ -93,7 +93,7 @@ export class Reports {
     const isBusy =
       calls.some(({ demandMs }) => demandMs > this.#periodMs) ||
       traffic.some(({ usedMs }) => usedMs > BUSY_SHARE * this.#periodMs);
-    this.#periodMs = isBusy ? reportPeriodMs(calls.length) : QUIET_REPORT_MS;
+    this.#periodMs = isBusy ? reportPeriodMs(calls.length || 1) : QUIET_REPORT_MS;
     if (this.#calls.size + traffic.length > 0) this.#expect();
   }
 
