@@ -207,17 +207,19 @@ export class Gateway {
     const { api, urls } = this.#listeners;
     host.isDraining = true;
     for (const listener of [api, urls]) listener.drain(isStopping);
-    const poll = (): void => {
+    // A call that was passed to this gateway just before it returned its last loan arrives within one more poll.
+    const poll = (wasDone: boolean): void => {
       if (this.#stack.disposed) return;
       const isIdle = api.size + urls.size + host.calls + sources.calls === 0;
       if (isIdle) borrower.giveUp();
       // A call whose client has gone need not delay the node's stop.
-      if (!isIdle || (borrower.hasLoans && !isStopping))
-        return void this.#deps.clock.after(DRAIN_POLL_MS, poll);
+      const isDone = isIdle && (isStopping || !borrower.hasLoans);
+      if (!isDone || !(wasDone || isStopping))
+        return void this.#deps.clock.after(DRAIN_POLL_MS, () => poll(isDone));
       this.stop();
       this.#deps.onDrained();
     };
-    this.#deps.clock.soon(poll);
+    this.#deps.clock.soon(() => poll(false));
   }
 
   #openListener(name: ListenerName, limits: ConnectionLimits, shares: ConnectionShares): Listener {
