@@ -4,7 +4,6 @@ import { LRUCache } from 'lru-cache';
 import { fail } from '../../../protocols/schema/outcome.ts';
 import type { TokenId } from '../../../protocols/schema/token.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
-import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { PipeUser } from '../../worker/handlers/handler-process.ts';
 import type { LookUp, Payer } from '../entries/control.ts';
 import type { Attempt, RetryGuard } from '../entries/lambda/retry-guard.ts';
@@ -43,7 +42,7 @@ export interface GatewayControl {
   readonly lookUp: LookUp;
   /** See `Queries.probe`. @throws ApiError if the node should get no calls */
   readonly probe: (hostName: string) => boolean;
-  readonly retries: RetryGuard;
+  readonly retries: Pick<RetryGuard, 'claim' | 'settle'>;
   /** Each listener has its own limits, so public traffic cannot lock operators out of the API. */
   readonly rates: Readonly<Record<ListenerName, Pick<RateLimits, 'reserve'>>>;
   readonly observeRequest: (
@@ -60,7 +59,7 @@ export interface NodeDependencies {
     readonly lease: Pick<Leases, 'remainingMs'>;
   };
   readonly gatewayCalls: Omit<GatewayCalls, 'isSending' | 'drain'>;
-  readonly mesh: Pick<Mesh, 'call' | 'peers'>;
+  readonly mesh: Parameters<typeof obtainPass>[0];
   readonly describeNode: () => Omit<Lease, 'validMs'>;
   /** Returns the wall-clock time at which a token expires, or null if it never expires. */
   readonly expiryOf: (token: TokenId) => number | null;
