@@ -19,23 +19,31 @@ export class FakeResident implements ResidentProcess {
     network: true,
     pinned: true,
   } as const;
-  readonly #listener: ProcessListener;
+  readonly runId: string;
+  readonly #daemon: ProcessListener;
   readonly #end = Promise.withResolvers<ProcessEnd>();
   readonly ended = this.#end.promise;
   cpus: readonly number[];
   state: 'running' | 'frozen' | 'ended' = 'running';
   unread = 0;
   isLent = false;
+  /** The gateway that reads the pipes in place of the daemon. */
+  reader: ProcessListener | null = null;
   /** Handles a call. By default it echoes the event. */
   onCall = (id: string, event: string): void => this.write(id, 'value', event);
 
   /** The process accepts calls once the test has called `write('-', 'ready')`. */
   constructor(order: LaunchSpec, listener: ProcessListener, kill: AbortSignal) {
     this.cpus = order.cpus;
-    this.#listener = listener;
+    this.runId = order.runId;
+    this.#daemon = listener;
     const onKill = (): void => this.exit({ exitStatus: 137, signal: 'SIGKILL', killed: true });
     kill.addEventListener('abort', onKill);
     if (kill.aborted) onKill();
+  }
+
+  get #listener(): ProcessListener {
+    return this.reader ?? this.#daemon;
   }
 
   write(id: string, kind: string, body = ''): void {
@@ -70,7 +78,7 @@ export class FakeResident implements ResidentProcess {
     if (this.state === 'frozen') this.state = 'running';
   }
 
-  lendPipes() {
+  lendPipes(): [] | null {
     this.isLent = true;
     return [];
   }

@@ -1,6 +1,6 @@
 /**
- * A real site with one fake process, and real lenders and borrowers. A web server's requests go over a real Unix
- * socket, and wait there until the test responds. Time is fake.
+ * A real site with one fake process, and both real sides of loans and tickets. A web server's requests go over a real
+ * Unix socket, and wait there until the test responds. Time is fake.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -9,13 +9,16 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
+import { deserialize, serialize } from 'node:v8';
 import { Borrower } from '../../node/calls/gateway/loans/borrower.ts';
+import { HeldCalls } from '../../node/calls/gateway/loans/held-calls.ts';
 import { Lender } from '../../node/calls/gateway/loans/lender.ts';
+import type { FromHolder, ToLender } from '../../node/calls/gateway/loans/messages.ts';
+import { WaitingCalls } from '../../node/calls/gateway/loans/waiting-calls.ts';
 import { DomainLoads } from '../../node/calls/host/domain-loads.ts';
 import { FunctionSite } from '../../node/calls/host/function-site.ts';
 import { CallSampler } from '../../node/calls/host/sampling/call-sampler.ts';
-import type { LogChunk, Borrower as SiteBorrower } from '../../node/calls/host/types.ts';
-import type { CallGroup } from '../../node/calls/routing/types.ts';
+import type { LoanUse, LogChunk } from '../../node/calls/host/types.ts';
 import { unenforcedMember } from '../../node/llc/classes/unenforced.ts';
 import { CoRunnerTracker } from '../../node/worker/co-runners.ts';
 import type { Executor } from '../../node/worker/exec/executor.ts';
@@ -30,9 +33,11 @@ import type {
   StreamProducer,
 } from '../../protocols/schema/call-stream.ts';
 import type { CallTiming } from '../../protocols/schema/call-timing.ts';
-import type { Call, FinishedCache } from '../../protocols/schema/invocation.ts';
-import { succeed } from '../../protocols/schema/outcome.ts';
+import type { Call, CallResult, FinishedCache } from '../../protocols/schema/invocation.ts';
+import { fail, succeed } from '../../protocols/schema/outcome.ts';
 import { FakeExecutor } from '../unit/node/worker/fakes.ts';
+import { unexpected } from './builders/calls.ts';
+import { aPace } from './builders/calls-gateway.ts';
 import { dispatchOf } from './builders/entities.ts';
 import { handlerTask } from './builders/handler-task.ts';
 import { FakeClock, settled } from './fake-clock.ts';
@@ -40,6 +45,27 @@ import { FakeResident } from './fake-resident.ts';
 import { silentLogger as logger } from './silent-logger.ts';
 
 export const TIME_LIMIT_MS = 5000;
+const EVENT = Buffer.from('{"n":3}');
+
+/** One direction between the daemon and a gateway. It copies each message, as IPC does. */
+export class Wire {
+  /** The bytes of all messages so far. */
+  text = '';
+  isHeld = false;
+  readonly #due: (() => void)[] = [];
+
+  post<Message>(message: Message, receive: (copy: Message) => void): void {
+    const bytes = serialize(message);
+    this.text += bytes.toString('latin1');
+    this.#due.push(() => receive(deserialize(bytes)));
+    queueMicrotask(() => this.isHeld || this.#due.shift()?.());
+  }
+
+  release(): void {
+    this.isHeld = false;
+    while (this.#due.length > 0) this.#due.shift()?.();
+  }
+}
 
 /** Waits for I/O while the fake clock stands still. */
 export async function until(condition: () => unknown): Promise<void> {
@@ -97,7 +123,9 @@ export async function lendingSite({
   concurrency = 4,
   order = {} as Partial<Dispatch>,
 } = {}) {
-  const [clock, task] = [new FakeClock(), handlerTask('f')];
+  const clock = new FakeClock();
+  const deployment = { handler: { runtime, file: 'a', name: 'a' }, dependencies: null, revision: 3 };
+  const task = { ...handlerTask('f'), deployment, settings: { sizeFrom: 'n' } };
   const directory = mkdtempSync(join(tmpdir(), 'fsched-loans-'));
   const address = { path: join(directory, 's'), uid: process.getuid?.() ?? 0 };
   const requests: { request: IncomingMessage; response: ServerResponse }[] = [];
@@ -112,6 +140,8 @@ export async function lendingSite({
     daemon: null as ProcessListener | null,
     gateway: null as ProcessListener | null,
     sent: [] as string[],
+    canOpen: true,
+    hadTwoReaders: false,
   };
   const reader: ProcessListener = {
     onResponse: (bytes) => (pipes.gateway ?? pipes.daemon)?.onResponse(bytes),
@@ -147,15 +177,25 @@ export async function lendingSite({
     },
   });
 
-  const [logs, recorded, shares] = [[] as LogChunk[], [] as CallGroup[], { taken: 0 }];
+  const logs: LogChunk[] = [];
+  const reported: LoanUse[] = [];
+  /** By address, how each gateway serves a call that is passed to it. */
+  const hosts = new Map<string | null, (call: Call) => Promise<CallResult>>();
+  /** The request id and the address of each call that was passed on with its payload. */
+  const passed: string[] = [];
+  const passTo = (to: string | null, call: Call): Promise<CallResult> => {
+    passed.push(`${call.requestId} ${to}`);
+    return hosts.get(to)?.(call) ?? site.call(call);
+  };
   let ids = 0;
-  const site = new FunctionSite(
+  const site: FunctionSite = new FunctionSite(
     {
       onLog: (chunk) => logs.push(chunk),
       onUnfit() {},
       onShrunk() {},
       onCondition: async () => false,
       sizeOf: (event) => event.length,
+      passTo: (user, call) => passTo(user.address, call),
     },
     [0],
     {
@@ -174,72 +214,149 @@ export async function lendingSite({
       loads: new DomainLoads({ runTraffic: () => new Map(), clock }),
     },
   );
-  const deployment = { handler: { runtime, file: 'a', name: 'a' }, dependencies: null, revision: 3 };
   const dispatch = dispatchOf({ deployment, domain: 0, timeLimitMs: TIME_LIMIT_MS, ...order });
   site.setOrder(dispatch);
   site.setBudget({ processes: 1, busy: 1, loaded: 1, concurrency, mostWays: Number.POSITIVE_INFINITY });
   await settled();
   await clock.pass(20);
 
-  /** Starts a call, whose `outcome` is `pending`, `forward`, `value`, or the type of its error. */
+  /** Starts a call, whose `outcome` is `pending`, `forward`, `value`, `not-started` or the type of its error. */
   const caller =
-    (execute: (call: Call) => Promise<Awaited<ReturnType<FunctionSite['call']>> | null>) =>
-    (requestId: string, request: Partial<RequestHead> | null = runtime === 'http' ? {} : null) => {
+    (execute: (call: Call) => Promise<CallResult | null>) =>
+    (
+      requestId: string,
+      request: Partial<RequestHead> | null = runtime === 'http' ? {} : null,
+      changes: Partial<Call> = {},
+    ) => {
       const stream = new RecordedStream(request, clock);
       const call = {
         stream,
         outcome: 'pending',
+        result: null as CallResult | null,
         cache: undefined as FinishedCache | undefined,
         timing: undefined as CallTiming | undefined,
       };
-      void execute({ requestId, event: Buffer.from('123'), stream }).then((result) => {
+      void execute({ requestId, event: EVENT, stream, ...changes }).then((result) => {
+        call.result = result;
         call.outcome = result?.type === 'error' ? result.error.type : (result?.type ?? 'forward');
         if (result?.type === 'value') Object.assign(call, { cache: result.cache, timing: result.timing });
       });
       return call;
     };
 
+  /** The site's results of the calls that have waited in a gateway. */
+  const routed: CallResult[] = [];
+
   function gateway() {
-    const lender: Lender = new Lender({
-      ...{ logger, onCalls() {}, send: (message) => queueMicrotask(() => borrower.receive(message)) },
-      shares: {
-        takeSpare() {
-          shares.taken += 1;
-          return () => void shares.taken--;
-        },
+    const user = { address: `g${hosts.size + 1}` };
+    const toDaemon = new Wire();
+    const toGateway = new Wire();
+    const loans = new Set<number>();
+    const lender = new Lender({
+      gateway: user,
+      logger,
+      send(message) {
+        if (message.type === 'lent' && message.terms !== null) loans.add(message.loan);
+        toGateway.post(message, (copy) => borrower.receive(copy));
       },
-      gatewayCalls: {
-        lend: (_id: string, to: SiteBorrower) => site.lend(to).then((loan) => loan && { task, loan }),
-        recordLent: (_task, calls) => void recorded.push(...calls),
+      gatewayCalls: { lend: (_id, to) => site.lend(to), addLentWork() {} },
+    });
+    const held = new HeldCalls({
+      gateway: user,
+      lender,
+      logger,
+      clock,
+      send(message) {
+        if (message.type === 'run') loans.add(message.call);
+        toGateway.post(message, (copy) => waiting.receive(copy));
+      },
+      invocations: {
+        resolveId: () => succeed(task),
+        serve: (_id, call) => site.call(call),
+        async invoke(_task, call) {
+          const result = await site.call(call);
+          routed.push(result);
+          return result.type === 'not-started'
+            ? fail({ code: 'UNAVAILABLE', message: result.message })
+            : succeed(result);
+        },
       },
     });
     const close = () => {
       pipes.gateway = null;
-      return 0;
+      return residents[0]?.unread ?? 0;
     };
     const borrower: Borrower = new Borrower({
-      ...{ clock, unsentBatches: () => 0, send: (message) => queueMicrotask(() => lender.receive(message)) },
+      clock,
+      unsentBatches: () => 0,
+      newPace: () => aPace(clock),
+      send: (message: ToLender) =>
+        toDaemon.post(message, (copy) => {
+          if (copy.type === 'returned') loans.delete(copy.loan);
+          if (copy.type === 'report') reported.push(copy.use);
+          lender.receive(copy);
+        }),
       ports: {
         openServer: (given) => new PooledServerPort(given, clock),
         sample: () =>
           residents[0]?.sample() ?? { cpuMs: cache.cpuMs, queuedMs: 0, memoryBytes: 0, isRunnable: false },
-        openPipes(_references, listener) {
-          pipes.gateway = listener;
-          return { send, close, detach: close, drainOutput() {}, flush() {}, hasUnwritten: () => false };
+        openPipes(_terms, { session }) {
+          assert.ok(pipes.canOpen);
+          pipes.hadTwoReaders ||= pipes.gateway !== null;
+          pipes.gateway = session;
+          return { send, close, drainOutput() {} };
         },
       },
     });
-    // A gateway borrows from a function's second call on.
-    void borrower.invoke(task, {
-      requestId: '',
-      event: Buffer.of(),
-      stream: new RecordedStream(runtime === 'http' ? {} : null, clock),
+    const waiting: WaitingCalls = new WaitingCalls({
+      borrower,
+      send: (message: FromHolder) => toDaemon.post(message, (copy) => held.receive(copy)),
+      sendTo: unexpected,
+      passTo: (to, _task, call) => passTo(to, call),
+      onPath() {},
     });
-    return { lender, call: caller((call) => borrower.invoke(task, call)) };
+    const queue = async (call: Call, isFromClient = true): Promise<CallResult> => {
+      const queued = waiting.queue(task, call, { isFromClient, inputSize: 7 });
+      const answer = await queued.answer;
+      if (answer.ok && isFromClient) queued.record(1);
+      return answer.ok ? answer.value : { type: 'not-started', message: answer.error.message };
+    };
+    hosts.set(user.address, (call) => queue(call, false));
+    // A gateway borrows from a function's second call on.
+    const stream = new RecordedStream(runtime === 'http' ? {} : null, clock);
+    void borrower.invoke(task, { requestId: '', event: Buffer.of(), stream }, false);
+    return {
+      borrower,
+      loans,
+      toDaemon,
+      toGateway,
+      /** Calls on a standing loan. */
+      call: caller((call) => borrower.invoke(task, call, false)),
+      /** Calls with a ticket. */
+      queue: caller(queue),
+      die() {
+        toDaemon.isHeld = true;
+        toGateway.isHeld = true;
+        lender.close();
+        held.close();
+      },
+    };
   }
 
   return {
-    ...{ clock, site, dispatch, server, requests, residents, pipes, cache, logs, recorded, shares, gateway },
+    clock,
+    site,
+    dispatch,
+    server,
+    requests,
+    residents,
+    pipes,
+    cache,
+    logs,
+    reported,
+    routed,
+    passed,
+    gateway,
     resident: residents[0] ?? assert.fail(),
     call: caller((call) => site.call(call)),
     print: (text: string) => reader.onOutput('stderr', Buffer.from(text)),

@@ -1,15 +1,22 @@
 /** Builders of what a gateway and its daemon ask of each other. A method that a test does not set fails. */
 
+import { Socket } from 'node:net';
+import type { MeteredPace } from '../../../node/base/lib/turns.ts';
+import { RetryGuard } from '../../../node/calls/entries/lambda/retry-guard.ts';
+import { Accounts } from '../../../node/calls/gateway/child/accounts.ts';
 import { DaemonChannel } from '../../../node/calls/gateway/child/daemon-channel.ts';
-import type { NodeDependencies } from '../../../node/calls/gateway/gateway-service.ts';
-import type { GatewayControl } from '../../../node/calls/gateway/handoff.ts';
+import { BufferBudget } from '../../../node/calls/gateway/clients/buffer-budget.ts';
+import { SocketExchange } from '../../../node/calls/gateway/clients/socket-exchange.ts';
+import type { GatewayControl, NodeDependencies } from '../../../node/calls/gateway/gateway-service.ts';
 import type { LoanPorts } from '../../../node/calls/gateway/loans/ports.ts';
-import type { ChannelMessage, Query } from '../../../node/calls/gateway/messages.ts';
-import type { Loan, LoanUse } from '../../../node/calls/host/types.ts';
-import { ConnectionShares } from '../../../node/calls/http/connection-shares.ts';
+import type { Query, ServiceMessage } from '../../../node/calls/gateway/messages.ts';
+import type { Loan, LoanTerms, LoanUse } from '../../../node/calls/host/types.ts';
 import { RateLimits } from '../../../node/calls/http/rate-limits.ts';
+import type { CallReport } from '../../../node/calls/routing/gateway-calls.ts';
+import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { FakeClock } from '../fake-clock.ts';
-import { SHARED_CACHE, unexpected } from './calls.ts';
+import { silentLogger } from '../silent-logger.ts';
+import { aClient, anHttpHead, SHARED_CACHE, unexpected } from './calls.ts';
 
 export const NO_PORTS: LoanPorts = { openPipes: unexpected, openServer: unexpected, sample: unexpected };
 export const NO_MESH: NodeDependencies['mesh'] = { call: unexpected, peers: unexpected };
@@ -32,36 +39,91 @@ export function gatewayInvocations(changes: Partial<GatewayInvocations> = {}) {
     invoke: unexpected,
     serve: unexpected,
     describeHosted: unexpected,
-    forPeers: { lend: unexpected, recordLent: unexpected },
     recordRefusal: unexpected,
     lend: unexpected,
-    recordLent: unexpected,
+    addLentWork: unexpected,
     resolveId: unexpected,
     remotePlacement: unexpected,
     beginSending: unexpected,
-    recordSent: unexpected,
+    record: unexpected,
     ...changes,
   };
   return { invocations: both, gatewayCalls: both };
 }
 
-export const gatewayControl = (changes: Partial<GatewayControl> = {}): GatewayControl => ({
-  authenticator: { bearer: unexpected, accessKey: unexpected, vouchFor: unexpected },
-  lookUp: unexpected,
-  retries: { claim: unexpected, settle: unexpected },
-  rates: new RateLimits({ rateLimit: null }, { clock: new FakeClock() }),
-  shares: new ConnectionShares({ maxConnections: 16, maxConnectionsPerAddress: 16 }),
-  takeShare: unexpected,
+export const nodeDependencies = (clock: FakeClock): NodeDependencies => ({
+  ...gatewayInvocations(),
+  mesh: NO_MESH,
+  describeNode: () => ({ featureLevel: SUPPORTED_LEVEL, weights: new Map(), logsRequests: false }),
+  expiryOf: () => null,
+  charge() {},
+  clock,
+  logger: silentLogger,
+});
+
+export function gatewayControl(changes: Partial<GatewayControl> = {}): GatewayControl {
+  const newRates = () => new RateLimits({ rateLimit: null }, { clock: new FakeClock() });
+  return {
+    authenticator: { bearer: unexpected, accessKey: unexpected, vouchFor: unexpected },
+    localUser: unexpected,
+    lookUp: unexpected,
+    probe: unexpected,
+    retries: new RetryGuard({ take: () => () => {} }),
+    rates: { api: newRates(), urls: newRates() },
+    observeRequest() {},
+    ...changes,
+  };
+}
+
+/** The accounts of an event loop that sleeps between its turns, so that no event is read late. */
+export function idleAccounts(clock: FakeClock): Accounts {
+  let idleMs = 0;
+  return new Accounts({ clock, idleMs: () => ++idleMs });
+}
+
+export function aPace(clock: FakeClock): MeteredPace {
+  const accounts = idleAccounts(clock);
+  return accounts.newPace(accounts.other);
+}
+
+/** An open exchange that cannot be read or written. */
+export const aSocketExchange = (clock: FakeClock): SocketExchange =>
+  new SocketExchange(
+    { ...anHttpHead(), rawHeaders: [], keepsAlive: true },
+    aClient({ address: '127.0.0.1' }),
+    aPace(clock),
+    {
+      socket: new Socket(),
+      buffers: new BufferBudget(),
+      keepAliveSeconds: unexpected,
+      nowMs: unexpected,
+      setHeld() {},
+      write: unexpected,
+      onFinished: unexpected,
+    },
+  );
+
+export const aCallReport = (changes: Partial<CallReport> = {}): CallReport => ({
+  taskId: 'f',
+  groups: [],
+  rejected: 0,
+  demandMs: 0,
+  remote: { callMs: 0, wayMs: 0 },
   ...changes,
 });
 
-export const aLoan = (slots: number, changes: Partial<Loan> = {}): Loan => ({
-  terms: { pipes: [], slots, timeLimitMs: 60_000, idleMs: 50, cache: SHARED_CACHE },
+export const PIPE_TERMS = {
+  pipes: [],
+  process: 'p',
+  timeLimitMs: 60_000,
+  idleMs: 50,
+  cache: SHARED_CACHE,
+} satisfies LoanTerms;
+
+export const aLoan = (changes: Partial<Loan> = {}): Loan => ({
+  terms: PIPE_TERMS,
   isStopped: false,
   report: unexpected,
-  handOver: unexpected,
-  send: unexpected,
-  shrink: unexpected,
   kill: unexpected,
   close: unexpected,
   ...changes,
@@ -70,10 +132,11 @@ export const aLoan = (slots: number, changes: Partial<Loan> = {}): Loan => ({
 /** A real channel, whose daemon replies to each query with the result of `answer`. Other messages go to `sent`. */
 export function answeredChannel(
   answer: (query: Query) => unknown,
-  sent: ChannelMessage[] = [],
+  sent: ServiceMessage[] = [],
 ): DaemonChannel {
   const channel = new DaemonChannel((message) => {
-    if ('query' in message) channel.receive({ type: 'reply', id: message.id, value: answer(message) });
+    if (message.type === 'query')
+      channel.receive({ type: 'reply', id: message.query.id, value: answer(message.query) });
     else sent.push(message);
   });
   return channel;

@@ -5,9 +5,11 @@
  */
 
 import { pause } from '../../../../../node/base/lib/pause.ts';
+import type { HostDependencies } from '../../../../../node/calls/host/host.ts';
 import { SiteSet } from '../../../../../node/calls/host/site-set.ts';
 import { Invocations } from '../../../../../node/calls/routing/invocations.ts';
 import type { LeaseOptions } from '../../../../../node/calls/routing/lease.ts';
+import type { CallHistory } from '../../../../../node/calls/routing/types.ts';
 import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
 import { UnenforcedPartitions } from '../../../../../node/llc/partitions/unenforced.ts';
 import { BudgetService } from '../../../../../node/master/budgets/budget-service.ts';
@@ -21,7 +23,7 @@ import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { lineageOf, NO_LIMITS, tenantOf } from '../../../../../protocols/schema/tenant.ts';
-import { A_FAULT } from '../../../../support/builders/calls.ts';
+import { A_FAULT, unexpected } from '../../../../support/builders/calls.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
 import { invokeByName } from '../../../../support/invoke-by-name.ts';
@@ -33,9 +35,15 @@ import { FakeExecutor } from '../../worker/fakes.ts';
 export const MIB = 1024 ** 2;
 export const LEASES: LeaseOptions = { serveStaleFor: null, trustTokensFor: 30_000 };
 
+interface Ports {
+  readonly callGateway?: HostDependencies['callGateway'];
+  readonly history?: CallHistory;
+}
+
 export function cluster(
   tasks: Task[],
   { cpus = 2, domains = 1, ids = [NODE_A, NODE_B], level = SUPPORTED_LEVEL, leases = LEASES } = {},
+  { callGateway = unexpected, history }: Ports = {},
 ) {
   const notices = ids.map((id) => ({ ...notice(id, 16, cpus), platforms: { python: 'p' } }));
   const world = setUp({ queueLimit: 1000, nodes: notices });
@@ -52,6 +60,8 @@ export function cluster(
   const silent = new Set<string>();
   /** Nodes that no call from another node reaches. */
   const unreachable = new Set<string>();
+  /** Nodes that never answer a call from another node's daemon. */
+  const frozen = new Set<string>();
   /** By node, why it cannot start a function without a master. */
   const obstacles = new Map<string, string>();
   clock.every(1000, () => {
@@ -176,8 +186,12 @@ export function cluster(
       mesh: {
         id,
         call,
-        invoke: async (to, ...rest) =>
-          unreachable.has(to) ? NODE_UNREACHABLE : (nodes[ids.indexOf(to)] as Invocations).serve(...rest),
+        async invoke(to, ...rest) {
+          if (frozen.has(to)) await new Promise(() => {});
+          return unreachable.has(to)
+            ? NODE_UNREACHABLE
+            : (nodes[ids.indexOf(to)] as Invocations).serve(...rest);
+        },
       },
       leader: () => (state.hasMaster ? NODE_A : null),
       staleMs: () => (state.hasMaster ? 0 : null),
@@ -195,6 +209,8 @@ export function cluster(
         order: (block) => unlessHindered(buildDispatch(block.spec)),
       },
       sizeOf: (_task, event) => Number(event),
+      callGateway,
+      ...(history && { history }),
     });
   });
   for (const node of nodes) node.start();
@@ -236,5 +252,6 @@ export function cluster(
   return {
     ...{ ...world, state, machine, faults, bodies, silent, unreachable, obstacles, master, nodes, launched },
     ...{ alive, call, burst, load, pass, within, tenant, states, budget },
+    frozen,
   };
 }
