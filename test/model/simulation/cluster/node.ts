@@ -209,6 +209,7 @@ export class WholeNode implements Listener {
       sites: this.#worker.attach((resources) => new SiteSet(resources)),
       cpus: TOPOLOGY.domains.flatMap(({ cpus }) => cpus).length,
       sizeOf: () => 0,
+      callGateway: () => Promise.reject(new Error('gateways are not simulated')),
       random: dice,
     });
     const refused: ControlResponse = {

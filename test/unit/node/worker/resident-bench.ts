@@ -1,10 +1,12 @@
 /** Deploys handlers on a worker with real processes, and calls them directly. */
+
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import type { Budget, LogChunk, Site, Sites } from '../../../../node/calls/host/types.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { DEFAULT_SCALING, type Scaling } from '../../../../protocols/schema/function.ts';
 import { NO_INSTANCE } from '../../../../protocols/schema/invocation.ts';
+import { unexpected } from '../../../support/builders/calls.ts';
 import { dispatchOf } from '../../../support/builders/entities.ts';
 import { functionBench } from './function-bench.ts';
 import type { LaunchBenchOptions } from './launch-bench.ts';
@@ -42,6 +44,7 @@ export function openSite(
     onCondition: async () => false,
     onShrunk: () => undefined,
     sizeOf: () => null,
+    passTo: unexpected,
   });
   const concurrency = order.scaling?.concurrency ?? 1;
   site.setBudget({ processes: 1, busy: 1, loaded: 0, concurrency, mostWays: 0, ...changes });

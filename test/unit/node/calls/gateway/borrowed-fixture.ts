@@ -7,6 +7,9 @@ import type { ToLender } from '../../../../../node/calls/gateway/loans/messages.
 import { CallSampler } from '../../../../../node/calls/host/sampling/call-sampler.ts';
 import type { ProcessEnd } from '../../../../../node/worker/exec/executor.ts';
 import type { ProcessListener } from '../../../../../node/worker/handlers/process-port.ts';
+import { unexpected } from '../../../../support/builders/calls.ts';
+import { idleAccounts, NO_PORTS, PIPE_TERMS } from '../../../../support/builders/calls-gateway.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
 export const cache = { class: 'shared', ways: 16, mask: null, enforcement: 'unenforced' } as const;
@@ -22,47 +25,45 @@ export function reviewUntilReturned(process: Borrowed, clock: FakeClock): void {
   });
 }
 
-export function borrow({ clock = new FakeClock(), slots = 1, onChange = () => {} } = {}) {
+export function borrow({ clock = new FakeClock(), slots = 1, isUrgent = false } = {}) {
   const notices: ToLender[] = [];
   const pipes = {
     listener: null as ProcessListener | null,
     sent: [] as string[],
     unread: 0,
     backlog: 0,
-    isFull: false,
+    mayDelay: (): boolean => assert.fail(),
   };
-  const process = BorrowedProcess.open(
-    7,
-    { pipes: [], slots, timeLimitMs: 1000, idleMs: REPORT_MS, cache },
-    {
-      ...{ clock, onChange, onReturned() {}, unsentBatches: () => pipes.backlog },
-      send: (notice) => notices.push(notice),
-      sampler: new CallSampler(clock),
-      ports: {
-        ...{ openServer: () => assert.fail(), sample: () => null },
-        openPipes(_references, listener) {
-          pipes.listener = listener;
-          const send = (frame: Buffer) => void pipes.sent.push(frame.toString().split(' ')[0] ?? '');
-          return {
-            send,
-            drainOutput() {},
-            flush() {},
-            detach() {},
-            hasUnwritten: () => pipes.isFull,
-            close: () => pipes.unread,
-          };
-        },
+  const accounts = idleAccounts(clock);
+  const terms = { ...PIPE_TERMS, timeLimitMs: 1000, idleMs: REPORT_MS };
+  const process = new BorrowedProcess(terms, {
+    clock,
+    task: handlerTask('f'),
+    newPace: () => accounts.newPace(accounts.of({ tenant: 't', hasTarget: isUrgent })),
+    onReturned() {},
+    check: unexpected,
+    unsentBatches: () => pipes.backlog,
+    send: (notice) => notices.push(notice),
+    sampler: new CallSampler(clock),
+    ports: {
+      ...NO_PORTS,
+      openPipes(_terms, reader) {
+        pipes.listener = reader.session;
+        pipes.mayDelay = reader.mayDelay;
+        const send = (frame: Buffer) => void pipes.sent.push(frame.toString().split(' ')[0] ?? '');
+        return { send, drainOutput() {}, close: () => pipes.unread };
       },
     },
-  ) as BorrowedProcess;
+  });
+  for (let slot = 0; slot < slots; slot++) process.add(RECALL.loan + slot, terms);
   reviewUntilReturned(process, clock);
   const write = (text: string) => pipes.listener?.onResponse(Buffer.from(text));
-  const reports = () => notices.flatMap((notice) => (notice.type === 'report' ? notice.report : []));
+  const reports = () => notices.flatMap((notice) => (notice.type === 'report' ? notice.use : []));
   return {
     ...{ clock, process, pipes, notices, write, reports },
     call: (id: string) => process.execute(callOf(id), clock.monotonicMs()),
     respond: (id: string) => write(`${id} value 1\n2`),
     returned: () => notices.flatMap((notice) => (notice.type === 'returned' ? notice.state : [])),
-    logs: () => reports().flatMap(({ use }) => use.logs.map(({ requestId, stream }) => [requestId, stream])),
+    logs: () => reports().flatMap((use) => use.logs.map(({ requestId, stream }) => [requestId, stream])),
   };
 }

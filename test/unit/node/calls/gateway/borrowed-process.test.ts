@@ -2,9 +2,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
 import { MAX_LOG_CHARS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
-import { HANDOVER_MS } from '../../../../../node/calls/gateway/loans/borrowed-process.ts';
-import { orderPipes } from '../../../../../node/calls/gateway/loans/ordered-pipes.ts';
-import type { ProcessListener } from '../../../../../node/worker/handlers/process-port.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { borrow, cache, EXITED, RECALL } from './borrowed-fixture.ts';
 
@@ -19,8 +16,7 @@ test('a gateway reports calls, their times and their logs, and returns an unused
   }
   pipes.listener?.onOutput('stderr', Buffer.from('later'));
   clock.advance(2 * REPORT_MS);
-  const [{ groups, use } = assert.fail()] = reports();
-  assert.deepEqual(groups, [{ type: 'value', cache, count: 2, latencyMs: 4, durationMs: 4 }]);
+  const [use = assert.fail()] = reports();
   assert.deepEqual([use.calls, use.busyMs, use.callMs], [2, 8, 8]);
   assert.deepEqual(logs(), [
     ['a', 'stdout'],
@@ -41,14 +37,12 @@ test("a gateway ends a line and resets its limit before a process's only call, a
   void call('c');
   print('line\n');
   clock.advance(REPORT_MS);
-  const texts = reports().flatMap(({ use }) =>
-    use.logs.map(({ requestId, text }) => `${requestId}: ${text}`),
-  );
+  const texts = reports().flatMap((use) => use.logs.map(({ requestId, text }) => `${requestId}: ${text}`));
   assert.deepEqual(texts.slice(1), ['null: idle', 'a: own\n', 'null: one line\n']);
 });
 
 test('a borrowed process that the daemon recalls finishes its current call and takes no new call', async () => {
-  const { process, call, respond, returned } = borrow({ slots: 2 });
+  const { process, call, respond, returned } = borrow();
   const result = call('a');
   process.receive(RECALL);
   await settled();
@@ -58,21 +52,21 @@ test('a borrowed process that the daemon recalls finishes its current call and t
   assert.deepEqual(returned(), ['usable']);
 });
 
-test('a gateway hands pipes over only between frames, and with all its calls written', () => {
-  const { clock, process, pipes, call, write, notices } = borrow({ slots: 2 });
-  const isHandedOver = () => {
-    clock.advance(HANDOVER_MS);
-    return notices.some(({ type }) => type === 'handover');
-  };
-  void call('a');
-  process.receive(RECALL);
-  write('a stdout 2\nx');
-  assert.equal(isHandedOver(), false);
-  write('y');
-  pipes.isFull = true;
-  assert.equal(isHandedOver(), false);
-  pipes.isFull = false;
-  assert.equal(isHandedOver(), true);
+test('a long call keeps only one slot of a recalled process, and the pipes stay open for it', async () => {
+  const { process, call, respond, returned } = borrow({ slots: 3 });
+  const result = call('a');
+  process.recall();
+  await settled();
+  assert.deepEqual(returned(), ['usable', 'usable']);
+  respond('a');
+  assert.deepEqual([(await result)?.type, returned().length, process.isReturned], ['value', 3, true]);
+});
+
+test('responses may wait for a poll only on standing loans, and not for a function with a target', () => {
+  assert.deepEqual(
+    [{}, { slots: 0 }, { isUrgent: true }].map((options) => borrow(options).pipes.mayDelay()),
+    [true, false, false],
+  );
 });
 
 test('a call that exceeds its time limit fails, is logged, and makes the process unusable', async () => {
@@ -102,7 +96,7 @@ test('when a borrowed process ends, calls that it has read fail, and unread call
   const [read, unread] = await results;
   assert.deepEqual(
     [read?.type === 'error' && read.failure, unread, returned()],
-    ['crash', null, ['unusable']],
+    ['crash', null, ['unusable', 'unusable']],
   );
 });
 
@@ -139,47 +133,4 @@ test('a gateway returns a borrowed process if it logs too much or the daemon sto
   unread.pipes.backlog = 100;
   unread.clock.advance(REPORT_MS);
   assert.equal(unread.process.slots, 0);
-});
-
-test("a gateway delays a response until the handler's log output is read or its pipes close", () => {
-  const [events, turns]: [string[], (() => void)[]] = [[], []];
-  const turn = () => turns.splice(0).map((task) => task());
-  let own: ProcessListener | undefined;
-  const open = (listener: ProcessListener) => {
-    own = listener;
-    return {
-      send() {},
-      drainOutput() {},
-      drainThrottledOutput() {},
-      detach() {},
-      hasUnwritten: () => false,
-      close: () => 0,
-    };
-  };
-  const record = {
-    onResponse: (bytes: Buffer) => events.push(`${bytes}`),
-    onOutput: () => events.push('log'),
-  };
-  const pipes = orderPipes(open, record, { soon: (task) => turns.push(task) });
-  const shared = Buffer.from('one');
-  own?.onResponse(shared);
-  shared.write('two');
-  turn();
-  own?.onOutput('stdout', shared);
-  own?.onResponse(shared);
-  turn();
-  assert.deepEqual(events, ['log', 'one']);
-  pipes.close();
-  assert.deepEqual(events, ['log', 'one', 'two']);
-});
-
-test('a recalled process with one slot is not handed over during its call', () => {
-  const { clock, process, call, notices } = borrow();
-  void call('a');
-  process.receive(RECALL);
-  clock.advance(HANDOVER_MS);
-  assert.deepEqual(
-    notices.filter(({ type }) => type !== 'report'),
-    [],
-  );
 });

@@ -4,7 +4,7 @@ import { AnswerCache, MAX_AGE_MS } from '../../../../../node/calls/gateway/child
 import { RateCredits } from '../../../../../node/calls/gateway/child/rate-credits.ts';
 import { RequestTally } from '../../../../../node/calls/gateway/child/request-tally.ts';
 import { RateLimits, rateLimited } from '../../../../../node/calls/http/rate-limits.ts';
-import { FakeClock } from '../../../../support/fake-clock.ts';
+import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 /** Creates `count` gateways that share one real rate limit of `5 * factor` requests per window. */
 function gateways(count: number, factor = 100) {
@@ -68,8 +68,8 @@ test('blocks of credits double while they are used up, and shrink to what a wind
 async function cache(leaseMs = 1000) {
   const clock = new FakeClock();
   const daemon = { value: 1, questions: 0 };
-  const answers = new AnswerCache({ clock, askLease: async () => ({ validMs: leaseMs, featureLevel: 4 }) });
-  await answers.renew();
+  const answers = new AnswerCache({ clock, askLease: async () => leaseMs });
+  await answers.confirm();
   const ask = async () => {
     daemon.questions += 1;
     return daemon.value;
@@ -84,9 +84,11 @@ test('a gateway asks each question once, and again after an invalidation, even i
   daemon.value = 2;
   assert.equal(await get(1000, 'other'), 2);
   answers.invalidate();
+  await answers.confirm();
   const inFlight = get();
   daemon.value = 3;
   answers.invalidate();
+  await answers.confirm();
   assert.deepEqual([await inFlight, await get()], [2, 3]);
 });
 
@@ -95,11 +97,66 @@ test('a gateway uses its cached answers only while it has a lease', async () => 
   await get();
   daemon.value = 2;
   clock.advance(999);
-  assert.deepEqual([await get(), answers.featureLevel], [1, 4]);
-  clock.advance(1);
-  assert.deepEqual([await get(), answers.featureLevel], [2, null]);
-  await answers.renew();
   assert.equal(await get(), 1);
+  clock.advance(1);
+  assert.equal(await get(), 2);
+  await answers.confirm();
+  assert.equal(await get(), 1);
+});
+
+function leases() {
+  const clock = new FakeClock();
+  const requests: PromiseWithResolvers<number>[] = [];
+  const askLease = () => (requests[requests.push(Promise.withResolvers()) - 1] ?? assert.fail()).promise;
+  const answers = new AnswerCache({ clock, askLease });
+  const reply = (validMs: number) => {
+    requests.at(-1)?.resolve(validMs);
+    return settled();
+  };
+  return { clock, requests, answers, reply, mustWait: () => answers.confirm() !== undefined };
+}
+
+test('a lease is requested only when it is used, one at a time, and ahead of its end without a wait', async () => {
+  const { clock, requests, reply, mustWait } = leases();
+  clock.advance(5000);
+  assert.deepEqual([requests.length, mustWait(), mustWait(), requests.length], [0, true, true, 1]);
+  await reply(1000);
+  clock.advance(749);
+  assert.deepEqual([mustWait(), requests.length], [false, 1]);
+  clock.advance(1);
+  assert.deepEqual([mustWait(), mustWait(), requests.length], [false, false, 2]);
+  await reply(1000);
+  clock.advance(60_000);
+  assert.deepEqual([requests.length, clock.pending(), mustWait()], [2, [], true]);
+});
+
+test('a lease counts from its request, and a refusal or a failure ends the wait without one', async () => {
+  const { clock, requests, answers, reply, mustWait } = leases();
+  mustWait();
+  clock.advance(900);
+  await reply(1000);
+  assert.equal(mustWait(), false);
+  clock.advance(100);
+  const refused = answers.confirm() ?? assert.fail();
+  await reply(0);
+  await refused;
+  const failed = answers.confirm() ?? assert.fail();
+  requests.at(-1)?.reject(new Error());
+  await failed;
+  assert.deepEqual([mustWait(), requests.length], [true, 4]);
+});
+
+test('an invalidation ends the lease, also one whose reply has only just arrived', async () => {
+  const { answers, reply, mustWait } = leases();
+  mustWait();
+  const replied = reply(1000);
+  answers.invalidate();
+  await replied;
+  assert.equal(mustWait(), true);
+  await reply(1000);
+  assert.equal(mustWait(), false);
+  answers.invalidate();
+  assert.equal(mustWait(), true);
 });
 
 test('an answer expires with its own lifetime or the longest age, and refusals and failures are not cached', async () => {

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
-import { HANDOVER_MS } from '../../../../../node/calls/gateway/loans/borrowed-process.ts';
 import { LONG_REPORT } from '../../../../../node/calls/gateway/loans/loan-tally.ts';
 import { LOAN_IDLE_MS } from '../../../../../node/calls/host/types.ts';
 import { settled } from '../../../../support/fake-clock.ts';
@@ -11,26 +10,26 @@ const OWN = { class: 'guaranteed', ways: 5, mask: 0x1f, enforcement: 'enforced' 
 const SHARED = { class: 'shared', ways: 8, mask: 0xff, enforcement: 'shared' } as const;
 
 /** A gateway has two long calls on the only process when the daemon gets a call for its third slot. */
-async function handedOver() {
+async function sharing() {
   const rig = await lendingSite({ runtime: 'node', concurrency: 3 });
-  const { call, lender } = rig.gateway();
-  const [stream, slow] = [call('stream'), call('slow')];
+  const { call, loans } = rig.gateway();
+  const stream = call('stream');
+  const slow = call('slow');
   await settled();
   rig.resident.write('stream', 'head', 'text/plain');
   const own = rig.call('own');
   await settled();
-  await rig.clock.pass(HANDOVER_MS);
   const sent = () => rig.pipes.sent.map((frame) => frame.split(' ')[0]);
   assert.deepEqual(sent(), ['stream', 'slow', 'own']);
-  return { ...rig, lender, stream, slow, own, sent };
+  return { ...rig, loans, stream, slow, own, sent };
 }
 
-test('long calls in a gateway keep only their own slots of a recalled process, and go on through the daemon', async () => {
-  using rig = await handedOver();
+test('long calls in a gateway keep only their own slots, and the daemon passes its calls to that gateway', async () => {
+  using rig = await sharing();
   const { resident, stream, slow, own, sent } = rig;
   rig.call('next');
   await rig.clock.pass(20);
-  assert.deepEqual([sent().length, rig.shares.taken], [3, 2]);
+  assert.deepEqual([sent().length, rig.passed], [3, ['own g1']]);
   resident.write('stream', 'data', 'one');
   resident.write('slow', 'stdout', 'line');
   resident.write('slow', 'value', '1');
@@ -42,14 +41,12 @@ test('long calls in a gateway keep only their own slots of a recalled process, a
   for (const id of ['stream', 'own', 'next']) resident.write(id, 'value', '1');
   await settled();
   assert.deepEqual([stream.outcome, own.outcome, rig.logOf('slow')], ['value', 'value', 'line']);
-  assert.deepEqual(
-    [rig.lender.count, rig.site.calls, rig.shares.taken, resident.state],
-    [0, 0, 0, 'running'],
-  );
+  await rig.clock.pass(LOAN_IDLE_MS.bestEffort + REPORT_MS);
+  assert.deepEqual([rig.loans.size, rig.site.calls, resident.isLent], [0, 0, false]);
 });
 
-test('after a handover, output belongs to a call only if the process has no other', async () => {
-  using rig = await handedOver();
+test('on standing and granted loans alike, output belongs to a call only if the process has no other', async () => {
+  using rig = await sharing();
   rig.resident.write('slow', 'value', '1');
   rig.print('unknown\n');
   rig.resident.write('own', 'value', '1');
@@ -58,12 +55,15 @@ test('after a handover, output belongs to a call only if the process has no othe
   assert.deepEqual([rig.logOf(null), rig.logOf('own'), rig.logOf('stream')], ['unknown\n', '', 'known\n']);
 });
 
-test('calls that were handed over fail with their process, and retire it at their time limit', async () => {
-  using crashed = await handedOver();
+test('calls on standing and granted loans fail with their process, and retire it at their time limit', async () => {
+  using crashed = await sharing();
   crashed.resident.exit();
   await settled();
-  assert.deepEqual([crashed.slow.outcome, crashed.lender.count], ['Runtime.ExitError', 0]);
-  using stuck = await handedOver();
+  assert.deepEqual(
+    [crashed.slow.outcome, crashed.own.outcome, crashed.loans.size],
+    ['Runtime.ExitError', 'Runtime.ExitError', 0],
+  );
+  using stuck = await sharing();
   stuck.resident.write('own', 'value', '1');
   stuck.clock.advance(TIME_LIMIT_MS);
   await settled();
@@ -100,8 +100,6 @@ test('a guaranteed call in a gateway waits for its ways, and reports the worst c
   await rig.clock.pass(1);
   assert.deepEqual(await finish(call('e')), OWN);
   await rig.clock.pass(LOAN_IDLE_MS.bestEffort + REPORT_MS);
-  const classes = rig.recorded.map((group) => group.cache?.class);
-  assert.deepEqual(classes, ['guaranteed', 'guaranteed', 'shared', 'shared', 'guaranteed']);
   assert.deepEqual([rig.cache.spans, rig.cache.watchers.size], [0, 0]);
 });
 
@@ -118,14 +116,14 @@ test('a busy process reports all of its calls, but less often than a quiet one',
       await settled();
     }
     await rig.clock.pass(1);
-    return rig.recorded.splice(0).reduce((sum, { count = 1 }) => sum + count, 0);
+    return rig.reported.splice(0).reduce((sum, use) => sum + use.calls, 0);
   };
   const [quiet, busy, reported] = [LONG_REPORT.calls - 1, LONG_REPORT.calls, [] as number[]];
   for (const calls of [quiet, busy, busy, busy, busy, busy]) reported.push(await period(calls));
   assert.deepEqual(reported, [quiet, 0, 0, 0, 4 * busy, 0]);
   await rig.clock.pass(LONG_REPORT.periodMs);
   assert.equal(
-    rig.recorded.reduce((sum, { count = 1 }) => sum + count, 0),
+    rig.reported.reduce((sum, use) => sum + use.calls, 0),
     busy,
     'at the end of its period',
   );
@@ -153,16 +151,16 @@ test('a gateway measures the CPU time of warm calls, only for a function with a 
 
 test('a loan is recalled when the need of its function changes', async () => {
   using rig = await lendingSite({ runtime: 'node', concurrency: 1, order: { guaranteedWays: 4 } });
-  const { call, lender } = rig.gateway();
+  const { call, loans } = rig.gateway();
   call('a');
   await settled();
   rig.resident.write('a', 'value', '1');
-  for (const [guaranteedWays, loans] of [
+  for (const [guaranteedWays, count] of [
     [4, 1],
     [6, 0],
   ] as const) {
     rig.site.setOrder({ ...rig.dispatch, guaranteedWays });
     await settled();
-    assert.equal(lender.count, loans);
+    assert.equal(loans.size, count);
   }
 });

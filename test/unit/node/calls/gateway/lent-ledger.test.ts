@@ -7,7 +7,6 @@ import type { ToBorrower } from '../../../../../node/calls/gateway/loans/message
 import { ServerLog } from '../../../../../node/calls/host/server-log.ts';
 import { CEILING_MS, LOAN_WAIT_MS, SiteLoans } from '../../../../../node/calls/host/site-loans.ts';
 import { type Borrower, type Loan, type LoanUse, NO_BUDGET } from '../../../../../node/calls/host/types.ts';
-import type { Frame } from '../../../../../node/code/runtimes/protocol.ts';
 import { A_FAULT, unexpected } from '../../../../support/builders/calls.ts';
 import { aLoan, NO_USE } from '../../../../support/builders/calls-gateway.ts';
 import {
@@ -17,14 +16,13 @@ import {
   UnlaunchedProcess,
 } from '../../../../support/builders/calls-host.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';
-import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 
 const cache = { class: 'shared', ways: 16, mask: null, enforcement: 'unenforced' } as const;
 const USE: LoanUse = { ...NO_USE, callMs: 9 };
-const TASK = handlerTask('f');
+const GATEWAY = { address: 'g' };
 
 /** Returns functions that record their name, and the arguments that are not objects. */
 function recorder() {
@@ -43,67 +41,69 @@ function recorder() {
 
 function lenderOf() {
   const { note, taken } = recorder();
-  const [sent, recorded]: [ToBorrower[], unknown[]] = [[], []];
-  const world = { shares: 0, isFailing: false, onFrame(_frame: Frame) {} };
-  const loan = aLoan(3, {
-    close: note('close'),
-    shrink: note('shrink'),
-    kill: note('kill'),
-    send: note('send'),
-    report: note('report'),
-    handOver: (_ids, onFrame) => Object.assign(world, { onFrame }),
-  });
+  const sent: ToBorrower[] = [];
+  const world = { isFailing: false, borrowers: [] as Borrower[] };
+  const loan = aLoan({ close: note('close'), kill: note('kill'), report: note('report') });
   const lender = new Lender({
+    gateway: GATEWAY,
     send: (message: ToBorrower) => sent.push(message),
-    onCalls: note('calls'),
     logger: { ...silentLogger, warn: note('warn'), error: note('error') },
-    shares: {
-      takeSpare() {
-        world.shares += 1;
-        return () => world.shares--;
-      },
-    },
     gatewayCalls: {
-      lend: async () => (world.isFailing ? assert.fail() : { task: TASK, loan }),
-      recordLent: (...values: unknown[]) => recorded.push(...values),
+      async lend(_taskId, borrower) {
+        world.borrowers.push(borrower);
+        return world.isFailing ? assert.fail() : loan;
+      },
+      addLentWork: note('work'),
     },
   });
   const borrow = async (id = 1) => {
-    lender.receive({ type: 'borrow', loan: id, taskId: 'f', kind: 'pipes' });
+    lender.receive({ type: 'borrow', loan: id, taskId: 'f', kind: 'pipes', isForPeers: false });
     await settled();
     return sent.splice(0);
   };
-  return { lender, world, sent, recorded, taken, borrow };
+  return { lender, loan, world, sent, taken, borrow };
 }
 
-test("a lender passes a gateway's messages to the loan, and holds a connection share for each slot", async () => {
-  const { lender, world, sent, recorded, taken, borrow } = lenderOf();
+test("a lender passes a gateway's messages to the loan, until the loan is returned", async () => {
+  const { lender, sent, taken, borrow } = lenderOf();
   await borrow();
-  assert.equal(world.shares, 3);
-  const group = { type: 'error', cache, count: 2, latencyMs: 5, durationMs: 4 } as const;
-  const frame: Frame = { id: 'r', kind: 'value', body: Buffer.from('x') };
   const tellAll = () => {
-    lender.receive({ type: 'report', loan: 1, report: { groups: [group], use: { ...USE, calls: 2 } } });
+    for (const use of [USE, NO_USE]) lender.receive({ type: 'report', loan: 1, use });
     lender.receive({ type: 'fault', loan: 1, fault: A_FAULT });
-    lender.receive({ type: 'handover', loan: 1, callIds: [] });
-    lender.receive({ type: 'write', loan: 1, bytes: frame.body });
-    lender.receive({ type: 'shrunk', loan: 1, slots: 1, state: 'usable' });
     lender.receive({ type: 'check', loan: 1 });
-    world.onFrame(frame);
   };
   tellAll();
-  assert.deepEqual([taken(), world.shares], [['report', 'calls 2', 'kill', 'send', 'shrink 1 usable'], 1]);
-  assert.deepEqual(recorded, [TASK, [group], 9]);
-  assert.deepEqual(sent.splice(0), [
-    { type: 'checked', isStopped: false },
-    { type: 'frame', loan: 1, frame },
-  ]);
+  assert.deepEqual(taken(), ['report', 'work f 9', 'report', 'kill']);
+  assert.deepEqual(sent.splice(0), [{ type: 'checked', isStopped: false }]);
   lender.receive({ type: 'returned', loan: 1, state: 'unusable', unusedMs: 7 });
   tellAll();
-  assert.deepEqual(
-    [taken(), world.shares, sent],
-    [['close unusable 7'], 0, [{ type: 'checked', isStopped: true }]],
+  lender.close();
+  assert.deepEqual([taken(), sent], [['close unusable 7'], [{ type: 'checked', isStopped: true }]]);
+});
+
+test('a slot that is lent after its gateway has ended goes back unharmed', async () => {
+  const { lender, sent, taken, borrow } = lenderOf();
+  const borrowing = borrow();
+  lender.close();
+  assert.deepEqual([await borrowing, sent, taken()], [[], [], ['close usable']]);
+});
+
+test('a gateway learns of a standing or granted loan before it learns of its earlier events', async () => {
+  const { lender, loan, world, sent, borrow } = lenderOf();
+  const borrowing = borrow();
+  world.borrowers[0]?.onRecall();
+  assert.partialDeepStrictEqual(await borrowing, [{ type: 'lent' }, { type: 'recalled' }]);
+  const lend = (borrower: Borrower) => {
+    borrower.onPause(true);
+    return loan;
+  };
+  lender.grant(2, { taskId: 'f', kind: 'pipes' }, lend, (terms) =>
+    sent.push({ type: 'lent', loan: 2, terms }),
   );
+  assert.deepEqual(sent, [
+    { type: 'lent', loan: 2, terms: loan.terms },
+    { type: 'paused', loan: 2, isPaused: true },
+  ]);
 });
 
 test('pipes that a gateway cannot open cause one warning, and a failure to lend is a refusal', async () => {
@@ -117,8 +117,8 @@ test('pipes that a gateway cannot open cause one warning, and a failure to lend 
   assert.deepEqual(await borrow(4), [{ type: 'lent', loan: 4, terms: null }]);
   lender.close();
   assert.deepEqual(
-    [taken().map((event) => event.replace(/^(warn|error) .*/, '$1')), lender.count],
-    [['warn', 'close usable', 'close usable', 'error', 'close unusable'], 0],
+    taken().map((event) => event.replace(/^(warn|error) .*/, '$1')),
+    ['warn', 'close usable', 'close usable', 'error', 'close unusable'],
   );
 });
 
@@ -157,12 +157,11 @@ function siteOf(busy: number, concurrency: number) {
   class RecordedProcess extends UnlaunchedProcess {
     override acquire = () => world.uses++;
     override release = () => world.uses--;
-    override lendPipes = () => [];
+    override claimPipes = () => ({ references: [], release: note('release pipes') });
     override addBorrower = () => note('unborrow');
     override addActivity = note('activity');
     override retire = note('retire');
     override kill = note('kill');
-    override takePipesBack = note('takePipesBack');
     override get server() {
       return aServerPort({ keepIdle: note('keepIdle') });
     }
@@ -171,15 +170,14 @@ function siteOf(busy: number, concurrency: number) {
     }
   }
   const process = new RecordedProcess();
-  process.session.write = note('write');
   const serverLog = new ServerLog(unexpected, clock);
   serverLog.begin = () => note('end log');
   serverLog.link = note('link');
   const runner = {
     ...{ executing: 0, samplingTerms: () => undefined, addSample: note('sample') },
-    occupy(slots: number) {
-      runner.executing += slots;
-      return () => (runner.executing -= slots);
+    occupy() {
+      runner.executing += 1;
+      return () => runner.executing--;
     },
   };
   const loans = new SiteLoans({
@@ -211,6 +209,7 @@ function siteOf(busy: number, concurrency: number) {
     const result: { loan?: Loan | null } = {};
     const borrower = {
       kind,
+      gateway: GATEWAY,
       onRecall: () => world.recalled.push(name),
       onPause: (isPaused: boolean) => world.pauses.push(isPaused),
       onCache: note('cache'),
@@ -226,26 +225,19 @@ function siteOf(busy: number, concurrency: number) {
   return { clock, loans, priority, world, member, runner, taken, grant, request, borrow };
 }
 
-test('pipes are lent with all slots of a process, and a server slot by slot, up to the budget', async () => {
-  const [pipes, slots] = [siteOf(2, 3), siteOf(2, 3)];
-  const lend = async ({ borrow }: typeof pipes, kind: Borrower['kind'], count: number) => {
-    const lent: unknown[] = [];
-    while (lent.length < count) lent.push((await borrow(kind))?.terms.slots ?? null);
-    return lent;
-  };
-  assert.deepEqual(
-    [await lend(pipes, 'pipes', 3), pipes.world.freeSlots, pipes.loans.slots],
-    [[3, 3, null], 1, 6],
-  );
-  assert.deepEqual([await lend(slots, 'slot', 7), slots.world.freeSlots], [[1, 1, 1, 1, 1, 1, null], 3]);
-  assert.equal(slots.taken()[0], 'keepIdle 0');
-});
+for (const kind of ['pipes', 'server'] as const)
+  test(`the slots of a site are lent one by one, up to its budget: ${kind}`, async () => {
+    const { borrow, loans, world, taken } = siteOf(2, 3);
+    for (let slot = 0; slot < 6; slot++) assert.ok(kind in ((await borrow(kind))?.terms ?? {}));
+    assert.deepEqual([await borrow(kind), loans.slots, world.freeSlots], [null, 6, 3]);
+    assert.equal(taken().includes('keepIdle 0'), kind === 'server');
+  });
 
 test("a request for a loan waits behind the site's own calls, until its time is up or the site recalls all", async () => {
   const { clock, loans, runner, grant, request } = siteOf(2, 3);
   const [sinceMs, first] = [clock.monotonicMs(), request('pipes')];
   await grant(sinceMs);
-  runner.executing = 4;
+  runner.executing = 6;
   clock.advance(LOAN_WAIT_MS - 1);
   const second = request('pipes');
   await grant();
@@ -270,16 +262,16 @@ test('a borrower learns of the pauses during its loan, including one that has be
 
 test('a process whose calls pause their neighbours is recalled, and not lent again', async () => {
   const { borrow, priority, world } = siteOf(1, 2);
-  const loan = await borrow('slot', 'a');
+  const loan = await borrow('server', 'a');
   priority.pausesNeighbours = true;
   loan?.report(NO_USE);
-  assert.deepEqual([world.recalled, await borrow('slot')], [['a'], null]);
+  assert.deepEqual([world.recalled, await borrow('server')], [['a'], null]);
 });
 
 test('recalls take the oldest loans, double while a call waits, and cap the lent slots for a while', async () => {
   const { clock, loans, world, borrow } = siteOf(1, 20);
   loans.recallFor(1, 0);
-  for (const name of 'abcdefghijkl') await borrow('slot', name);
+  for (const name of 'abcdefghijkl') await borrow('server', name);
   const recalled = (afterMs: number, queued: number, waitedMs: number) => {
     clock.advance(afterMs);
     loans.recallFor(queued, waitedMs);
@@ -287,13 +279,9 @@ test('recalls take the oldest loans, double while a call waits, and cap the lent
   };
   assert.deepEqual([recalled(0, 1, 9), recalled(9, 1, 9), recalled(1, 2, 25)], ['a', '', 'bcdefghi']);
   clock.advance(CEILING_MS - 1);
-  assert.equal(await borrow('slot'), null);
+  assert.equal(await borrow('server'), null);
   clock.advance(1);
-  assert.ok(await borrow('slot'));
-  const handlers = siteOf(2, 3);
-  for (const name of 'ab') await handlers.borrow('pipes', name);
-  handlers.loans.recallFor(9, 0);
-  assert.deepEqual(handlers.world.recalled, ['a']);
+  assert.ok(await borrow('server'));
 });
 
 test("a loan passes the gateway's reports to its site, and tells the gateway of each new cache once", async () => {
@@ -305,7 +293,7 @@ test("a loan passes the gateway's reports to its site, and tells the gateway of 
   member.current = { ...cache, ways: 2 };
   assert.deepEqual(loan.terms, {
     pipes: [],
-    slots: 1,
+    process: dispatchOf().runId,
     timeLimitMs: 5,
     idleMs: 1000,
     cache,
@@ -316,29 +304,25 @@ test("a loan passes the gateway's reports to its site, and tells the gateway of 
     calls: 1,
     logs: [{ requestId: 'r', stream: 'stdout', text: 'a' }],
     failures: [{ requestId: 'r', sentAtMs: 0, endedAtMs: 1 }],
-    sample: { event: Buffer.from('1'), cpuMs: 1, cache },
+    sample: { inputSize: 1, cpuMs: 1, cache },
   });
   world.watcher();
   assert.deepEqual(taken(), ['activity', 'log', 'link', 'sample', 'cache', 'beginCall']);
   member.current = cache;
   world.watcher();
-  loan.send(Buffer.alloc(0));
   loan.kill(A_FAULT);
-  assert.deepEqual(taken(), ['cache', 'write', 'kill']);
+  assert.deepEqual(taken(), ['cache', 'kill']);
 });
 
-test('after a handover, a loan counts as its remaining calls, and its end releases everything', async () => {
+test('a loan counts as one call, and its end releases everything', async () => {
   const { loans, world, runner, taken, borrow } = siteOf(1, 4);
   const loan = (await borrow('pipes', 'a')) ?? assert.fail();
   taken();
-  for (let count = 0; count < 2; count++) loan.handOver([], () => {});
-  loan.shrink(3, 'unusable');
-  assert.deepEqual([world.recalled, world.uses, runner.executing, loan.terms.slots], [['a'], 3, 3, 3]);
-  assert.deepEqual(taken(), ['takePipesBack', 'takePipesBack', 'retire', 'return']);
+  assert.deepEqual([world.uses, runner.executing], [1, 1]);
   loan.close('usable');
   const cleanups = ['unwatch', 'end span', 'unborrow', 'leave', 'end log', 'end priority'];
-  assert.deepEqual([taken(), world.uses, runner.executing], [[...cleanups, 'takePipesBack', 'return'], 0, 0]);
-  const slot = (await borrow('slot')) ?? assert.fail();
+  assert.deepEqual([taken(), world.uses, runner.executing], [[...cleanups, 'release pipes', 'return'], 0, 0]);
+  const slot = (await borrow('server')) ?? assert.fail();
   taken();
   slot.close('unusable');
   assert.deepEqual([[...new Set(taken())], loans.slots], [[...cleanups, 'retire', 'return'], 0]);
@@ -354,7 +338,7 @@ test('a site whose calls sleep on guaranteed ways recalls its loans, and lends n
 
 test("the loans of a process count in its domain's load by their reported use, and its failures in its health", async () => {
   const { world, borrow } = siteOf(1, 4);
-  const [loan] = [await borrow('slot'), await borrow('slot')];
+  const [loan] = [await borrow('server'), await borrow('server')];
   loan?.report({ ...NO_USE, periodMs: 100, calls: 5, failedCalls: 2, callMs: 50 });
   loan?.report({ ...NO_USE, periodMs: 100, callMs: 300 });
   assert.deepEqual(world.weights, [0.25, 0.25, 1, 1]);

@@ -1,15 +1,12 @@
 /** How a gateway spreads calls over its borrowed processes, and what it reports of them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { reportPeriodMs } from '../../../../../node/calls/gateway/call-groups.ts';
+import { CallGroups, reportPeriodMs } from '../../../../../node/calls/gateway/call-groups.ts';
 import type { Borrowed } from '../../../../../node/calls/gateway/loans/borrowed.ts';
 import { LONG_REPORT, LoanTally } from '../../../../../node/calls/gateway/loans/loan-tally.ts';
 import { BORROW_BACKOFF, LocalRoute } from '../../../../../node/calls/gateway/loans/local-route.ts';
-import { orderPipes } from '../../../../../node/calls/gateway/loans/ordered-pipes.ts';
 import { WAIT_MS } from '../../../../../node/calls/gateway/short-queue.ts';
 import { LOAN_IDLE_MS } from '../../../../../node/calls/host/types.ts';
-import type { ProcessListener } from '../../../../../node/worker/handlers/process-port.ts';
-import { unexpected } from '../../../../support/builders/calls.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 const cache = { class: 'shared', ways: 16, mask: null, enforcement: 'unenforced' } as const;
@@ -18,14 +15,11 @@ const CALL = { requestId: 'r', event: Buffer.from('1') };
 function routeOf() {
   const clock = new FakeClock();
   const requests: ((process: Borrowed | null) => void)[] = [];
-  const seen = { forwarded: 0, ran: [] as string[], onChange() {} };
+  const seen = { forwarded: 0, ran: [] as string[] };
   const running: ((durationMs: number) => void)[] = [];
   const route = new LocalRoute({
     clock,
-    borrow(onChange) {
-      seen.onChange = onChange;
-      return new Promise((resolve) => requests.push(resolve));
-    },
+    borrow: () => new Promise((resolve) => requests.push(resolve)),
   });
   void route.invoke(CALL);
   function processOf(name: string, slots = 1, usedAtMs = 0) {
@@ -34,6 +28,7 @@ function routeOf() {
       freeSlots: slots,
       usedAtMs,
       isReturned: false,
+      onChange: new Set<() => void>(),
       idleMs: LOAN_IDLE_MS.bestEffort,
       execute,
     };
@@ -86,8 +81,9 @@ test('processes are borrowed one at a time while calls wait, and a call goes to 
 test('a recall that leaves other slots keeps the queue, and stops borrowing for a while', async () => {
   const { clock, requests, seen, processOf, lend, invoke } = routeOf();
   await invoke(3);
-  await lend(processOf('a'));
-  seen.onChange();
+  const recalled = processOf('a');
+  await lend(recalled);
+  for (const listener of recalled.onChange) listener();
   await lend(processOf('b'));
   assert.deepEqual([seen.forwarded, requests.length], [0, 0]);
   clock.advance(WAIT_MS - 1);
@@ -175,6 +171,7 @@ test('many loans report less often than a few, but at least twice a second', () 
 
 test('a report groups calls by outcome and latency, counts overlapping time once, and starts afresh', () => {
   const tally = new LoanTally(100);
+  const calls = new CallGroups();
   tally.account(3, 110);
   tally.account(0, 150);
   for (const [type, latencyMs, durationMs] of [
@@ -183,13 +180,16 @@ test('a report groups calls by outcome and latency, counts overlapping time once
     ['error', 100, 5],
     ['value', 110, 7],
     ['value', 0, 9],
-  ] as const)
-    tally.addCall({ type, durationMs, cache }, latencyMs);
+  ] as const) {
+    calls.add({ type, durationMs, cache }, latencyMs);
+    tally.addCall(type === 'error');
+  }
   const log = { requestId: null, stream: 'stdout', text: 'abc' } as const;
   assert.deepEqual([tally.addLog(log), tally.addLog(log)], [3, 6]);
   tally.addFailure({ requestId: 'r', sentAtMs: 0, endedAtMs: 1 });
-  tally.sample = { event: CALL.event, cpuMs: 1, cache };
-  const { groups, use } = tally.take();
+  tally.sample = { inputSize: 1, cpuMs: 1, cache };
+  const use = tally.take();
+  const groups = calls.take();
   assert.deepEqual(
     groups.map(({ type, count, latencyMs, durationMs }) => [type, count, latencyMs, durationMs].join()),
     ['value,2,100.25,2', 'error,1,100,5', 'value,1,110,7', 'value,1,0,9'],
@@ -208,16 +208,16 @@ test('a report groups calls by outcome and latency, counts overlapping time once
     failures: [],
     sample: null,
   };
-  assert.deepEqual([tally.take(), tally.addLog(log)], [{ groups: [], use: nothing }, 3]);
+  assert.deepEqual([tally.take(), calls.take(), tally.addLog(log)], [nothing, [], 3]);
 });
 
-test('a report is due after its period, later with many calls, never without news, and at once after a failure', () => {
+test('a report is due after its period, later with many calls, and at once after a failure', () => {
   const tally = new LoanTally(0);
   tally.account(0, 1000);
   tally.take();
   const isDueAfter = (...delays: number[]) => delays.map((ms) => tally.isDue(1000 + ms, 50));
-  assert.deepEqual(isDueAfter(9999), [false]);
-  const add = () => tally.addCall({ type: 'value', durationMs: 1, cache }, 1);
+  assert.equal(tally.isEmpty, true);
+  const add = () => tally.addCall(false);
   for (let call = 1; call < LONG_REPORT.calls; call++) add();
   assert.deepEqual(isDueAfter(49, 50), [false, true]);
   add();
@@ -226,33 +226,17 @@ test('a report is due after its period, later with many calls, never without new
   assert.deepEqual(isDueAfter(0), [true]);
   tally.take();
   tally.addLog({ requestId: null, stream: 'stdout', text: 'abc' });
-  assert.deepEqual(isDueAfter(50), [true]);
+  assert.deepEqual([isDueAfter(50), tally.isEmpty], [[true], false]);
 });
 
-test('flushing the pipes delivers the output first, then each held response, and none of them twice', async () => {
-  const seen: string[] = [];
-  let own = {} as ProcessListener;
-  const pipes = orderPipes(
-    (listener) => {
-      own = listener;
-      return {
-        drainOutput: () => own.onOutput('stdout', Buffer.from('output')),
-        hasUnwritten: unexpected,
-        send: unexpected,
-        drainThrottledOutput: unexpected,
-        detach: unexpected,
-        close: unexpected,
-      };
-    },
-    {
-      onOutput: (_stream, bytes) => seen.push(String(bytes)),
-      onResponse: (bytes) => seen.push(String(bytes)),
-    },
-    new FakeClock(),
-  );
-  for (const response of ['a', 'b']) own.onResponse(Buffer.from(response));
-  pipes.flush();
-  assert.deepEqual(seen.splice(0), ['output', 'a', 'b']);
-  for (let turn = 0; turn < 3; turn++) await settled();
-  assert.deepEqual(seen, []);
+test('calls are reported together only if their latency, their cache and their start are alike', () => {
+  const groups = new CallGroups();
+  const result = { type: 'value', durationMs: 1 } as const;
+  groups.add(result, 100);
+  for (const extra of [{}, { cache }, { coldStartMs: 7 }]) groups.add({ ...result, ...extra }, 100.5);
+  assert.deepEqual(groups.take(), [
+    { ...result, latencyMs: 100.25, count: 2 },
+    { ...result, cache, latencyMs: 100.5, count: 1 },
+    { ...result, coldStartMs: 7, latencyMs: 100.5, count: 1 },
+  ]);
 });

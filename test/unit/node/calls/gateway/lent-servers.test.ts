@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
-import { DEMAND_PERIODS } from '../../../../../node/calls/gateway/loans/borrowed-server.ts';
+import { DEMAND_PERIODS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
 import { EXIT_WAIT_MS } from '../../../../../node/calls/host/server-call.ts';
 import { HEADINGS, LATE_OUTPUT_MS } from '../../../../../node/calls/host/server-log.ts';
 import { settled } from '../../../../support/fake-clock.ts';
@@ -12,7 +12,7 @@ test("gateways and the daemon share a server's slots, and never exceed its concu
   const [first, second] = [rig.gateway(), rig.gateway()];
   const calls = [first.call('a'), first.call('b'), second.call('c'), rig.call('d')];
   await rig.arrived(3);
-  assert.deepEqual([first.lender.count, second.lender.count, rig.shares.taken], [2, 1, 3]);
+  assert.deepEqual([first.loans.size, second.loans.size], [2, 1]);
   const surplus = second.call('e');
   await rig.clock.pass(REPORT_MS);
   assert.deepEqual([surplus.outcome, rig.requests.length, rig.resident.isLent], ['forward', 4, false]);
@@ -20,23 +20,23 @@ test("gateways and the daemon share a server's slots, and never exceed its concu
   await until(() => calls.every(({ outcome }) => outcome === 'value'));
   assert.deepEqual(new Set(calls.map(({ stream }) => stream.body)), new Set(['hello']));
   await rig.clock.pass(1200);
-  assert.deepEqual([rig.site.calls, rig.shares.taken, rig.recorded.length > 0], [0, 0, true]);
+  assert.deepEqual([rig.site.calls, rig.reported.length > 0], [0, true]);
   assert.deepEqual([rig.resident.state, rig.cache.spans], ['frozen', 0]);
 });
 
 test('a long request in a gateway keeps only its own slot, and keeps the server thawed', async () => {
   using rig = await lendingSite();
-  const { call, lender } = rig.gateway();
+  const { call, loans } = rig.gateway();
   const calls = ['a', 'b', 'c'].map((id) => call(id));
   await rig.arrived(2);
   for (const { response } of rig.requests.slice(0, 2)) response.end();
   await until(() => calls.filter(({ outcome }) => outcome === 'value').length === 2);
   await rig.clock.pass(REPORT_MS);
-  assert.equal(lender.count, 3);
+  assert.equal(loans.size, 3);
   await rig.clock.pass(DEMAND_PERIODS * REPORT_MS);
-  assert.equal(lender.count, 1);
+  assert.equal(loans.size, 1);
   await rig.clock.pass(1200);
-  assert.deepEqual([lender.count, rig.resident.state], [1, 'running']);
+  assert.deepEqual([loans.size, rig.resident.state], [1, 'running']);
 });
 
 test('a queued call gets a free slot from a gateway at once, and a used slot when its request ends', async () => {
@@ -72,13 +72,13 @@ test("a retired server is stopped only after a gateway's request has ended", asy
 test('a server is replaced if a request in a gateway times out, or if the gateway dies', async () => {
   for (const cause of ['timeout', 'death']) {
     using rig = await lendingSite();
-    const { call, lender } = rig.gateway();
+    const { call, die } = rig.gateway();
     call('a');
     await rig.arrived(0);
-    if (cause === 'death') lender.close();
+    if (cause === 'death') die();
     else rig.clock.advance(TIME_LIMIT_MS);
     await settled();
-    assert.deepEqual([rig.resident.state, rig.site.calls, rig.shares.taken], ['ended', 0, 0], cause);
+    assert.deepEqual([rig.resident.state, rig.site.calls], ['ended', 0], cause);
   }
 });
 
@@ -104,7 +104,7 @@ test("a gateway reports a server's exit, and takes no body that a stop has cut s
   }
 });
 
-test("a 500 through a gateway is linked to the server's output, and its latency ends with its head", async () => {
+test("a 500 through a gateway is linked to the server's output", async () => {
   using rig = await lendingSite();
   const call = rig.gateway().call('a');
   const { response } = await rig.arrived(0);
@@ -118,10 +118,6 @@ test("a 500 through a gateway is linked to the server's output, and its latency 
   rig.print('after\n');
   await rig.clock.pass(REPORT_MS + LATE_OUTPUT_MS);
   assert.ok(rig.logOf('a').endsWith(`${HEADINGS.shared}before\nafter\n`), rig.logOf('a'));
-  assert.deepEqual(
-    rig.recorded.map(({ latencyMs }) => latencyMs),
-    [7],
-  );
 });
 
 test('a 500 is linked to the output before it, even if the gateway is descheduled after the response', async () => {

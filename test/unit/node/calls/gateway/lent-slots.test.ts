@@ -2,12 +2,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
-import { BorrowedServer, DEMAND_PERIODS } from '../../../../../node/calls/gateway/loans/borrowed-server.ts';
-import type { LoanReport, ToLender } from '../../../../../node/calls/gateway/loans/messages.ts';
+import { DEMAND_PERIODS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
+import { BorrowedServer } from '../../../../../node/calls/gateway/loans/borrowed-server.ts';
+import type { ToLender } from '../../../../../node/calls/gateway/loans/messages.ts';
 import { CallSampler } from '../../../../../node/calls/host/sampling/call-sampler.ts';
+import type { LoanUse } from '../../../../../node/calls/host/types.ts';
 import type { ResponseListener } from '../../../../../node/worker/handlers/process-port.ts';
 import { A_FAULT, unexpected } from '../../../../support/builders/calls.ts';
+import { aPace } from '../../../../support/builders/calls-gateway.ts';
 import { aServerConnection, aServerPort } from '../../../../support/builders/calls-host.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { RecordedStream } from '../../../../support/lending-site.ts';
 import { reviewUntilReturned } from './borrowed-fixture.ts';
@@ -16,7 +20,7 @@ const cache = { class: 'guaranteed', ways: 16, mask: null, enforcement: 'unenfor
 const sampling = { taskId: 'f', pid: 7, cpus: 1, concurrency: 1, wantsCpuTime: true };
 const TERMS = {
   server: { path: 's', uid: 0 },
-  slots: 1,
+  process: 'p',
   timeLimitMs: 60_000,
   idleMs: REPORT_MS,
   cache,
@@ -27,20 +31,24 @@ function borrow(slots: number) {
   const clock = new FakeClock();
   const seen = {
     returned: [] as string[],
-    reports: [] as (LoanReport & { loan: number })[],
+    reports: [] as { use: LoanUse; loan: number }[],
     changes: 0,
     idle: -1,
   };
   const world = { cpuMs: 0, backlog: 0 };
   const requests: ResponseListener[] = [];
   const connection = aServerConnection({ send: (_head, _trace, to) => requests.push(to) });
-  const server = new BorrowedServer(1, TERMS, {
-    ...{ clock, onReturned() {}, onChange: () => seen.changes++, unsentBatches: () => world.backlog },
+  const server = new BorrowedServer(TERMS, {
+    clock,
+    task: { ...handlerTask('f'), settings: { sizeFrom: 'n' } },
+    newPace: () => aPace(clock),
+    onReturned() {},
+    unsentBatches: () => world.backlog,
     check: async (loan: number) => loan === 0,
     sampler: new CallSampler(clock),
     send(message: ToLender) {
       if (message.type === 'returned') seen.returned.push(`${message.loan} ${message.state}`);
-      if (message.type === 'report') seen.reports.push({ ...message.report, loan: message.loan });
+      if (message.type === 'report') seen.reports.push(message);
     },
     ports: {
       openPipes: unexpected,
@@ -53,10 +61,15 @@ function borrow(slots: number) {
     },
   });
   reviewUntilReturned(server, clock);
-  for (let loan = 2; loan <= slots; loan++) server.add(loan, TERMS);
+  server.onChange.add(() => seen.changes++);
+  for (let loan = 1; loan <= slots; loan++) server.add(loan, TERMS);
   /** Starts a request, and returns the function that responds to it. */
   function begin(request: object | null = {}) {
-    const call = { requestId: 'r', event: Buffer.from('1'), stream: new RecordedStream(request, clock) };
+    const call = {
+      requestId: 'r',
+      event: Buffer.from('{"n":4}'),
+      stream: new RecordedStream(request, clock),
+    };
     const result = server.execute(call, clock.monotonicMs() - 2);
     const listener = requests.pop();
     return (status = 200) => {
@@ -84,8 +97,6 @@ test('a gateway keeps as many slots as it has recently needed at once, and none 
     [seen.changes, server.isReturned, clock.pending(), seen.reports.at(-1)?.loan],
     [0, true, [], 1],
   );
-  server.retire();
-  assert.equal(seen.changes, 0);
 });
 
 test('a recalled slot goes back as soon as any slot is free, and a second recall changes nothing', async () => {
@@ -125,11 +136,11 @@ test('a failed request is reported with its times and its error, and only a succ
   };
   await sampled(500);
   const endedAtMs = clock.nowMs();
-  const { groups, use } = report();
+  const { use } = report();
   assert.deepEqual(use.failures, [{ requestId: 'r', sentAtMs: endedAtMs - 13, endedAtMs }]);
-  assert.deepEqual([use.sample, use.logs.length, groups[0]?.latencyMs], [null, 1, 12]);
+  assert.deepEqual([use.sample, use.logs.length], [null, 1]);
   await sampled(200);
-  assert.deepEqual(report().use.sample, { event: Buffer.from('1'), cpuMs: 3, cache });
+  assert.deepEqual(report().use.sample, { inputSize: 4, cpuMs: 3, cache });
 });
 
 test('a call reports the fewest ways and the most sharers that it had', async () => {

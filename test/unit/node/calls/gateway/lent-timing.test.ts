@@ -17,11 +17,11 @@ function meter({ resident, clock }: Awaited<ReturnType<typeof lendingSite>>) {
   return used;
 }
 
-for (const place of ['the daemon', 'a gateway'])
+for (const place of ['the daemon', 'a gateway', 'a granted slot'])
   test(`in ${place}, a pause is waiting for a CPU, and overlapping calls share the CPU time`, async () => {
     using rig = await lendingSite({ runtime: 'node' });
     const used = meter(rig);
-    const { call } = place === 'a gateway' ? rig.gateway() : rig;
+    const call = place === 'the daemon' ? rig.call : rig.gateway()[place === 'a gateway' ? 'call' : 'queue'];
     for (const ids of [['a'], ['b', 'c']]) {
       const calls = ids.map((id) => call(id));
       await settled();
@@ -34,12 +34,11 @@ for (const place of ['the daemon', 'a gateway'])
       used.cpuMs += 6 * ids.length;
       for (const id of ids) rig.resident.write(id, 'value', '1');
       await settled();
-      for (const { timing } of calls)
-        assert.deepEqual([timing?.computeMs, timing?.cpuWaitMs, timing?.ownWaitMs], [6, 5, 9]);
+      const results = place === 'a granted slot' ? rig.routed.splice(0) : calls.map(({ result }) => result);
+      assert.equal(results.length, ids.length);
+      for (const result of results)
+        assert.partialDeepStrictEqual(result, { timing: { computeMs: 6, cpuWaitMs: 5, ownWaitMs: 9 } });
     }
-    await rig.clock.pass(200);
-    const reported = rig.recorded.filter(({ timing }) => timing);
-    assert.equal(reported.length, place === 'a gateway' ? 3 : 0);
   });
 
 test("a web server's CPU time is shared with the requests that others send to it", async () => {

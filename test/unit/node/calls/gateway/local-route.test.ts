@@ -5,7 +5,9 @@ import { Borrower } from '../../../../../node/calls/gateway/loans/borrower.ts';
 import { BORROW_BACKOFF, LocalRoute } from '../../../../../node/calls/gateway/loans/local-route.ts';
 import { WAIT_MS } from '../../../../../node/calls/gateway/short-queue.ts';
 import { LOAN_IDLE_MS } from '../../../../../node/calls/host/types.ts';
+import { unexpected } from '../../../../support/builders/calls.ts';
 import { NO_PORTS } from '../../../../support/builders/calls-gateway.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { borrow, callOf, EXITED, RECALL } from './borrowed-fixture.ts';
 
@@ -15,13 +17,15 @@ test('a gateway borrows for a version from its second call within a second, and 
     clock,
     ports: NO_PORTS,
     unsentBatches: () => 0,
+    newPace: unexpected,
     send(message) {
       if (message.type === 'borrow') asked.push(message.taskId);
       borrower.receive({ type: 'lent', loan: message.loan, terms: null });
     },
   });
   const call = async (id: string, count: number) => {
-    for (let each = 0; each < count; each++) assert.equal(await borrower.invoke({ id }, callOf('r')), null);
+    for (let each = 0; each < count; each++)
+      assert.equal(await borrower.invoke(handlerTask(id), callOf('r'), false), null);
   };
   await call('a', 1);
   await call('b', 1);
@@ -40,10 +44,10 @@ function route() {
   const outcomes = new Map<string, string>();
   const local = new LocalRoute({
     clock,
-    borrow: (onChange) =>
+    borrow: () =>
       new Promise((resolve) => {
         requests.push((isGranted) => {
-          const lent = isGranted ? borrow({ clock, onChange }) : null;
+          const lent = isGranted ? borrow({ clock }) : null;
           resolve(lent?.process ?? null);
           return lent;
         });

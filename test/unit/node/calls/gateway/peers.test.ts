@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { test } from 'node:test';
-import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
+import { CallTally } from '../../../../../node/calls/gateway/child/reports.ts';
 import {
   endpointOf,
   LinkPasses,
@@ -12,14 +12,14 @@ import {
 } from '../../../../../node/calls/gateway/peers/link-passes.ts';
 import { LINK_CLOSING, PeerHost } from '../../../../../node/calls/gateway/peers/peer-host.ts';
 import { PeerLinks, RETRY_MS, UNUSED_LINK_MS } from '../../../../../node/calls/gateway/peers/peer-links.ts';
-import { FEWEST_WANTED } from '../../../../../node/calls/gateway/peers/peer-route.ts';
+import { MAX_PEER_CALLS } from '../../../../../node/calls/gateway/peers/peer-route.ts';
 import { BUSY_MS, PeerRouter } from '../../../../../node/calls/gateway/peers/peer-router.ts';
-import { MAX_PEER_CALLS, Placements } from '../../../../../node/calls/gateway/peers/placements.ts';
+import { Placements } from '../../../../../node/calls/gateway/peers/placements.ts';
 import { WAIT_MS } from '../../../../../node/calls/gateway/short-queue.ts';
 import { MAX_QUEUED_CALLS } from '../../../../../node/calls/queue/call-queue.ts';
+import { PROBE_TASK } from '../../../../../node/calls/routing/node-links.ts';
 import { NodeLoads } from '../../../../../node/calls/routing/node-loads.ts';
 import type { Policy } from '../../../../../node/calls/routing/policy.ts';
-import type { CallGroup } from '../../../../../node/calls/routing/types.ts';
 import { divertCallLinks } from '../../../../../node/cluster/mesh/shared-port.ts';
 import { HANDSHAKE_MS } from '../../../../../protocols/call-link/index.ts';
 import type { BudgetBlock } from '../../../../../protocols/schema/budget.ts';
@@ -28,18 +28,21 @@ import {
   type Call,
   type CallResult,
   type ExecutedCall,
+  NO_INSTANCE,
   NODE_LOST,
   notStarted,
 } from '../../../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
-import { aStream } from '../../../../support/builders/calls.ts';
+import { aStream, unexpected } from '../../../../support/builders/calls.ts';
+import { answeredChannel, aPace, idleAccounts } from '../../../../support/builders/calls-gateway.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
-import { until } from '../../api/rest/harness.ts';
+import { until } from '../../../../support/lending-site.ts';
 import { assignment, spec } from '../../cluster/state/fixtures.ts';
 
 const TASK = handlerTask('f');
 const CALL: Call = { requestId: 'r', event: Buffer.from('1') };
+const PAYER = { tenant: 'default', hasTarget: false };
 const LOAD = { work: 1, cpus: 2, cpuShare: 1, idleSlots: 0 };
 const served = (durationMs = 1): ExecutedCall => ({ type: 'value', value: Buffer.from('2'), durationMs });
 
@@ -72,7 +75,7 @@ test("a link goes to a member's mesh port at the address from which the member i
 
 /** A mesh port with a hosting gateway behind it, and the links of a calling gateway. */
 async function linked() {
-  const clock = Object.assign(new FakeClock(), { soon: systemClock.soon });
+  const clock = new FakeClock();
   const passes = new LinkPasses(clock);
   const world = {
     isLent: true,
@@ -80,6 +83,7 @@ async function linked() {
     hasKey: true,
     asked: 0,
     warnings: 0,
+    received: 0,
     meshBytes: '',
     hang: false,
     hung: [] as (() => void)[],
@@ -87,8 +91,15 @@ async function linked() {
   const sockets = new Set<Socket>();
   const host = new PeerHost({
     clock,
-    answers: { get: (_key, ask) => ask() },
-    channel: { ask: async () => ({ name: 'f', load: LOAD }), serve: async () => served(7) },
+    answers: { get: (_key, ask) => ask(), confirm: () => undefined },
+    channel: answeredChannel(({ query }) =>
+      JSON.stringify(query).includes('gone') ? null : { task: TASK, load: LOAD },
+    ),
+    waiting: {
+      queue: () => ({ answer: Promise.resolve(succeed(served(7))), abandon: unexpected, record: unexpected }),
+    },
+    accounts: idleAccounts(clock),
+    reports: { addPath: () => void world.received++ },
     borrower: {
       async invoke(_task, { stream }) {
         if (world.hang) await new Promise<void>((resolve) => world.hung.push(resolve));
@@ -103,12 +114,13 @@ async function linked() {
     sockets.add(socket.once('close', () => sockets.delete(socket)));
     // A gateway gets a new socket object, which reads again.
     (socket as unknown as { _handle: { readStart(): void } })._handle.readStart();
-    void host.serve(socket, pass);
+    void host.accept(socket, pass);
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
   const links = new PeerLinks({
     clock,
+    newPace: () => aPace(clock),
     logger: { warn: () => void world.warnings++ },
     async obtainPass(_node, kind) {
       world.asked += 1;
@@ -120,21 +132,22 @@ async function linked() {
     links.drop('n');
     server.close();
   };
-  const open = (kind: 'buffered' | 'streamed' = 'buffered') => until(() => links.want('n', kind));
+  const open = (kind: 'buffered' | 'streamed' = 'buffered') =>
+    until(() => links.want('n', kind, PAYER) === true);
   return { clock, world, host, links, sockets, port, open, [Symbol.dispose]: dispose };
 }
 
 test('a link carries calls with and without a stream, and shares its port with the mesh', async () => {
   using world = await linked();
   await world.open();
-  assert.partialDeepStrictEqual(await world.links.call('n', 'f', CALL), { durationMs: 1, load: LOAD });
+  assert.partialDeepStrictEqual(await world.links.call('n', PAYER, 'f', CALL), { durationMs: 1, load: LOAD });
   const heads: unknown[] = [];
   const stream = aStream({ attach() {}, begin: (head) => heads.push(head) });
-  assert.equal((await world.links.call('n', 'f', { ...CALL, stream })).type, 'not-started');
+  assert.equal((await world.links.call('n', PAYER, 'f', { ...CALL, stream })).type, 'not-started');
   await world.open('streamed');
   world.world.isLent = false;
   assert.partialDeepStrictEqual(
-    [await world.links.call('n', 'f', { ...CALL, stream }), heads],
+    [await world.links.call('n', PAYER, 'f', { ...CALL, stream }), heads],
     [{ durationMs: 7 }, [{ status: 200 }]],
   );
   connect(world.port, '127.0.0.1').end('\x13/multistream');
@@ -161,50 +174,50 @@ test('a link is not opened without the key, and is asked for again only after a 
   using pair = await linked();
   const { world, links, clock } = pair;
   world.isOffered = false;
-  links.want('n', 'buffered');
+  links.want('n', 'buffered', PAYER);
   await settled();
   clock.advance(RETRY_MS.refused - 1);
-  assert.deepEqual([links.want('n', 'buffered'), world.asked], [false, 1]);
+  assert.deepEqual([links.want('n', 'buffered', PAYER), world.asked], [false, 1]);
   Object.assign(world, { isOffered: true, hasKey: false });
   clock.advance(1);
-  links.want('n', 'buffered');
+  links.want('n', 'buffered', PAYER);
   await until(() => world.warnings === 1 && pair.sockets.size === 0);
   clock.advance(RETRY_MS.failed - 1);
-  assert.deepEqual([links.want('n', 'buffered'), world.asked], [false, 2]);
+  assert.deepEqual([links.want('n', 'buffered', PAYER), world.asked], [false, 2]);
   world.hasKey = true;
   clock.advance(1);
-  assert.deepEqual(
-    [links.want('n', 'buffered'), links.want('n', 'buffered'), world.asked],
-    [false, false, 3],
-  );
+  const opening = links.want('n', 'buffered', PAYER);
+  assert.ok(opening instanceof Promise);
+  assert.deepEqual([links.want('n', 'buffered', PAYER) === opening, world.asked], [true, 3]);
   await pair.open();
 });
 
 test('a link stays open while it is wanted or has a call, and is replaced once it is lost', async () => {
   using pair = await linked();
   const { world, links, clock } = pair;
-  const callAfterSweep = () => {
-    links.sweep();
-    return links.call('n', 'f', CALL).then(({ type }) => type);
-  };
+  const call = () => links.call('n', PAYER, 'f', CALL).then(({ type }) => type);
   await pair.open();
-  clock.advance(UNUSED_LINK_MS);
-  links.want('n', 'buffered');
+  clock.advance(UNUSED_LINK_MS - 1);
+  links.want('n', 'buffered', PAYER);
+  clock.advance(1);
   links.drop('another node');
-  assert.equal(await callAfterSweep(), 'value');
+  assert.equal(await call(), 'value');
   world.hang = true;
-  const long = callAfterSweep();
+  const long = call();
   await until(() => world.hung.length === 1);
   world.hang = false;
   clock.advance(UNUSED_LINK_MS);
-  assert.equal(await callAfterSweep(), 'value');
+  assert.equal(await call(), 'value');
   world.hung[0]?.();
-  assert.deepEqual([await long, await callAfterSweep()], ['value', 'not-started']);
+  assert.equal(await long, 'value');
+  clock.advance(UNUSED_LINK_MS / 2);
+  await until(() => pair.sockets.size === 0);
+  assert.deepEqual([await call(), clock.pending()], ['not-started', []]);
   await pair.open();
   links.drop('n');
-  await until(() => !links.want('n', 'buffered'));
+  await until(() => links.want('n', 'buffered', PAYER) !== true);
   await pair.open();
-  assert.deepEqual([await callAfterSweep(), world.asked], ['value', 3]);
+  assert.deepEqual([await call(), world.asked], ['value', 3]);
 });
 
 test('the end of a drained link leaves its successor open', async () => {
@@ -212,13 +225,12 @@ test('the end of a drained link leaves its successor open', async () => {
   const { links, host, sockets } = pair;
   await pair.open();
   host.isDraining = true;
-  await links.call('n', 'f', CALL);
+  await links.call('n', PAYER, 'f', CALL);
   host.isDraining = false;
   await pair.open();
-  await links.call('n', 'f', CALL);
-  links.sweep();
+  await links.call('n', PAYER, 'f', CALL);
   await until(() => sockets.size === 1);
-  assert.equal((await links.call('n', 'f', CALL)).type, 'value');
+  assert.equal((await links.call('n', PAYER, 'f', CALL)).type, 'value');
 });
 
 test('a link closes when it is unused or its host drains, and its calls fail only if the node is lost', async () => {
@@ -226,23 +238,48 @@ test('a link closes when it is unused or its host drains, and its calls fail onl
   const { world, links, clock, host, sockets } = pair;
   await pair.open();
   clock.advance(UNUSED_LINK_MS - 1);
-  links.sweep();
-  assert.equal(links.want('n', 'buffered'), true);
-  clock.advance(UNUSED_LINK_MS);
-  links.sweep();
+  assert.equal(links.want('n', 'buffered', PAYER), true);
+  clock.advance(1.5 * UNUSED_LINK_MS);
   await until(() => sockets.size === 0);
   await pair.open();
   world.hang = true;
-  const [finishing, running] = [links.call('n', 'f', CALL), links.call('n', 'f', CALL)];
+  const [finishing, running] = [links.call('n', PAYER, 'f', CALL), links.call('n', PAYER, 'f', CALL)];
   await until(() => world.hung.length === 2);
   host.isDraining = true;
-  assert.deepEqual(await links.call('n', 'f', CALL), notStarted(LINK_CLOSING));
-  links.sweep();
-  assert.match(JSON.stringify(await links.call('n', 'f', CALL)), /unreachable/);
+  assert.deepEqual(await links.call('n', PAYER, 'f', CALL), notStarted(LINK_CLOSING));
+  assert.match(JSON.stringify(await links.call('n', PAYER, 'f', CALL)), /unreachable/);
   world.hung[0]?.();
   assert.equal((await finishing).type, 'value');
   links.drop('n');
   assert.deepEqual(await running, NODE_LOST);
+});
+
+test('each tenant has its own link to a node, and so have its functions with a target', async () => {
+  using pair = await linked();
+  const { links, sockets, host } = pair;
+  await pair.open();
+  for (const payer of [
+    { ...PAYER, tenant: 'red' },
+    { ...PAYER, hasTarget: true },
+  ]) {
+    assert.equal((await links.call('n', payer, 'f', CALL)).type, 'not-started');
+    await links.want('n', 'buffered', payer);
+    assert.equal((await links.call('n', payer, 'f', CALL)).type, 'value');
+  }
+  host.drop('another node');
+  await settled();
+  assert.equal(sockets.size, 3);
+  host.drop('entry');
+  await until(() => sockets.size === 0);
+});
+
+test('a host refuses a probe and a version that its node may not serve, and counts neither', async () => {
+  using pair = await linked();
+  await pair.open();
+  for (const taskId of [PROBE_TASK, 'gone'])
+    assert.deepEqual(await pair.links.call('n', PAYER, taskId, CALL), NO_INSTANCE);
+  await pair.links.call('n', PAYER, 'f', CALL);
+  assert.deepEqual([pair.world.received, pair.host.calls], [1, 0]);
 });
 
 /** A gateway's router, and its daemon, for a function with one process on each of `nodes`. */
@@ -252,15 +289,10 @@ function routed(nodes = ['a', 'b']) {
     isPlaced: true,
     isDeleted: false,
     unlinked: '',
-    shares: 0,
-    freeShares: 1000,
     senders: 0,
-    wayMs: 0,
-    demandMs: 0,
-    records: 0,
-    counted: 0,
   };
-  const [sent, recorded]: [{ node: string; finish(result: CallResult): void }[], CallGroup[]] = [[], []];
+  const sent: { node: string; finish(result: CallResult): void }[] = [];
+  const tally = new CallTally();
   const records = nodes.map(
     (node): BudgetBlock => ({
       spec: spec(node),
@@ -280,10 +312,6 @@ function routed(nodes = ['a', 'b']) {
     maxQueued: MAX_QUEUED_CALLS,
   };
   const placements = new Placements({
-    onCalls: (count) => Object.assign(world, { counted: world.counted + count }),
-    shares: {
-      takeSpare: () => (world.shares < world.freeShares && ++world.shares ? () => void world.shares-- : null),
-    },
     invocations: {
       resolveId: () => (world.isDeleted ? fail({ code: 'NOT_FOUND', message: '' }) : succeed(TASK)),
     },
@@ -293,11 +321,6 @@ function routed(nodes = ['a', 'b']) {
         world.senders += 1;
         return () => void world.senders--;
       },
-      recordSent(_task, calls, { wayMs, demandMs }) {
-        recorded.push(...calls);
-        world.records += 1;
-        Object.assign(world, { wayMs: world.wayMs + wayMs, demandMs: world.demandMs + demandMs });
-      },
     },
   });
   const router = new PeerRouter({
@@ -305,25 +328,25 @@ function routed(nodes = ['a', 'b']) {
     nodeLoads: new NodeLoads('', { current: 0, mean: 0, cpus: 1 }),
     review: async (report) => placements.review(report),
     links: { want: (node) => node !== world.unlinked },
-    nodes: { call: ({ node }) => new Promise((finish) => sent.push({ node, finish })) },
+    reports: { of: () => tally },
+    nodesOf: () => ({ call: ({ node }) => new Promise((finish) => sent.push({ node, finish })) }),
   });
   const invoke = () => router.invoke(TASK, CALL);
   const report = () => {
     clock.advance(REPORT_MS);
-    router.report();
     return settled();
   };
   const warm = (calls = 2) => {
     for (let call = 0; call < calls; call++) assert.equal(invoke(), null);
     return report();
   };
-  return { clock, world, sent, recorded, placements, router, invoke, report, warm };
+  return { clock, world, sent, tally, placements, router, invoke, report, warm };
 }
 
 test('a gateway sends calls to other nodes only for a busy function that is placed there, with all links open', async () => {
   const { world, sent, router, invoke, warm } = routed();
   await warm(1);
-  assert.equal(world.shares, 0);
+  assert.equal(router.isPlaced('f'), false);
   world.isPlaced = false;
   await warm();
   world.isPlaced = true;
@@ -340,17 +363,14 @@ test('a gateway sends calls to other nodes only for a busy function that is plac
   assert.equal(router.isPlaced('f'), true);
 });
 
-test('the entry node records the calls that its gateway sent, but not one that never started', async () => {
-  const { clock, world, sent, recorded, invoke, report, warm } = routed(['a', 'b', 'c']);
+test('a gateway counts the time and the ways of the calls that it sent, but not of one that never started', async () => {
+  const { clock, sent, tally, invoke, warm } = routed(['a', 'b', 'c']);
   await warm();
   const calls = [invoke(), invoke(), invoke()];
   clock.advance(10);
   for (const [at, result] of [served(2), served(4), notStarted('busy')].entries()) sent[at]?.finish(result);
   assert.deepEqual(await Promise.all(calls), [served(2), served(4), null]);
-  await report();
-  assert.deepEqual(recorded, [{ type: 'value', durationMs: 3, latencyMs: 10, count: 2 }]);
-  await report();
-  assert.deepEqual([world.wayMs, world.demandMs, world.records, world.counted], [18, 30, 1, 2]);
+  assert.deepEqual(tally.remote, { callMs: 6, wayMs: 18 });
 });
 
 test('a call that has failed on another node, or may have run there, is not sent to the daemon', async () => {
@@ -361,15 +381,15 @@ test('a call that has failed on another node, or may have run there, is not sent
   assert.deepEqual(await call, NODE_LOST);
 });
 
-test('a gateway that exits reports its last calls', async () => {
-  const { clock, world, sent, recorded, router, invoke, warm } = routed();
+test('a gateway that exits tells the daemon that it sends no more calls, and leaves no timer', async () => {
+  const { clock, world, sent, router, invoke, warm } = routed();
   await warm();
   const call = invoke();
   clock.advance(1);
   sent[0]?.finish(served());
   await call;
   router.report(true);
-  assert.deepEqual([recorded.length, world.shares], [1, 0]);
+  assert.deepEqual([world.senders, clock.pending()], [0, []]);
 });
 
 test('a short call waits in the gateway for a slot, but only for a moment', async () => {
@@ -389,27 +409,19 @@ test('a short call waits in the gateway for a slot, but only for a moment', asyn
   assert.deepEqual(await second, served(2));
 });
 
-test("calls on other nodes count against the function's share of the connections until they end", async () => {
-  const { clock, world, sent, placements, invoke, report, warm } = routed();
-  world.freeShares = 1;
-  await warm();
-  const running = invoke();
-  assert.equal(invoke(), null);
-  world.freeShares = 1000;
-  await report();
-  assert.equal(world.shares, FEWEST_WANTED);
-  clock.advance(BUSY_MS);
-  await report();
-  assert.deepEqual([world.shares, invoke()], [1, null]);
-  sent[0]?.finish(served());
-  await running;
-  clock.advance(BUSY_MS);
-  await report();
-  assert.equal(world.shares, 0);
-  const greedy = { taskId: 'f', tenant: '', groups: [], wayMs: 0, demandMs: 0, calls: 0, wanted: 999 };
-  assert.equal(placements.review(greedy)?.maxCalls, MAX_PEER_CALLS);
-  placements.close();
-  assert.equal(world.shares, 0);
+test('a gateway sends a limited number of calls at once, and none of a version that is quiet or deleted', async () => {
+  const many = routed(Array.from({ length: MAX_PEER_CALLS }, (_, index) => `n${index}`));
+  await many.warm();
+  for (let call = 0; call < MAX_PEER_CALLS; call++) assert.notEqual(many.invoke(), null);
+  assert.equal(many.invoke(), null);
+  for (const cause of ['quiet', 'deleted']) {
+    const { clock, world, router, report, warm } = routed();
+    await warm();
+    if (cause === 'quiet') await clock.pass(BUSY_MS);
+    else world.isDeleted = true;
+    await report();
+    assert.deepEqual([router.isPlaced('f'), world.senders], [false, 0], cause);
+  }
 });
 
 test('a draining node is held until the calls that its gateway has sent have ended, or the gateway has', async () => {
@@ -437,49 +449,5 @@ test('a function is busy only if two calls come within a second', async () => {
     clock.advance(BUSY_MS);
     await report();
   }
-  assert.equal(world.shares, 0);
-});
-
-test('calls are reported together only if their latency, their cache and their start are alike', async () => {
-  const { clock, sent, recorded, invoke, report, warm } = routed(['a', 'b', 'c', 'd', 'e']);
-  await warm();
-  const calls = Array.from({ length: 4 }, invoke);
-  const cache = { class: 'shared', ways: 2, enforcement: 'none' };
-  for (const [index, [afterMs, extra]] of (
-    [
-      [100, {}],
-      [0.5, {}],
-      [0, { cache }],
-      [0, { coldStartMs: 7 }],
-    ] as const
-  ).entries()) {
-    clock.advance(afterMs);
-    sent[index]?.finish({ ...served(), ...extra } as CallResult);
-    await calls[index];
-  }
-  await report();
-  const result = { type: 'value', durationMs: 1 };
-  assert.deepEqual(recorded, [
-    { ...result, latencyMs: 100.25, count: 2 },
-    { ...result, cache, latencyMs: 100.5, count: 1 },
-    { ...result, coldStartMs: 7, latencyMs: 100.5, count: 1 },
-  ]);
-  await report();
-  assert.equal(recorded.length, 3);
-});
-
-test('a gateway asks for twice its peak of simultaneous calls, and gets none of a deleted version', async () => {
-  const { world, invoke, report, warm } = routed(Array.from({ length: 10 }, (_, index) => `n${index}`));
-  await warm();
-  const fill = () => {
-    for (let call = 0; call < 6; call++) void invoke();
-    return report();
-  };
-  await fill();
-  assert.equal(world.shares, 2 * (FEWEST_WANTED + 1));
-  await fill();
-  assert.equal(world.shares, 20);
-  world.isDeleted = true;
-  await report();
-  assert.deepEqual([world.shares, invoke()], [10, null]);
+  assert.deepEqual([world.senders, clock.pending()], [0, []]);
 });

@@ -1,377 +1,396 @@
+/** The pool of a node, with this test in the place of its gateways. */
 import assert from 'node:assert/strict';
-import { mkdtempDisposableSync, readdirSync } from 'node:fs';
-import { IncomingMessage } from 'node:http';
-import { connect as dial, Socket } from 'node:net';
+import { mkdtempDisposableSync } from 'node:fs';
+import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
+import { connectLocally } from '../../../../../node/base/net/local-socket.ts';
+import { LocalLinks } from '../../../../../node/calls/gateway/call-links.ts';
+import { QUIET_SECONDS } from '../../../../../node/calls/gateway/demand.ts';
 import {
-  GatewayDemand,
-  QUIET_SECONDS,
-  START_CALLS_PER_SECOND,
-} from '../../../../../node/calls/gateway/demand.ts';
-import { MAX_SILENT_CHECKS, MAX_STARTING_CHECKS } from '../../../../../node/calls/gateway/gateway-link.ts';
-import { CALLS_BEFORE_MOVING, GatewayPool } from '../../../../../node/calls/gateway/gateway-pool.ts';
-import { Lender } from '../../../../../node/calls/gateway/loans/lender.ts';
-import type { ToBorrower, ToLender } from '../../../../../node/calls/gateway/loans/messages.ts';
-import type { FromGateway, ToGateway } from '../../../../../node/calls/gateway/messages.ts';
-import type { Borrower, Loan } from '../../../../../node/calls/host/types.ts';
-import { ConnectionShares } from '../../../../../node/calls/http/connection-shares.ts';
+  MAX_SILENT_CHECKS,
+  MAX_STARTING_CHECKS,
+  type SpawnGateway,
+} from '../../../../../node/calls/gateway/gateway-link.ts';
+import { GatewayPool, MAX_FAILED_STARTS } from '../../../../../node/calls/gateway/gateway-pool.ts';
+import type {
+  FromGateway,
+  ListenerName,
+  Purpose,
+  ToGateway,
+} from '../../../../../node/calls/gateway/messages.ts';
 import { restDefaults } from '../../../../../node/calls/http/options.ts';
-import type { Task } from '../../../../../protocols/schema/task.ts';
-import { SHARED_CACHE } from '../../../../support/builders/calls.ts';
+import { A_CALL, returning } from '../../../../support/builders/calls.ts';
 import {
   aLoan,
   gatewayControl,
   gatewayInvocations,
-  NO_MESH,
-  NO_USE,
+  nodeDependencies,
 } from '../../../../support/builders/calls-gateway.ts';
-import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
-import { silentLogger as logger } from '../../../../support/silent-logger.ts';
 
-async function setUp(gateways: number | 'auto' = 1, slots = 1, doesLoad = true, tlsDirectory = '') {
+class FakeGateway {
+  readonly inbox: ToGateway[] = [];
+  readonly accepting = new Set<ListenerName>();
+  readonly say: (message: FromGateway) => void;
+  readonly isInDaemon: boolean;
+  readonly end = Promise.withResolvers<string>();
+  cause: string | undefined;
+  isResponding = true;
+  isCrowded = false;
+  listenError: { code: string; message: string } | undefined;
+
+  constructor(say: (message: FromGateway) => void, isInDaemon: boolean) {
+    this.say = say;
+    this.isInDaemon = isInDaemon;
+  }
+
+  get isKilled(): boolean {
+    return this.cause === 'SIGKILL';
+  }
+
+  receive(message: ToGateway): void {
+    this.inbox.push(message);
+    if (message.type === 'ping' && this.isResponding) queueMicrotask(() => this.sayLoad());
+    if (message.type === 'unlisten') this.accepting.delete(message.listener);
+    if (message.type !== 'listen') return;
+    const error = this.listenError;
+    if (error === undefined) this.accepting.add(message.listener);
+    queueMicrotask(() => this.say({ type: 'confirmed', id: message.id, ...(error && { error }) }));
+  }
+
+  sayLoad(): void {
+    this.say({ type: 'alive', load: { busyMs: 0, isCrowded: this.isCrowded } });
+  }
+
+  exit(cause = 'status 1'): Promise<void> {
+    this.cause ??= cause;
+    this.end.resolve(cause);
+    return settled();
+  }
+
+  all(type: ToGateway['type']): ToGateway[] {
+    return this.inbox.filter((message) => message.type === type);
+  }
+}
+
+async function setUp(gateways: number | 'auto' = 1, { doesLoad = true, hasTls = false } = {}) {
   const clock = new FakeClock();
-  const processes: {
-    inbox: ToGateway[];
-    say(message: FromGateway): void;
-    exit(): void;
-    isKilled: boolean;
-  }[] = [];
-  const closedLoans: string[] = [];
-  const main = handlerTask('main');
-  const shares = new ConnectionShares({ maxConnections: 16, maxConnectionsPerAddress: 16 });
-  const world = { featureLevel: 4, observed: 0, change() {} };
-  let ids = 0;
+  const directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-pool-'));
+  const all: FakeGateway[] = [];
+  const closed: string[] = [];
+  const world = { doesLoad, key: 'first', change() {} };
+  const spawnIn =
+    (isInDaemon: boolean): SpawnGateway =>
+    (say) => {
+      const gateway = new FakeGateway(say, isInDaemon);
+      const address = `g${all.push(gateway) - 1}`;
+      if (world.doesLoad) queueMicrotask(() => say({ type: 'ready', address }));
+      return {
+        exited: gateway.end.promise,
+        kill: () => void gateway.exit('SIGKILL'),
+        send(messages) {
+          for (const message of messages) gateway.receive(message);
+        },
+      };
+    };
   const pool = new GatewayPool(
-    { gateways, cpus: 8, directory: tlsDirectory, tracing: null, peerTimeoutMs: 1000 },
+    { gateways, cpus: 8, directory: directory.path, tracing: null, peerTimeoutMs: 1000 },
     {
-      ...{ options: restDefaults, metrics: { observeRequest: () => void world.observed++ } },
-      tls: () => (tlsDirectory ? { secureContext: { key: 'k' }, validFromMs: 0, validToMs: 0 } : null),
-      controls: { api: gatewayControl({ shares }), urls: gatewayControl({ shares }) },
+      options: restDefaults,
+      control: gatewayControl(),
+      tls: () => (hasTls ? { secureContext: { key: world.key }, validFromMs: 0, validToMs: 0 } : null),
+      acceptRelayed: (socket, client) => socket.end(client.remoteAddress ?? ''),
     },
     {
-      ...{ clock, logger, random: { id: () => `c${++ids}`.padEnd(tlsDirectory ? 32 : 0) } },
+      ...nodeDependencies(clock),
+      ...gatewayInvocations({ lend: async () => aLoan({ close: (state) => closed.push(state) }) }),
+      clock,
+      spawn: spawnIn(false),
+      spawnInDaemon: spawnIn(true),
+      servePassed: async (taskId) => returning(taskId),
       onChange(change) {
         world.change = change;
         return () => Object.assign(world, { change() {} });
       },
-      expiryOf: () => null,
-      mesh: NO_MESH,
-      featureLevel: () => world.featureLevel,
-      ...gatewayInvocations({
-        recordLent() {},
-        lend: async () => ({
-          task: main,
-          loan: aLoan(slots, { report() {}, close: (state) => closedLoans.push(state) }),
-        }),
-      }),
-      spawn(say) {
-        const { promise: exited, resolve } = Promise.withResolvers<string>();
-        const own = { inbox: [] as ToGateway[], say, exit: () => resolve('status 1'), isKilled: false };
-        processes.push(own);
-        if (doesLoad) queueMicrotask(() => say({ type: 'alive' }));
-        const kill = () => Object.assign(own, { isKilled: true }).exit();
-        const send = (messages: readonly ToGateway[]) => {
-          own.inbox.push(...messages);
-          if (messages.some(({ type }) => type === 'exit')) own.exit();
-        };
-        return { exited, kill, send };
-      },
     },
   );
   await pool.start();
-  const connect = () => {
-    const raw = new Socket();
-    return pool.take('api', { raw, setIdle() {}, resume() {}, resumeThrough() {} }) ? raw : null;
-  };
-  const sayOfLoan = (message: ToLender) =>
-    processes[0]?.say({ type: 'channel', channel: 'urls', message: { type: 'loan', message } });
-  const borrow = async () => {
-    sayOfLoan({ type: 'borrow', loan: 1, taskId: 'main', kind: 'pipes' });
-    await settled();
-    await settled();
-    const last = processes[0]?.inbox.findLast((message) => message.type === 'channel')?.message;
-    return last?.type === 'loan' ? last.message : null;
-  };
-  const seconds = async (count: number, isResponding = true) => {
+  await settled();
+  const seconds = async (count: number) => {
     for (let second = 0; second < count; second++) {
       clock.advance(1000);
       await settled();
-      if (isResponding) processes.at(-1)?.say({ type: 'alive' });
     }
   };
-  return { pool, processes, closedLoans, world, shares, connect, sayOfLoan, borrow, seconds };
+  const address = { address: '127.0.0.1', family: 'IPv4', port: 1 };
+  return {
+    clock,
+    pool,
+    all,
+    closed,
+    world,
+    seconds,
+    at: (index: number) => all.at(index) ?? assert.fail(`no gateway ${index}`),
+    listen: (name: ListenerName) =>
+      pool.listen(name, { handle: {}, address, [Symbol.dispose]: () => void closed.push(name) }),
+    async [Symbol.asyncDispose]() {
+      const stopped = pool.stop();
+      for (const gateway of all) await gateway.exit('status 0');
+      await stopped;
+      directory.remove();
+    },
+  };
 }
 
-test('the number of gateways depends on the CPU count under load, and is zero on a quiet node', () => {
-  const wanted = [1, 2, 8, 64, 256].map((cpus) => {
-    const demand = new GatewayDemand('auto', cpus);
-    const after = (calls: number, seconds: number) => {
-      for (let second = 0; second < seconds; second++) {
-        demand.count(calls);
-        demand.tick();
-      }
-      return demand.wanted;
-    };
-    assert.equal(after(START_CALLS_PER_SECOND - 1, 5), 0);
-    const busy = after(START_CALLS_PER_SECOND, 1);
-    assert.deepEqual([after(100, 100), after(1, QUIET_SECONDS - 1), after(1, 1)], [busy, busy, 0]);
-    return busy;
+test('a node runs one gateway, a given number, or one inside the daemon, and each accepts on both listeners', async () => {
+  for (const [setting, places, running] of [
+    ['auto', [false], 1],
+    [2, [false, false], 2],
+    [0, [true], 0],
+  ] as const) {
+    await using rig = await setUp(setting);
+    for (const name of ['api', 'urls'] as const) await rig.listen(name);
+    await rig.seconds(2);
+    assert.deepEqual(
+      rig.all.map((each) => [each.isInDaemon, each.all('listen').length]),
+      places.map((place) => [place, 2]),
+    );
+    assert.deepEqual([rig.pool.status.running, rig.pool.healthWarning], [running, null]);
+  }
+});
+
+test("listening waits for a gateway, and fails with the system's error, or if the pool stops first", async () => {
+  await using rig = await setUp(1, { doesLoad: false });
+  const listening = rig.listen('api');
+  assert.deepEqual(
+    [
+      await Promise.race([
+        listening.then(
+          () => 'listens',
+          () => 'fails',
+        ),
+        settled(),
+      ]),
+      rig.pool.nextAddress,
+    ],
+    [undefined, null],
+  );
+  rig.at(0).listenError = { code: 'EADDRINUSE', message: 'in use' };
+  rig.at(0).say({ type: 'ready', address: 'g' });
+  await assert.rejects(listening, { code: 'EADDRINUSE' });
+
+  await using stopped = await setUp(1, { doesLoad: false });
+  const never = stopped.listen('api').then(
+    () => 'listens',
+    () => 'fails',
+  );
+  await stopped.pool.stop();
+  assert.deepEqual([await Promise.race([never, settled()]), stopped.at(0).isKilled], ['fails', true]);
+});
+
+test('a crashed gateway loses its loans, and is replaced at once, unless the previous one has only just failed', async () => {
+  await using rig = await setUp(1, { hasTls: true });
+  const { pool, all, at, closed, clock } = rig;
+  await rig.listen('urls');
+  at(0).say({
+    type: 'loan',
+    message: { type: 'borrow', loan: 1, taskId: 'f', kind: 'pipes', isForPeers: false },
   });
-  assert.deepEqual(wanted, [1, 1, 2, 16, 16]);
-});
-
-test('a connection moves to a gateway, or causes one to start, only if gateways can serve its calls', async () => {
-  const { pool, processes, seconds, connect } = await setUp('auto');
-  const moves = (url: string, calls: number) => {
-    const rawHeaders = ['Host', 'n', 'Authorization', 'Bearer t', 'Content-Length', '2'];
-    const request = { socket: {}, method: 'POST', url, httpVersion: '1.1', rawHeaders } as IncomingMessage;
-    return Array.from({ length: calls }, () => pool.shouldMove('api', request)).indexOf(true) + 1;
-  };
-  moves('/functions/f/invoke?durable=true', 1000);
-  await seconds(1);
-  assert.deepEqual([processes.length, connect(), moves('/functions/f/invoke', 1000)], [0, null, 0]);
-  await seconds(1);
-  assert.deepEqual([processes.length, moves('/functions/f/invoke', 100)], [2, CALLS_BEFORE_MOVING]);
-  assert.equal(moves('/functions/f/invoke?durable=true', 100), 0);
-});
-
-test('a connection goes to the gateway with the fewest connections', async () => {
-  const { processes, connect } = await setUp(2);
-  for (let count = 0; count < 4; count++) connect();
-  const counts = processes.map(({ inbox }) => inbox.filter(({ type }) => type === 'connection').length);
-  assert.deepEqual(counts, [2, 2]);
-});
-
-test('a crashed gateway loses its connections and borrowed processes, and is replaced with backoff', async () => {
-  const { pool, processes, closedLoans, connect, borrow, seconds } = await setUp();
-  const raw = connect();
-  await borrow();
-  processes[0]?.exit();
   await settled();
-  assert.deepEqual([raw?.destroyed, closedLoans, connect()], [true, ['unusable'], null]);
-  await seconds(1);
-  processes[1]?.exit();
+  await at(0).exit();
+  assert.deepEqual(closed, ['unusable']);
+  assert.deepEqual(
+    at(1).inbox.map(({ type }) => type),
+    ['settings', 'certificate', 'listen'],
+  );
+  clock.advance(999);
+  await at(1).exit();
+  assert.equal(all.length, 2);
+  await clock.pass(1);
+  assert.deepEqual([[...at(2).accepting], pool.status.running, pool.status.failures], [['urls'], 1, 2]);
+});
+
+test('gateways that keep crashing after their start are never replaced by the daemon', async () => {
+  await using rig = await setUp();
+  for (let count = 0; count < 2 * MAX_FAILED_STARTS; count++) {
+    await rig.at(-1).exit();
+    await rig.seconds(1);
+  }
+  assert.deepEqual([rig.at(-1).isInDaemon, rig.pool.healthWarning], [false, null]);
+});
+
+for (const gateways of [1, 2, 5])
+  test(`if ${gateways} gateways fail to start one after the other, the daemon runs one, and warns`, async () => {
+    await using rig = await setUp(gateways, { doesLoad: false });
+    const listening = rig.listen('api');
+    let failed = 0;
+    for (; !rig.at(-1).isInDaemon && failed < 20; await rig.seconds(1))
+      await rig.at(failed++).exit('no memory');
+    assert.equal(failed, MAX_FAILED_STARTS + gateways - 1);
+    rig.at(-1).say({ type: 'ready', address: 'g' });
+    await listening;
+    await rig.seconds(2);
+    assert.match(rig.pool.healthWarning ?? '', /no memory$/);
+    assert.deepEqual([rig.all.length, rig.pool.status.running], [failed + 1, 0]);
+  });
+
+test('listening fails if even the gateway in the daemon does', async () => {
+  await using rig = await setUp(0, { doesLoad: false });
+  await Promise.all([assert.rejects(rig.listen('api'), /no socket/), rig.at(0).exit('no socket')]);
+});
+
+/** The first gateway is crowded, and a second has started. */
+async function crowded() {
+  const rig = await setUp('auto');
+  for (const name of ['api', 'urls'] as const) await rig.listen(name);
+  rig.at(0).isCrowded = true;
+  rig.at(0).sayLoad();
+  assert.deepEqual([rig.all.length, rig.at(0).accepting.size], [2, 2], 'it accepts until the next is ready');
   await settled();
-  await seconds(1);
-  assert.equal(processes.length, 2);
-  await seconds(1);
-  assert.deepEqual([processes.length, pool.status.running, pool.status.failures], [3, 1, 2]);
+  return rig;
+}
+
+test('a crowded gateway leaves function URLs to a new one, until it has room or that one is gone', async () => {
+  await using rig = await crowded();
+  const accepting = () => rig.all.map((each) => [...each.accepting].join());
+  assert.deepEqual(accepting(), ['api', 'api,urls']);
+  rig.at(0).isCrowded = false;
+  rig.at(0).listenError = { code: 'EMFILE', message: '' };
+  await rig.seconds(2);
+  rig.at(0).listenError = undefined;
+  await rig.seconds(1);
+  assert.deepEqual(accepting(), ['api,urls', 'api,urls']);
+  rig.at(0).isCrowded = true;
+  await rig.seconds(1);
+  rig.world.doesLoad = false;
+  await rig.at(1).exit();
+  assert.equal(rig.at(0).accepting.has('urls'), true);
 });
 
-test('a gateway that stops responding is killed', async () => {
-  const { pool, processes, seconds } = await setUp();
-  await seconds(30);
-  await seconds(MAX_SILENT_CHECKS, false);
-  assert.equal(processes[0]?.isKilled, false);
-  await seconds(1, false);
-  assert.deepEqual([processes[0]?.isKilled, pool.status.failures], [true, 1]);
+test('further gateways that fail to start are retried about once a second, while the first one serves', async () => {
+  await using rig = await crowded();
+  rig.world.doesLoad = false;
+  for (let second = 0; second < 2 * MAX_FAILED_STARTS; second++) {
+    const { length } = rig.all;
+    for (let count = 0; count < 3; count++) await rig.at(-1).exit();
+    await rig.seconds(1);
+    assert.equal(rig.all.length, length + 2);
+  }
+  assert.deepEqual([rig.at(-1).isInDaemon, rig.pool.healthWarning], [false, null]);
 });
 
-test('a gateway that is still loading gets much longer to respond', async () => {
-  const { processes, seconds } = await setUp(1, 1, false);
-  await seconds(MAX_STARTING_CHECKS, false);
-  assert.equal(processes[0]?.isKilled, false);
-  await seconds(1, false);
-  assert.equal(processes[0]?.isKilled, true);
+test('a spare gateway is drained after a quiet minute, and does not keep the daemon from taking over', async () => {
+  await using rig = await crowded();
+  const { pool, at } = rig;
+  at(0).isCrowded = false;
+  await rig.seconds(QUIET_SECONDS + 2);
+  assert.deepEqual([at(0).all('drain'), at(1).all('drain')], [[], [{ type: 'drain', isStopping: false }]]);
+  assert.deepEqual([pool.nextAddress, pool.nextAddress], ['g0', 'g0']);
+  rig.world.doesLoad = false;
+  await at(0).exit();
+  for (let count = 0; count < MAX_FAILED_STARTS; count++) {
+    await at(-1).exit();
+    await rig.seconds(1);
+  }
+  await at(1).exit('status 0');
+  assert.deepEqual([at(-1).isInDaemon, pool.status.failures], [true, MAX_FAILED_STARTS + 1]);
 });
 
-test('a gateway is told to exit once all its connections and borrowed processes are done', async () => {
-  const { pool, processes, connect, borrow, sayOfLoan } = await setUp();
-  const [gateway = assert.fail()] = processes;
-  connect();
-  await borrow();
+test('a gateway that stops responding is killed, and one that is still loading gets much longer', async () => {
+  for (const [doesLoad, checks] of [
+    [true, MAX_SILENT_CHECKS],
+    [false, MAX_STARTING_CHECKS],
+  ] as const) {
+    await using rig = await setUp(1, { doesLoad });
+    if (doesLoad) await rig.seconds(30);
+    rig.at(0).isResponding = false;
+    await rig.seconds(checks);
+    assert.equal(rig.at(0).isKilled, false);
+    await rig.seconds(1);
+    assert.deepEqual([rig.at(0).isKilled, rig.pool.status.failures, rig.all.length], [true, 1, 2]);
+  }
+});
+
+test('a stop closes the listeners, drains the gateways, and kills those that outlast its time limit', async () => {
+  await using rig = await setUp(2);
+  const { pool, at, clock } = rig;
+  await rig.listen('api');
   const stopped = pool.stop();
-  gateway.say({ type: 'closed', connection: 'c1' });
   await settled();
-  assert.deepEqual([gateway.inbox.at(-1)?.type, connect()], ['drain', null]);
-  sayOfLoan({ type: 'returned', loan: 1, state: 'usable' });
+  assert.deepEqual([at(0).inbox.at(-1), rig.closed], [{ type: 'drain', isStopping: true }, ['api']]);
+  await at(0).exit('status 0');
+  clock.advance(restDefaults.stopTimeoutMs - 1);
+  assert.deepEqual([at(1).isKilled, pool.issuePass('a', 'buffered')], [false, null]);
+  clock.advance(1);
   await stopped;
-  assert.deepEqual([gateway.isKilled, pool.status.failures], [false, 0]);
+  assert.deepEqual(
+    [rig.all.map(({ isKilled }) => isKilled), pool.status.failures, clock.pending()],
+    [[false, true], 0, []],
+  );
 });
 
-test('gateways get no connections until all members support direct calls', async () => {
-  const { world, connect } = await setUp();
-  world.featureLevel = 1;
-  assert.equal(connect(), null);
-});
-
-test('calls on short connections start gateways, and requests that gateways serve keep them running', async () => {
-  const { pool, processes, seconds } = await setUp('auto');
-  const rawHeaders = ['Host', 'n', 'Connection', 'close'];
-  const head = { method: 'GET', url: '/', httpVersion: '1.1', rawHeaders };
-  for (let call = 0; call < 2 * START_CALLS_PER_SECOND; call++)
-    pool.shouldMove('urls', Object.assign(new IncomingMessage(new Socket()), head));
-  const group = { method: 'GET', route: '/', status: 200, seconds: 0, count: 100 };
-  for (let second = 0; second <= QUIET_SECONDS; second++) {
-    await seconds(1);
-    for (const { say } of processes) say({ type: 'served', groups: [group] });
-  }
-  assert.deepEqual([processes.length, pool.status.running], [2, 2]);
-});
-
-test("the daemon lends no process that takes more calls than the function's share of connections", async () => {
-  const { borrow, closedLoans, shares } = await setUp(1, 12);
-  assert.deepEqual([await borrow(), closedLoans], [{ type: 'lent', loan: 1, terms: null }, ['usable']]);
-  assert.notEqual(shares.take({ tenant: 'default', subject: 'function main' }, ''), null);
-});
-
-test('a request for a call link starts gateways, and an open link keeps them running', async () => {
-  const { pool, processes, seconds } = await setUp('auto');
-  assert.equal(pool.issuePass('a', 'buffered'), null);
-  await seconds(1);
-  const raw = new Socket();
-  pool.takeLink(pool.issuePass('a', 'buffered')?.ticket ?? assert.fail(), raw);
-  for (let second = 0; second <= QUIET_SECONDS + 1; second++) {
-    await seconds(1);
-    for (const { say } of processes) say({ type: 'alive' });
-  }
-  assert.deepEqual([raw.destroyed, pool.status.running, processes.length], [false, 2, 2]);
-});
-
-test('a ticket opens one call link, and the links and tickets of a lost node end', async () => {
-  const { pool, processes } = await setUp();
+test('a ticket opens one call link, links go to the gateways in turn, and those of a lost node end', async () => {
+  await using rig = await setUp(2);
+  const { pool } = rig;
   const issue = (member: string) => pool.issuePass(member, 'streamed')?.ticket ?? assert.fail();
-  const link = (ticket: string) => {
+  const isTaken = (ticket: string) => {
     const raw = new Socket();
     pool.takeLink(ticket, raw);
-    return raw;
+    return !raw.destroyed;
   };
-  const [used, unused] = [issue('a'), issue('a')];
-  const [lost, repeated, other] = [link(used), link(used), link(issue('b'))];
-  assert.deepEqual([lost.destroyed, repeated.destroyed], [false, true]);
+  const used = issue('a');
+  const unused = issue('a');
+  assert.deepEqual([isTaken(used), isTaken(issue('b')), isTaken(used)], [true, true, false]);
   pool.dropLinks('a');
-  await settled();
-  assert.deepEqual([lost.destroyed, link(unused).destroyed, other.destroyed], [true, true, false]);
-  assert.partialDeepStrictEqual(processes[0]?.inbox, [
-    { type: 'link', pass: { member: 'a', kind: 'streamed' } },
-    { type: 'link', pass: { member: 'b' } },
-    { type: 'peer-lost', node: 'a' },
-  ]);
+  assert.equal(isTaken(unused), false);
+  for (const [index, member] of ['a', 'b'].entries())
+    assert.partialDeepStrictEqual(rig.at(index).inbox, [
+      { type: 'link', pass: { member, kind: 'streamed' } },
+      { type: 'peer-lost', node: 'a' },
+    ]);
 });
 
-test('the delay before a restart doubles up to a limit, and is reset by a stable minute', async () => {
-  const { processes, seconds } = await setUp();
-  const delays: number[] = [];
-  for (const stableSeconds of [0, 0, 0, 0, 0, 0, 0, 60]) {
-    await seconds(stableSeconds);
-    const { length } = processes;
-    processes.at(-1)?.exit();
-    await settled();
-    let delay = 0;
-    for (; processes.length === length && delay < 100; delay++) await seconds(1);
-    delays.push(delay);
-  }
-  assert.deepEqual(delays, [1, 2, 4, 8, 16, 32, 32, 1]);
-});
-
-test('gateways are drained on a quiet node, and killed if they outlast the time limit of a stop', async () => {
-  const quiet = await setUp('auto');
-  quiet.pool.issuePass('a', 'buffered');
-  for (let second = 0; second <= QUIET_SECONDS + 1; second++) {
-    await quiet.seconds(1);
-    for (const { say } of quiet.processes) say({ type: 'alive' });
-  }
-  const drains = quiet.processes.map(({ inbox }) => inbox.filter(({ type }) => type === 'drain'));
-  assert.deepEqual(
-    [drains, quiet.pool.status.running],
-    [Array(2).fill([{ type: 'drain', isStopping: false }]), 0],
-  );
-  const { pool, processes, connect, seconds } = await setUp();
-  connect();
-  pool.reloadTls();
-  const stopped = pool.stop();
-  await seconds(Math.ceil(restDefaults.stopTimeoutMs / 1000));
-  await stopped;
-  await seconds(2);
-  assert.deepEqual([processes.length, processes[0]?.isKilled, pool.status.failures], [1, true, 0]);
-  assert.partialDeepStrictEqual(processes[0]?.inbox.slice(2), [{ type: 'settings' }, { isStopping: true }]);
-});
-
-test('gateways hear of each change of the state, and their requests and calls are counted', async () => {
-  const { pool, processes, world, borrow, sayOfLoan } = await setUp(2);
-  await borrow();
+test('all gateways hear of changes, certificates and syncs, and their calls are summed', async () => {
+  await using rig = await setUp(2, { hasTls: true });
+  const { pool, all, world } = rig;
   world.change();
-  assert.deepEqual(
-    processes.map(({ inbox }) => inbox.at(-1)?.type),
-    ['invalidate', 'invalidate'],
-  );
-  processes[1]?.say({
-    type: 'served',
-    groups: [{ method: 'GET', route: '/', status: 200, seconds: 0, count: 1 }],
-  });
-  const group = { count: 3, type: 'value', cache: SHARED_CACHE, latencyMs: 1, durationMs: 1 } as const;
-  sayOfLoan({ type: 'report', loan: 1, report: { groups: [group], use: { ...NO_USE, calls: 3 } } });
-  assert.deepEqual(
-    [world.observed, pool.status.calls],
-    [1, { borrowed: 3, forwarded: 0, sent: 0, received: 0 }],
-  );
-});
-
-test('with TLS, a tunnel reaches its connection in any gateway, until the pool stops', async () => {
-  using directory = mkdtempDisposableSync(join(tmpdir(), 'fsched-pool-'));
-  const { pool, processes } = await setUp(2, 1, true, directory.path);
-  const raw = new Socket();
-  pool.take('api', {
-    raw,
-    setIdle() {},
-    resume() {},
-    resumeThrough: (tunnel) => setImmediate(() => tunnel.destroyed || tunnel.end('served')),
-  });
-  const [first] = processes[0]?.inbox ?? [];
-  const tls = (first?.type === 'settings' && first.settings.tls) || assert.fail();
-  try {
-    const tunnel = dial(tls.tunnelPath);
-    tunnel.write('c1'.padEnd(32));
-    assert.deepEqual([await text(tunnel), tls.secureContext], ['served', { key: 'k' }]);
-  } finally {
-    raw.destroy();
-    await pool.stop();
+  world.key = 'second';
+  pool.reloadTls();
+  let isSynced = false;
+  void pool.sync('reports').then(() => (isSynced = true));
+  for (const { inbox, say } of all) {
+    await settled();
+    assert.deepEqual(inbox.slice(1), [
+      { type: 'invalidate' },
+      { type: 'certificate', certificate: { key: 'second' } },
+      { type: 'sync', id: 1, what: 'reports' },
+    ]);
+    assert.equal(isSynced, false);
+    const paths = { borrowed: 1, forwarded: 2, sent: 3, received: 4 };
+    say({ type: 'report', report: { requests: [], calls: [], traffic: [], paths } });
+    say({ type: 'confirmed', id: 1 });
   }
-  assert.deepEqual(readdirSync(directory.path), []);
-});
-
-/** A lender whose one request for a process is still open. */
-function lending() {
-  const [sent, closed]: [ToBorrower[], string[]] = [[], []];
-  const { promise, resolve } = Promise.withResolvers<{ task: Task; loan: Loan }>();
-  const asked: Borrower[] = [];
-  const lender = new Lender({
-    ...{ logger, onCalls() {}, shares: { takeSpare: () => () => {} } },
-    send: (message) => void sent.push(message),
-    gatewayCalls: {
-      recordLent() {},
-      lend(_taskId, borrower) {
-        asked.push(borrower);
-        return promise;
-      },
-    },
-  });
-  lender.receive({ type: 'borrow', loan: 1, taskId: 'main', kind: 'pipes' });
-  const grant = () => {
-    const loan = aLoan(1, { close: (state) => closed.push(state) });
-    resolve({ task: handlerTask('main'), loan });
-    return settled();
-  };
-  return { lender, borrower: asked[0] ?? assert.fail(), sent, closed, grant };
-}
-
-test('a process that is granted after its gateway has ended goes back unharmed', async () => {
-  const { lender, closed, grant } = lending();
-  lender.close();
-  await grant();
-  assert.deepEqual([closed, lender.count], [['usable'], 0]);
-});
-
-test('a gateway learns of a recall that came before its loan was ready, after it learns of the loan', async () => {
-  const { borrower, sent, grant } = lending();
-  borrower.onRecall();
-  await grant();
+  await settled();
   assert.deepEqual(
-    sent.map(({ type }) => type),
-    ['lent', 'recalled'],
+    [isSynced, pool.status.calls],
+    [true, { borrowed: 2, forwarded: 4, sent: 6, received: 8 }],
   );
+});
+
+test("the daemon's local socket takes relayed requests and passed calls, until the pool stops", async () => {
+  await using rig = await setUp();
+  const [first] = rig.at(0).inbox;
+  const address = first?.type === 'settings' ? first.settings.daemonAddress : assert.fail();
+  const client = { remoteAddress: '192.0.2.1', remotePort: 1, localAddress: '127.0.0.1', localPort: 2 };
+  assert.equal(await text(connectLocally<Purpose>(address, { type: 'api', client })), '192.0.2.1');
+  assert.equal(await text(connectLocally<Purpose>(address, { type: 'source', tenant: 't' })), '');
+  const links = new LocalLinks(rig.clock);
+  const result = await links.call(address, 'f', A_CALL);
+  assert.equal(result.type === 'value' && Buffer.from(result.value).toString(), 'f');
+  links.close();
+  await Promise.all([rig.pool.stop(), rig.at(0).exit('status 0')]);
+  assert.equal((await new LocalLinks(rig.clock).call(address, 'f', A_CALL)).type, 'not-started');
 });

@@ -1,53 +1,50 @@
-/** The daemon's answers to one channel of a gateway. */
+/** The daemon's answers to one gateway. */
 import assert from 'node:assert/strict';
-import { Socket } from 'node:net';
 import { test } from 'node:test';
 import { DaemonChannel } from '../../../../../node/calls/gateway/child/daemon-channel.ts';
-import { GatewayService, LEASE_MS } from '../../../../../node/calls/gateway/gateway-service.ts';
-import type { GatewayControl } from '../../../../../node/calls/gateway/handoff.ts';
-import type { ChannelReply, Queries } from '../../../../../node/calls/gateway/messages.ts';
+import {
+  type GatewayControl,
+  GatewayService,
+  LEASE_MS,
+} from '../../../../../node/calls/gateway/gateway-service.ts';
+import type { Queries, ToGateway } from '../../../../../node/calls/gateway/messages.ts';
 import { obtainPass } from '../../../../../node/calls/gateway/peers/link-passes.ts';
 import type { Authenticator } from '../../../../../node/calls/http/auth.ts';
 import { ApiError } from '../../../../../node/calls/http/errors.ts';
 import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
-import type { Call, CallResult, ExecutedCall } from '../../../../../protocols/schema/invocation.ts';
-import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
-import { A_RESPONSE, aPrincipal, returning } from '../../../../support/builders/calls.ts';
+import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { A_RESPONSE, aPrincipal } from '../../../../support/builders/calls.ts';
 import {
+  aCallReport,
   type GatewayInvocations,
   gatewayControl,
   gatewayInvocations,
-  NO_MESH,
+  nodeDependencies,
 } from '../../../../support/builders/calls-gateway.ts';
-import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 
-const CALL = { requestId: 'r', event: Buffer.from('1') };
-const FORWARD = { taskId: 'f', tenant: 't', connection: 'open', address: 'a', call: CALL, stream: null };
+const ENDPOINTS = { remoteAddress: '127.0.0.1', remotePort: 1, localAddress: '127.0.0.1', localPort: 2 };
 
 interface Changes {
   readonly control?: Partial<GatewayControl>;
   readonly invocations?: Partial<GatewayInvocations>;
-  readonly isForPeers?: boolean;
 }
 
-function setUp({ control, invocations, isForPeers = false }: Changes) {
+function setUp({ control, invocations }: Changes) {
   const clock = new FakeClock(5);
-  const [replies, events]: [ChannelReply[], string[]] = [[], []];
-  const sockets = new Map([['open', new Socket()]]);
+  const replies: ToGateway[] = [];
+  const events: string[] = [];
   const service = new GatewayService({
-    clock,
-    control: gatewayControl(control),
+    ...nodeDependencies(clock),
     ...gatewayInvocations(invocations),
-    mesh: NO_MESH,
-    isForPeers,
-    featureLevel: () => 5,
+    control: gatewayControl(control),
+    gateway: { address: 'g' },
     logger: { ...silentLogger, error: () => events.push('logged') },
     expiryOf: (token: string) => (token === 'expiring' ? clock.nowMs() + 70 : null),
-    send: (message: ChannelReply) => replies.push(message),
-    socketOf: (id: string) => sockets.get(id),
-    onCalls: (path: string, count: number) => events.push(`${count} ${path}`),
+    send: (message) => replies.push(message),
+    charge: ({ tenant }, cpuMs) => events.push(`${tenant} ${cpuMs}`),
+    onPaths: ({ sent }) => events.push(`${sent} sent`),
   });
   const channel = new DaemonChannel((message) => service.receive(message));
   /** Returns the value of the reply, or the code of the refusal. */
@@ -57,18 +54,18 @@ function setUp({ control, invocations, isForPeers = false }: Changes) {
     const reply = replies.pop();
     return reply?.type === 'reply' ? reply.value : reply?.type === 'refusal' && reply.error.code;
   }
-  return { service, ask, replies, events, sockets };
+  return { service, ask, replies, events };
 }
 
 test("a gateway's lease ends no later than the node's own", async () => {
   for (const leaseMs of [0, 9000])
-    assert.deepEqual(
+    assert.partialDeepStrictEqual(
       await setUp({
         invocations: { lease: { remainingMs: (kind) => (kind === 'calls' ? leaseMs : 0) } },
       }).ask('lease', null),
       {
         validMs: Math.min(leaseMs, LEASE_MS),
-        featureLevel: 5,
+        logsRequests: false,
       },
     );
 });
@@ -110,8 +107,7 @@ test('a credential is valid until its token expires, and only an unexpected fail
     assert.partialDeepStrictEqual(await check('expiring', false, kind), { validMs: 70 });
   assert.deepEqual([await check('refused'), events.length], ['RATE_LIMITED', 0]);
   assert.deepEqual([await check('bug'), events], ['INTERNAL', ['logged']]);
-  assert.equal(await ask('localUser', { connection: 'open' }), root);
-  assert.equal(await ask('localUser', { connection: 'closed' }), null);
+  assert.equal(await ask('localUser', { connection: 'c', endpoints: ENDPOINTS }), root);
 });
 
 test("each claim of a gateway is settled once, at the latest when the gateway's process ends", async () => {
@@ -134,50 +130,47 @@ test("each claim of a gateway is settled once, at the latest when the gateway's 
   assert.deepEqual(ends, ['done delivered', 'running abandoned', 'late not-started']);
 });
 
-test('a forwarded call holds a share of the connections, and is abandoned with its connection', async () => {
-  const shares: unknown[] = [];
-  const gone = fail({ code: 'NOT_FOUND', message: 'gone' } as const);
-  const { promise, resolve } = Promise.withResolvers<Answer<ExecutedCall>>();
-  let isAbandoned = (): boolean => assert.fail();
-  const { ask, events, sockets } = setUp({
-    control: {
-      takeShare(_task: unknown, _forward: unknown, flag: boolean) {
-        shares.push(flag);
-        return () => shares.pop();
-      },
-    },
-    invocations: {
-      resolveId: (id: string) => (id === 'f' ? succeed(handlerTask('f')) : gone),
-      invoke(_task: unknown, _call: Call, check: () => boolean) {
-        isAbandoned = check;
-        return promise;
-      },
-    },
-  });
-  assert.deepEqual(await ask('forward', { ...FORWARD, taskId: 'other' }), gone);
-  await ask('forward', FORWARD);
-  assert.deepEqual([events, shares, isAbandoned()], [['1 forwarded'], [true], false]);
-  sockets.clear();
-  assert.equal(isAbandoned(), true);
-  resolve(succeed(returning('1')));
+test('a gateway is told when a retry waits for its attempt, and the retry gets the response', async () => {
+  const { service, ask, replies } = setUp({});
+  const attempt = { key: 'k', waiter: { tenant: 't', subject: 's', address: '' } };
+  assert.deepEqual([await ask('claim', attempt), replies], [null, []]);
+  service.receive({ type: 'query', query: { type: 'claim', id: 9, query: attempt } });
+  assert.deepEqual(replies.splice(0), [{ type: 'retried', key: 'k' }]);
+  service.receive({ type: 'settle', key: 'k', end: { type: 'abandoned', response: A_RESPONSE } });
   await settled();
-  assert.deepEqual(shares, []);
+  assert.deepEqual(replies, [{ type: 'reply', id: 9, value: A_RESPONSE }]);
 });
 
-test("a call from another node streams through its gateway, and is cancelled with the gateway's process", async () => {
-  const calls: Call[] = [];
-  const serve = (_taskId: string, call: Call) => new Promise<CallResult>(() => calls.push(call));
-  const { service, ask, replies, events } = setUp({ invocations: { serve }, isForPeers: true });
-  await ask('serve', { taskId: 'f', call: CALL, stream: { id: 7, request: null } });
-  const stream = calls[0]?.stream ?? assert.fail();
-  stream.attach({ onDrain: () => events.push('drain'), onCancel: () => events.push('cancel') });
-  stream.openInput();
-  assert.equal(stream.beganAtMs, undefined);
-  stream.begin({ status: 200, headers: [] });
-  assert.deepEqual([stream.beganAtMs, replies.length], [5, 2]);
-  service.receive({ type: 'stream', part: { id: 7, type: 'ack', bytes: 0 } });
-  service.close();
-  assert.deepEqual(events, ['1 received', 'drain', 'cancel']);
+test('the owner of a local connection is looked up under one object for each connection', async () => {
+  const sockets = new Set<object>();
+  const vouchFor: Authenticator['vouchFor'] = async ({ socket }) => {
+    sockets.add(socket);
+    return null;
+  };
+  const { ask } = setUp({ control: { authenticator: { ...gatewayControl().authenticator, vouchFor } } });
+  for (const connection of 'aab') await ask('localUser', { connection, endpoints: { ...ENDPOINTS } });
+  assert.equal(sockets.size, 2);
+});
+
+test("a gateway's report reaches the metrics, the statistics and the CPU shares", () => {
+  const seen: string[] = [];
+  const { service, events } = setUp({
+    control: { observeRequest: (...values) => seen.push(values.join()) },
+    invocations: {
+      record: ({ taskId }) => seen.push(taskId),
+      recordRefusal: ({ cause }, status, count) => seen.push(`${cause} ${status} ${count}`),
+    },
+  });
+  const group = { method: 'GET', route: '/', status: 200, seconds: 1, count: 2 };
+  const report = {
+    requests: [group, { ...group, status: 401, refusal: { tenant: 't', reference: 'f', cause: 'key' } }],
+    calls: [aCallReport()],
+    paths: { borrowed: 0, forwarded: 0, sent: 3, received: 0 },
+    traffic: [{ tenant: 't', hasTarget: false, usedMs: 4 }],
+  };
+  service.receive({ type: 'report', report });
+  assert.deepEqual(seen, ['GET,/,200,1,2', 'key 401 2', 'GET,/,401,1,2', 'f']);
+  assert.deepEqual(events, ['t 4', '3 sent']);
 });
 
 test('a link is offered only by a connected member that issues a pass', async () => {

@@ -2,11 +2,19 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CEILING_MS, LOAN_WAIT_MS } from '../../../../../node/calls/host/site-loans.ts';
 import type { LoanEnd } from '../../../../../node/calls/host/types.ts';
+import { aCallReport } from '../../../../support/builders/calls-gateway.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
 import { cluster, LEASES } from '../routing/fixture.ts';
 
-const BORROWER = { kind: 'pipes', onPause: () => {}, onCache() {}, onUse() {}, onEnd() {} } as const;
+const BORROWER = {
+  kind: 'pipes',
+  gateway: { address: 'g' },
+  onPause: () => {},
+  onCache() {},
+  onUse() {},
+  onEnd() {},
+} as const;
 
 async function warm(scaling = {}) {
   const task = handlerTask('compute', scaling);
@@ -20,9 +28,9 @@ async function warm(scaling = {}) {
       onRecall: () => void seen.recalls++,
       onEnd: (end: LoanEnd) => Object.assign(seen, { end }),
     };
-    const lent = await world.within(waitMs, node.gateways.lend(task.id, borrower));
+    const lent = await world.within(waitMs, node.gateways.lend(task.id, borrower, false));
     assert.ok(lent !== 'pending');
-    return lent && Object.assign(lent.loan, { seen });
+    return lent && Object.assign(lent, { seen });
   };
   return { ...world, task, node, lend, process: world.launched[0]?.process ?? assert.fail() };
 }
@@ -106,7 +114,7 @@ test('a draining node waits until gateways have returned its lent processes', as
 test('a process is lent to a gateway also if the tenant has a quota of queued calls', async () => {
   const { lend, tenant } = await warm();
   tenant('default', { queued: 4 });
-  assert.equal((await lend())?.terms.slots, 1);
+  assert.notEqual(await lend(), null);
 });
 
 test("a gateway's calls count in statistics and usage, and keep the function's instances alive", async () => {
@@ -118,7 +126,7 @@ test("a gateway's calls count in statistics and usage, and keep the function's i
   });
   const calls = [{ type: 'value', durationMs: 1, latencyMs: 2, count: 100 } as const];
   for (let report = 0; report < 150; report++) {
-    node.gateways.recordLent(task, calls, 100);
+    node.gateways.record(aCallReport({ taskId: task.id, groups: calls, demandMs: 200 }));
     await pass(100);
   }
   assert.deepEqual([counted, loan?.seen.recalls, states().length > 0], [15_000, 0, true]);
@@ -132,16 +140,20 @@ test('lent processes count as work, and are recalled and refused while another n
   const node = nodes[0] ?? assert.fail();
   await pass(1000);
   let recalls = 0;
-  const lend = () => within(5, node.gateways.lend(task.id, { ...BORROWER, onRecall: () => void recalls++ }));
+  const borrower = { ...BORROWER, onRecall: () => void recalls++ };
+  const lend = (isForPeers = false) => within(5, node.gateways.lend(task.id, borrower, isForPeers));
   const lent = await lend();
   assert.ok(lent !== null && lent !== 'pending');
-  const report = () => node.gateways.recordLent(task, [], 0);
+  const report = () => node.gateways.record(aCallReport({ taskId: task.id, demandMs: 1 }));
   report();
   assert.equal(recalls, 0);
-  node.gateways.recordLent(task, [{ type: 'value', durationMs: 20, latencyMs: 20, count: 50 }], 1000);
+  const groups = [{ type: 'value', durationMs: 20, latencyMs: 20, count: 50 } as const];
+  node.gateways.addLentWork(task.id, 1000);
+  node.gateways.record(aCallReport({ taskId: task.id, groups, demandMs: 1000 }));
   await pass(1000);
   report();
   assert.deepEqual([recalls, await lend()], [1, null]);
+  assert.notEqual(await lend(true), null, 'another node has chosen this one');
   await pass(500);
   assert.notEqual(await lend(), null);
 });
@@ -151,13 +163,11 @@ test("a call from another node's gateway borrows a process only of a known versi
   const lend = (id: string) =>
     within(
       5,
-      node.gateways.forPeers
-        .lend(id, { ...BORROWER, onRecall() {} })
-        .then((lent) => (lent === null ? null : lent.task.id)),
+      node.gateways.lend(id, { ...BORROWER, onRecall() {} }, true).then((lent) => lent && id),
     );
   assert.deepEqual([await lend('unknown'), await lend(task.id), await lend(task.id)], [null, task.id, null]);
   assert.deepEqual(
-    [node.gateways.describeHosted('unknown'), node.gateways.describeHosted(task.id)?.name],
+    [node.gateways.describeHosted('unknown'), node.gateways.describeHosted(task.id)?.task.name],
     [null, task.name],
   );
 });

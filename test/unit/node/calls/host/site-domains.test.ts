@@ -1,4 +1,5 @@
 /** Sites with fake processes on four LLC domains of two CPUs, and an emulated resctrl with 12 ways. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SiteSet } from '../../../../../node/calls/host/site-set.ts';
@@ -8,6 +9,7 @@ import type { Executor } from '../../../../../node/worker/exec/executor.ts';
 import { ProcessPool } from '../../../../../node/worker/handlers/process-pool.ts';
 import type { Dispatch } from '../../../../../protocols/schema/attempt.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { unexpected } from '../../../../support/builders/calls.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
@@ -55,6 +57,7 @@ async function setUp(domains = DOMAINS, hasResctrl = true) {
         onCondition: async () => false,
         onShrunk: ignore,
         sizeOf: () => null,
+        passTo: unexpected,
       },
       where,
     );

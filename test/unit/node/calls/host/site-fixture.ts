@@ -9,6 +9,7 @@ import { CoRunnerTracker } from '../../../../../node/worker/co-runners.ts';
 import type { Executor } from '../../../../../node/worker/exec/executor.ts';
 import { ProcessPool } from '../../../../../node/worker/handlers/process-pool.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { unexpected } from '../../../../support/builders/calls.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
@@ -47,6 +48,7 @@ export function createSite(domainIds?: readonly number[]) {
       onCondition: async () => false,
       onShrunk: () => void seen.shrunk++,
       sizeOf: () => null,
+      passTo: unexpected,
     },
     domainIds,
     {
@@ -74,6 +76,7 @@ export function createSite(domainIds?: readonly number[]) {
   const lend = () =>
     site.lend({
       kind: 'pipes',
+      gateway: { address: 'g' },
       onCache: ignore,
       onPause: () => {},
       onUse: ignore,

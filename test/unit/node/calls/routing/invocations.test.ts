@@ -11,6 +11,7 @@ import type { Call, CallResult } from '../../../../../protocols/schema/invocatio
 import { NO_INSTANCE } from '../../../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aHistory, aStream, unexpected } from '../../../../support/builders/calls.ts';
+import { aCallReport } from '../../../../support/builders/calls-gateway.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
@@ -51,6 +52,7 @@ function entryNode(staleMs: number | null = 0) {
       },
       mesh: { id: 'entry', invoke, call: async () => succeed({ type: 'ok' }) },
       cpus: 1,
+      callGateway: unexpected,
       peerTimeoutMs: 1000,
       sites: { takeUses: () => [], holdAwake: () => {}, open: unexpected, domainsLike: unexpected },
       random: { next: () => 0 },
@@ -157,7 +159,7 @@ test('every call and rejection is recorded with its latency, except a call whose
   apply({ type: 'task-delete', taskId: 'js', atMs: 1, keepsVersions: true });
   await settled();
   stopHearing();
-  node.recordRejection(f, { code: 'QUEUE_FULL', message: '' });
+  node.gateways.record(aCallReport({ rejected: 1 }));
   assert.deepEqual([heard.length, world.stored.map(({ latencyMs }) => latencyMs)], [2, [30, 5, 0]]);
 });
 
@@ -231,8 +233,8 @@ test('calls between gateways are counted and charged by their entry node, and no
   host.onCall(({ count }) => void counted.push(['host', count]));
   entry.onCall(({ count }) => void counted.push(['entry', count]));
   const calls = [{ type: 'value', durationMs: 2, latencyMs: 3, count: 50 } as const];
-  host.gateways.forPeers.recordLent(f, calls, 100);
-  entry.gateways.recordSent(f, calls, { wayMs: 200, demandMs: 150 });
+  host.gateways.addLentWork(f.id, 100);
+  entry.gateways.record(aCallReport({ groups: calls, demandMs: 150, remote: { callMs: 100, wayMs: 200 } }));
   await pass(6000);
   assert.deepEqual([counted, stateStore.tenants.account('default')?.calls], [[['entry', 50]], 51]);
 });
@@ -240,7 +242,7 @@ test('calls between gateways are counted and charged by their entry node, and no
 test('a node describes a version to its gateways only while it may serve that version', () => {
   const { node, clock, world } = entryNode(LEASE_MS - 100);
   assert.deepEqual(
-    [node.gateways.describeHosted('f')?.name, node.gateways.describeHosted('unknown')],
+    [node.gateways.describeHosted('f')?.task.name, node.gateways.describeHosted('unknown')],
     ['f', null],
   );
   world.staleMs = null;
@@ -288,11 +290,23 @@ test("a gateway's calls count in the statistics, the usage and the load of its n
     return answer(from, request);
   };
   const call = { type: 'value', durationMs: 1, latencyMs: 400, count: 1 } as const;
-  node.gateways.recordLent(f, [call, { ...call, count: 4 }], 7);
+  node.gateways.record(aCallReport({ groups: [call, { ...call, count: 4 }], demandMs: 2000 }));
   await pass(5100);
   assert.partialDeepStrictEqual(await node.report({ type: 'function-stats', taskId: 'f' }), {
     intervals: [{ calls: 5 }],
   });
-  assert.partialDeepStrictEqual(stateStore.tenants.account('default'), { calls: 5, callMs: 7 });
+  assert.partialDeepStrictEqual(stateStore.tenants.account('default'), { calls: 5, callMs: 5 });
   assert.deepEqual(loads, [4]);
+});
+
+test("a gateway's calls count for their tenant after their version is deleted, unless it never had any", () => {
+  const { node, apply, world } = entryNode();
+  const groups = [{ type: 'value', durationMs: 1, latencyMs: 2, count: 3 } as const];
+  node.gateways.record(aCallReport({ demandMs: 1 }));
+  apply({ type: 'task-delete', taskId: 'f', atMs: 1, keepsVersions: true });
+  for (const taskId of ['f', 'unknown']) node.gateways.record(aCallReport({ taskId, groups }));
+  assert.deepEqual(
+    world.stored.map(({ task, count }) => [task.id, count]),
+    [['f', 3]],
+  );
 });

@@ -191,20 +191,10 @@ test("a call whose client has gone leaves the queue when its turn comes or at th
   await tick();
   gone.add(1);
   await answer();
-  assert.deepEqual([outcomes, sent.length], [['UNAVAILABLE', 'UNAVAILABLE'], 1]);
+  assert.deepEqual([outcomes, sent.length], [['UNAVAILABLE', 'value', 'UNAVAILABLE'], 1]);
 });
 
-test('a router batches replies while the node is busy, and a drain waits only for calls begun before it', async () => {
-  for (const [processes, calls, capacity, isDelayed] of [
-    [1, 2, 9, true],
-    [3, 3, 1, true],
-    [3, 3, 2, false],
-  ] as const) {
-    const { call, answer, outcomes } = setUp(processes);
-    for (let count = 0; count < calls; count++) call();
-    await answer({ ...SERVED, capacity });
-    assert.equal(outcomes.length === 0, isDelayed);
-  }
+test('a drain waits only for calls begun before it', async () => {
   const { router, call, answer } = setUp(2);
   call();
   const isBusy = router.inProgress();
@@ -216,7 +206,8 @@ test('a router batches replies while the node is busy, and a drain waits only fo
 
 test('a router includes the calls that gateways serve in its reports of load and cache usage', async () => {
   const { router, tick, reports } = setUp();
-  for (const demandMs of [500, 501]) router.countLent(f, { calls: 2, callMs: 10, demandMs });
+  for (const demandMs of [500, 501])
+    router.countLent(f, { calls: 2, callMs: 10, demandMs, remote: { callMs: 0, wayMs: 0 } });
   await tick();
   assert.partialDeepStrictEqual(reports, [
     { loads: [{ concurrency: 3 }], usage: [{ calls: 4, callMs: 20, wayMs: 80 }] },

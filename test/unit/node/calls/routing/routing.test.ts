@@ -3,13 +3,11 @@ import { test } from 'node:test';
 import { MAX_QUEUED_CALLS } from '../../../../../node/calls/queue/call-queue.ts';
 import { CallStats, summarize } from '../../../../../node/calls/routing/call-stats.ts';
 import { TICK_MS } from '../../../../../node/calls/routing/policy.ts';
-import { ReplyBatch } from '../../../../../node/calls/routing/reply-batch.ts';
 import { QUEUE_TIMEOUT_MS } from '../../../../../node/calls/routing/route.ts';
 import { keyOfFunction } from '../../../../../node/cluster/state/task-versions.ts';
 import { NODE_LOST } from '../../../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
-import { FakeClock } from '../../../../support/fake-clock.ts';
 import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';
 
@@ -111,15 +109,4 @@ test('latency percentiles over several intervals are accurate to within 5 %', ()
   const { errors, p50Ms, p99Ms } = summarize(stats.read(keyOfFunction(f), 100_000));
   assert.ok(errors === 1000 && Math.abs(Number(p50Ms) - 500) < 25 && Math.abs(Number(p99Ms) - 990) < 50);
   assert.deepEqual(stats.read(keyOfFunction(f), 2_000_000), []);
-});
-
-test('a reply is delayed for batching only while calls are queued, and for at most 2 ms', () => {
-  const clock = new FakeClock();
-  const batch = new ReplyBatch(clock);
-  const sent: number[] = [];
-  for (const [id, isBacklogged] of [true, false, true].entries())
-    batch.add(() => sent.push(id), isBacklogged);
-  assert.deepEqual(sent, [0, 1]);
-  clock.advance(2);
-  assert.deepEqual(sent, [0, 1, 2]);
 });
