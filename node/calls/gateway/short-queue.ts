@@ -17,6 +17,7 @@ export const WAIT_MS = 50;
 const LONGEST_COUNTED_MS = 250;
 const AVERAGED_CALLS = 16;
 const FORWARD = notStarted('the daemon must route the call');
+const DROP: Target<NotStarted> = { execute: async () => FORWARD };
 
 /** The borrowed processes of a version, or its nodes. */
 export interface Supply {
@@ -31,12 +32,14 @@ export class ShortQueue {
   readonly #supply: Supply;
   readonly #queue: CallQueue<NotStarted>;
   readonly #duration = { meanMs: 0, calls: 0 };
+  /** The queue is not told, because it would take a client that gives up for a sign of overload. */
+  readonly #isAbandoned = new WeakMap<Call, () => boolean>();
   #isTimed = false;
 
   constructor(supply: Supply) {
     this.#supply = supply;
     this.#queue = new CallQueue({
-      acquire: () => this.#acquire(),
+      acquire: (call) => (this.#isAbandoned.get(call)?.() ? DROP : this.#acquire()),
       onEnd: () => this.#queue.dispatch(),
       refusalFor: () => FORWARD,
       clock: supply.clock,
@@ -47,11 +50,12 @@ export class ShortQueue {
     return this.#queue.length;
   }
 
-  /** Resolves with null if the call has not started, and must be forwarded to the daemon. */
-  async invoke(call: Call): Promise<ExecutedCall | null> {
+  /** Resolves with null if the call has not started: it must go to the daemon, or was abandoned while it waited. */
+  async invoke(call: Call, isAbandoned?: () => boolean): Promise<ExecutedCall | null> {
     const queued = this.#queue.submit(call);
     this.#queue.dispatch();
     if (this.length > 0) {
+      if (isAbandoned) this.#isAbandoned.set(call, isAbandoned);
       const slots = this.#supply.expectSlots();
       if (slots === 0 || this.length * this.#duration.meanMs > slots * WAIT_MS)
         this.#queue.refuseNewest(FORWARD);

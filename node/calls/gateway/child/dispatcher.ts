@@ -5,7 +5,7 @@
 
 import type { Call, ExecutedCall } from '../../../../protocols/schema/invocation.ts';
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
-import { succeed } from '../../../../protocols/schema/outcome.ts';
+import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import { inTurns } from '../../../base/lib/turns.ts';
@@ -54,10 +54,13 @@ export class Dispatcher {
     const sinceMs = startedAtMs - caller.pace.waitedMs;
     const tally = reports.of(task.id);
     tally.count(1, startedAtMs);
+    const isAbandoned = (): boolean => caller.isClosed;
     const local = peers.isPlaced(task.id)
       ? null
-      : await tracedCall(this.#deps, task.name, call, (child) => borrower.invoke(task, child, false));
-    const result = local ?? (await peers.invoke(task, call));
+      : await tracedCall(this.#deps, task.name, call, (child) =>
+          borrower.invoke(task, child, false, isAbandoned),
+        );
+    const result = local ?? (caller.isClosed ? null : await peers.invoke(task, call, isAbandoned));
     tally.count(-1, clock.monotonicMs());
     if (result === null) return this.#queue(task, call, caller, sinceMs);
     reports.addPath(local === null ? 'sent' : 'borrowed');
@@ -74,9 +77,10 @@ export class Dispatcher {
     sinceMs: number,
   ): Promise<Answer<ExecutedCall>> {
     const inputSize = await inTurns(sampleSizeInSteps(task, call.event), caller.pace);
+    // The daemon could start the call before it learns that the client has gone.
+    if (caller.isClosed) return fail({ code: 'UNAVAILABLE', message: 'the client has disconnected' });
     const queued = this.#deps.waiting.queue(task, call, { isFromClient: true, inputSize });
-    if (caller.isClosed) queued.abandon();
-    else caller.onClose(queued.abandon);
+    caller.onClose(queued.abandon);
     const answer = (await queued.answer) as Answer<ExecutedCall>;
     if (answer.ok) this.#measure(task, call, caller, sinceMs, queued.record);
     return answer;

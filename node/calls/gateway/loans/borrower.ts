@@ -53,7 +53,12 @@ export class Borrower {
   }
 
   /** Executes a call on a standing loan. Resolves with null if the call has not started, and must queue in the daemon. */
-  invoke(task: Task, call: Call, isForPeers: boolean): Promise<ExecutedCall | null> {
+  invoke(
+    task: Task,
+    call: Call,
+    isForPeers: boolean,
+    isAbandoned?: () => boolean,
+  ): Promise<ExecutedCall | null> {
     const kind = kindOf(call);
     const routes = this.#routes[2 * Number(kind === 'server') + Number(isForPeers)] as Map<
       string,
@@ -65,7 +70,7 @@ export class Borrower {
       routes.set(task.id, route);
       this.#startReviews();
     }
-    return route.invoke(call);
+    return route.invoke(call, isAbandoned);
   }
 
   /** @param onHead called when the streamed response of a sampled call begins */

@@ -36,8 +36,8 @@ export class LocalRoute {
   }
 
   /** Executes a call on a borrowed process. Resolves with null if the call has not started and must queue in the daemon. */
-  invoke(call: Call): Promise<ExecutedCall | null> {
-    return this.#queue.invoke(call);
+  invoke(call: Call, isAbandoned?: () => boolean): Promise<ExecutedCall | null> {
+    return this.#queue.invoke(call, isAbandoned);
   }
 
   /** Forgets the returned processes. Returns false if the route has nothing left to remember. */

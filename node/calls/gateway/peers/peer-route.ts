@@ -74,13 +74,13 @@ export class PeerRoute {
   }
 
   /** Returns or resolves with null if the call has not started, and must queue in the daemon. */
-  invoke(call: Call): Promise<ExecutedCall | null> | null {
+  invoke(call: Call, isAbandoned?: () => boolean): Promise<ExecutedCall | null> | null {
     if (!this.isPlaced || this.#calls + this.#queue.length >= MAX_PEER_CALLS) return null;
     // Use links only if every node has one, because the others would get no calls.
     const kind = linkKindOf(call);
     if (this.#nodes.filter((node) => this.#deps.links.want(node, kind, this.#payer) !== true).length > 0)
       return null;
-    return this.#queue.invoke(call);
+    return this.#queue.invoke(call, isAbandoned);
   }
 
   #acquire(): ReturnType<Supply['acquire']> {

@@ -40,7 +40,7 @@ export class PeerRouter {
   }
 
   /** Returns or resolves with null if the call has not started, and must queue in the daemon. */
-  invoke(task: Task, call: Call): Promise<ExecutedCall | null> | null {
+  invoke(task: Task, call: Call, isAbandoned?: () => boolean): Promise<ExecutedCall | null> | null {
     const calledAtMs = this.#deps.clock.monotonicMs();
     const routed = this.#routes.get(task.id);
     if (routed === undefined) {
@@ -51,7 +51,7 @@ export class PeerRouter {
     }
     routed.calledAtMs = calledAtMs;
     routed.route ??= new PeerRoute(task, this.#deps);
-    return routed.route.invoke(call);
+    return routed.route.invoke(call, isAbandoned);
   }
 
   /**
