@@ -7,7 +7,7 @@ import { FIRST_SLICE_BYTES, MAX_SLICE_BYTES } from '../lib/paced-reader.ts';
 
 export interface Llhttp {
   [callback: number]: unknown;
-  initialize(type: number, resource: object): void;
+  initialize(type: number, resource: object, maxHeadBytes?: number, leniency?: number): void;
   /** Returns the number of bytes that were parsed. */
   execute(bytes: Uint8Array): number | ParseError;
   finish(): Error | undefined;
@@ -19,6 +19,7 @@ export type ParseError = Error & { readonly code?: string; readonly reason?: str
 type Constant =
   | 'REQUEST'
   | 'RESPONSE'
+  | `kLenient${'OptionalCRBeforeLF' | 'SpacesAfterChunkSize'}`
   | `kOn${'MessageBegin' | 'Headers' | 'HeadersComplete' | 'Body' | 'MessageComplete'}`;
 
 /** Node does not document this module. The tests of both parsers cover it for the Node release that fsched pins. */

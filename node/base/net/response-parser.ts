@@ -1,5 +1,6 @@
 /** Parses the HTTP/1.1 responses of one connection. */
 
+import { maxHeaderSize } from 'node:http';
 import type { ResponseHead } from '../../../protocols/schema/call-stream.ts';
 import { endToEndPairs, hasOtherCoding } from './hop-by-hop.ts';
 import type { ParsedHead } from './llhttp.ts';
@@ -7,6 +8,8 @@ import { BodyChunks, HTTPParser } from './llhttp.ts';
 
 /** What the parser does after a head. */
 const NEXT = { body: 0, noBody: 1, upgrade: 2 };
+/** CGI scripts end lines without a CR, and some servers pad chunk sizes. Clients get the node's own framing. */
+const LENIENCY = HTTPParser.kLenientOptionalCRBeforeLF | HTTPParser.kLenientSpacesAfterChunkSize;
 
 export interface ParserEvents {
   /** Called for each head, also for an interim one such as 103. */
@@ -36,7 +39,7 @@ export class ResponseParser {
   constructor(events: ParserEvents) {
     this.#events = events;
     const parser = this.#parser;
-    parser.initialize(HTTPParser.RESPONSE, {});
+    parser.initialize(HTTPParser.RESPONSE, {}, maxHeaderSize, LENIENCY);
     parser[HTTPParser.kOnMessageBegin] = () => {
       if (this.expects === null) this.#problem ??= 'it sent data without a request';
     };

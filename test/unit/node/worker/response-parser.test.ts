@@ -37,3 +37,10 @@ test("Node's parser reports invalid and unrequested responses", () => {
   assert.match(parse('nonsense').problem ?? '', /invalid HTTP/);
   assert.match(parse('HTTP/1.1 204 OK\r\n\r\n'.repeat(2)).problem ?? '', /without a request/);
 });
+
+test('lines without a CR and padded chunk sizes are accepted', () => {
+  const bare = parse('HTTP/1.1 200 OK\na: b\n\nbody');
+  assert.deepEqual([bare.events, bare.problem], [[200, 'a,b', 'body', 'end'], null]);
+  const padded = parse('HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n4  \r\nbody\r\n0\r\n\r\n');
+  assert.deepEqual([padded.events, padded.problem], [[200, '', 'body', 'end'], null]);
+});
