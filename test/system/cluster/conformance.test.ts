@@ -12,32 +12,31 @@ import { ACCESS } from './conformance/access.ts';
 import { type Behaviour, Cell } from './conformance/cell.ts';
 import { ENTRIES, type Entry } from './conformance/entries.ts';
 import { RECORDS } from './conformance/records.ts';
-import { RETRIES, untilGatewayServes } from './conformance/retries.ts';
+import { RETRIES } from './conformance/retries.ts';
 import { type Place, Site } from './conformance/site.ts';
 import { TRANSPORT } from './conformance/transport.ts';
 import { VERSIONS } from './conformance/versions.ts';
 
 const BEHAVIOURS: readonly Behaviour[] = [...RECORDS, ...TRANSPORT, ...VERSIONS, ...ACCESS, ...RETRIES];
-const PATHS: readonly Place['path'][] = ['daemon', 'forwarded', 'borrowed'];
-const PLACES = PATHS.flatMap((path) => [false, true].map((hasTls): Place => ({ path, hasTls })));
+const PLACES = Object.entries({
+  daemon: { gateways: 0, slots: 'any' },
+  granted: { gateways: 1, slots: 'granted' },
+  borrowed: { gateways: 1, slots: 'borrowed' },
+} as const).flatMap(([name, place]) =>
+  [false, true].map((hasTls) => ({ ...place, hasTls, where: `${name}, ${hasTls ? 'TLS' : 'plain'}` })),
+);
 
 const reasonToSkip = ({ except }: Behaviour, entry: Entry, place: Place): string | false =>
   except?.(entry, place) ||
-  (place.path === 'borrowed' && entry.neverBorrowed) ||
   (place.hasTls && noCertificates) ||
   (entry.credentials === 'local user' && RUN_AS.length > 0 && 'without a sandbox, no local user is trusted');
 
-async function start(site: Site): Promise<void> {
-  await site.start();
-  if (site.place.path !== 'daemon') await untilGatewayServes(new Cell(site, ENTRIES));
-}
-
 describe('the call path', { concurrency: PLACES.length }, () => {
   for (const place of PLACES) {
-    const where = `${place.path}, ${place.hasTls ? 'TLS' : 'plain'}`;
+    const { where } = place;
     describe(where, { concurrency: false }, () => {
       const site = new Site(place);
-      let started: Promise<void> | undefined;
+      let started: Promise<unknown> | undefined;
       after(() => site[Symbol.asyncDispose]());
       for (const behaviour of BEHAVIOURS) {
         const skipOf = (entry: Entry): string | false => reasonToSkip(behaviour, entry, place);
@@ -49,7 +48,7 @@ describe('the call path', { concurrency: PLACES.length }, () => {
           const cell = new Cell(site, entries);
           const names = entries.map(({ name }) => name).join(', ');
           test(`${where}: ${behaviour.name} (${names})`, { skip: skipOf(cell.entry) }, async () => {
-            started ??= start(site);
+            started ??= site.start();
             await started;
             await cell.inPlace(() => behaviour.check(cell));
           });

@@ -114,19 +114,22 @@ export const ACCESS: readonly Behaviour[] = [
   },
   {
     name: 'a call whose body arrives after a revocation is refused',
-    except: (entry, { path }) =>
-      hasNoToken(entry) ||
-      (entry.program === 'server' && 'its body is streamed to the function') ||
-      (path !== 'daemon' && 'a gateway admits only whole requests'),
+    except: (entry) =>
+      hasNoToken(entry) || (entry.program === 'server' && 'its body is streamed to the function'),
     async check(cell) {
       const token = await cell.site.newToken();
-      const client = await cell.client();
-      const tag = cell.tag();
-      const bytes = client.bytesOf({ tag, token });
-      client.connection.write(bytes.slice(0, -1));
+      const calls = await cell.each(async (client) => {
+        await client.ok({ tag: cell.tag(), token });
+        const tag = cell.tag();
+        const bytes = client.bytesOf({ tag, token });
+        client.connection.write(bytes.slice(0, -1));
+        return { client, tag, rest: bytes.slice(-1) };
+      });
       await cell.site.api('DELETE', `/tokens/${token.id}`);
-      client.connection.write(bytes.slice(-1));
-      assert.deepEqual([(await client.read()).status, cell.runsOf(tag)], [unauthorized(cell.entry), 0]);
+      for (const { client, tag, rest } of calls) {
+        client.connection.write(rest);
+        assert.deepEqual([(await client.read()).status, cell.runsOf(tag)], [unauthorized(cell.entry), 0]);
+      }
     },
   },
   {

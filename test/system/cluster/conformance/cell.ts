@@ -2,9 +2,9 @@
  * One cell of the table: a behaviour, checked for some entries in one place. The cell proves with the gateway's counters
  * that its calls were served in that place.
  *
- * A gateway forwards a call if no process is loaded, or if the daemon has just taken one back. A cell therefore sends
- * untagged calls just before its own, and repeats its check until one of its own calls was borrowed. Every repetition
- * must pass.
+ * A call needs a granted slot if no process is loaded, or if the daemon has just taken a loan back. A cell therefore
+ * sends untagged calls just before its own, and repeats its check until one of its own calls has run on a standing loan.
+ * Every repetition must pass.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -27,6 +27,7 @@ const CLIENTS_PER_ENTRY = 4;
 /** Enough simultaneous calls that a gateway borrows a slot for each client. */
 const BURST = CLIENTS_PER_ENTRY;
 const CALLS = 'fsched_gateway_calls_total';
+const GRANTED = { path: 'forwarded' };
 
 export class Cell {
   readonly site: Site;
@@ -37,7 +38,7 @@ export class Cell {
   untagged = 0;
   #tags: string[] = [];
   #connections: Connection[] = [];
-  #before = { served: 0, untagged: 0, forwarded: 0 };
+  #before = { served: 0, untagged: 0, granted: 0 };
   #wasInPlace: boolean | null = null;
   #proofs: string[] = [];
 
@@ -51,8 +52,8 @@ export class Cell {
   async inPlace(check: () => Promise<unknown>): Promise<void> {
     this.#proofs = [];
     for (const untilMs = performance.now() + PATIENCE_MS; ; ) {
-      const served = this.site.place.path === 'daemon' ? 0 : (await this.site.metrics())(CALLS);
-      this.#before = { served, untagged: this.untagged, forwarded: 0 };
+      const served = (await this.site.metrics())(CALLS);
+      this.#before = { served, untagged: this.untagged, granted: 0 };
       [this.#tags, this.#wasInPlace] = [[], null];
       try {
         await check();
@@ -63,20 +64,20 @@ export class Cell {
       }
       if (performance.now() < untilMs) continue;
       const log = this.site.node.logs.slice(-4000);
-      assert.fail(`the gateway forwards all of these calls: ${this.#proofs.join('; ')}\n${log}`);
+      assert.fail(`none of these calls ran on a standing loan: ${this.#proofs.join('; ')}\n${log}`);
     }
   }
 
   /** Leaves the calls so far out of the proof. Call this before a check starts again. */
   discardCalls(): void {
     this.#tags = [];
-    this.#before.forwarded = 0;
+    this.#before.granted = 0;
   }
 
   /** Asserts that a gateway has served the tagged calls so far, and returns whether it took the place's path. */
   async prove(): Promise<boolean> {
-    const { path } = this.site.place;
-    if (path === 'daemon' || this.#wasInPlace !== null) return this.#wasInPlace ?? true;
+    const { slots } = this.site.place;
+    if (this.#wasInPlace !== null) return this.#wasInPlace;
     const own = this.#tags.reduce((sum, tag) => sum + this.runsOf(tag), 0);
     assert.ok(own > 0, 'no call of this cell has run');
     const made = own + this.untagged - this.#before.untagged;
@@ -86,10 +87,10 @@ export class Cell {
     );
     const served = metrics(CALLS) - this.#before.served;
     assert.ok(served >= made, `the gateway has served only ${served} of ${made} calls`);
-    if (path === 'forwarded') assert.equal(metrics(CALLS, { path: 'borrowed' }), 0);
-    const forwarded = metrics(CALLS, { path: 'forwarded' }) - this.#before.forwarded;
-    this.#proofs.push(`${own} tagged, ${forwarded} forwarded`);
-    this.#wasInPlace = path === 'forwarded' || forwarded < own;
+    if (slots === 'granted') assert.equal(metrics(CALLS, { path: 'borrowed' }), 0);
+    const granted = metrics(CALLS, GRANTED) - this.#before.granted;
+    this.#proofs.push(`${own} tagged, ${granted} granted`);
+    this.#wasInPlace = slots !== 'borrowed' || granted < own;
     return this.#wasInPlace;
   }
 
@@ -138,10 +139,10 @@ export class Cell {
   ): Promise<T[]> {
     const repeated = entries.flatMap((entry) => Array<Entry>(CLIENTS_PER_ENTRY).fill(entry));
     const clients = await Promise.all(repeated.map((entry) => this.client(entry, defaults)));
-    if (this.site.place.path === 'borrowed') {
+    if (this.site.place.slots === 'borrowed') {
       await this.#burst(entries, defaults);
       const [metrics] = await Promise.all([this.site.metrics(), this.#burst(entries, defaults)]);
-      this.#before.forwarded ||= metrics(CALLS, { path: 'forwarded' });
+      this.#before.granted ||= metrics(CALLS, GRANTED);
     }
     // A slow burst can outlast the time that a node gives a new connection for its first request.
     return Promise.all(clients.map(async (client, index) => use(await this.again(client, defaults), index)));

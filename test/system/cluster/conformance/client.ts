@@ -4,9 +4,6 @@ import type { Connection, Head, Response } from './connection.ts';
 import { bytesOf, type Entry, inTenant, TENANT, type Token, withCredentials } from './entries.ts';
 import type { Order, Report, Variant } from './programs.ts';
 
-/** A gateway hands a request with a larger body back to the daemon, together with the rest of its connection. */
-export const TOO_LARGE_FOR_GATEWAY = 256 * 1024 + 1;
-
 export interface CallOptions extends Order {
   readonly variant?: Variant;
   readonly tenant?: string;

@@ -50,9 +50,12 @@ export class Connection {
     this.#socket.destroy();
   }
 
-  /** Ends the connection, and resolves once the node has closed its side too. */
-  async hangUp(): Promise<void> {
+  /** Closes only the sending side. */
+  halfClose(): void {
     this.#socket.end();
+  }
+
+  async untilClosed(): Promise<void> {
     await this.#until('the node closes the connection', () => false);
   }
 

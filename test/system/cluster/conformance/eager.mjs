@@ -1,6 +1,6 @@
 /**
- * Makes a gateway borrow a process for every call, and wait for it. Whether a real gateway borrows depends on the call
- * rate and on prompt renewals of its lease, which a loaded machine cannot promise.
+ * Makes a gateway wait for a standing loan for every call. Whether a real gateway gets one depends on the call rate,
+ * which a loaded machine cannot promise.
  *
  * Preloaded into a daemon, this module puts itself in place of the gateway's program. Run as that program, it offers
  * each call to the borrower for up to a second, and starts the gateway from its sources.
@@ -24,16 +24,6 @@ if (process.argv[1] === import.meta.filename) {
       if (result !== null || performance.now() > untilMs) return result;
     }
   };
-  // A gateway forwards every call while its lease has lapsed. Its cached answers still end with the lease.
-  const { AnswerCache } = await import('../../../../node/calls/gateway/child/answer-cache.ts');
-  const { get } = Object.getOwnPropertyDescriptor(AnswerCache.prototype, 'featureLevel');
-  let featureLevel = null;
-  Object.defineProperty(AnswerCache.prototype, 'featureLevel', {
-    get() {
-      featureLevel = get.call(this) ?? featureLevel;
-      return featureLevel;
-    },
-  });
   await import('../../../../node/calls/gateway/child/gateway-worker.ts');
   flushCompileCache();
   process.off('message', hold);

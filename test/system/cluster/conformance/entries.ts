@@ -35,8 +35,6 @@ export interface Entry {
   readonly requestIdHeader: string;
   /** The status of a call whose function throws. */
   readonly failedStatus: number;
-  /** The reason why a gateway forwards all calls of this entry to the daemon, if it does. */
-  readonly neverBorrowed?: string;
   request(variant: Variant, order: Order): Request;
   /** Returns the function's output in a response with the status 200 or 101, or null if it reports a failure. */
   output(response: Response): Buffer | null;

@@ -1,4 +1,4 @@
-/** Preloaded into a daemon, this makes its gateways forward every call: each request for a loan names no function. */
+/** Preloaded into a daemon, this leaves its gateways only granted slots: each request for a loan names no function. */
 import childProcess from 'node:child_process';
 import { syncBuiltinESMExports } from 'node:module';
 
@@ -7,8 +7,8 @@ childProcess.fork = (program, ...rest) => {
   const child = fork(program, ...rest);
   if (/gateway-worker\.js$/.test(program))
     child.on('message', (messages) => {
-      for (const { message } of messages)
-        if (message?.type === 'loan' && message.message.type === 'borrow') message.message.taskId = 'unknown';
+      for (const message of messages)
+        if (message.type === 'loan' && message.message.type === 'borrow') message.message.taskId = 'unknown';
     });
   return child;
 };

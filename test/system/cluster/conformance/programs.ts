@@ -21,6 +21,8 @@ export interface Report {
   readonly tag?: string;
   /** The variable MARK, which differs between versions. */
   readonly mark: string;
+  /** Identifies the process. */
+  readonly instance: string;
   readonly requestId: string;
   readonly path?: string;
   readonly headers?: Readonly<Record<string, string>>;
@@ -28,6 +30,7 @@ export interface Report {
 
 const COMMON = String.raw`
 const waiting = new Map();
+const instance = require('node:crypto').randomUUID();
 let witness;
 function tell(line) {
   if (witness === undefined) {
@@ -40,7 +43,7 @@ async function begin(order, facts) {
   if (order.tag) await new Promise((resolve) => { waiting.set(order.tag, resolve); tell('ran ' + order.tag); });
   if (order.log) console.error(order.log);
   if (order.action === 'fail') throw new Error('as ordered');
-  return JSON.stringify({ tag: order.tag, mark: process.env.MARK, ...facts });
+  return JSON.stringify({ tag: order.tag, mark: process.env.MARK, instance, ...facts });
 }
 const flow = (order, stream, tick) => new Promise((resolve) => {
   const timer = setInterval(() => stream.write(tick), 100);

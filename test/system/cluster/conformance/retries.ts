@@ -4,7 +4,6 @@ import { gatewaysOf } from '../../../support/gateways.ts';
 import type { Behaviour, Cell } from './cell.ts';
 import type { Client } from './client.ts';
 import type { Entry } from './entries.ts';
-import { settled } from './patience.ts';
 
 interface Attempt {
   readonly client: Client;
@@ -44,26 +43,6 @@ async function assertRetriesDoNotRun(cell: Cell, attempts: readonly Attempt[]): 
   }
 }
 
-/** Waits until a gateway takes new connections, and has reported the calls that showed this. */
-export async function untilGatewayServes(cell: Cell): Promise<void> {
-  const served = async (): Promise<number> => (await cell.site.metrics())('fsched_gateway_calls_total');
-  const reported = async (): Promise<number> => {
-    const metrics = await cell.site.metrics();
-    const requests = metrics('fsched_http_request_duration_seconds_count', { route: cell.entry.route });
-    return requests + metrics('fsched_invocation_duration_seconds_count');
-  };
-  const before = await served();
-  let expected = await reported();
-  const probe = async (): Promise<boolean> => {
-    expected += 2;
-    const client = await cell.client();
-    await client.ok({}).finally(() => client.connection.destroy());
-    return (await served()) > before;
-  };
-  assert.ok(await settled(probe, Boolean), 'no gateway serves calls');
-  await settled(reported, (count) => count >= expected);
-}
-
 export const RETRIES: readonly Behaviour[] = [
   {
     name: 'the retry of a finished call gets 409, on the same connection and on a new one',
@@ -79,13 +58,13 @@ export const RETRIES: readonly Behaviour[] = [
     except: isNotLambda,
     async check(cell) {
       const attempts = await holdCalls(cell);
-      await Promise.all(attempts.slice(2).map(({ client }) => client.connection.hangUp()));
+      for (const { client } of attempts.slice(2)) client.connection.destroy();
       await assertRetriesDoNotRun(cell, attempts);
     },
   },
   {
     name: 'no retry runs after the gateway was killed',
-    except: (entry, { path }) => isNotLambda(entry) || (path === 'daemon' && 'there is no gateway'),
+    except: (entry, { gateways }) => isNotLambda(entry) || (gateways === 0 && 'the gateway has no process'),
     groupBy: () => '',
     async check(cell) {
       const finished: Attempt[] = [];
@@ -94,9 +73,6 @@ export const RETRIES: readonly Behaviour[] = [
       process.kill(gatewaysOf(cell.site.node.pid)[0] ?? assert.fail('no gateway'), 'SIGKILL');
       cell.site.closeSpares();
       for (const { client } of running) assert.equal(await client.connection.readHead(), null);
-      // The daemon gets the first retries, and the next gateway gets the second ones.
-      await assertRetriesDoNotRun(cell, [...finished, ...running]);
-      await untilGatewayServes(cell);
       await assertRetriesDoNotRun(cell, [...finished, ...running]);
     },
   },

@@ -14,8 +14,10 @@ import { settled } from './patience.ts';
 import { PROGRAMS, type Program, Witness } from './programs.ts';
 
 export interface Place {
-  /** Who serves a call: the daemon, a gateway that forwards it to the daemon, or a gateway on a borrowed process. */
-  readonly path: 'daemon' | 'forwarded' | 'borrowed';
+  /** With 0, a gateway runs inside the daemon. */
+  readonly gateways: number;
+  /** The slots on which calls run: those that the daemon grants for one call, standing loans, or either as it comes. */
+  readonly slots: 'granted' | 'borrowed' | 'any';
   /** The places with TLS also export spans, so that each path runs both with and without tracing. */
   readonly hasTls: boolean;
 }
@@ -24,7 +26,7 @@ export interface Place {
 export type Metrics = (name: string, labels?: Readonly<Record<string, string>>) => number;
 
 const MIN_TOKEN_MS = 60_000;
-const PRELOADS = { daemon: [], forwarded: ['./no-loans.mjs'], borrowed: ['./eager.mjs'] };
+const PRELOADS = { any: [], granted: ['./no-loans.mjs'], borrowed: ['./eager.mjs'] };
 
 export class Site implements AsyncDisposable {
   readonly place: Place;
@@ -48,7 +50,7 @@ export class Site implements AsyncDisposable {
     this.#files = cluster.nextDataDir;
     writeFileSync(`${this.#files}.json`, JSON.stringify({ rateLimit: 100_000 }));
     const flags = ['--function-urls', '127.0.0.1:0', '--allow-network', '--config', `${this.#files}.json`];
-    flags.push('--gateways', this.place.path === 'daemon' ? '0' : '1');
+    flags.push('--gateways', String(this.place.gateways));
     if (this.place.hasTls) {
       const authority = this.#stack.use(new Authority());
       const { certFile, keyFile } = authority.issue();
@@ -56,7 +58,7 @@ export class Site implements AsyncDisposable {
       this.collector = this.#stack.use(await TraceCollector.start());
       flags.push('--tls-cert', certFile, '--tls-key', keyFile, '--otlp-endpoint', this.collector.url);
     }
-    const modules = PRELOADS[this.place.path].map((file) => import.meta.resolve(file));
+    const modules = PRELOADS[this.place.slots].map((file) => import.meta.resolve(file));
     this.#clock = new ShiftedClock(`${this.#files}.clock`);
     this.node = await cluster.add(flags, undefined, this.#clock.command(...modules));
     await this.#untilReady();

@@ -1,9 +1,11 @@
 /** HTTP's edge cases, and clients and functions that stop halfway. */
 import assert from 'node:assert/strict';
-import { randomUUID } from 'node:crypto';
 import type { Behaviour } from './cell.ts';
-import { type Result, succeeded, TOO_LARGE_FOR_GATEWAY } from './client.ts';
+import { type Result, succeeded } from './client.ts';
 import type { Entry } from './entries.ts';
+
+/** A gateway reads a body of this size in several turns. */
+const LARGE_BYTES = 300_000;
 
 const hasNoBody = ({ response }: Entry): string | false =>
   response === 'websocket' && 'it has no HTTP bodies';
@@ -23,9 +25,7 @@ export const TRANSPORT: readonly Behaviour[] = [
     except: hasNoBody,
     check: (cell) =>
       cell.each(async (client, index) => {
-        // The daemon serves the large call and those after it, so their tags are not the cell's.
-        const large =
-          index === 0 ? [{ tag: randomUUID(), bodyBytes: TOO_LARGE_FOR_GATEWAY }, { tag: randomUUID() }] : [];
+        const large = index === 0 ? [{ tag: cell.tag(), bodyBytes: LARGE_BYTES }, { tag: cell.tag() }] : [];
         const calls = [{ tag: cell.tag() }, { tag: cell.tag() }, { tag: cell.tag() }, ...large];
         client.connection.write(calls.map((call) => client.bytesOf(call)).join(''));
         const shapes = [];
@@ -49,8 +49,9 @@ export const TRANSPORT: readonly Behaviour[] = [
     check: (cell) =>
       cell.each(async (first) => {
         await first.ok({ tag: cell.tag() });
-        // A gateway hands this request back to the daemon, so its tag is not the cell's.
-        const [client, { listener }, tag] = [await cell.again(first), first.entry, randomUUID()];
+        const client = await cell.again(first);
+        const { listener } = client.entry;
+        const tag = cell.tag();
         const { url, headers } = client.entry.request('main', {});
         const absolute = client.bytesOf({ tag }).replace(' /', ` http://${headers.host}/`);
         client.connection.write(
@@ -68,11 +69,33 @@ export const TRANSPORT: readonly Behaviour[] = [
         await client.ok({ tag: cell.tag() });
         const tag = cell.tag();
         client.connection.write(client.bytesOf({ tag, bodyBytes: 100 }).slice(0, -1));
-        await client.connection.hangUp();
+        client.connection.halfClose();
+        await client.connection.untilClosed();
         return tag;
       });
       await (await cell.client()).ok({ tag: cell.tag() });
       assert.ok(tags.every((tag) => cell.runsOf(tag) === 0));
+    },
+  },
+  {
+    name: 'a client that half-closes after its request gets its response',
+    except: (entry) =>
+      hasNoBody(entry) ||
+      (entry.credentials === 'local user' && 'only the owner of an established connection is trusted'),
+    async check(cell) {
+      const calls = await cell.each(async (client) => {
+        const tag = cell.heldTag();
+        client.send({ tag });
+        client.connection.halfClose();
+        await cell.until('ran', tag);
+        return { client, tag };
+      });
+      await (await cell.client()).ok({ tag: cell.tag() });
+      cell.site.witness.releaseAll();
+      for (const { client, tag } of calls) {
+        succeeded(await client.read(), tag);
+        await client.connection.untilClosed();
+      }
     },
   },
   {
@@ -91,7 +114,7 @@ export const TRANSPORT: readonly Behaviour[] = [
   },
   {
     name: 'a queued call whose client disconnects never runs',
-    except: (_entry, { path }) => path === 'borrowed' && 'calls wait in the daemon',
+    except: (_entry, { slots }) => slots === 'borrowed' && 'queued calls get granted slots',
     async check(cell) {
       const [holder, held] = [await cell.client(), cell.heldTag()];
       holder.send({ variant: 'solo', tag: held });
@@ -104,7 +127,7 @@ export const TRANSPORT: readonly Behaviour[] = [
         return { client, tag };
       });
       await roundTrip();
-      await Promise.all(queued.map(({ client }) => client.connection.hangUp()));
+      for (const { client } of queued) client.connection.destroy();
       await roundTrip();
       cell.site.witness.releaseAll();
       succeeded(await holder.read(), held);
@@ -119,7 +142,7 @@ export const TRANSPORT: readonly Behaviour[] = [
         const tag = cell.heldTag();
         client.send({ tag });
         await cell.until('ran', tag);
-        if (index % 2 === 0) await client.connection.hangUp();
+        if (index % 2 === 0) client.connection.destroy();
         return { client, tag };
       });
       cell.site.witness.releaseAll();
