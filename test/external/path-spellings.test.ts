@@ -117,9 +117,7 @@ testOnLoopback(
     ];
     async function get(via: string, label: string, path: string, authorization?: string) {
       const host = `${label}.apps.example.net`;
-      // A connection that a gateway has returned would stay with the daemon.
-      const agent = via === 'gateway' ? false : undefined;
-      const common = { path, agent, headers: { host, ...(authorization && { authorization }) } };
+      const common = { path, headers: { host, ...(authorization && { authorization }) } };
       const sent =
         via === 'caddy'
           ? requestHttps({ ...common, host: '127.0.0.1', servername: host, ca: root })

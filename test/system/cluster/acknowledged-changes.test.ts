@@ -6,7 +6,6 @@ import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
-import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { gatewaysOf } from '../../support/gateways.ts';
 
@@ -39,15 +38,11 @@ test('acknowledged changes', async (t) => {
 
   for (const node of cluster.nodes) {
     const role = node === master ? 'the master' : 'a follower';
-    await eventually('a gateway that serves calls', async () => {
-      await clientOf(node)('POST', '/functions/f/invoke', {});
-      return /^fsched_gateway_calls_total\S* [1-9]/m.test(await (await node.fetch('/metrics')).text());
-    });
     const caller = clientOf(node);
     const call = (token?: string) => caller('POST', '/functions/f@live/invoke', {}, token);
 
     await t.test(
-      `a revocation and a moved alias hold while ${role} hands connections to its gateway`,
+      `a revocation and a moved alias hold while the gateway of ${role} accepts many connections`,
       async () => {
         async function callAfter(change: Parameters<typeof admin>, token?: string) {
           for (let warm = 0; warm < 20; warm++) assert.equal((await call(token)).status, 200);
@@ -73,8 +68,10 @@ test('acknowledged changes', async (t) => {
       const { id, token } = await newToken();
       assert.equal((await call(token)).status, 200);
       const gateway = gatewaysOf(node.pid)[0] ?? assert.fail();
+      // The stopped gateway would also hold up the request for the revocation.
+      const elsewhere = clientOf(cluster.nodes.find((other) => other !== node) ?? assert.fail());
       process.kill(gateway, 'SIGSTOP');
-      const revoked = await admin('DELETE', `/tokens/${id}`, null).finally(() =>
+      const revoked = await elsewhere('DELETE', `/tokens/${id}`, null).finally(() =>
         process.kill(gateway, 'SIGCONT'),
       );
       assert.deepEqual([revoked.status, (await call(token)).status], [200, 401]);

@@ -1,4 +1,4 @@
-/** Authorizers on two daemons, one of which has a gateway, against a real OpenID provider on loopback. */
+/** Authorizers on two daemons, one of which runs its gateway itself, against a real OpenID provider on loopback. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -6,7 +6,6 @@ import { KEY_COOLDOWN_MS } from '../../../node/calls/entries/authorizers/signing
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
-import { gatewaysOf } from '../../support/gateways.ts';
 import { requestUrl } from '../../support/lambda/url-request.ts';
 import { AUDIENCE, CLIENT_ID, startProvider } from '../../support/openid-provider.ts';
 
@@ -72,10 +71,11 @@ test('routes admit the users of an OpenID provider and of an authorizer function
     '127.0.0.1:0',
     '--allow-dial',
     '127.0.0.1',
+    '--gateways',
+    '0',
   ]);
   using user = new FunctionUser(await cluster.join(['--gateways', '1']));
   await cluster.master();
-  await eventually('a gateway', () => gatewaysOf(user.node.pid).length > 0);
   const file = JSON.stringify(project(provider.issuer));
   user.write({ 'shop/fsched.json': file, 'shop/app.py': APP, 'shop/server.py': SERVER });
   await user.ok('deploy', 'shop');
@@ -121,10 +121,9 @@ test('routes admit the users of an OpenID provider and of an authorizer function
       requestUrl(`${url}/own/${page}`, { authorization });
     const contextOf = async (page: string) => (await ask(page)).json().requestContext.authorizer;
     assert.equal((await contextOf('a')).principalId, 'alice');
-    // The daemon and the gateway each have a cache.
     const calls = new Set<string>();
     for (const page of 'abcd') calls.add((await contextOf(page)).call);
-    assert.ok(calls.size <= 2);
+    assert.equal(calls.size, 1);
     assert.deepEqual([(await ask('admin')).status, (await ask('a', 'bob')).status], [403, 401]);
     const crash = await ask('a', 'crash');
     assert.equal(crash.status, 500);

@@ -33,7 +33,6 @@ test('a busy function is called from gateway to gateway, counted once, and survi
   user.write({ 'f.py': HANDLER });
   await user.ok('deploy', 'f.py', '--max-instances', '1');
   const ids: string[] = [];
-  // Other requests would return a connection to the daemon, so the calls have their own.
   const agent = new Agent({ keepAlive: true });
   using _ = { [Symbol.dispose]: () => agent.destroy() };
   const call = async (n: number) => {

@@ -162,12 +162,8 @@ describe('a node with a gateway', { timeout: 600_000 }, () => {
         async () => (await metric(node, 'fsched_gateway_failures_total')) === 1,
       );
     }
-    await eventually('a new gateway', async () => {
-      using client = clientOf(node);
-      const earlier = await metric(node, BORROWED);
-      for (let round = 0; round < 4; round++) await client.burst();
-      return (await metric(node, BORROWED)) > earlier;
-    });
+    using client = clientOf(node);
+    await untilBorrowed(node, client);
     const [gateway] = gatewaysOf(node.pid);
     assert.deepEqual([await node.kill('SIGTERM'), existsSync(`/proc/${gateway}`)], [0, false]);
   });
@@ -182,12 +178,8 @@ test('over TLS a gateway serves calls, relays other requests, and loads a renewe
   const live = authority.issue();
   await using world = await start(['--tls-cert', live.certFile, '--tls-key', live.keyFile], caFile);
   const { node } = world;
-  const serial = await eventually('a call through the gateway', async () => {
-    using fresh = clientOf(node, node.apiToken, ca);
-    const [reply] = await fresh.burst();
-    return (await metric(node, 'fsched_gateway_calls_total{path="forwarded"}', ca)) > 0 && reply?.serial;
-  });
   using client = clientOf(node, node.apiToken, ca);
+  const { serial } = await client.call({});
   await untilBorrowed(node, client, {}, 'f', ca);
   const large = { text: 'x'.repeat(2 ** 20) };
   assert.deepEqual(JSON.parse((await client.call(large)).body), large);

@@ -103,7 +103,7 @@ test('long calls in a gateway do not block the only instance of a handler', {
   await untilBorrowed(url, {});
   await burst(url, {});
   const waiting = Promise.all([call(url, { wait: 1 }), call(url, { wait: 1 })]);
-  // A function without calls is no longer busy, so the daemon must execute the next one.
+  // A function without calls is no longer busy, so the next one needs a granted slot.
   await new Promise((resolve) => setTimeout(resolve, 300));
   await eventually('the calls that wait', async () => (await call(url, { wake: 2 })).body === '2');
   for (const { body } of await waiting) assert.equal(body, '"done"');
@@ -113,8 +113,6 @@ test('single calls are lent too, also under a queue limit', { timeout: 300_000 }
   await user.ok('tenants', 'set', 'default', '--queued', '100');
   await user.ok('deploy', 'f.js', '--name', 'rare');
   for (const earlier = await borrowed(); (await borrowed()) === earlier; ) {
-    // The connection that fetched the metrics stays with the daemon.
-    agent.destroy();
     assert.equal((await call(`${node.rest}/functions/rare/invoke`, {})).body, '"done"');
     await new Promise((resolve) => setTimeout(resolve, 20));
   }

@@ -85,19 +85,10 @@ testOnLoopback('a node behind a trusted proxy', options, async (t) => {
     assert.equal((await send(PROXY, urls, lines)).json.source, ALICE);
   });
 
-  await t.test('a gateway finds the same client', async () => {
-    // A gateway leaves HTTP/1.0, which nginx speaks, and repeated headers to the daemon.
+  await t.test('only the proxy can name a client in a list of addresses', async () => {
     const headers = { host: 'event.localhost', 'x-forwarded-for': `${BOB}, ${ALICE}` };
-    const served = async () =>
-      (await (await node.fetch('/metrics')).text()).match(/^fsched_gateway_calls.*/gm)?.join();
-    for (const [peer, expected] of [
-      [PROXY, ALICE],
-      [BOB, BOB],
-    ] as const) {
-      const before = await served();
-      do assert.equal((await send(peer, urls, headers)).json.source, expected);
-      while ((await served()) === before);
-    }
+    assert.equal((await send(PROXY, urls, headers)).json.source, ALICE);
+    assert.equal((await send(BOB, urls, headers)).json.source, BOB);
   });
 
   await t.test("the master's audit log has the client's address", async () => {
@@ -120,20 +111,23 @@ testOnLoopback('a node behind a trusted proxy', options, async (t) => {
     },
   );
 
-  await t.test('the limit of connections per address does not apply to the proxy', async () => {
-    for (const [localAddress, expected] of [
-      [PROXY, 200],
-      [BOB, 503],
+  await t.test('the limit of connections per address evicts a silent one, but not of the proxy', async () => {
+    for (const [localAddress, evicted] of [
+      [PROXY, 0],
+      [BOB, 1],
     ] as const) {
       using stack = new DisposableStack();
+      const refusals: string[] = [];
       for (let count = 0; count < CONNECTIONS_PER_ADDRESS; count++) {
         const socket = connect({ host: '127.0.0.1', port: Number(new URL(node.rest).port), localAddress });
+        stack.defer(() => socket.destroy());
         await once(
-          stack.adopt(socket, () => socket.destroy()),
+          socket.on('data', (bytes) => refusals.push(bytes.toString('latin1', 9, 12))),
           'connect',
         );
       }
-      assert.equal((await send(localAddress, `${node.rest}/livez`)).status, expected);
+      assert.equal((await send(localAddress, `${node.rest}/livez`)).status, 200);
+      assert.deepEqual(refusals, Array(evicted).fill('503'));
     }
   });
 });

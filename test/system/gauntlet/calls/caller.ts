@@ -26,7 +26,6 @@ export interface Client {
 export class Caller implements Disposable {
   /** The calls that have ended. */
   readonly calls: Call[] = [];
-  /** Its connections carry only calls, because a gateway hands a connection with any other request to the daemon. */
   readonly #agent = new Agent({ keepAlive: true });
   readonly #open = new Set<Promise<Call>>();
   readonly #timers: NodeJS.Timeout[] = [];

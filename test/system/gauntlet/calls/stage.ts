@@ -150,14 +150,15 @@ export class Stage {
     return this.executions.find((each) => each.id === id)?.node;
   }
 
-  /** Throws unless gateways served the successful calls, or in the mode `daemon`, no call. */
+  /** Throws unless gateway processes served the successful calls, or in the mode `daemon`, none is running. */
   async checkVia(): Promise<void> {
     const metrics = (await Promise.all(this.cluster.up.map(metricsOf))).join('\n');
     const counters = metrics.matchAll(/^fsched_gateway_calls_total{path="(?!received)\w+"} (\d+)/gm);
     const counted = counters.reduce((sum, [, count]) => sum + Number(count), 0);
     const succeeded = this.caller.calls.filter((call) => !isFailed(call)).length;
     // Gateways report their counts in batches, and the counts of a killed node are lost.
-    const isRight = this.via === 'gateway' ? counted >= 0.9 * succeeded : counted === 0;
+    const isRight =
+      this.via === 'gateway' ? counted >= 0.9 * succeeded : !/^fsched_gateways [1-9]/m.test(metrics);
     assert.ok(isRight, `gateways counted ${counted} calls, and ${succeeded} succeeded`);
   }
 }
