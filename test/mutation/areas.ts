@@ -51,11 +51,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
   calls: {
     sources: [
       'node/api/rest/control/*.ts',
-      'node/api/rest/request-target.ts',
       'node/calls/entries/*.ts',
       'node/calls/entries/invoke/*.ts',
       'node/calls/entries/urls/*.ts',
-      'node/calls/http/{exchange,json-body,rate-limits}.ts',
+      'node/calls/http/{exchange,json-body,rate-limits,request-target}.ts',
     ],
     moreTests: [
       'node/api/rest/{body-encodings,body-limits,lambda.slow}',
@@ -94,15 +93,22 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   gateways: {
     sources: [
-      'node/calls/gateway/child/!(gateway-worker).ts',
+      'node/calls/gateway/child/!(accounts|gateway-worker).ts',
       'node/calls/gateway/{demand,gateway-link,gateway-pool,gateway-service,message-batch}.ts',
-      'node/calls/gateway/{call-groups,short-queue,simple-request,tunnels}.ts',
+      'node/calls/gateway/{call-groups,call-links,short-queue}.ts',
       'node/calls/gateway/peers/!(peer-links).ts',
     ],
-    moreTests: ['node/calls/gateway/!(handoff)'],
+    moreTests: ['node/calls/gateway/*'],
+  },
+  turns: {
+    sources: ['node/base/lib/{paced-reader,turns}.ts', 'node/calls/gateway/child/accounts.ts'],
+  },
+  clients: {
+    sources: ['node/calls/gateway/clients/*.ts', 'node/calls/http/connections.ts'],
+    moreTests: ['node/calls/gateway/{api-relay.slow,client-connection,listener,request-body,socket-*}'],
   },
   links: {
-    sources: ['node/calls/gateway/peers/peer-links.ts', 'protocols/call-link/*.ts'],
+    sources: ['node/calls/gateway/peers/peer-links.ts', 'protocols/call-link/*.ts', 'protocols/invoke/frames.ts'],
   },
   streaming: {
     sources: [
@@ -122,7 +128,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     moreTests: ['node/api/rest/{body-limits,submit.slow,upload.slow}', 'node/calls/http/unknown-keys.slow'],
   },
   listeners: {
-    sources: ['node/api/rest/{certificate,http-servers}.ts'],
+    sources: ['node/api/rest/{api-server,certificate}.ts'],
     moreTests: ['node/api/rest/tls.slow', 'node/calls/http/connections.slow'],
   },
   proxies: {
@@ -377,8 +383,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
   loans: {
     sources: [
       'node/calls/gateway/loans/*.ts',
-      'node/calls/host/{process-loan,server-call,server-log,site-loans}.ts',
-      'node/worker/exec/resident/{response-parser,server-connection,server-port}.ts',
+      'node/calls/host/{granted-call,process-loan,server-call,server-log,site-loans}.ts',
+      'node/worker/exec/resident/{server-connection,server-port}.ts',
     ],
   },
   classes: {

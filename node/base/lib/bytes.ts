@@ -17,19 +17,22 @@ export function* slicesOf(bytes: Buffer, maxBytes: number): Generator<Buffer, vo
   }
 }
 
-/** @param pieces none of them much larger than `BULK_BYTES` */
-export function* concat(pieces: readonly Uint8Array[]): Steps<Buffer> {
-  const whole = Buffer.allocUnsafe(pieces.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  let stepStart = 0;
-  for (const piece of pieces) {
-    if (at - stepStart >= BULK_BYTES) {
-      stepStart = at;
-      yield;
+/** `Buffer.concat` in steps. */
+export function* concat(parts: readonly Uint8Array[]): Steps<Buffer> {
+  const whole = Buffer.allocUnsafe(parts.reduce((sum, { length }) => sum + length, 0));
+  let filled = 0;
+  let stepEnd = BULK_BYTES;
+  for (const part of parts)
+    for (let at = 0; at < part.length; ) {
+      if (filled === stepEnd) {
+        stepEnd += BULK_BYTES;
+        yield;
+      }
+      const slice = part.subarray(at, at + stepEnd - filled);
+      whole.set(slice, filled);
+      at += slice.length;
+      filled += slice.length;
     }
-    whole.set(piece, at);
-    at += piece.length;
-  }
   return whole;
 }
 

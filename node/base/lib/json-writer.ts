@@ -1,5 +1,5 @@
 /** Serializes a value like `JSON.stringify`, but in steps, and with parts that are produced only then. */
-import { concatenate } from './read-whole.ts';
+import { concat } from './bytes.ts';
 import type { Steps } from './steps.ts';
 
 /** The characters or bytes that one step escapes or encodes. It is a multiple of 3, as base64 needs. */
@@ -124,5 +124,5 @@ export function* writeJson(value: unknown): Steps<string | Buffer> {
     if (typeof piece !== 'string') parts.push(piece);
     yield;
   }
-  return parts.length === 0 ? text : yield* concatenate([...parts, Buffer.from(text)]);
+  return parts.length === 0 ? text : yield* concat([...parts, Buffer.from(text)]);
 }

@@ -55,7 +55,7 @@ async function measure(system: System, seconds: number): Promise<Sample> {
       'gateways µs': perCall('gatewaysMs'),
       'Raft busy %': Math.round((100 * Math.max(...used('mainMs'))) / elapsedMs),
     }),
-    ...(paths && { 'handed back %': Math.round((100 * taken('forwarded')) / allTaken) }),
+    ...(paths && { 'queued %': Math.round((100 * taken('forwarded')) / allTaken) }),
     failed: one.failed + many.failed,
   };
 }
