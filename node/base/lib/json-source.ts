@@ -15,14 +15,19 @@ export function memberSource(object: string, key: string): string | null {
 /** Returns the start and end offsets of a member's value. */
 export function memberSpan(object: string, key: string): [number, number] | null {
   let found: [number, number] | null = null;
-  let at = skipTo(object, 0, '{') + 1;
-  for (;;) {
+  for (const { name, start, end } of memberSpans(object)) if (name === key) found = [start, end];
+  return found;
+}
+
+/** Lists the members of an object, with the offsets of their values. */
+export function* memberSpans(object: string): Generator<{ name: string; start: number; end: number }, void> {
+  for (let at = skipTo(object, 0, '{') + 1; ; ) {
     const name = skipSpace(object, at);
-    if (object[name] !== '"') return found;
+    if (object[name] !== '"') return;
     const nameEnd = endOfString(object, name);
-    const value = skipSpace(object, skipTo(object, nameEnd, ':') + 1);
-    const end = endOfValue(object, value);
-    if (nameOf(object.slice(name, nameEnd)) === key) found = [value, end];
+    const start = skipSpace(object, skipTo(object, nameEnd, ':') + 1);
+    const end = endOfValue(object, start);
+    yield { name: nameOf(object.slice(name, nameEnd)), start, end };
     at = skipSpace(object, end) + 1;
   }
 }

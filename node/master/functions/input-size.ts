@@ -3,6 +3,7 @@ import type { RunFile } from '../../../protocols/schema/files.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Profile } from '../../../protocols/schema/task.ts';
+import { memberSpans } from '../../base/lib/json-source.ts';
 import { DEFAULT_FIELD, FILE_PREFIX, type SizedTask, sizeOf } from '../../code/runtimes/event-size.ts';
 import { isBelow } from '../files/run-inputs.ts';
 import { inputSizeOf } from '../runs/submission.ts';
@@ -135,13 +136,27 @@ const SIZE_LIKE = /^n$|size|count|len|width|rows|num/i;
 /** A suggested field name must be safe in a shell, because messages show it as part of a command. */
 const SHELL_SAFE = /^\w[\w./-]{0,127}$/;
 
+/** Parsing more of an event than this would stall the master. */
+export const PARSED_CHARACTERS = 32 * 1024;
+export const EXAMINED_FIELDS = 256;
+
+/** Past the start of a large event, the size of an array or a string is estimated from the length of its JSON. */
+function fieldsOf(event: string): Map<string, { readonly size: number | null; readonly isText: boolean }> {
+  const spans = event.trimStart().startsWith('{') ? [...memberSpans(event).take(EXAMINED_FIELDS)] : [];
+  return new Map(
+    spans.map(({ name, start, end }) => {
+      const isParsed = end <= PARSED_CHARACTERS || end - start <= PARSED_CHARACTERS / EXAMINED_FIELDS;
+      const isText = event[start] === '"';
+      const estimate = isText || event[start] === '[' ? end - start : null;
+      return [name, { isText, size: isParsed ? sizeOf(JSON.parse(event.slice(start, end))) : estimate }];
+    }),
+  );
+}
+
 function suggestSource({ parameters, files }: Call): string | null {
-  const event: unknown = JSON.parse(parameters ?? 'null');
-  const fields =
-    typeof event === 'object' && event !== null && !Array.isArray(event) ? Object.entries(event) : [];
   const candidates = [
-    ...fields.flatMap(([name, value]) => {
-      const size = typeof value === 'string' && !SIZE_LIKE.test(name) ? null : sizeOf(value);
+    ...[...fieldsOf(parameters ?? 'null')].flatMap(([name, field]) => {
+      const size = field.isText && !SIZE_LIKE.test(name) ? null : field.size;
       return size === null || name === 'array_index' || name === DEFAULT_FIELD ? [] : [{ name, size }];
     }),
     ...(files ?? []).map(({ name, size }) => ({ name: FILE_PREFIX + name, size })),

@@ -2,6 +2,7 @@
 import { extname } from 'node:path';
 import { statedSizeOf } from '../../code/runtimes/event-size.ts';
 import { shebangOf } from '../../code/runtimes/shebang.ts';
+import { readField } from '../functions/event-fields.ts';
 
 /** The interpreter for each file extension, in lower case. */
 const INTERPRETERS: Readonly<Record<string, string>> = {
@@ -78,9 +79,8 @@ export function encodingProblem(fileName: string, head: Uint8Array, command: str
  */
 export function inputSizeOf(json: string | null): number | null {
   if (json === null) return 0;
-  const parameters: unknown = JSON.parse(json);
-  if (typeof parameters !== 'object' || parameters === null || !('input_size' in parameters)) {
-    return Buffer.byteLength(json);
-  }
-  return statedSizeOf(parameters.input_size);
+  const given = readField(json, 'input_size');
+  if (given === null) return Buffer.byteLength(json);
+  // An array or an object is no size, and may be too large to parse.
+  return /^[[{]/.test(given) ? null : statedSizeOf(JSON.parse(given));
 }

@@ -2,6 +2,7 @@
 
 import type { ServerResponse } from 'node:http';
 import { MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
+import { readWhole } from '../../../base/lib/read-whole.ts';
 import { ApiError, eventTooLarge, failureToError } from '../../../calls/http/errors.ts';
 
 const BUDGET_BYTES = 256 * 1024 ** 2;
@@ -47,7 +48,7 @@ export class RawBodies {
           stop(failureToError({ code: 'QUEUE_FULL', message }));
         }
       };
-      const onEnd = (): void => resolve(Buffer.concat(chunks.splice(0), size));
+      const onEnd = (): void => resolve(readWhole(chunks.splice(0)));
       const onClose = (): void => {
         this.#usedBytes -= size;
         if (!request.readableEnded) stop(new ApiError('BAD_REQUEST', 'the body ended early; send it again'));
