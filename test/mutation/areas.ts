@@ -102,13 +102,18 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   turns: {
     sources: ['node/base/lib/{paced-reader,turns}.ts', 'node/calls/gateway/child/accounts.ts'],
+    moreTests: ['node/calls/gateway/{accounts,reports}'],
   },
   clients: {
     sources: ['node/calls/gateway/clients/*.ts', 'node/calls/http/connections.ts'],
     moreTests: ['node/calls/gateway/{api-relay.slow,client-connection,listener,request-body,socket-*}'],
   },
   links: {
-    sources: ['node/calls/gateway/peers/peer-links.ts', 'protocols/call-link/*.ts', 'protocols/invoke/frames.ts'],
+    sources: [
+      'node/calls/gateway/peers/peer-links.ts',
+      'protocols/call-link/*.ts',
+      'protocols/invoke/frames.ts',
+    ],
   },
   streaming: {
     sources: [
@@ -386,6 +391,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/calls/host/{granted-call,process-loan,server-call,server-log,site-loans}.ts',
       'node/worker/exec/resident/{server-connection,server-port}.ts',
     ],
+    moreTests: ['node/calls/gateway/{granted-calls,paced-pipes,ticket-routing,tickets}'],
   },
   classes: {
     sources: ['node/llc/classes/!(mount-port|root-group).ts', 'node/llc/traffic-limit.ts'],

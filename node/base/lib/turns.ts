@@ -7,10 +7,13 @@
  *
  * Time is charged to the account that ran last, so the promise callbacks of a job count as that job.
  */
+import type { Writable } from 'node:stream';
 import type { Clock } from './ports.ts';
 import type { Steps } from './steps.ts';
 
 export const TURN_MS = 0.15;
+/** The length of a turn and of a batch while the loop is not shared. */
+export const LONE_TURN = { ms: 1, jobs: 16 };
 /** An account that was idle may use this much time before those that wait. Urgent work may overdraw by as much. */
 export const CREDIT_MS = 2;
 /** After this many turns in a row that `hurry` has shortened, one has its full length. */
@@ -22,7 +25,11 @@ export interface Pace {
   mayRun(): boolean;
   /** Runs the job in a turn of its account, after the account's earlier jobs. */
   later(job: () => void): void;
+  /** See `Turns.gather`. */
+  gather?(socket: Corkable): void;
 }
+
+type Corkable = Pick<Writable, 'cork' | 'uncork'>;
 
 /** For an event loop without accounts: each job waits only for the next poll. */
 export const unaccounted = (clock: Pick<Clock, 'soon'>): Pace => ({
@@ -59,7 +66,13 @@ export interface TurnsDependencies {
 
 export class Turns {
   readonly root = new Account(null);
+  /**
+   * Unless the loop is shared, turns are longer, an account's jobs run in batches, and writes are gathered. The same
+   * code then runs many times in a row, which saves a third of the CPU time.
+   */
+  isShared = true;
   readonly #deps: TurnsDependencies;
+  readonly #corked: Corkable[] = [];
   #running: Account | null = null;
   #chargedAtMs = 0;
   #isOpen = false;
@@ -92,6 +105,13 @@ export class Turns {
       limitCredit(each, each.parent);
       each.parent.waiting.add(each);
     }
+  }
+
+  /** Call this before a small write. Unless the loop is shared, the write then waits for the end of this turn. */
+  gather(socket: Corkable): void {
+    if (this.isShared || !this.#isOpen) return;
+    socket.cork();
+    this.#corked.push(socket);
   }
 
   /** Ends this turn after one job, because more events wait in the kernel, and they may be more urgent. */
@@ -134,36 +154,44 @@ export class Turns {
       account.floorMs = Math.max(account.floorMs, next.virtualMs);
       account = next;
     }
-    const job = account.jobs.shift();
-    if (job === undefined) return this.#close();
-    for (
-      let each = account;
-      each.parent !== null && each.jobs.length + each.waiting.size === 0;
-      each = each.parent
-    )
-      each.parent.waiting.delete(each);
+    if (account.jobs.length === 0) return void this.#close();
     this.charge(account);
     // A tick that a microtask has queued runs after all microtasks.
     queueMicrotask(this.#afterMicrotasks);
-    job();
+    let count = this.isShared ? 1 : LONE_TURN.jobs;
+    do takeJob(account)();
+    while (--count > 0 && account.jobs.length > 0 && !this.#isUsedUp);
   };
+
+  get #isUsedUp(): boolean {
+    return this.#deps.clock.monotonicMs() - this.#startedAtMs >= (this.isShared ? TURN_MS : LONE_TURN.ms);
+  }
 
   readonly #afterMicrotasks = (): void => process.nextTick(this.#goOn);
 
   readonly #goOn = (): void => {
     const isHurried = this.#hurry.isAsked && this.#hurry.turns < MAX_HURRIED_TURNS;
-    if (isHurried || this.#deps.clock.monotonicMs() - this.#startedAtMs >= TURN_MS) this.#close();
+    if (isHurried || this.#isUsedUp) this.#close();
     else this.#runWaiting();
   };
 
   #close(): void {
     const hurry = this.#hurry;
+    for (let socket = this.#corked.shift(); socket; socket = this.#corked.shift()) socket.uncork();
     const nowMs = this.charge(null);
     hurry.turns = hurry.isAsked && hurry.turns < MAX_HURRIED_TURNS ? hurry.turns + 1 : 0;
     hurry.isAsked = false;
     this.#isOpen = false;
     if (this.root.waiting.size > 0) this.#open(nowMs);
   }
+}
+
+/** Precondition: the account has a job. */
+function takeJob(account: Account): () => void {
+  const job = account.jobs.shift() as () => void;
+  for (let each = account; each.parent !== null && each.jobs.length + each.waiting.size === 0; each = each.parent)
+    each.parent.waiting.delete(each);
+  return job;
 }
 
 function limitCredit(account: Account, parent: Account): void {
@@ -204,6 +232,10 @@ export class MeteredPace implements Pace {
       this.waitedMs += this.#clock.monotonicMs() - sinceMs;
       job();
     });
+  }
+
+  gather(socket: Corkable): void {
+    this.#turns.gather(socket);
   }
 
   /** Goes on as another account's work. Returns a promise if that has to wait for its turn. */

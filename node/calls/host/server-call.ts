@@ -115,7 +115,7 @@ export class ServerCall implements StreamProducer, ResponseListener {
   }
 
   onHead(response: ResponseHead): void {
-    if (response.status < 200 && response.status !== 101) return this.#inform(response);
+    if (response.status < 200 && response.status !== 101) return void this.#inform(response);
     this.#response = response;
     if (this.#discardedBytes !== null) return void this.#discard(response);
     const { stream } = this.#request;

@@ -16,7 +16,7 @@ import { MAX_CHUNK_BYTES } from '../../../protocols/stream/flow.ts';
 import { asBuffer } from '../../base/lib/bytes.ts';
 import { membersOf, trimJson } from '../../base/lib/json-parts.ts';
 import { isString, parseString } from '../../base/lib/json-strings.ts';
-import { BULK_BYTES, SLICE_BYTES, finish, type Steps } from '../../base/lib/steps.ts';
+import { BULK_BYTES, finish, SLICE_BYTES, type Steps } from '../../base/lib/steps.ts';
 import { JsonChecker } from './json-syntax.ts';
 import { readErrorDocument } from './provided/error-document.ts';
 

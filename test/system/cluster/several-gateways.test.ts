@@ -100,7 +100,7 @@ test('two gateways', async (t) => {
       const { instance } = (await listener.ok({})).report;
       const flowing = randomUUID();
       assert.equal((await listener.flow({ tag: flowing })).status, 200);
-      const clients = [];
+      const clients: Awaited<ReturnType<typeof openAt>>[] = [];
       for (const gateway of [streaming, other, other, streaming])
         clients.push(await openAt(gateway, STREAMER));
       for (let round = 0; round < 5; round++) {

@@ -9,6 +9,8 @@ import type { Payer } from '../../entries/control.ts';
 /** A request waits in `arrivals` until its tenant is known, so that account must not fall behind. */
 const ARRIVALS_WEIGHT = 8;
 const MAX_ACCOUNTS = 16_384;
+/** Short turns protect nobody while all calls belong to one account. That is assumed after this time without another. */
+export const SHARED_MS = 10 * 60_000;
 
 interface TenantAccounts {
   /** The parent of the tenant's own work and of its sub-tenants. */
@@ -25,6 +27,8 @@ export class Accounts {
   readonly #clock: TurnsDependencies['clock'];
   readonly #tenants = new LRUCache<string, TenantAccounts>({ max: MAX_ACCOUNTS });
   #weights: ReadonlyMap<string, number> = new Map();
+  #latest: Account | null = null;
+  #sharedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(dependencies: TurnsDependencies) {
     this.#clock = dependencies.clock;
@@ -36,7 +40,12 @@ export class Accounts {
 
   of({ tenant, hasTarget }: Payer): Account {
     const accounts = this.#tenants.get(tenant) ?? this.#open(tenant);
-    return hasTarget ? accounts.target : accounts.normal;
+    const account = hasTarget ? accounts.target : accounts.normal;
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#latest !== null && this.#latest !== account) this.#sharedUntilMs = nowMs + SHARED_MS;
+    this.#latest = account;
+    this.turns.isShared = nowMs < this.#sharedUntilMs;
+    return account;
   }
 
   newPace(account: Account): MeteredPace {
@@ -48,6 +57,10 @@ export class Accounts {
     if (weights.size + this.#weights.size === 0) return;
     this.#weights = weights;
     for (const [tenant, { all }] of this.#tenants) all.weight = weights.get(tenant) ?? 1;
+  }
+
+  get hasUsage(): boolean {
+    return [...this.#tenants.values()].some(({ target, normal }) => target.usedMs + normal.usedMs > 0);
   }
 
   /** Returns the time that each tenant's traffic has taken since the previous call. */

@@ -148,37 +148,38 @@ export class Gateway {
     const { borrower, waiting, links, host } = this.#calls;
     switch (message.type) {
       case 'loan':
-        return borrower.receive(message.message);
+        return void borrower.receive(message.message);
       case 'call':
-        return waiting.receive(message.message);
+        return void waiting.receive(message.message);
       case 'reply':
       case 'refusal':
-        return this.#channel.receive(message);
+        return void this.#channel.receive(message);
       case 'retried':
-        return this.#retries.noteRetry(message.key);
+        return void this.#retries.noteRetry(message.key);
       case 'invalidate':
-        return this.#answers.invalidate();
+        return void this.#answers.invalidate();
       case 'ping':
-        return this.#sendLoad();
+        this.#reports.reviewTraffic();
+        return void this.#sendLoad();
       case 'certificate':
         this.#secureContext = createSecureContext({ honorCipherOrder: true, ...message.certificate });
         return;
       case 'listen':
-        return this.#confirm(message.id, this.#listeners[message.listener].listen(handle ?? {}));
+        return void this.#confirm(message.id, this.#listeners[message.listener].listen(handle ?? {}));
       case 'unlisten':
-        return this.#listeners[message.listener].unlisten();
+        return void this.#listeners[message.listener].unlisten();
       case 'link':
         return void (handle && host.accept(handle as Socket, message.pass));
       case 'peer-lost':
         links.drop(message.node);
-        return host.drop(message.node);
+        return void host.drop(message.node);
       case 'sync':
-        if (message.what === 'access') return this.#confirm(message.id, this.#responses.check());
+        if (message.what === 'access') return void this.#confirm(message.id, this.#responses.check());
         borrower.report();
         this.#reports.flush();
-        return this.#confirm(message.id, Promise.resolve());
+        return void this.#confirm(message.id, Promise.resolve());
       case 'drain':
-        return this.#drain(message.isStopping);
+        return void this.#drain(message.isStopping);
     }
   }
 

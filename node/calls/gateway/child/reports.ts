@@ -41,7 +41,7 @@ export class CallTally {
 
 interface Dependencies {
   readonly send: (report: GatewayReport) => void;
-  readonly accounts: Pick<Accounts, 'takeUsage'>;
+  readonly accounts: Pick<Accounts, 'takeUsage' | 'hasUsage'>;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
 }
 
@@ -78,6 +78,11 @@ export class Reports {
   addPath(path: CallPath): void {
     this.#paths[path] += 1;
     this.#expect();
+  }
+
+  /** Call this regularly, because a stream can resume without a request that would schedule a report. */
+  reviewTraffic(): void {
+    if (this.#deps.accounts.hasUsage) this.#expect();
   }
 
   flush(): void {

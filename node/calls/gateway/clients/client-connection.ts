@@ -72,7 +72,7 @@ export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
       onData: (chunk) => this.#receiving?.body.push(chunk),
       onComplete: () => this.#onComplete(),
     });
-    socket.on('data', (bytes: Buffer) => this.#reader.push(bytes, false));
+    socket.on('data', (bytes: Buffer) => this.#reader.push(bytes, true));
     socket.on('end', () => this.#reader.whenEmpty(() => this.#onEnd()));
     socket.on('drain', () => this.#serving?.drained()).on('error', () => undefined);
     socket.on('close', () => {

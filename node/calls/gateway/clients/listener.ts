@@ -6,6 +6,7 @@ import { type SecureContext, TLSSocket } from 'node:tls';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import type { Steps } from '../../../base/lib/steps.ts';
 import { inTurns } from '../../../base/lib/turns.ts';
+import { acceptFrom } from '../../../base/net/accept.ts';
 import type { Endpoints } from '../../http/client.ts';
 import type { ConnectionLimits } from '../../http/connections.ts';
 import { Connections, tooManyConnections } from '../../http/connections.ts';
@@ -56,10 +57,11 @@ export class Listener {
   /** @param handle the bound socket, which the daemon and the other gateways also have */
   async listen(handle: object): Promise<void> {
     this.unlisten();
-    this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (raw) => this.#accept(raw));
-    // An error after the start means that one connection could not be accepted.
-    this.#server.on('error', () => undefined);
-    await once(this.#server.listen(handle, BACKLOG), 'listening');
+    const server = createServer().listen(handle, BACKLOG);
+    const isPlain = (): boolean => this.#deps.secureContext() === null;
+    this.#server = server;
+    acceptFrom(server, isPlain, (raw) => this.#accept(raw));
+    await once(server, 'listening');
   }
 
   /** Leaves new connections to the other gateways. */

@@ -280,6 +280,7 @@ export class SocketExchange implements Exchange, BodyOwner {
       const whole = Buffer.allocUnsafe(prefix.length + body.length + suffix.length);
       whole.set(body, whole.write(prefix, 'latin1'));
       if (suffix !== '') whole.write(suffix, prefix.length + body.length, 'latin1');
+      this.pace.gather(owner.socket);
       return owner.write(whole, onWritten);
     }
     owner.socket.cork();

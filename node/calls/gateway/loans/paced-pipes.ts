@@ -56,7 +56,7 @@ export class PacedPipes implements LentPipes {
       later: (job) => (this.#reader === null ? clock.soon(job) : this.#reader.pace.later(job)),
     };
     const afterPoll = (job: () => void): void => {
-      if (!pace.mayRun()) return pace.later(() => deliver(job));
+      if (!pace.mayRun()) return void pace.later(() => deliver(job));
       deliver(job);
     };
     const deliver = (job: () => void): void => {

@@ -112,6 +112,7 @@ export class HttpConnection implements ServerConnection, ByteConsumer {
     this.#isChunked = isChunked;
     this.#parser.expects = head.input === 'websocket' ? 'upgrade' : head.method === 'HEAD' ? 'head' : 'body';
     this.isRequestSent = head.input !== 'body' || body !== null;
+    listener.pace?.gather?.(this.#socket);
     if (body === null) return void this.#socket.write(text, 'latin1');
     const message = Buffer.allocUnsafe(text.length + body.length);
     message.set(body, message.write(text, 'latin1'));

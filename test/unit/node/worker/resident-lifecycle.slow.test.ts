@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { finish } from '../../../../node/base/lib/steps.ts';
 import { FrameReader } from '../../../../node/code/runtimes/protocol.ts';
 import { type Executor, NO_USERS } from '../../../../node/worker/exec/executor.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
@@ -77,7 +76,7 @@ test('response frames are decoded correctly however the stream is split', () => 
   for (let at = 0; at <= bytes.length; at++) {
     const reader = new FrameReader();
     const frames = [bytes.subarray(0, at), bytes.subarray(at)].flatMap((part) => {
-      const read = finish(reader.read(part));
+      const read = reader.read(part);
       return read.ok ? read.value : assert.fail(read.error);
     });
     assert.deepEqual(

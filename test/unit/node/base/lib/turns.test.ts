@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict';
+import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import type { Steps } from '../../../../../node/base/lib/steps.ts';
 import {
   Account,
   CREDIT_MS,
   inTurns,
+  LONE_TURN,
   MAX_HURRIED_TURNS,
   MeteredPace,
   TURN_MS,
@@ -208,4 +210,40 @@ test('work in steps runs its first step at once, and each further one in a turn'
     assert.rejects(async () => inTurns(steps(2, new RangeError()), pace), RangeError),
     run(),
   ]);
+});
+
+test('a loop that is not shared has long turns, and runs jobs in batches before their callbacks', async () => {
+  const { turns, account, queue, run } = newLoop();
+  turns.isShared = false;
+  queue(account(), 'a', 6, LONE_TURN.ms / 4);
+  assert.deepEqual([await run(), await run()], ['aaaa', 'aa']);
+
+  const order: string[] = [];
+  const lone = account();
+  for (let job = 0; job <= LONE_TURN.jobs; job++)
+    turns.later(lone, () => {
+      order.push('j');
+      queueMicrotask(() => order.push('c'));
+    });
+  await run();
+  assert.equal(order.join(''), `${'j'.repeat(LONE_TURN.jobs)}${'c'.repeat(LONE_TURN.jobs)}jc`);
+});
+
+test('writes wait for the end of a turn only while one is open and the loop is not shared', async () => {
+  const { turns, account, paceOf, run } = newLoop();
+  const socket = new PassThrough();
+  const pace = paceOf(account());
+  const corkedAfterGather = () => {
+    pace.gather(socket);
+    return socket.writableCorked;
+  };
+  turns.isShared = false;
+  assert.equal(corkedAfterGather(), 0);
+  pace.mayRun();
+  assert.deepEqual([corkedAfterGather(), corkedAfterGather()], [1, 2]);
+  await run();
+  assert.equal(socket.writableCorked, 0);
+  turns.isShared = true;
+  pace.mayRun();
+  assert.equal(corkedAfterGather(), 0);
 });

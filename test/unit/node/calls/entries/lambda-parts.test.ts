@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { IncomingMessage, ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import { test } from 'node:test';
-import { finish } from '../../../../../node/base/lib/steps.ts';
 import { RawBodies } from '../../../../../node/api/rest/lambda/raw-body.ts';
 import { finish } from '../../../../../node/base/lib/steps.ts';
 import { parseInvoke } from '../../../../../node/calls/entries/lambda/invoke-request.ts';

@@ -23,7 +23,7 @@ import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import type { Call, ExecutedCall } from '../../../../../protocols/schema/invocation.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
-import { aHistory } from '../../../../support/builders/calls.ts';
+import { aHistory, unexpected } from '../../../../support/builders/calls.ts';
 import {
   aSocketExchange,
   gatewayControl,
@@ -134,6 +134,7 @@ export function gatewayCluster(task: Task, { ids = [NODE_A, NODE_B], level = SUP
         answers: new AnswerCache({ clock, askLease: async () => 0 }),
         node: () => ({ validMs: 0, featureLevel: level, weights: new Map(), logsRequests: false }),
         unsentBatches: () => 0,
+        random: { id: unexpected, next: unexpected },
         logger: silentLogger,
       },
     );

@@ -386,7 +386,10 @@ test("the daemon's local socket takes relayed requests and passed calls, until t
   const address = first?.type === 'settings' ? first.settings.daemonAddress : assert.fail();
   const client = { remoteAddress: '192.0.2.1', remotePort: 1, localAddress: '127.0.0.1', localPort: 2 };
   assert.equal(await text(connectLocally<Purpose>(address, { type: 'api', client })), '192.0.2.1');
-  assert.equal(await text(connectLocally<Purpose>(address, { type: 'source', tenant: 't' })), '');
+  assert.equal(
+    await text(connectLocally<Purpose>(address, { type: 'source', tenant: 't', reference: 'f' })),
+    '',
+  );
   const links = new LocalLinks(rig.clock);
   const result = await links.call(address, 'f', A_CALL);
   assert.equal(result.type === 'value' && Buffer.from(result.value).toString(), 'f');

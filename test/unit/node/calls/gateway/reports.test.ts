@@ -111,3 +111,14 @@ test("a tenant's weight applies to old and new accounts, until it is reset", () 
   accounts.setWeights(new Map());
   assert.deepEqual(weights('old', 'new'), [1, 1]);
 });
+
+test('the traffic of a stream that resumes is reported without a request', () => {
+  const { clock, accounts, sent, reports } = setUp();
+  const account = accounts.of(payer('a'));
+  reports.reviewTraffic();
+  assert.deepEqual(clock.pending(), []);
+  account.usedMs = 7;
+  reports.reviewTraffic();
+  clock.advance(QUIET_REPORT_MS);
+  assert.deepEqual(sent[0]?.traffic, [{ ...payer('a'), usedMs: 7 }]);
+});

@@ -4,16 +4,18 @@ import { test } from 'node:test';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { openLinkClient } from '../../../../../node/calls/gateway/call-links.ts';
 import { Accounts } from '../../../../../node/calls/gateway/child/accounts.ts';
+import type { DaemonChannel } from '../../../../../node/calls/gateway/child/daemon-channel.ts';
 import { SourceCalls } from '../../../../../node/calls/gateway/child/source-calls.ts';
-import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aTask } from '../../api/rest/fixtures.ts';
 
 const CALL = { requestId: 'r', event: Buffer.from('{"Records":[]}') };
 const RETURNED = { type: 'value' as const, value: Buffer.from('1'), durationMs: 1 };
 const TASK = { ...aTask('0'.repeat(32)), tenant: 'shop', settings: { maxSlowdown: 1.1 } };
 
-function setUp({ found = succeed(TASK), answer = succeed(RETURNED) } = {}) {
-  const steps = [];
+function setUp(failures: { found?: Answer<never>; answer?: Answer<never> } = {}) {
+  const { found = succeed(TASK), answer = succeed(RETURNED) } = failures;
+  const steps: unknown[] = [];
   const accounts = new Accounts({ clock: systemClock, idleMs: () => 0 });
   const sources = new SourceCalls({
     accounts,
@@ -21,10 +23,10 @@ function setUp({ found = succeed(TASK), answer = succeed(RETURNED) } = {}) {
     random: { next: () => 0 },
     answers: { confirm: async () => void steps.push('confirm'), get: (_key, load) => load() },
     channel: {
-      ask: async (_query, { name, words }) => {
+      ask: (async (_query: 'lookUp', { name, words }: { name: string; words: string[] }) => {
         steps.push([name, ...words].join(' '));
         return found;
-      },
+      }) as DaemonChannel['ask'],
     },
     dispatcher: {
       invoke: async (task, call, { pace }) => {

@@ -12,7 +12,7 @@ import {
 } from '../../../../../node/calls/sources/runner.ts';
 import type { Source, SourceContext } from '../../../../../node/calls/sources/types.ts';
 import type { ConsumerReport } from '../../../../../protocols/schema/event-source.ts';
-import { type CallFailure, notStarted } from '../../../../../protocols/schema/invocation.ts';
+import { type CallFailure, type CallResult, notStarted } from '../../../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';

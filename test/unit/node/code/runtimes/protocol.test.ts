@@ -4,12 +4,7 @@ import fc from 'fast-check';
 import { encodeCall, FrameReader } from '../../../../../node/code/runtimes/protocol.ts';
 import { Session } from '../../../../../node/worker/handlers/session.ts';
 import { replayFrames } from '../../../../../node/worker/workspace/replay-frames.ts';
-import {
-  escapedText,
-  large,
-  nearBorder,
-  seeded,
-} from '../../../../support/steps.ts';
+import { escapedText, large, nearBorder, seeded } from '../../../../support/steps.ts';
 
 const READY = '- ready 0\n';
 const replay = (frames: string) => replayFrames([Buffer.from(frames, 'latin1')], 'a');
