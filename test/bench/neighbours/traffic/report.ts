@@ -81,6 +81,7 @@ export function missedGoals(figures: Figures, baseline?: Figures): string[] {
 
 export const LEGEND = `Latency is over the same quantile in the row's idle phases. "failed" counts the protected tenant's requests, then the
 neighbour's. "kept" is the share of loaded calls within the target, or within ${TOLERATED_MS} ms of idle: by stats, then by the client.
+stats samples about one call in twelve, so its share needs more --seconds or --rounds than the other figures.
 Goals: median <= ${GOALS.median}, p90 <= ${GOALS.p90}, rate >= ${GOALS.rate} x the baseline's, /healthz p90 <= ${GOALS.health}, no failure and no election.`;
 
 const COLUMNS = Object.entries({

@@ -58,8 +58,8 @@ async function deployFunctions(protectedTenant: ApiClient, neighbour: ApiClient)
 }
 
 /**
- * Adds two voters, and returns the node that hosts all instances. Calls enter at the first node, which is the master,
- * because a master that stalls causes an election.
+ * Adds two voters, and returns the node that hosts all instances. The others are drained, so it also becomes the
+ * master, whose stalls cause elections. Calls enter at the first node.
  */
 async function addRemoteHost(cluster: TestCluster, connect: Connect): Promise<DaemonProcess> {
   const host = await cluster.join([], undefined, AS_SERVICE);
@@ -67,6 +67,10 @@ async function addRemoteHost(cluster: TestCluster, connect: Connect): Promise<Da
   await cluster.untilVoters(3);
   for (const { peer } of [cluster.first, third])
     await connect(host).post('/cluster/workers/{id}/drain', { path: { id: peer }, body: { drained: true } });
+  await eventually('the transfer of leadership', async () => {
+    const health = await connect(host).get('/healthz');
+    return 'role' in health && health.role === 'master';
+  });
   return host;
 }
 
