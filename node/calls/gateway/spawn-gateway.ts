@@ -29,6 +29,11 @@ export const spawnGateway: SpawnGateway = (onMessage) => {
     stderr = (stderr + text).slice(-STDERR_CHARS);
   });
   child.on('message', (messages: readonly FromGateway[]) => messages.forEach(onMessage));
+  /** Node takes a sent socket's descriptor. Its server still counts the socket, and cannot close, until it is destroyed. */
+  const moving = new Set<Socket>();
+  child.once('close', () => {
+    for (const socket of moving) socket.destroy();
+  });
   return {
     exited: new Promise((resolve) => {
       child.on('error', (error) => resolve(error.message));
@@ -37,9 +42,12 @@ export const spawnGateway: SpawnGateway = (onMessage) => {
     send(messages, handle): void {
       // Detach a socket from its server. Otherwise Node would make the server's `close` wait for this child process,
       // even after the child has exited.
-      if (handle instanceof Socket) Object.assign(handle, { server: null });
+      const socket = handle instanceof Socket ? handle : null;
+      if (socket !== null) moving.add(Object.assign(socket, { server: null }));
+      const release = (): void => void (socket && moving.delete(socket.destroy()));
       // A write fails only if the child is gone, which `exited` reports.
-      if (child.connected) child.send(messages, handle as Socket | undefined, {}, () => undefined);
+      if (child.connected) child.send(messages, handle as Socket | undefined, {}, release);
+      else release();
     },
     kill: () => void child.kill('SIGKILL'),
   };
