@@ -33,6 +33,8 @@ const SCALE_MS = 10;
 const FIRST_LOAD_SCALE_MS = 250;
 
 const BUSY = notStarted('all instances of the function are busy');
+/** The router drops a call whose client has gone, and does not hold its return against this node. */
+const RETURN: Target<NotStarted, RoutedCall> = { execute: async () => ({ ...BUSY, waitedFor: 'process' }) };
 
 /**
  * The state that exists once the site has received its dispatch, the master's description of how to start the
@@ -161,6 +163,7 @@ export class SiteQueue {
 
   #acquire(call: RoutedCall): Target<NotStarted, RoutedCall> | null {
     const { running, budget } = this.#site;
+    if (call.holder?.isAbandoned) return RETURN;
     this.#grantLoans();
     if (running === null || this.executing >= budget.busy * budget.concurrency) return null;
     const isOwn = (each: HandlerProcess): boolean =>

@@ -121,6 +121,8 @@ export interface CallHolder {
   readonly inputSize: number | null;
   /** Whether a streamed response has begun. */
   readonly hasBegun: boolean;
+  /** Whether the client has disconnected. */
+  readonly isAbandoned: boolean;
   /** Resolves once the gateway has sent the response, which is after the call's result. */
   readonly latencyMs: Promise<number>;
   /** Executes the call on a process of this node. @param lend is called at once */

@@ -208,3 +208,25 @@ test("only calls that have started count in the site's health", async () => {
     ],
   );
 });
+
+test('a queued call whose client has disconnected returns to its router, and takes no slot', async () => {
+  const { queue, call, end } = setUp({ ready: 2, free: PROCESS });
+  const holder = {
+    gateway: { address: '' },
+    kind: 'pipes' as const,
+    eventBytes: 0,
+    inputSize: null,
+    hasBegun: false,
+    isAbandoned: false,
+    latencyMs: Promise.resolve(0),
+    run: () => assert.fail(),
+    sendTo: () => assert.fail(),
+    passTo: () => assert.fail(),
+  };
+  call(6);
+  const result = queue.call({ ...A_CALL, holder });
+  holder.isAbandoned = true;
+  await end();
+  assert.deepEqual([queue.executing, queue.length], [5, 0]);
+  assert.partialDeepStrictEqual(await result, { type: 'not-started', waitedFor: 'process' });
+});
