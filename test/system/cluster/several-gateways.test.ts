@@ -100,12 +100,13 @@ test('two gateways', async (t) => {
       const { instance } = (await listener.ok({})).report;
       const flowing = randomUUID();
       assert.equal((await listener.flow({ tag: flowing })).status, 200);
-      const clients: Awaited<ReturnType<typeof openAt>>[] = [];
+      const clients: Client[] = [];
       for (const gateway of [streaming, other, other, streaming])
         clients.push(await openAt(gateway, STREAMER));
       for (let round = 0; round < 5; round++) {
         // No call returns before all four are in the handler.
-        const held = await Promise.all(clients.map((client) => hold(client, { bodyBytes: round * 100_000 })));
+        const calls = clients.map((client) => hold(client, { bodyBytes: round * 100_000 }));
+        const held: { client: Client; tag: string }[] = await Promise.all(calls);
         site.witness.releaseAll();
         for (const { client, tag } of held)
           assert.equal(succeeded(await client.read(), tag).report.instance, instance);
