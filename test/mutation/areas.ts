@@ -101,7 +101,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     moreTests: ['node/calls/gateway/*'],
   },
   turns: {
-    sources: ['node/base/lib/{paced-reader,turns}.ts', 'node/calls/gateway/child/accounts.ts'],
+    sources: [
+      'node/base/lib/{buffer-collector,paced-reader,turns}.ts',
+      'node/calls/gateway/child/accounts.ts',
+    ],
     moreTests: ['node/calls/gateway/{accounts,reports}'],
   },
   clients: {

@@ -61,6 +61,7 @@ export class Account {
 export interface TurnsDependencies {
   /** The total time for which the event loop has waited for events. */
   readonly idleMs: () => number;
+  readonly onTurnEnd?: (() => void) | undefined;
   readonly clock: Pick<Clock, 'monotonicMs' | 'soon'>;
 }
 
@@ -178,6 +179,7 @@ export class Turns {
   #close(): void {
     const hurry = this.#hurry;
     for (let socket = this.#corked.shift(); socket; socket = this.#corked.shift()) socket.uncork();
+    this.#deps.onTurnEnd?.();
     const nowMs = this.charge(null);
     hurry.turns = hurry.isAsked && hurry.turns < MAX_HURRIED_TURNS ? hurry.turns + 1 : 0;
     hurry.isAsked = false;
@@ -189,7 +191,11 @@ export class Turns {
 /** Precondition: the account has a job. */
 function takeJob(account: Account): () => void {
   const job = account.jobs.shift() as () => void;
-  for (let each = account; each.parent !== null && each.jobs.length + each.waiting.size === 0; each = each.parent)
+  for (
+    let each = account;
+    each.parent !== null && each.jobs.length + each.waiting.size === 0;
+    each = each.parent
+  )
     each.parent.waiting.delete(each);
   return job;
 }

@@ -17,7 +17,7 @@ const STDERR_CHARS = 2000;
 export const spawnGateway: SpawnGateway = (onMessage) => {
   const child = fork(fileURLToPath(new URL(PROGRAM, import.meta.url)), [VERSION], {
     serialization: 'advanced',
-    execArgv: [],
+    execArgv: ['--expose-gc'],
     env: {
       ...Object.fromEntries(Object.entries(process.env).filter(([name]) => INHERITED.test(name))),
       MALLOC_ARENA_MAX: '2',

@@ -11,6 +11,7 @@ import { BASE_LEVEL, supports } from '../../../../protocols/schema/features.ts';
 import { hostNameOf } from '../../../../protocols/schema/function-url.ts';
 import { traceIdOf } from '../../../../protocols/schema/trace.ts';
 import type { Logger } from '../../../base/lib/ports.ts';
+import type { TurnsDependencies } from '../../../base/lib/turns.ts';
 import { connectLocally, listenLocally } from '../../../base/net/local-socket.ts';
 import { apiEntry } from '../../entries/api-entries.ts';
 import type { Control, Served } from '../../entries/control.ts';
@@ -55,8 +56,8 @@ export interface GatewayDependencies extends Omit<GatewayParts, 'send'>, Pick<Co
   readonly send: (message: FromGateway) => void;
   /** Called once the gateway has drained, and has sent its last report. */
   readonly onDrained: () => void;
-  /** The time for which the event loop has waited for events, and for which it has not. */
-  readonly loop: { readonly idleMs: () => number; readonly busyMs: () => number };
+  /** `busyMs` is the time for which the event loop has not waited for events. */
+  readonly loop: Omit<TurnsDependencies, 'clock'> & { readonly busyMs: () => number };
   readonly logger: Logger;
   /** Replaces the execution of admitted calls. */
   readonly dispatcher?: Pick<Dispatcher, 'invoke' | 'reject'> | undefined;
@@ -86,7 +87,7 @@ export class Gateway {
     const { options } = settings;
     const channel = new DaemonChannel(send);
     const answers = new AnswerCache({ clock, askLease: () => this.#askLease() });
-    const accounts = new Accounts({ clock, idleMs: loop.idleMs });
+    const accounts = new Accounts({ clock, ...loop });
     const reports = new Reports({ clock, accounts, send: (report) => send({ type: 'report', report }) });
     const urlLimits = { ...options, maxConnections: options.maxUrlConnections };
     this.#settings = settings;

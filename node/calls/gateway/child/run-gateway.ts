@@ -1,5 +1,7 @@
 /** Runs a gateway on the current thread, with the system's ports. */
 
+import { getHeapStatistics } from 'node:v8';
+import { bufferCollector } from '../../../base/lib/buffer-collector.ts';
 import type { Logger } from '../../../base/lib/ports.ts';
 import { systemClock, systemRandom } from '../../../base/os/adapters.ts';
 import { systemLoanPorts } from '../loans/ports.ts';
@@ -41,6 +43,12 @@ export function runGateway(host: GatewayHost): RunningGateway {
   const loop = {
     idleMs: () => performance.nodeTiming.idleTime,
     busyMs: () => performance.eventLoopUtilization().active,
+    onTurnEnd: bufferCollector({
+      externalBytes: () => getHeapStatistics().external_memory,
+      // Only a gateway's own process has this function.
+      collectYoung: () => void globalThis.gc?.({ type: 'minor' }),
+      clock,
+    }),
   };
   let gateway: Gateway | undefined;
 
