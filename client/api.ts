@@ -1587,7 +1587,7 @@ export type FunctionStats = {
     samples: number;
     /** The estimated number of calls for which the samples stand. */
     calls: number;
-    /** Waiting for a free instance or for a node, including the hop to another node. */
+    /** Waiting for a gateway, a free instance or a node, including the hop to another node. */
     queue_ms: number;
     /** Waiting for the process to load. */
     cold_start_ms: number;
