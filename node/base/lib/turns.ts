@@ -12,8 +12,8 @@ import type { Clock } from './ports.ts';
 import type { Steps } from './steps.ts';
 
 export const TURN_MS = 0.15;
-/** The length of a turn and of a batch while the loop is not shared. */
-export const LONE_TURN = { ms: 1, jobs: 16 };
+/** The length of a turn and of a batch while no work needs short turns. */
+export const LONG_TURN = { ms: 1, jobs: 16 };
 /** An account that was idle may use this much time before those that wait. Urgent work may overdraw by as much. */
 export const CREDIT_MS = 2;
 /** After this many turns in a row that `hurry` has shortened, one has its full length. */
@@ -68,10 +68,10 @@ export interface TurnsDependencies {
 export class Turns {
   readonly root = new Account(null);
   /**
-   * Unless the loop is shared, turns are longer, an account's jobs run in batches, and writes are gathered. The same
-   * code then runs many times in a row, which saves a third of the CPU time.
+   * In long turns, an account's jobs run in batches, and writes are gathered. The same code then runs many times in a
+   * row, which saves about a quarter of the CPU time.
    */
-  isShared = true;
+  hasShortTurns = true;
   readonly #deps: TurnsDependencies;
   readonly #corked: Corkable[] = [];
   #running: Account | null = null;
@@ -108,9 +108,9 @@ export class Turns {
     }
   }
 
-  /** Call this before a small write. Unless the loop is shared, the write then waits for the end of this turn. */
+  /** Call this before a small write. In a long turn, the write then waits for the turn's end. */
   gather(socket: Corkable): void {
-    if (this.isShared || !this.#isOpen) return;
+    if (this.hasShortTurns || !this.#isOpen) return;
     socket.cork();
     this.#corked.push(socket);
   }
@@ -159,13 +159,13 @@ export class Turns {
     this.charge(account);
     // A tick that a microtask has queued runs after all microtasks.
     queueMicrotask(this.#afterMicrotasks);
-    let count = this.isShared ? 1 : LONE_TURN.jobs;
+    let count = this.hasShortTurns ? 1 : LONG_TURN.jobs;
     do takeJob(account)();
     while (--count > 0 && account.jobs.length > 0 && !this.#isUsedUp);
   };
 
   get #isUsedUp(): boolean {
-    return this.#deps.clock.monotonicMs() - this.#startedAtMs >= (this.isShared ? TURN_MS : LONE_TURN.ms);
+    return this.#deps.clock.monotonicMs() - this.#startedAtMs >= (this.hasShortTurns ? TURN_MS : LONG_TURN.ms);
   }
 
   readonly #afterMicrotasks = (): void => process.nextTick(this.#goOn);

@@ -9,8 +9,8 @@ import type { Payer } from '../../entries/control.ts';
 /** A request waits in `arrivals` until its tenant is known, so that account must not fall behind. */
 const ARRIVALS_WEIGHT = 8;
 const MAX_ACCOUNTS = 16_384;
-/** Short turns protect nobody while all calls belong to one account. That is assumed after this time without another. */
-export const SHARED_MS = 10 * 60_000;
+/** Turns are short while calls with a target, and calls of another account, have both occurred within this time. */
+export const RECENT_MS = 10 * 60_000;
 
 interface TenantAccounts {
   /** The parent of the tenant's own work and of its sub-tenants. */
@@ -28,7 +28,7 @@ export class Accounts {
   readonly #tenants = new LRUCache<string, TenantAccounts>({ max: MAX_ACCOUNTS });
   #weights: ReadonlyMap<string, number> = new Map();
   #latest: Account | null = null;
-  #sharedUntilMs = Number.NEGATIVE_INFINITY;
+  readonly #atMs = { change: Number.NEGATIVE_INFINITY, target: Number.NEGATIVE_INFINITY };
 
   constructor(dependencies: TurnsDependencies) {
     this.#clock = dependencies.clock;
@@ -42,9 +42,10 @@ export class Accounts {
     const accounts = this.#tenants.get(tenant) ?? this.#open(tenant);
     const account = hasTarget ? accounts.target : accounts.normal;
     const nowMs = this.#clock.monotonicMs();
-    if (this.#latest !== null && this.#latest !== account) this.#sharedUntilMs = nowMs + SHARED_MS;
+    if (this.#latest !== null && this.#latest !== account) this.#atMs.change = nowMs;
+    if (hasTarget) this.#atMs.target = nowMs;
     this.#latest = account;
-    this.turns.isShared = nowMs < this.#sharedUntilMs;
+    this.turns.hasShortTurns = nowMs - Math.min(this.#atMs.change, this.#atMs.target) < RECENT_MS;
     return account;
   }
 

@@ -6,7 +6,7 @@ import {
   Account,
   CREDIT_MS,
   inTurns,
-  LONE_TURN,
+  LONG_TURN,
   MAX_HURRIED_TURNS,
   MeteredPace,
   TURN_MS,
@@ -212,24 +212,24 @@ test('work in steps runs its first step at once, and each further one in a turn'
   ]);
 });
 
-test('a loop that is not shared has long turns, and runs jobs in batches before their callbacks', async () => {
+test('a long turn runs jobs in batches before their callbacks', async () => {
   const { turns, account, queue, run } = newLoop();
-  turns.isShared = false;
-  queue(account(), 'a', 6, LONE_TURN.ms / 4);
+  turns.hasShortTurns = false;
+  queue(account(), 'a', 6, LONG_TURN.ms / 4);
   assert.deepEqual([await run(), await run()], ['aaaa', 'aa']);
 
   const order: string[] = [];
   const lone = account();
-  for (let job = 0; job <= LONE_TURN.jobs; job++)
+  for (let job = 0; job <= LONG_TURN.jobs; job++)
     turns.later(lone, () => {
       order.push('j');
       queueMicrotask(() => order.push('c'));
     });
   await run();
-  assert.equal(order.join(''), `${'j'.repeat(LONE_TURN.jobs)}${'c'.repeat(LONE_TURN.jobs)}jc`);
+  assert.equal(order.join(''), `${'j'.repeat(LONG_TURN.jobs)}${'c'.repeat(LONG_TURN.jobs)}jc`);
 });
 
-test('writes wait for the end of a turn only while one is open and the loop is not shared', async () => {
+test('writes wait for the end of a turn only while a long one is open', async () => {
   const { turns, account, paceOf, run } = newLoop();
   const socket = new PassThrough();
   const pace = paceOf(account());
@@ -237,13 +237,13 @@ test('writes wait for the end of a turn only while one is open and the loop is n
     pace.gather(socket);
     return socket.writableCorked;
   };
-  turns.isShared = false;
+  turns.hasShortTurns = false;
   assert.equal(corkedAfterGather(), 0);
   pace.mayRun();
   assert.deepEqual([corkedAfterGather(), corkedAfterGather()], [1, 2]);
   await run();
   assert.equal(socket.writableCorked, 0);
-  turns.isShared = true;
+  turns.hasShortTurns = true;
   pace.mayRun();
   assert.equal(corkedAfterGather(), 0);
 });
