@@ -8,7 +8,7 @@ import {
   rawJson,
   writeJson,
 } from '../../../../../node/base/lib/json-writer.ts';
-import { finish } from '../../../../../node/base/lib/steps.ts';
+import { BULK_BYTES, finish } from '../../../../../node/base/lib/steps.ts';
 
 const written = (value: unknown): string => finish(writeJson(value)).toString();
 const stepsOf = (value: unknown): number => [...writeJson(value)].length;
@@ -24,7 +24,8 @@ test('the text is that of JSON.stringify', () => {
   );
   const deep = JSON.parse('['.repeat(3000) + JSON.stringify(long) + ']'.repeat(3000));
   assert.equal(written(deep), JSON.stringify(deep));
-  assert.ok(stepsOf(deep) < 5, 'deep values are serialized whole');
+  const copyingSteps = Math.ceil(Buffer.byteLength(JSON.stringify(deep)) / BULK_BYTES);
+  assert.ok(stepsOf(deep) <= 1 + copyingSteps, 'deep values are serialized whole');
 });
 
 test('a large value takes many steps, and a small one none', () => {

@@ -24,10 +24,11 @@ function setUp(...places: (typeof PLACES)[number][]) {
   const tally = new CallTally();
   const events: string[] = [];
   const recorded: number[] = [];
-  const world = { isPlaced: false, refusal: null as Answer<CallResult> | null };
+  const world = { isPlaced: false, leavesInCall: false, refusal: null as Answer<CallResult> | null };
   const executeIn = (place: (typeof PLACES)[number]): ExecutedCall | null => {
     if (!places.includes(place)) return null;
     clock.advance(10);
+    if (world.leavesInCall) exchange.close();
     return returning(place);
   };
   const dispatcher = new Dispatcher({
@@ -93,7 +94,7 @@ for (const place of PLACES) {
     streamed.exchange.pace.waitedMs = 3;
     await streamed.invoke({ stream: aStream({ beganAtMs: streamed.clock.monotonicMs() + 2 }) });
     const gone = setUp(place);
-    gone.exchange.close();
+    gone.world.leavesInCall = true;
     await gone.invoke();
     const authorizer = setUp(place);
     Object.assign(authorizer.exchange, { task: handlerTask('protected') });
@@ -106,15 +107,19 @@ for (const place of PLACES) {
 }
 
 test('a queued call is abandoned with its client, and a refusal has no latency', async () => {
-  for (const isEarly of [true, false]) {
-    const { world, exchange, events, invoke, latencies } = setUp();
-    world.refusal = fail({ code: 'UNAVAILABLE', message: '' });
-    if (isEarly) exchange.close();
-    assert.equal(await invoke(), world.refusal);
-    assert.equal(events.includes('abandon'), isEarly);
-    exchange.close();
-    assert.deepEqual([events.filter((event) => event === 'abandon').length, latencies()], [1, []]);
-  }
+  const { world, exchange, events, invoke, latencies } = setUp();
+  world.refusal = fail({ code: 'UNAVAILABLE', message: '' });
+  assert.equal(await invoke(), world.refusal);
+  assert.equal(events.includes('abandon'), false);
+  exchange.close();
+  assert.deepEqual([events.filter((event) => event === 'abandon').length, latencies()], [1, []]);
+});
+
+test('the call of a client that has gone is neither sent nor queued', async () => {
+  const { exchange, events, invoke, latencies } = setUp('remote', 'queued');
+  exchange.close();
+  assert.partialDeepStrictEqual(await invoke(), { ok: false, error: { code: 'UNAVAILABLE' } });
+  assert.deepEqual([events, latencies()], [[], []]);
 });
 
 test("only the time outside the daemon's queues is reported as demand", async () => {
