@@ -165,7 +165,8 @@ export class Turns {
   };
 
   get #isUsedUp(): boolean {
-    return this.#deps.clock.monotonicMs() - this.#startedAtMs >= (this.hasShortTurns ? TURN_MS : LONG_TURN.ms);
+    const limitMs = this.hasShortTurns ? TURN_MS : LONG_TURN.ms;
+    return this.#deps.clock.monotonicMs() - this.#startedAtMs >= limitMs;
   }
 
   readonly #afterMicrotasks = (): void => process.nextTick(this.#goOn);

@@ -39,7 +39,7 @@ export class GatewayDemand {
       ready.filter(({ isCrowded }) => !isCrowded).length > 1 &&
       busySum(ready) < (BUSY_SHARE / 2) * (ready.length - 1);
     this.#quietSeconds = hasSpare && !this.#isFixed ? this.#quietSeconds + 1 : 0;
-    if (this.#quietSeconds < QUIET_SECONDS) return this.review(ready);
+    if (this.#quietSeconds < QUIET_SECONDS) return void this.review(ready);
     this.#quietSeconds = 0;
     this.wanted = ready.length - 1;
   }

@@ -95,7 +95,8 @@ export class Dispatcher {
     record: (latencyMs: number) => void,
   ): void {
     const latencyMs = (stream?.beganAtMs ?? this.#deps.clock.monotonicMs()) - sinceMs;
-    if (stream?.beganAtMs !== undefined || caller.isClosed || caller.task !== task) return record(latencyMs);
+    if (stream?.beganAtMs !== undefined || caller.isClosed || caller.task !== task)
+      return void record(latencyMs);
     const beforeMs = caller.pace.waitedMs;
     caller.onClose(() => record(latencyMs + caller.pace.waitedMs - beforeMs));
   }
