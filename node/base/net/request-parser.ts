@@ -56,6 +56,10 @@ export class RequestParser {
     this.#events = events;
     const parser = this.#parser;
     parser.initialize(HTTPParser.REQUEST, {});
+    // Empty lines between requests begin none (RFC 9112, section 2.2).
+    parser[HTTPParser.kOnMessageBegin] = () => {
+      this.state = 'head';
+    };
     parser[HTTPParser.kOnHeaders] = (part: string[], url: string) => {
       this.#parts.push(...part);
       this.#url += url;
@@ -78,7 +82,6 @@ export class RequestParser {
 
   /** Parses the next bytes. Returns what is wrong with them, or null. */
   read(bytes: Buffer): ParseError | null {
-    if (this.state === 'between') this.state = 'head';
     // The parser stops after each request for an upgrade, also if the connection goes on with HTTP.
     for (let rest = bytes; ; ) {
       if (this.state === 'upgraded') {

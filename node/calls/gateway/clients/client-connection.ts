@@ -100,9 +100,9 @@ export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
 
   consume(bytes: Buffer): void {
     if (this.#input !== 'open') return;
-    if (this.#parser.state === 'between' && this.#serving === null)
-      this.#sinceMs = this.#deps.clock.monotonicMs();
+    const wasIdle = this.#parser.state === 'between' && this.#serving === null;
     const error = this.#parser.read(bytes);
+    if (wasIdle && this.#parser.state !== 'between') this.#sinceMs = this.#deps.clock.monotonicMs();
     // A request that closes the connection still gets its response, whatever follows it.
     if (error !== null) this.#reject(brokenRequest(error.code));
     this.#serveNext();

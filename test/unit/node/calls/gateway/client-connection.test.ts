@@ -313,6 +313,35 @@ describe('time limits', () => {
     assert.deepEqual([statuses(), socket.destroyed], [[204], true]);
   });
 
+  test('an empty line after a request neither begins the next one nor extends the keep-alive time', async () => {
+    const { socket, receive, respond, pass, statuses } = open();
+    await receive(GET);
+    await respond();
+    await pass(1);
+    await receive('\r\n');
+    await pass(options.keepAliveMs + options.keepAliveGraceMs - 2);
+    assert.deepEqual([statuses(), socket.destroyed], [[204], false]);
+    await pass(1);
+    assert.deepEqual([statuses(), socket.destroyed], [[204], true]);
+  });
+
+  test('the time for a later head starts with its first byte, or with the response before it', async () => {
+    for (const isPipelined of [false, true]) {
+      const { receive, respond, pass, statuses } = open();
+      await receive(isPipelined ? `${GET}GET /` : GET);
+      await pass(options.headersTimeoutMs);
+      await respond();
+      if (!isPipelined) {
+        await pass(options.keepAliveMs);
+        await receive('GET /');
+      }
+      await pass(options.headersTimeoutMs - 1);
+      assert.deepEqual(statuses(), [204]);
+      await pass(1);
+      assert.deepEqual(statuses(), [204, 408]);
+    }
+  });
+
   test('a body is due only while the gateway waits for it', async () => {
     const expecting = open();
     await expecting.receive(post(9, 'Expect: 100-continue'));
