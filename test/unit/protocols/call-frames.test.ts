@@ -51,6 +51,16 @@ test('the small frames of one turn share a write', async () => {
   assert.equal(writes.length, 1);
 });
 
+test('a frame that is sent while another is being written follows it', async () => {
+  const { stream, writes } = setUp();
+  const send = batchWriter(stream, InvokeRequest, (flush) => flush());
+  const requests = [3 * BATCH_BYTES, 1].map(requestOf);
+  requests.forEach(send);
+  await settled();
+  const expected = requests.map((request) => frame(encode(InvokeRequest, request)));
+  assert.ok(Buffer.concat(writes).equals(Buffer.concat(expected)));
+});
+
 test('a payload above its limit is refused before anything is written', async () => {
   const { stream, writes } = setUp();
   const send = batchWriter(stream, InvokeResponse, queueMicrotask);

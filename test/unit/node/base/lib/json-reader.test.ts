@@ -71,6 +71,11 @@ test('UTF-8 is decoded in steps, which may end inside a character', () => {
   assert.equal([...decodeUtf8(Buffer.from('{}'))].length, 0);
 });
 
+test('bytes that end inside a character are decoded as by toString', () => {
+  const bytes = Buffer.from('a€').subarray(0, -1);
+  assert.equal(finish(decodeUtf8(bytes)), bytes.toString());
+});
+
 test('null can be omitted, as by a reviver', () => {
   const text = '{"a":1,"a":null,"b":[null,{"c":null},"null"],"null":0}';
   const expected = JSON.parse(text, (_key, value) => value ?? undefined);

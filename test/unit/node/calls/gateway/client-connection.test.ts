@@ -89,6 +89,17 @@ describe('requests on one connection', () => {
     assert.deepEqual([exchanges.length, socket.isPaused()], [12, false]);
   });
 
+  test('keep their bytes while they wait, although other connections read into the same buffer', async () => {
+    const { socket, last, receive, respond } = open();
+    await receive(GET + GET);
+    const shared = Buffer.from(`${post(4)}mine`);
+    socket.emit('data', shared);
+    shared.write('your', shared.length - 4);
+    await respond();
+    await respond();
+    assert.equal(String(await last().readBody()), 'mine');
+  });
+
   test('never start after the connection has closed, and the one in progress learns of that', async () => {
     const { socket, exchanges, last, receive, pass, clock } = open();
     await receive(GET + GET);

@@ -40,7 +40,9 @@ test('a body is collected whole, with or without a declared length', async () =>
     });
     for (let at = 5; at < whole.length; at += 7000) body.push(whole.subarray(at, at + 7000));
     body.end();
-    assert.deepEqual([await read, reserved, owner.wanted, body.peek()], [whole, whole.length, 1, null]);
+    // A failing `deepEqual` would take very long to print the difference.
+    assert.ok(whole.equals(await read));
+    assert.deepEqual([reserved, owner.wanted, body.peek()], [whole.length, 1, null]);
     assert.deepEqual(await buffer(body.open(UNPACED)), whole);
   }
 });
