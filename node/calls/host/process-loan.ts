@@ -28,7 +28,7 @@ import {
 const REPORTS_PER_USE = 8;
 
 export interface LoanDependencies {
-  readonly domains: Pick<SiteDomains, 'at' | 'enter' | 'sleepsOnWays'>;
+  readonly domains: Pick<SiteDomains, 'at' | 'enter' | 'hasGuaranteedWays' | 'sleepsOnWays'>;
   readonly processes: Pick<SiteProcesses, 'beginCall' | 'serverLogOf'>;
   readonly runner: Pick<CallRunner, 'occupy' | 'samplingTerms' | 'addSample'>;
   readonly health: Pick<SiteHealth, 'record'>;

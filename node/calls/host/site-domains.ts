@@ -230,10 +230,14 @@ export class SiteDomains {
     return { ...stay, span: stay.span instanceof Promise ? stay.span.then(watch) : watch(stay.span) };
   }
 
+  get hasGuaranteedWays(): boolean {
+    return this.latest.room !== null;
+  }
+
   /** Whether calls have guaranteed ways and wait long enough to return them. A lent process could not do that. */
   get sleepsOnWays(): boolean {
     const { cpus, callMs } = this.#profile;
-    return (1 - cpus) * callMs >= 2 * SLEEP_POLL_MS && this.latest.room !== null;
+    return (1 - cpus) * callMs >= 2 * SLEEP_POLL_MS && this.hasGuaranteedWays;
   }
 
   #count(domain: SiteDomain, weight: CallProfile): Cancel {

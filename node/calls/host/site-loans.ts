@@ -26,6 +26,11 @@ export const CEILING_MS = 250;
  * are recalled.
  */
 const RECALL_GAP_MS = 10;
+/**
+ * A loan holds guaranteed ways between calls too, when another function could use them. Such a function gets its first
+ * loan only once requests have come for `forMs`, without a longer gap. A refused gateway pauses for most of that gap.
+ */
+export const STEADY_DEMAND = { forMs: 500, gapMs: 350 };
 
 export interface SiteLoansDependencies extends LoanDependencies {
   readonly processes: LoanDependencies['processes'] & Pick<SiteProcesses, 'choose'>;
@@ -44,6 +49,7 @@ export class SiteLoans {
   readonly #requests: Request[] = [];
   /** Loans that have not been recalled, oldest first. */
   readonly #open = new Set<ProcessLoan>();
+  #demand = { sinceMs: 0, atMs: Number.NEGATIVE_INFINITY };
   #ceiling = { slots: 0, setAtMs: Number.NEGATIVE_INFINITY };
 
   constructor(dependencies: SiteLoansDependencies) {
@@ -63,6 +69,8 @@ export class SiteLoans {
   /** Queues a request for a loan. The caller must then call `grant`, which settles the request. */
   request(borrower: Borrower): Promise<Loan | null> {
     const sinceMs = this.#deps.clock.monotonicMs();
+    const isSteady = sinceMs - this.#demand.atMs <= STEADY_DEMAND.gapMs;
+    this.#demand = { sinceMs: isSteady ? this.#demand.sinceMs : sinceMs, atMs: sinceMs };
     return new Promise((resolve) => this.#requests.push({ borrower, sinceMs, resolve }));
   }
 
@@ -74,11 +82,12 @@ export class SiteLoans {
     for (let first = this.#requests[0]; first !== undefined; first = this.#requests[0]) {
       const nowMs = clock.monotonicMs();
       const [{ borrower, sinceMs }, { busy, concurrency }] = [first, budget];
-
+      const isOccasional = this.slots === 0 && nowMs - this.#demand.sinceMs < STEADY_DEMAND.forMs;
       const ceiling =
         nowMs < this.#ceiling.setAtMs + CEILING_MS ? this.#ceiling.slots : Number.POSITIVE_INFINITY;
       const isRefused =
         this.#deps.domains.sleepsOnWays ||
+        (isOccasional && this.#deps.domains.hasGuaranteedWays) ||
         this.slots >= Math.min(ceiling, busy * concurrency) ||
         nowMs - sinceMs >= LOAN_WAIT_MS;
       const mustWait = runner.executing >= busy * concurrency || sinceMs >= beforeMs;

@@ -5,7 +5,12 @@ import { PausedTime } from '../../../../../node/base/lib/paused-time.ts';
 import { Lender } from '../../../../../node/calls/gateway/loans/lender.ts';
 import type { ToBorrower } from '../../../../../node/calls/gateway/loans/messages.ts';
 import { ServerLog } from '../../../../../node/calls/host/server-log.ts';
-import { CEILING_MS, LOAN_WAIT_MS, SiteLoans } from '../../../../../node/calls/host/site-loans.ts';
+import {
+  CEILING_MS,
+  LOAN_WAIT_MS,
+  SiteLoans,
+  STEADY_DEMAND,
+} from '../../../../../node/calls/host/site-loans.ts';
 import { type Borrower, type Loan, type LoanUse, NO_BUDGET } from '../../../../../node/calls/host/types.ts';
 import { A_FAULT, unexpected } from '../../../../support/builders/calls.ts';
 import { aLoan, NO_USE } from '../../../../support/builders/calls-gateway.ts';
@@ -133,6 +138,7 @@ function siteOf(busy: number, concurrency: number) {
     recalled: [] as string[],
     freeSlots: 0,
     sleepsOnWays: false,
+    hasGuaranteedWays: false,
     watcher() {},
   };
   const member = {
@@ -184,6 +190,9 @@ function siteOf(busy: number, concurrency: number) {
     ...{ clock, runner, onLog: note('log'), onReturn: note('return') },
     health: { record: (...values) => world.outcomes.push(values) },
     domains: {
+      get hasGuaranteedWays() {
+        return world.hasGuaranteedWays;
+      },
       get sleepsOnWays() {
         return world.sleepsOnWays;
       },
@@ -334,6 +343,18 @@ test('a site whose calls sleep on guaranteed ways recalls its loans, and lends n
   world.sleepsOnWays = true;
   loan?.report(USE);
   assert.deepEqual([world.recalled, await borrow('pipes')], [['a'], null]);
+});
+
+test('a site with guaranteed ways begins to lend only under steady demand', async () => {
+  const { clock, world, borrow } = siteOf(1, 2);
+  const { forMs, gapMs } = STEADY_DEMAND;
+  world.hasGuaranteedWays = true;
+  const lent = [];
+  for (const afterMs of [0, gapMs, gapMs + 1, gapMs, forMs - gapMs - 1, 1, 10 * gapMs]) {
+    clock.advance(afterMs);
+    lent.push((await borrow('server')) !== null);
+  }
+  assert.deepEqual(lent, [false, false, false, false, false, true, true]);
 });
 
 test("the loans of a process count in its domain's load by their reported use, and its failures in its health", async () => {
