@@ -9,6 +9,8 @@ import { bytes, listOf, nullable, type Value, whole } from './fields.ts';
 export const MAX_SECRET_BYTES = 64 * 1024;
 /** The limit for all secrets of a task or a run, which are replicated in the log. */
 export const MAX_SECRETS_BYTES = 256 * 1024;
+/** The maximum size of the secrets as JSON, allowing for base64 and white space. */
+export const MAX_SECRETS_JSON_BYTES = 2 * MAX_SECRETS_BYTES;
 export const MAX_SECRETS = 32;
 
 export const SECRET_NAME_RULE = 'a letter or "_", then up to 63 letters, digits, "_", "." or "-"';

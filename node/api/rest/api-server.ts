@@ -16,8 +16,7 @@ import type { Clock } from '../../base/lib/ports.ts';
 import type { Endpoints } from '../../calls/http/client.ts';
 import { respondAndClose } from '../../calls/http/errors.ts';
 import type { RestOptions } from '../../calls/http/options.ts';
-import { framingError, normalizeTarget } from '../../calls/http/request-target.ts';
-import { isOversized } from './body-limits.ts';
+import { framingError, isOversized, normalizeTarget } from '../../calls/http/request-target.ts';
 
 /** A streamed response has more listeners than the ten above which Node warns of a leak. */
 const MAX_RESPONSE_LISTENERS = 24;

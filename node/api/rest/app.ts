@@ -27,11 +27,12 @@ import {
   type RateCounter,
   type RateLimits,
 } from '../../calls/http/rate-limits.ts';
+import { isOversized } from '../../calls/http/request-target.ts';
 import { traceIdOfRequest, traceRequest } from '../../calls/http/request-trace.ts';
 import { checkTenant } from '../../calls/http/tenancy.ts';
 import { serializerCompiler, validatorCompiler } from '../../calls/http/validation.ts';
 import { addAuditHook, checkConfig } from './audit.ts';
-import { isOversized, jsonTooLarge, oversized } from './body-limits.ts';
+import { jsonTooLarge, oversized } from './body-limits.ts';
 import type { Forwarder } from './forward.ts';
 import { addJsonBodies } from './json-bodies.ts';
 import { addKeyHooks } from './key-hooks.ts';

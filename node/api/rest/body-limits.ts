@@ -1,20 +1,8 @@
 /** The size limits of request bodies. Each refusal names the limit that applies to the request, and a remedy. */
-import type { IncomingMessage } from 'node:http';
 import type { FastifyRequest } from 'fastify';
 import { ApiError } from '../../calls/http/errors.ts';
 import type { RestOptions } from '../../calls/http/options.ts';
-import { MAX_SECRETS_JSON_BYTES } from './schemas/secrets.ts';
-
-/** The allowance for boundaries, part headers and fields, in addition to the file. */
-const FORM_OVERHEAD_BYTES = 64 * 1024 + MAX_SECRETS_JSON_BYTES;
-
-const isFileUpload = (url = ''): boolean => /^\/files\/?(\?|$)/.test(url);
-
-/** Whether the request's Content-Length exceeds the limit of an upload, which applies to every route. */
-export function isOversized({ url, headers }: IncomingMessage, options: RestOptions): boolean {
-  const limit = isFileUpload(url) ? options.maxFileBytes : options.maxUploadBytes + FORM_OVERHEAD_BYTES;
-  return Number(headers['content-length'] ?? 0) > limit;
-}
+import { isFileUpload } from '../../calls/http/request-target.ts';
 
 /** The error for a request that `isOversized`. It names the route's own limit, if that is lower. */
 export function oversized(request: FastifyRequest, { maxFileBytes, maxUploadBytes }: RestOptions): ApiError {

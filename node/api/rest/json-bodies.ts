@@ -17,6 +17,7 @@ declare module 'fastify' {
 
 /** An occasional large request, such as a page of the dashboard, is sliced but not slowed down. */
 const BURST_MS = 100;
+const ANONYMOUS = '';
 
 function* readBody(request: FastifyRequest, body: Buffer): Steps<unknown> {
   const { config, schema } = request.routeOptions;
@@ -30,7 +31,7 @@ function* readBody(request: FastifyRequest, body: Buffer): Steps<unknown> {
 export function addJsonBodies(app: FastifyInstance, clock: Clock): void {
   const pacer = new Pacer(BURST_MS, clock);
   app.decorateRequest('paced', function (steps) {
-    return pacer.run(this.principal?.tenant ?? '', steps);
+    return pacer.run(this.principal ? this.principal.tenant : ANONYMOUS, steps);
   });
   app.addContentTypeParser('*', { parseAs: 'buffer' }, async (request: FastifyRequest, body: Buffer) => {
     if (request.is404) return undefined;

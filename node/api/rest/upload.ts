@@ -9,6 +9,7 @@ import { MAX_COMMAND_BYTES, MAX_NAME_BYTES, type Needs } from '../../../protocol
 import { SettingsFields, toSettings } from '../../../protocols/schema/function-config.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
+import { MAX_SECRETS_JSON_BYTES } from '../../../protocols/schema/secret.ts';
 import { ArchivePath, MaxRunning, type Task, type Variable, Warm } from '../../../protocols/schema/task.ts';
 import { hasControlCharacters } from '../../../protocols/schema/text.ts';
 import { orNull } from '../../base/lib/or-null.ts';
@@ -18,7 +19,7 @@ import type { UploadFields } from '../../master/requests.ts';
 import type { RestBackend } from './backend.ts';
 import { uploadTooLarge } from './body-limits.ts';
 import { needsFields, toNeeds } from './schemas/fields.ts';
-import { MAX_SECRETS_JSON_BYTES, parseSecrets } from './schemas/secrets.ts';
+import { parseSecrets } from './schemas/secrets.ts';
 import { parseVariables } from './schemas/variables.ts';
 
 const FORM_FIELDS =

@@ -12,9 +12,9 @@ export const MAX_CHARGE_MS = 20;
 export class Pacer {
   readonly #burstMs: number;
   readonly #clock: Pick<Clock, 'monotonicMs' | 'after' | 'soon'>;
-  readonly #turns = new KeyedMutex<string>();
+  readonly #turns = new KeyedMutex<string | null>();
   /** When each tenant's past work will have been only its share of the elapsed time. */
-  readonly #paidAtMs = new Map<string, number>();
+  readonly #paidAtMs = new Map<string | null, number>();
 
   /** @param burstMs the work that a tenant may do without pauses after it has been idle */
   constructor(burstMs: number, clock: Pick<Clock, 'monotonicMs' | 'after' | 'soon'>) {
@@ -25,14 +25,15 @@ export class Pacer {
   /**
    * The first step runs at once and is free, so small work never waits. After that, a tenant gets at most one slice in
    * each turn of the event loop, and its jobs take turns.
+   * @param tenant null for the cluster's operator, whose work is sliced but never paused
    */
-  async run<Result>(tenant: string, steps: Steps<Result>): Promise<Result> {
+  async run<Result>(tenant: string | null, steps: Steps<Result>): Promise<Result> {
     let step = steps.next();
     while (!step.done) step = await this.#turns.take(tenant, () => this.#slice(tenant, steps));
     return step.value;
   }
 
-  async #slice<Result>(tenant: string, steps: Steps<Result>): Promise<IteratorResult<void, Result>> {
+  async #slice<Result>(tenant: string | null, steps: Steps<Result>): Promise<IteratorResult<void, Result>> {
     const clock = this.#clock;
     const paidAtMs = this.#paidAtMs.get(tenant) ?? Number.NEGATIVE_INFINITY;
     const pauseMs = paidAtMs - clock.monotonicMs() - this.#burstMs / SHARE;
@@ -45,7 +46,7 @@ export class Pacer {
       }
     } finally {
       const costMs = Math.min(MAX_CHARGE_MS, clock.monotonicMs() - startedAtMs);
-      this.#paidAtMs.set(tenant, Math.max(paidAtMs, startedAtMs) + costMs / SHARE);
+      if (tenant !== null) this.#paidAtMs.set(tenant, Math.max(paidAtMs, startedAtMs) + costMs / SHARE);
     }
   }
 }

@@ -1,8 +1,13 @@
-/** Gives every request one host, a path and a known framing, as RFC 9112, sections 3.2 and 6.1, require of a server. */
+/**
+ * The checks of a request's head that precede routing. It needs one host, a path and a known framing (RFC 9112, sections
+ * 3.2 and 6.1).
+ */
 import type { IncomingMessage } from 'node:http';
+import { MAX_SECRETS_JSON_BYTES } from '../../../protocols/schema/secret.ts';
 import { hasOtherCoding } from '../../base/net/hop-by-hop.ts';
-import { ApiError } from '../../calls/http/errors.ts';
-import { isValidHost } from '../../calls/http/http-headers.ts';
+import { ApiError } from './errors.ts';
+import { isValidHost } from './http-headers.ts';
+import type { RestOptions } from './options.ts';
 
 const ABSOLUTE = /^https?:\/\/([^/?#@]+)([/?].*)?$/i;
 
@@ -47,4 +52,18 @@ export function framingError({
     return new ApiError('BAD_REQUEST', 'a Transfer-Encoding needs HTTP/1.1, and must end with "chunked"');
   const message = 'only the transfer coding "chunked" is supported; name a compression in Content-Encoding';
   return hasOtherCoding(codings) ? new ApiError('NOT_IMPLEMENTED', message) : null;
+}
+
+/** The allowance for boundaries, part headers and fields, in addition to the file. */
+const FORM_OVERHEAD_BYTES = 64 * 1024 + MAX_SECRETS_JSON_BYTES;
+
+export const isFileUpload = (url = ''): boolean => /^\/files\/?(\?|$)/.test(url);
+
+/** Whether the request's Content-Length exceeds the limit of an upload, which applies to every route of the API. */
+export function isOversized(
+  { url, headers }: Pick<IncomingMessage, 'url' | 'headers'>,
+  options: Pick<RestOptions, 'maxFileBytes' | 'maxUploadBytes'>,
+): boolean {
+  const limit = isFileUpload(url) ? options.maxFileBytes : options.maxUploadBytes + FORM_OVERHEAD_BYTES;
+  return Number(headers['content-length'] ?? 0) > limit;
 }

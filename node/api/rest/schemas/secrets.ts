@@ -13,9 +13,6 @@ import {
 import { orNull } from '../../../base/lib/or-null.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
 
-/** The maximum size of the secrets as JSON, allowing for base64 and white space. */
-export const MAX_SECRETS_JSON_BYTES = 2 * MAX_SECRETS_BYTES;
-
 export const SecretsField = Type.Unsafe<Readonly<Record<string, string>>>({
   type: 'object',
   additionalProperties: { type: 'string' },

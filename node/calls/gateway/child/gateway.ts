@@ -25,6 +25,7 @@ import type { Exchange } from '../../http/exchange.ts';
 import { sendBody } from '../../http/exchange.ts';
 import { CALLS_PROBE, isRead, loggable } from '../../http/http-headers.ts';
 import { OpenResponses } from '../../http/open-responses.ts';
+import { isOversized } from '../../http/request-target.ts';
 import { ApiRelay } from '../clients/api-relay.ts';
 import { BufferBudget } from '../clients/buffer-budget.ts';
 import type { ClientConnection } from '../clients/client-connection.ts';
@@ -272,7 +273,8 @@ export class Gateway {
     control: Control<SocketExchange>,
   ): Promise<void> {
     const { head } = exchange;
-    const entry = apiEntry(head);
+    // The daemon refuses an oversized request, with or without credentials.
+    const entry = isOversized(head, this.#settings.options) ? null : apiEntry(head);
     const renewal = entry === null ? undefined : this.#answers.confirm();
     if (renewal !== undefined) await renewal;
     // Until all members support instances, the daemon executes each call of its own API as a durable run.

@@ -14,6 +14,7 @@ import { clientOf } from '../../http/client.ts';
 import type { Place } from '../../http/connections.ts';
 import { tooManyConnections } from '../../http/connections.ts';
 import { ApiError, brokenRequest, rawResponseOf } from '../../http/errors.ts';
+import { sendBody } from '../../http/exchange.ts';
 import type { RestOptions } from '../../http/options.ts';
 import type { Transfer } from '../../http/pace.ts';
 import { framingError, normalizeTarget } from '../../http/request-target.ts';
@@ -224,7 +225,10 @@ export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
     if (next instanceof ApiError) return void this.fail(next);
     this.#serving = next;
     this.place?.setIdle(false);
-    this.#deps.serve(next, this);
+    const { headers, httpVersion } = next.head;
+    if (headers.expect === undefined || next.awaitsContinue || httpVersion !== '1.1')
+      this.#deps.serve(next, this);
+    else sendBody(next, 417, {}, new Uint8Array());
     if (this.#input === 'ended') this.#onEnd();
   }
 

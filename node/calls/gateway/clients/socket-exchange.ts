@@ -21,6 +21,7 @@ const COPIED_BYTES = 16_384;
 /** The TCP keep-alive delay, for detecting a WebSocket client that has vanished without closing its connection. */
 const WEBSOCKET_KEEP_ALIVE_MS = 60_000;
 const NOT_IN_HEADER = /[^\t\x20-\x7e\x80-\xff]/;
+const CONTINUE = /\b100-continue\b/i;
 const EMPTY = Buffer.alloc(0);
 
 /** The connection that an exchange belongs to. */
@@ -64,7 +65,7 @@ export class SocketExchange implements Exchange, BodyOwner {
     this.client = client;
     this.pace = pace;
     this.#owner = owner;
-    this.awaitsContinue = head.headers.expect?.toLowerCase() === '100-continue';
+    this.awaitsContinue = head.headers.expect !== undefined && CONTINUE.test(head.headers.expect);
   }
 
   get isComplete(): boolean {

@@ -24,6 +24,7 @@ export const KNOWN: Readonly<Record<string, { readonly fsched: string; readonly 
     fsched: '400 from the proxy',
     nginx: '200 OK | GET /; X-A: a\x01b',
   },
+  'another expectation': { fsched: '417 from the proxy', nginx: '200 OK | POST /; abc' },
   'a bare line feed in the request': {
     fsched: '400 from the proxy',
     nginx: '200 OK | GET /; X-A: a; X-B: b',

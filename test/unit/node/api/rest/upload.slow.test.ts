@@ -154,6 +154,12 @@ test('an oversized Content-Length gets 413 before the body is read', async () =>
   assert.equal((await rest.call('GET', '/healthz')).status, 200);
 });
 
+test('an oversized direct call gets 413 before its credentials are checked', async () => {
+  await using rest = await startRest({ maxUploadBytes: MiB });
+  const head = `POST /functions/f/invoke HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer x\r\nContent-Length: ${4 * MiB}\r\n\r\n`;
+  assert.match(await sendRaw(rest.port, head, /"code"/), /^HTTP\/1\.1 413 /);
+});
+
 test('a client that sends Expect with an allowed size gets 100 Continue', async () => {
   await using rest = await startRest();
   const form = filePart('a.py') + end;

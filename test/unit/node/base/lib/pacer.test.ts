@@ -77,3 +77,12 @@ test('a slice that fails is charged, and a very long one only up to a limit', as
   assert.equal(await pacer.run('t', work('a', 2, 0)), 'a');
   assert.deepEqual(pauses, [MAX_CHARGE_MS / SHARE - 2 * MAX_CHARGE_MS]);
 });
+
+test("the operator's work is sliced, but never paused", async () => {
+  const { pacer, work, events, pauses } = setUp(1);
+  await countTurns(pacer.run(null, work('a', 20)), events);
+  assert.deepEqual(pauses, []);
+  assert.doesNotMatch(events.slice(1).join(''), /aa/);
+  await pacer.run('t', work('b', 20));
+  assert.notDeepEqual(pauses, []);
+});

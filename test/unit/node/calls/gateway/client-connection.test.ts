@@ -353,6 +353,13 @@ describe('time limits', () => {
     }
   });
 
+  test('an unknown expectation gets 417, and the connection goes on', async () => {
+    const { client, last, receive } = open();
+    await receive(`${post(1, 'Expect: more')}a`, get('Expect: 100-Continue, more'));
+    assert.match(client.received, /^HTTP\/1.1 417 .*\r\n\r\n$/s);
+    assert.equal(last().head.method, 'GET');
+  });
+
   test('a body is due only while the gateway waits for it', async () => {
     const expecting = open();
     await expecting.receive(post(9, 'Expect: 100-continue'));
