@@ -1,13 +1,14 @@
 /**
- * llhttp, the HTTP parser inside node:http. Node's server and client around that parser take several times the CPU time
- * per message, and read without regard to other connections.
+ * Parses HTTP/1 messages with llhttp, the parser inside node:http. Node's server and client around that parser take
+ * several times the CPU time per message, and read without regard to other connections.
  */
+import { maxHeaderSize } from 'node:http';
 import { createRequire } from 'node:module';
 import { FIRST_SLICE_BYTES, MAX_SLICE_BYTES } from '../lib/paced-reader.ts';
 
-export interface Llhttp {
+interface Llhttp {
   [callback: number]: unknown;
-  initialize(type: number, resource: object, maxHeadBytes?: number, leniency?: number): void;
+  initialize(type: number, resource: object, maxHeadBytes: number, leniency: number): void;
   /** Returns the number of bytes that were parsed. */
   execute(bytes: Uint8Array): number | ParseError;
   finish(): Error | undefined;
@@ -34,51 +35,172 @@ export const METHODS: ReadonlyMap<number, string> = new Map(
   common.methods.map((name, at) => [name === 'QUERY' ? 46 : at, name]),
 );
 
-/** The arguments of `kOnHeadersComplete`. A long head has come through `kOnHeaders`, and has no `headers` here. */
-export type ParsedHead = [
-  major: number,
-  minor: number,
-  headers: string[] | undefined,
-  method: number,
-  url: string | undefined,
-  status: number,
-  message: string,
-  isUpgrade: boolean,
-  keepsAlive: boolean,
-];
+export interface MessageHead {
+  readonly httpVersion: string;
+  readonly rawHeaders: string[];
+  /** llhttp's number of a request's method. */
+  readonly method: number;
+  readonly url: string;
+  readonly status: number;
+  readonly isUpgrade: boolean;
+  readonly keepsAlive: boolean;
+}
 
+/** The length of a body. It is infinite for a body that ends with the connection. */
+export type Framing = number | 'chunks' | 'invalid';
+
+export interface MessageEvents {
+  onHead(head: MessageHead): Framing;
+  /** The chunk is a copy, and may be retained. */
+  onData(chunk: Buffer): void;
+  onComplete(): void;
+}
+
+/** What llhttp does after a head. */
+const NEXT = { body: 0, stop: 2, error: -1 };
 /** The number of chunks that the parser reads in about half a turn. */
 const CHUNKS_PER_SLICE = 128;
 const MIN_SLICE_BYTES = 1024;
+const isText = (byte: number): boolean => byte !== 0x0d && byte !== 0x0a;
 
-/** Joins the chunks of a body that one slice contains, and chooses the size of the next slice from their number. */
-export class BodyChunks {
+/** llhttp reads heads and chunked bodies. Any other body is only counted, which saves three callbacks from C++. */
+export class MessageParser {
+  /** The part of a message that the bytes so far end in. */
+  state: 'between' | 'head' | 'body' | 'chunks' | 'invalid' = 'between';
+  /** The most bytes that the next `read` should get. */
   sliceBytes = FIRST_SLICE_BYTES;
+  readonly #parser = new HTTPParser();
+  readonly #events: MessageEvents;
+  readonly #reset: () => void;
+  /** The parts of a long head. */
+  #parts: { readonly rawHeaders: string[]; url: string } | null = null;
+  #missingBytes = 0;
   #chunks: Buffer[] = [];
-  #count = 0;
+  #chunksInSlice = 0;
 
-  add(chunk: Buffer): void {
-    this.#chunks.push(chunk);
-    this.#count += 1;
+  constructor(type: number, leniency: number, events: MessageEvents) {
+    const parser = this.#parser;
+    this.#events = events;
+    this.#reset = () => parser.initialize(type, events, maxHeaderSize, leniency);
+    this.#reset();
+    parser[HTTPParser.kOnHeaders] = (part: string[], url: string) => {
+      this.#parts ??= { rawHeaders: [], url: '' };
+      this.#parts.rawHeaders.push(...part);
+      this.#parts.url += url;
+    };
+    parser[HTTPParser.kOnHeadersComplete] = this.#onHead;
+    parser[HTTPParser.kOnBody] = (chunk: Buffer) => {
+      this.#chunks.push(chunk);
+      this.#chunksInSlice += 1;
+    };
   }
 
-  /** Returns null if there is no chunk. */
-  take(): Buffer | null {
-    const chunks = this.#chunks;
-    if (chunks.length <= 1) return chunks.pop() ?? null;
-    this.#chunks = [];
-    return Buffer.concat(chunks);
-  }
-
-  /** @param isChunked whether chunks or another message may follow; otherwise the rest of a plain body does */
-  endSlice(bytes: number, isChunked: boolean): void {
-    const count = this.#count;
-    this.#count = 0;
-    if (!isChunked) this.sliceBytes = MAX_SLICE_BYTES;
+  /** Parses the next bytes. Returns what is wrong with them, or null. */
+  read(bytes: Buffer): ParseError | null {
+    for (let rest = bytes; rest.length > 0; ) {
+      const parsed = this.state === 'body' ? this.#count(rest) : this.#execute(rest);
+      if (typeof parsed !== 'number') return parsed;
+      if (this.state === 'body' && this.#missingBytes === 0) this.#complete();
+      if (parsed === rest.length) break;
+      rest = rest.subarray(parsed);
+    }
+    const count = this.#chunksInSlice;
+    this.#chunksInSlice = 0;
+    if (this.state === 'body') this.sliceBytes = MAX_SLICE_BYTES;
     else if (count === 0) this.sliceBytes = FIRST_SLICE_BYTES;
     else {
-      const fitting = Math.floor((CHUNKS_PER_SLICE * bytes) / count);
+      const fitting = Math.floor((CHUNKS_PER_SLICE * bytes.length) / count);
       this.sliceBytes = Math.max(MIN_SLICE_BYTES, Math.min(MAX_SLICE_BYTES / 2, fitting));
     }
+    return null;
+  }
+
+  /** Call this at the end of the connection, which completes a body that has neither a length nor chunks. */
+  finish(): void {
+    if (this.state === 'chunks') this.#parser.finish();
+    else if (this.state === 'body' && this.#missingBytes === Number.POSITIVE_INFINITY) this.#complete();
+  }
+
+  /** Frees the parser. Do not call this from one of its events. */
+  close(): void {
+    this.#parser.close();
+  }
+
+  #count(bytes: Buffer): number {
+    const length = Math.min(bytes.length, this.#missingBytes);
+    this.#missingBytes -= length;
+    this.#events.onData(Buffer.from(length < bytes.length ? bytes.subarray(0, length) : bytes));
+    return length;
+  }
+
+  #execute(bytes: Buffer): number | ParseError {
+    // Empty lines between messages begin none (RFC 9112, section 2.2).
+    if (this.state === 'between' && bytes.some(isText)) this.state = 'head';
+    const parsed = this.#parser.execute(bytes);
+    this.#passChunks();
+    if (typeof parsed !== 'number') return parsed;
+    const isUnfinished = this.state === 'head' || this.state === 'chunks';
+    // After a stop or a request for an upgrade, Node reports an error only as a wrong count, until the parser is reset.
+    if (this.state === 'invalid' || (isUnfinished && parsed !== bytes.length))
+      return new Error('invalid message');
+    if (!isUnfinished) this.#reset();
+    return parsed;
+  }
+
+  readonly #onHead = (
+    major: number,
+    minor: number,
+    headers: string[] | undefined,
+    method: number,
+    target: string | undefined,
+    status: number,
+    _reason: string,
+    isUpgrade: boolean,
+    keepsAlive: boolean,
+  ): number => {
+    const httpVersion = major === 1 && minor === 1 ? '1.1' : `${major}.${minor}`;
+    const rawHeaders = headers ?? this.#parts?.rawHeaders ?? [];
+    const url = target ?? this.#parts?.url ?? '';
+    const framing = this.#events.onHead({
+      httpVersion,
+      rawHeaders,
+      method,
+      url,
+      status,
+      isUpgrade,
+      keepsAlive,
+    });
+    this.#parts = null;
+    if (framing === 'invalid') {
+      this.state = 'invalid';
+      return NEXT.error;
+    }
+    const isChunked = framing === 'chunks';
+    // llhttp cannot be stopped at the end of a chunked body.
+    this.#parser[HTTPParser.kOnMessageComplete] = isChunked ? this.#complete : null;
+    this.#parser[HTTPParser.kOnMessageBegin] = isChunked ? this.#begin : null;
+    this.state = isChunked ? 'chunks' : 'body';
+    this.#missingBytes = isChunked ? 0 : framing;
+    return isChunked ? NEXT.body : NEXT.stop;
+  };
+
+  readonly #begin = (): void => {
+    this.state = 'head';
+  };
+
+  readonly #complete = (): void => {
+    // Trailers are dropped.
+    this.#parts = null;
+    this.#passChunks();
+    this.state = 'between';
+    this.#events.onComplete();
+  };
+
+  /** The chunks of one slice are joined. */
+  #passChunks(): void {
+    const chunks = this.#chunks;
+    if (chunks.length === 0) return;
+    this.#chunks = [];
+    this.#events.onData(chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks));
   }
 }

@@ -179,7 +179,7 @@ export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
 
   /** Whether the request in progress asks for a WebSocket. */
   get #isHandshake(): boolean {
-    return this.#parser.state === 'upgraded' && this.#serving === this.#receiving;
+    return this.#parser.isUpgraded && this.#serving === this.#receiving;
   }
 
   #onHead(head: ParsedRequest): boolean {

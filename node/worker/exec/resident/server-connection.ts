@@ -70,8 +70,7 @@ export class HttpConnection implements ServerConnection, ByteConsumer {
     const onEnd = (): void => {
       this.#hasEnded = true;
       if (this.#isDestroyed) return;
-      if (parser.isUpgraded) this.#listener?.onEnd(true);
-      else parser.finish();
+      parser.finish();
       this.#fail('it closed the connection');
     };
     this.#socket = dial({ buffer: BUFFER, callback })

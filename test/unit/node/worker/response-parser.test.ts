@@ -30,7 +30,7 @@ test("Node's parser skips the body after a HEAD request, and stops at an upgrade
   const head = parse('HTTP/1.1 200 OK\r\ncontent-length: 4\r\n\r\n', 'head');
   assert.deepEqual([head.events.at(-1), head.keepsAlive], ['end', true]);
   const upgrade = parse('HTTP/1.1 101 OK\r\nconnection: upgrade\r\nupgrade: x\r\n\r\nraw', 'upgrade');
-  assert.deepEqual([upgrade.events.at(-1), upgrade.problem], ['raw', null]);
+  assert.deepEqual([upgrade.events.slice(-2), upgrade.problem], [['raw', 'end'], null]);
 });
 
 test("Node's parser reports invalid and unrequested responses", () => {

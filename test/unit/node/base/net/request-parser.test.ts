@@ -4,7 +4,6 @@ import { Duplex } from 'node:stream';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { FIRST_SLICE_BYTES, MAX_SLICE_BYTES } from '../../../../../node/base/lib/paced-reader.ts';
-import { BodyChunks } from '../../../../../node/base/net/llhttp.ts';
 import { type ParsedRequest, RequestParser } from '../../../../../node/base/net/request-parser.ts';
 
 const head = (line: string, ...headers: string[]) => [`${line} HTTP/1.1`, ...headers, '', ''].join('\r\n');
@@ -22,11 +21,14 @@ function parse(parts: readonly string[], mayUpgrade = false) {
   });
   const buffer = Buffer.alloc(20_000);
   let error: string | undefined;
-  for (const part of parts) error ??= parser.read(buffer.subarray(0, buffer.write(part, 'latin1')))?.code;
+  for (const part of parts) {
+    const failure = error ? null : parser.read(buffer.subarray(0, buffer.write(part, 'latin1')));
+    if (failure) error = failure.code ?? failure.message;
+  }
   buffer.fill(0);
-  const { state, sliceBytes } = parser;
+  const { state, sliceBytes, isUpgraded } = parser;
   parser.close();
-  return { heads, events, transcript: events.join(''), error, state, sliceBytes };
+  return { heads, events, transcript: events.join(''), error, state, sliceBytes, isUpgraded };
 }
 
 test('every method of HTTP has its name, and other protocols are refused', () => {
@@ -86,8 +88,8 @@ test('requests are the same wherever their bytes are split, and trailers reach n
 });
 
 test('after an accepted upgrade, all bytes are data', () => {
-  const { transcript, state } = parse([`${head('GET /', ...UPGRADE)}early`, '\0late'], true);
-  assert.deepEqual([transcript, state], ['/ early\0late', 'upgraded']);
+  const { transcript, isUpgraded } = parse([`${head('GET /', ...UPGRADE)}early`, '\0late'], true);
+  assert.deepEqual([transcript, isUpgraded], ['/ early\0late', true]);
   assert.equal(parse([head('GET /')], true).state, 'between');
 });
 
@@ -98,6 +100,17 @@ test('errors have their codes, and the requests before them are complete', () =>
     [head('GET /', 'A: b', ' folded'), 'HPE_INVALID_HEADER_TOKEN'],
   ])
     assert.partialDeepStrictEqual(parse([head('GET /') + bad]), { transcript: '/ ;', error: code });
+});
+
+test('an error is also found in and after a request for an upgrade', () => {
+  const refused = head('GET /', ...UPGRADE);
+  for (const parts of [
+    [refused, head('GET /', 'Ho st: a')],
+    [refused + head('GET /', 'Ho st: a')],
+    [head('POST /', ...UPGRADE, 'Transfer-Encoding: chunked'), 'z\r\n'],
+    [`DESCRIBE / RTSP/1.0\r\n${UPGRADE.join('\r\n')}\r\n\r\n`],
+  ])
+    assert.equal(typeof parse(parts).error, 'string', parts.join());
 });
 
 test('the chunks of one slice are joined, and only a plain body is read in the largest slices', () => {
@@ -116,13 +129,9 @@ test('the chunks of one slice are joined, and only a plain body is read in the l
 });
 
 test('the finer the chunks of a slice were, the smaller is the next slice', () => {
-  const body = new BodyChunks();
-  const next = (count: number) => {
-    for (let index = 0; index < count; index++) body.add(Buffer.from('a'));
-    assert.deepEqual([body.take()?.length ?? 0, body.take()], [count, null]);
-    body.endSlice(4096, true);
-    return body.sliceBytes;
-  };
+  /** Each slice has 4,096 bytes. */
+  const next = (count: number) =>
+    parse([CHUNKED, `${'1\r\na\r\n'.repeat(count)}1;`.padEnd(4096, 'x')]).sliceBytes;
   assert.deepEqual([680, 256, 64, 1, 0].map(next), [
     1024,
     2048,
