@@ -24,7 +24,11 @@ export const hostPrefixOf = (name: string, tenant: string): string =>
   tenant === DEFAULT_TENANT ? name : `${name}.${tenant}`;
 
 /** The name in a Host header: in lower case, and without a final dot or a port. */
-export const hostNameOf = (host: string): string => host.toLowerCase().replace(/\.?(:\d*)?$/, '');
+export function hostNameOf(host: string): string {
+  const colon = host.lastIndexOf(':');
+  const name = colon >= 0 && /^\d*$/.test(host.slice(colon + 1)) ? host.slice(0, colon) : host;
+  return (name.endsWith('.') ? name.slice(0, -1) : name).toLowerCase();
+}
 
 /**
  * Returns the function that a Host header names, or null if the host is neither NAME.DOMAIN nor NAME.TENANT.DOMAIN.

@@ -19,6 +19,9 @@ export const CREDIT_MS = 2;
 /** After this many turns in a row that `hurry` has shortened, one has its full length. */
 export const MAX_HURRIED_TURNS = 4;
 
+/** Node's `queueMicrotask` is several times slower than a callback of this promise. */
+const RESOLVED = Promise.resolve();
+
 /** Lets one piece of work take part in the turns. */
 export interface Pace {
   /** Whether an I/O event may be handled at once. If not, pass its work to `later`. */
@@ -74,6 +77,7 @@ export class Turns {
   hasShortTurns = true;
   readonly #deps: TurnsDependencies;
   readonly #corked: Corkable[] = [];
+  readonly #unpolled: { readonly account: Account; readonly job: () => void }[] = [];
   #running: Account | null = null;
   #chargedAtMs = 0;
   #isOpen = false;
@@ -108,6 +112,12 @@ export class Turns {
     }
   }
 
+  /** Like `later`, but the event loop polls for I/O before the job runs. */
+  afterPoll(account: Account, job: () => void): void {
+    if (!this.#isOpen) this.charge(account);
+    this.#unpolled.push({ account, job });
+  }
+
   /** Call this before a small write. In a long turn, the write then waits for the turn's end. */
   gather(socket: Corkable): void {
     if (this.hasShortTurns || !this.#isOpen) return;
@@ -133,12 +143,11 @@ export class Turns {
     }
     this.#running = next;
     this.#chargedAtMs = nowMs;
-    if (!this.#isOpen && next !== null) this.#open(nowMs);
+    if (!this.#isOpen && next !== null) this.#open(nowMs, this.#deps.idleMs());
     return nowMs;
   }
 
-  #open(nowMs: number): void {
-    const idleMs = this.#deps.idleMs();
+  #open(nowMs: number, idleMs: number): void {
     // A loop that has slept since the previous turn was woken by this turn's events.
     const isBusy = idleMs === this.#idleMs && Number.isFinite(this.#startedAtMs);
     this.#unreadMs = isBusy ? (nowMs - this.#startedAtMs) / 2 : 0;
@@ -158,7 +167,7 @@ export class Turns {
     if (account.jobs.length === 0) return void this.#close();
     this.charge(account);
     // A tick that a microtask has queued runs after all microtasks.
-    queueMicrotask(this.#afterMicrotasks);
+    void RESOLVED.then(this.#afterMicrotasks);
     let count = this.hasShortTurns ? 1 : LONG_TURN.jobs;
     do takeJob(account)();
     while (--count > 0 && account.jobs.length > 0 && !this.#isUsedUp);
@@ -180,12 +189,14 @@ export class Turns {
   #close(): void {
     const hurry = this.#hurry;
     for (let socket = this.#corked.shift(); socket; socket = this.#corked.shift()) socket.uncork();
+    for (let next = this.#unpolled.shift(); next; next = this.#unpolled.shift())
+      this.later(next.account, next.job);
     this.#deps.onTurnEnd?.();
     const nowMs = this.charge(null);
     hurry.turns = hurry.isAsked && hurry.turns < MAX_HURRIED_TURNS ? hurry.turns + 1 : 0;
     hurry.isAsked = false;
     this.#isOpen = false;
-    if (this.root.waiting.size > 0) this.#open(nowMs);
+    if (this.root.waiting.size > 0) this.#open(nowMs, this.#idleMs);
   }
 }
 
@@ -234,11 +245,11 @@ export class MeteredPace implements Pace {
   }
 
   later(job: () => void): void {
-    const sinceMs = this.#clock.monotonicMs();
-    this.#turns.later(this.account, () => {
-      this.waitedMs += this.#clock.monotonicMs() - sinceMs;
-      job();
-    });
+    this.#turns.later(this.account, this.#metered(job));
+  }
+
+  afterPoll(job: () => void): void {
+    this.#turns.afterPoll(this.account, this.#metered(job));
   }
 
   gather(socket: Corkable): void {
@@ -249,6 +260,14 @@ export class MeteredPace implements Pace {
   moveTo(account: Account): Promise<void> | undefined {
     this.account = account;
     return this.#turns.mayRun(account) ? undefined : new Promise((resolve) => this.later(resolve));
+  }
+
+  #metered(job: () => void): () => void {
+    const sinceMs = this.#clock.monotonicMs();
+    return () => {
+      this.waitedMs += this.#clock.monotonicMs() - sinceMs;
+      job();
+    };
   }
 }
 

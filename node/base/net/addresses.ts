@@ -42,7 +42,7 @@ loopback.addAddress('::1', 'ipv6');
 /** Whether only programs on this machine can reach `host`: 127.0.0.0/8, ::1 (with or without brackets), localhost. */
 export function isLoopback(host: string): boolean {
   // A `BlockList` is slow, and this runs for every call.
-  if (isIP(host) === 4) return host.startsWith('127.');
+  if (host === '127.0.0.1' || isIP(host) === 4) return host.startsWith('127.');
   const bare = unbracket(host).toLowerCase();
   const version = isIP(bare);
   return version === 0 ? bare === 'localhost' : loopback.check(bare, version === 4 ? 'ipv4' : 'ipv6');
@@ -53,6 +53,7 @@ const PREFIX_GROUPS = 4;
 
 /** The key for per-client limits: an IPv4 address (also if it is IPv4-mapped), or the /64 of an IPv6 address. */
 export function networkOf(address: string): string {
+  if (!address.includes(':')) return address;
   const plain = address.replace(/%.*$/, '').replace(/^::ffff:(?=\d+\.)/i, '');
   if (isIP(plain) !== 6) return plain;
   const [groups = [], rest = []] = plain

@@ -13,10 +13,17 @@ const HOP_BY_HOP: ReadonlySet<string> = new Set([
   'upgrade',
 ]);
 
+/** @param name in lower case */
+export const isNamed = (spelling: string, name: string): boolean =>
+  spelling.length === name.length && spelling.toLowerCase() === name;
+
+const isNotHopByHop = (name: string): boolean => !HOP_BY_HOP.has(name);
+
 /** Returns a test of whether a message's header, given by its lower-case name, is meant for the final recipient. */
 export function isEndToEnd({ connection }: IncomingHttpHeaders): (name: string) => boolean {
-  const named = connection?.split(',').map((name) => name.trim().toLowerCase()) ?? [];
-  return (name) => !HOP_BY_HOP.has(name) && !named.includes(name);
+  if (!connection || connection === 'keep-alive') return isNotHopByHop;
+  const named = connection.split(',').map((name) => name.trim().toLowerCase());
+  return (name) => isNotHopByHop(name) && !named.includes(name);
 }
 
 /** Returns the end-to-end headers in their original order, with lower-case names. */

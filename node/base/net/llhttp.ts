@@ -61,7 +61,7 @@ const NEXT = { body: 0, stop: 2, error: -1 };
 /** The number of chunks that the parser reads in about half a turn. */
 const CHUNKS_PER_SLICE = 128;
 const MIN_SLICE_BYTES = 1024;
-const isText = (byte: number): boolean => byte !== 0x0d && byte !== 0x0a;
+const isText = (byte: number | undefined): boolean => byte !== 0x0d && byte !== 0x0a;
 
 /** llhttp reads heads and chunked bodies. Any other body is only counted, which saves three callbacks from C++. */
 export class MessageParser {
@@ -135,7 +135,7 @@ export class MessageParser {
 
   #execute(bytes: Buffer): number | ParseError {
     // Empty lines between messages begin none (RFC 9112, section 2.2).
-    if (this.state === 'between' && bytes.some(isText)) this.state = 'head';
+    if (this.state === 'between' && (isText(bytes[0]) || bytes.some(isText))) this.state = 'head';
     const parsed = this.#parser.execute(bytes);
     this.#passChunks();
     if (typeof parsed !== 'number') return parsed;

@@ -1,7 +1,7 @@
 /** Parses the HTTP/1.1 responses of one connection. */
 
 import type { ResponseHead } from '../../../protocols/schema/call-stream.ts';
-import { endToEndPairs, hasOtherCoding } from './hop-by-hop.ts';
+import { endToEndPairs, hasOtherCoding, isNamed } from './hop-by-hop.ts';
 import type { Framing, MessageEvents, MessageHead } from './llhttp.ts';
 import { HTTPParser, MessageParser } from './llhttp.ts';
 
@@ -85,7 +85,6 @@ export class ResponseParser {
 function listOf(name: string, rawHeaders: readonly string[]): string {
   let options = '';
   for (let at = 0; at < rawHeaders.length; at += 2)
-    if (rawHeaders[at]?.length === name.length && rawHeaders[at]?.toLowerCase() === name)
-      options += `${options && ','}${rawHeaders[at + 1]}`;
+    if (isNamed(rawHeaders[at] as string, name)) options += `${options && ','}${rawHeaders[at + 1]}`;
   return options;
 }

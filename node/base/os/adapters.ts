@@ -1,6 +1,6 @@
 /** The system's clock and random source. Other code in `node/` gets them through the interfaces in `lib/ports.ts`. */
 import { randomFillSync } from 'node:crypto';
-import { monitorEventLoopDelay } from 'node:perf_hooks';
+import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import { GRID_MS, TimerGrid } from '../lib/grid.ts';
 import type { Clock, Random } from '../lib/ports.ts';
 

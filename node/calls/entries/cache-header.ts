@@ -1,4 +1,5 @@
-import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
+import type { ExecutedCall, FinishedCache } from '../../../protocols/schema/invocation.ts';
+import { memoized } from '../../base/lib/memoized.ts';
 
 /**
  * Returns the response header that describes a call's cache allocation, as an RFC 8941 dictionary. The mask is
@@ -6,11 +7,14 @@ import type { ExecutedCall } from '../../../protocols/schema/invocation.ts';
  * cache allocations.
  */
 export function cacheHeader({ cache }: Pick<ExecutedCall, 'cache'>): Readonly<Record<string, string>> {
-  if (cache === undefined) return {};
+  return cache === undefined ? {} : headerOf(cache);
+}
+
+const headerOf = memoized((cache: FinishedCache) => {
   const mask = cache.mask === null ? '' : `, mask="${cache.mask.toString(16)}"`;
   const sharers = cache.sharers === undefined ? '' : `, sharers=${cache.sharers}`;
   const timeShared = cache.timeShared ? ', time-shared' : '';
   return {
     'fsched-cache': `class=${cache.class}, ways=${cache.ways}${mask}, enforcement=${cache.enforcement}${sharers}${timeShared}`,
   };
-}
+});

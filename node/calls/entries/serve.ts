@@ -52,7 +52,8 @@ export type OpenEntry = (exchange: Exchange, control: Control, requestId: string
 export async function serve(open: OpenEntry, exchange: Exchange, control: Control): Promise<void> {
   const { clock, logger } = control;
   const { method, headers } = exchange.head;
-  const [requestId, startedAtMs] = [control.random.id(), clock.monotonicMs()];
+  const requestId = control.random.id();
+  const startedAtMs = clock.monotonicMs();
   const entry = open(exchange, control, requestId);
   let traceparent: TraceParent | null = readTraceParent(headers.traceparent);
   let span: ReturnType<typeof beginRequestSpan> = null;
@@ -71,7 +72,8 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
       isCharged = true;
       if (turn !== undefined) await turn;
       control.hold(exchange, task);
-      const { event, stream, wantsLogTail = false } = await entry.prepare(task);
+      const input = entry.prepare(task);
+      const { event, stream, wantsLogTail = false } = input instanceof Promise ? await input : input;
       // A client can hold back its body until its token is revoked, and its tenant's name belongs to another.
       const isStale = !hadArrived && Boolean(principal?.tokenId);
       if (
@@ -96,7 +98,8 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
     if (!isCharged) await control.charge(exchange, null);
     entry.refuse(known ?? INTERNAL_ERROR);
   }
-  const [status, seconds] = [exchange.status ?? CLIENT_CLOSED, (clock.monotonicMs() - startedAtMs) / 1000];
+  const status = exchange.status ?? CLIENT_CLOSED;
+  const seconds = (clock.monotonicMs() - startedAtMs) / 1000;
   span?.end(exchange.status);
   control.observe(exchange, { route: entry.route, status, seconds, traceparent, refusal: entry.refusal });
 }
@@ -113,7 +116,8 @@ async function admit(entry: Entry, { client }: Exchange, control: Control): Prom
     throw error;
   }
   const counter = principal === null ? publicCallCounter(client) : callerCounter(client, principal, 'call');
-  if (counter !== null) await control.count(counter);
+  const renewal = counter === null ? undefined : control.count(counter);
+  if (renewal !== undefined) await renewal;
   if (principal !== null) checkScope(principal, 'submit');
   return principal;
 }

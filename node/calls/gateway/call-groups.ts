@@ -12,15 +12,30 @@ const REPORTS_PER_PERIOD = 4;
 export const reportPeriodMs = (count: number): number =>
   Math.min(LONGEST_REPORT_MS, REPORT_MS * Math.ceil(count / REPORTS_PER_PERIOD));
 
-type Sums = { -readonly [Key in keyof CallGroup]: CallGroup[Key] };
-export type Result = Omit<CallGroup, 'latencyMs' | 'count'>;
+export type Result = Omit<CallGroup, 'latencyMs' | 'count' | 'cache'> & {
+  readonly cache?: CallGroup['cache'] | undefined;
+};
 
-const isAlike = ({ cache: known }: Sums, { cache }: Result): boolean =>
+const isAlike = ({ cache: known }: Result, { cache }: Result): boolean =>
   known === cache ||
   (known !== undefined &&
     cache !== undefined &&
     isSameCache(known, cache) &&
     known.timeShared === cache.timeShared);
+
+/** Sums have one shape, because V8 discards the optimized code of a call's whole path when a shape in it changes. */
+class Sums {
+  count = 0;
+  latencyMs = 0;
+  durationMs = 0;
+  readonly type: Result['type'];
+  readonly cache: Result['cache'];
+
+  constructor({ type, cache }: Result) {
+    this.type = type;
+    this.cache = cache;
+  }
+}
 
 export class CallGroups {
   /** By latency and outcome. A number is a much cheaper key than a new string, and few groups share one. */
@@ -29,30 +44,34 @@ export class CallGroups {
   readonly #single: CallGroup[] = [];
 
   add(result: Result, latencyMs: number): void {
-    const { type, durationMs, cache, coldStartMs, timing } = result;
-    const first = (): Sums => ({ type, durationMs, latencyMs, count: 1, ...(cache && { cache }) });
-    if (timing !== undefined || coldStartMs !== undefined) {
-      this.#single.push({
-        ...first(),
-        ...(timing && { timing }),
-        ...(coldStartMs !== undefined && { coldStartMs }),
-      });
-      return;
-    }
-    const key = 2 * Math.round(STEPS_PER_DOUBLING * Math.log2(latencyMs + 1e-3)) + Number(type === 'error');
+    if (result.timing !== undefined || result.coldStartMs !== undefined)
+      return void this.#single.push(groupOf(result, latencyMs, 1));
+    const key =
+      2 * Math.round(STEPS_PER_DOUBLING * Math.log2(latencyMs + 1e-3)) + Number(result.type === 'error');
     const near = this.#groups.get(key) ?? [];
-    const group = near.find((each) => isAlike(each, result));
-    if (group === undefined) {
-      if (near.push(first()) === 1) this.#groups.set(key, near);
-      return;
-    }
+    const group = near.find((each) => isAlike(each, result)) ?? new Sums(result);
+    if (group.count === 0 && near.push(group) === 1) this.#groups.set(key, near);
     group.latencyMs += (latencyMs - group.latencyMs) / ++group.count;
-    group.durationMs += (durationMs - group.durationMs) / group.count;
+    group.durationMs += (result.durationMs - group.durationMs) / group.count;
   }
 
   take(): CallGroup[] {
-    const groups = [...[...this.#groups.values()].flat(), ...this.#single.splice(0)];
+    const groups = [...this.#groups.values()].flat().map((sums) => groupOf(sums, sums.latencyMs, sums.count));
     this.#groups.clear();
-    return groups;
+    return [...groups, ...this.#single.splice(0)];
   }
 }
+
+const groupOf = (
+  { type, durationMs, cache, timing, coldStartMs }: Result,
+  latencyMs: number,
+  count: number,
+): CallGroup => ({
+  type,
+  durationMs,
+  latencyMs,
+  count,
+  ...(cache && { cache }),
+  ...(timing && { timing }),
+  ...(coldStartMs !== undefined && { coldStartMs }),
+});

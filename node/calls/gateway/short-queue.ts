@@ -9,7 +9,7 @@ import {
   notStarted,
 } from '../../../protocols/schema/invocation.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import { CallQueue, type QueuedCall, type Target } from '../queue/call-queue.ts';
+import { CallQueue, type Target } from '../queue/call-queue.ts';
 
 /** A call goes to the daemon if it is expected to wait longer than this, or has. */
 export const WAIT_MS = 50;
@@ -17,12 +17,18 @@ export const WAIT_MS = 50;
 const LONGEST_COUNTED_MS = 250;
 const AVERAGED_CALLS = 16;
 const FORWARD = notStarted('the daemon must route the call');
-const DROP: Target<NotStarted> = { execute: async () => FORWARD };
+const DROP: Target<NotStarted, Waiting> = { execute: async () => FORWARD };
+
+/** The queue is not given `isAbandoned`, because it would take a client that gives up for a sign of overload. */
+interface Waiting extends Pick<Call, 'event'> {
+  readonly call: Call;
+  readonly isAbandoned: (() => boolean) | undefined;
+}
 
 /** The borrowed processes of a version, or its nodes. */
 export interface Supply {
   /** Returns a function that executes one call, and resolves with null if the call has certainly not started. */
-  readonly acquire: () => ((queued: QueuedCall) => Promise<ExecutedCall | null>) | null;
+  readonly acquire: () => ((call: Call, sinceMs: number) => Promise<ExecutedCall | null>) | null;
   /** Called when a call has to wait. Returns how many slots can soon take calls. */
   readonly expectSlots: () => number;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
@@ -30,16 +36,14 @@ export interface Supply {
 
 export class ShortQueue {
   readonly #supply: Supply;
-  readonly #queue: CallQueue<NotStarted>;
+  readonly #queue: CallQueue<NotStarted, Waiting>;
   readonly #duration = { meanMs: 0, calls: 0 };
-  /** The queue is not told, because it would take a client that gives up for a sign of overload. */
-  readonly #isAbandoned = new WeakMap<Call, () => boolean>();
   #isTimed = false;
 
   constructor(supply: Supply) {
     this.#supply = supply;
     this.#queue = new CallQueue({
-      acquire: (call) => (this.#isAbandoned.get(call)?.() ? DROP : this.#acquire()),
+      acquire: ({ isAbandoned }) => (isAbandoned?.() ? DROP : this.#acquire()),
       onEnd: () => this.#queue.dispatch(),
       refusalFor: () => FORWARD,
       clock: supply.clock,
@@ -52,16 +56,11 @@ export class ShortQueue {
 
   /** Resolves with null if the call has not started: it must go to the daemon, or was abandoned while it waited. */
   async invoke(call: Call, isAbandoned?: () => boolean): Promise<ExecutedCall | null> {
-    const queued = this.#queue.submit(call);
-    this.#queue.dispatch();
-    if (this.length > 0) {
-      if (isAbandoned) this.#isAbandoned.set(call, isAbandoned);
-      const slots = this.#supply.expectSlots();
-      if (slots === 0 || this.length * this.#duration.meanMs > slots * WAIT_MS)
-        this.#queue.refuseNewest(FORWARD);
-      else this.#limitWaits();
-    }
-    const result = await queued;
+    const execute = this.length === 0 ? this.#supply.acquire() : null;
+    const result = execute
+      ? this.#learn(await execute(call, this.#supply.clock.monotonicMs()))
+      : await this.#wait({ call, event: call.event, isAbandoned });
+    if (execute) this.#queue.dispatch();
     return result.type === 'not-started' ? null : result;
   }
 
@@ -73,9 +72,20 @@ export class ShortQueue {
     this.#queue.refuse(() => FORWARD);
   }
 
-  #acquire(): Target<NotStarted> | null {
+  #wait(waiting: Waiting): Promise<ExecutedCall | NotStarted> {
+    const result = this.#queue.submit(waiting);
+    this.#queue.dispatch();
+    if (this.length === 0) return result;
+    const slots = this.#supply.expectSlots();
+    if (slots === 0 || this.length * this.#duration.meanMs > slots * WAIT_MS)
+      this.#queue.refuseNewest(FORWARD);
+    else this.#limitWaits();
+    return result;
+  }
+
+  #acquire(): Target<NotStarted, Waiting> | null {
     const execute = this.#supply.acquire();
-    return execute && { execute: (queued) => execute(queued).then(this.#learn) };
+    return execute && { execute: ({ call, sinceMs }) => execute(call.call, sinceMs).then(this.#learn) };
   }
 
   readonly #learn = (result: ExecutedCall | null): ExecutedCall | NotStarted => {

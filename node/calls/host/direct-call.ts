@@ -44,7 +44,7 @@ export interface CallContext {
   readonly onHead?: (() => void) | undefined;
   /** Paces the reading of a web server's response. */
   readonly pace?: Pace | undefined;
-  readonly clock: Clock;
+  readonly clock: Pick<Clock, 'after' | 'monotonicMs' | 'nowMs' | 'systemMs'>;
 }
 
 /** The parts of a handler process that a call needs.  A gateway implements them for the slots that it has borrowed. */

@@ -52,7 +52,8 @@ export function clientOf(
     const reported = readAddress(String(headers[CLIENT_ADDRESS_HEADER] ?? ''));
     return { address: reported ?? '', isProxied: reported !== null, isTls, member, socket };
   }
-  const peer = (socket.remoteAddress ?? '').replace(/^::ffff:(?=\d+\.)/, '');
+  const { remoteAddress = '' } = socket;
+  const peer = remoteAddress[0] === ':' ? remoteAddress.replace(/^::ffff:(?=\d+\.)/, '') : remoteAddress;
   const isProxied = isTrustedProxy(peer, trustedProxies);
   const address = isProxied
     ? clientAddress(peer, String(headers['x-forwarded-for'] ?? ''), trustedProxies)

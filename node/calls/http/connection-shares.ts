@@ -12,6 +12,7 @@ import type { FastifyReply } from 'fastify';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { memoized } from '../../base/lib/memoized.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import { isLoopback, networkOf } from '../../base/net/addresses.ts';
 import type { ConnectionLimits } from './connections.ts';
@@ -20,6 +21,7 @@ import { ApiError } from './errors.ts';
 const POOL_SHARE = 0.75;
 /** One function alone is refused at two thirds of the pool. */
 const CROWDED_SHARE = 0.55;
+const UNUSED_ACCOUNTS = 1024;
 
 /** The REST listener has two pools of half the size: one for direct calls in a gateway, and one in the daemon. */
 export const halved = (limits: ConnectionLimits): ConnectionLimits => ({
@@ -39,10 +41,9 @@ export interface Holder {
  */
 export const functionSubject = (name: string): string => `function ${name}`;
 
-export const holderOf = (task: Task): Holder => ({
-  tenant: tenantOf(task),
-  subject: functionSubject(task.name),
-});
+export const holderOf = memoized(
+  (task: Task): Holder => ({ tenant: tenantOf(task), subject: functionSubject(task.name) }),
+);
 
 export const overShare = ({ subject }: Holder, closesConnection: boolean): ApiError =>
   new ApiError(
@@ -51,20 +52,24 @@ export const overShare = ({ subject }: Holder, closesConnection: boolean): ApiEr
     { 'retry-after': '1', ...(closesConnection && { connection: 'close' }) },
   );
 
-type Account = readonly [key: string, weight: number];
+interface Account {
+  readonly key: string;
+  readonly weight: number;
+}
 
 /**
  * Returns the accounts that a connection is charged to. They include the top-level tenant, because a tenant can name
  * any number of sub-tenants.
  */
-const accountsOf = ({ tenant, subject }: Holder): readonly Account[] => [
-  [`${tenant.split('.', 1)[0]}.`, 1 / 8],
-  [tenant, 1 / 8],
-  [`${tenant} ${subject}`, 1 / 4],
-];
+const accountsOf = memoized(({ tenant, subject }: Holder): readonly Account[] => [
+  { key: `${tenant.split('.', 1)[0]}.`, weight: 1 / 8 },
+  { key: tenant, weight: 1 / 8 },
+  { key: `${tenant} ${subject}`, weight: 1 / 4 },
+]);
 
 class Pool {
   readonly #size: number;
+  /** Accounts at zero are removed in bulk, because a map is slow to remove and add the same key for each request. */
   readonly #held = new Map<string, number>();
   used = 0;
 
@@ -77,17 +82,16 @@ class Pool {
   }
 
   admits(accounts: readonly Account[]): boolean {
-    const mustStayFree = sumOf(accounts, ([key, weight]) => weight * (this.#held.get(key) ?? 0));
-    return this.#size - this.used > mustStayFree;
+    if (!this.isCrowded) return true;
+    return this.#size - this.used > sumOf(accounts, ({ key, weight }) => weight * (this.#held.get(key) ?? 0));
   }
 
   add(accounts: readonly Account[], change: 1 | -1): void {
+    const held = this.#held;
     this.used += change;
-    for (const [key] of accounts) {
-      const held = (this.#held.get(key) ?? 0) + change;
-      if (held === 0) this.#held.delete(key);
-      else this.#held.set(key, held);
-    }
+    for (const { key } of accounts) held.set(key, (held.get(key) ?? 0) + change);
+    if (held.size <= 2 * accounts.length * this.used + UNUSED_ACCOUNTS) return;
+    for (const [key, count] of held) if (count === 0) held.delete(key);
   }
 }
 

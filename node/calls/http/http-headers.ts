@@ -64,6 +64,7 @@ export function preferredWaitMs({ headers }: Pick<IncomingMessage, 'headers'>): 
 
 /** Whether a Host header has the form of RFC 9110, section 7.2. */
 export const isValidHost = (host: string): boolean =>
+  /^[\w.-]*(?::\d*)?$/.test(host) ||
   /^(\[[\w:.%~-]+\]|([\w.~!$&'()*+,;=-]|%[\da-f]{2})*)(:\d*)?$/i.test(host);
 
 /** The path of the probe that tells whether a node serves calls. Only the daemon answers it. */

@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { MAX_SECRETS_JSON_BYTES } from '../../../protocols/schema/secret.ts';
-import { hasOtherCoding } from '../../base/net/hop-by-hop.ts';
+import { hasOtherCoding, isNamed } from '../../base/net/hop-by-hop.ts';
 import { ApiError } from './errors.ts';
 import { isValidHost } from './http-headers.ts';
 import type { RestOptions } from './options.ts';
@@ -21,8 +21,7 @@ export function normalizeTarget(
   const { url = '/', rawHeaders } = request;
   let hostAt = -1;
   for (let at = 0; at < rawHeaders.length; at += 2) {
-    const name = rawHeaders[at] as string;
-    if (name.length !== 4 || name.toLowerCase() !== 'host') continue;
+    if (!isNamed(rawHeaders[at] as string, 'host')) continue;
     if (hostAt >= 0) return new ApiError('BAD_REQUEST', 'the request has several Host headers; send one');
     hostAt = at;
   }

@@ -11,7 +11,7 @@ export const MAX_QUEUED_CALLS = 1024;
 export const MAX_QUEUED_BYTES = 64 * 1024 ** 2;
 
 /** A call whose payload may be in another process. Its `event` is then empty. */
-export type Queueable = Call & {
+export type Queueable = Pick<Call, 'event' | 'stream'> & {
   readonly holder?: { readonly eventBytes: number; readonly hasBegun: boolean } | undefined;
 };
 

@@ -96,10 +96,12 @@ export function encodeCallParts(
   deadlineMs: number,
 ): Buffer[] {
   const rest = variables === undefined ? '' : ` ${JSON.stringify(variables)}`;
-  const header = `${id} ${Math.floor(deadlineMs)} ${headerField(traceparent)} ${event.length}${rest}\n`;
-  const parts = [Buffer.from(header), asBuffer(event)];
+  const header = `${id} ${Math.floor(deadlineMs)} ${traceparent === '' ? '-' : headerField(traceparent)} ${event.length}${rest}\n`;
+  if (event.length > BULK_BYTES) return [Buffer.from(header), asBuffer(event)];
   // Copying a small event costs less than a second write.
-  return event.length > BULK_BYTES ? parts : [Buffer.concat(parts)];
+  const frame = Buffer.allocUnsafe(Buffer.byteLength(header) + event.length);
+  frame.set(event, frame.write(header));
+  return [frame];
 }
 
 export const encodeCall = (call: Call, deadlineMs: number): Buffer =>

@@ -81,24 +81,23 @@ export function requestHeadOf(
   routedTarget?: string,
 ): RequestHead {
   const { head, client } = request;
-  const named = headersOf(request, principal, String);
-  // The listener has already handled `Expect`.
-  named.delete('expect');
-  if (!isFromProxy(client)) for (const name of PROXY_HEADERS) named.delete(name);
-  if (!isFromProxy(client) || routedTarget !== undefined) for (const name of PATH_HEADERS) named.delete(name);
+  const named = headersOf(request, principal, (value) => value);
+  const isBelieved = isFromProxy(client);
+  const hidesContext = grant !== null || hasBehaviour(task, 'noAdapterContext');
+  const headers: Header[] = grant === null ? [] : [[GRANT_HEADER, grantHeaderOf(grant)]];
   const host = head.headers.host ?? '';
-  for (const [name, spelling, value] of [
-    ['host', 'Host', host],
-    ['x-forwarded-host', 'X-Forwarded-Host', host],
-    ['x-request-id', 'X-Request-Id', requestId],
-  ] as const)
-    if (!named.has(name)) named.set(name, { spelling, values: [value] });
-  const headers: Header[] = [];
-  if (grant !== null || hasBehaviour(task, 'noAdapterContext'))
-    for (const name of named.keys()) if (ADAPTER_CONTEXT.test(name)) named.delete(name);
-  if (grant !== null) headers.push([GRANT_HEADER, grantHeaderOf(grant)]);
-  for (const { spelling, values } of named.values())
-    for (const value of values) headers.push([spelling, value]);
+  named.forEach(({ spelling, values }, name) => {
+    const isHidden =
+      // The listener has already handled `Expect`.
+      name === 'expect' ||
+      (!isBelieved && PROXY_HEADERS.includes(name)) ||
+      ((!isBelieved || routedTarget !== undefined) && PATH_HEADERS.includes(name)) ||
+      (hidesContext && ADAPTER_CONTEXT.test(name));
+    if (!isHidden) for (const value of values) headers.push([spelling, value]);
+  });
+  if (!named.has('host')) headers.push(['Host', host]);
+  if (!isBelieved || !named.has('x-forwarded-host')) headers.push(['X-Forwarded-Host', host]);
+  if (!isBelieved || !named.has('x-request-id')) headers.push(['X-Request-Id', requestId]);
   const input = isWebSocketHandshake(head) ? 'websocket' : hasBody(head) ? 'body' : 'none';
   return { method: head.method, target: routedTarget ?? head.url, headers, input };
 }
@@ -114,7 +113,7 @@ function headersOf(
   for (let at = 0; at < rawHeaders.length; at += 2) {
     const spelling = rawHeaders[at] as string;
     const name = spelling.toLowerCase();
-    if (!isPassed(name) || isGrantHeader(name) || LOOK_ALIKE.test(name)) continue;
+    if (!isPassed(name) || (name[0] === 'x' && (isGrantHeader(name) || LOOK_ALIKE.test(name)))) continue;
     const value = decode(rawHeaders[at + 1] as string);
     if (headers.get(name)?.values.push(value) === undefined) headers.set(name, { spelling, values: [value] });
   }

@@ -15,8 +15,9 @@ import type {
   FinishedCache,
 } from '../../../../protocols/schema/invocation.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
+import { Deadlines } from '../../../base/lib/deadlines.ts';
 import { PausedTime } from '../../../base/lib/paused-time.ts';
-import type { Clock } from '../../../base/lib/ports.ts';
+import { type Clock, systemMs } from '../../../base/lib/ports.ts';
 import type { MeteredPace } from '../../../base/lib/turns.ts';
 import { inTurns } from '../../../base/lib/turns.ts';
 import { sampleSizeInSteps } from '../../../code/runtimes/event-size.ts';
@@ -87,6 +88,8 @@ export abstract class Borrowed {
   /** The slots of the process that the daemon and other gateways use. */
   protected otherCalls = 0;
   readonly #pauses: PausedTime;
+  readonly #deadlines: Deadlines;
+  readonly #callClock: CallContext['clock'];
   /** The standing loans that may take calls, and those that wait for a call to end. Both have the oldest first. */
   readonly #open: number[] = [];
   readonly #due: number[] = [];
@@ -100,6 +103,13 @@ export abstract class Borrowed {
   constructor(terms: LoanTerms, dependencies: BorrowedDependencies) {
     this.terms = terms;
     this.#pauses = new PausedTime(dependencies.clock);
+    this.#deadlines = new Deadlines(dependencies.clock);
+    this.#callClock = {
+      after: this.#deadlines.after,
+      monotonicMs: () => dependencies.clock.monotonicMs(),
+      nowMs: () => dependencies.clock.nowMs(),
+      systemMs: () => systemMs(dependencies.clock),
+    };
     this.deps = dependencies;
     this.usedAtMs = dependencies.clock.monotonicMs();
     this.tally = new LoanTally(this.usedAtMs);
@@ -289,7 +299,7 @@ export abstract class Borrowed {
       });
     const { timeLimitMs, queuedAtMs, initOutput } = given;
     const context = {
-      clock,
+      clock: this.#callClock,
       timeLimitMs,
       pauses: this.#pauses,
       queuedAtMs,
@@ -300,7 +310,7 @@ export abstract class Borrowed {
     };
     const result = await this.start(call, context);
     if (result.type === 'not-started') return { result, handlerMs: 0 };
-    Object.assign(result, { cache: leastSince(period) });
+    (result as { cache?: FinishedCache }).cache = leastSince(period);
     return { result, handlerMs: Math.min(result.durationMs, handlerMs ?? elapsedMs()) };
   }
 
@@ -327,6 +337,7 @@ export abstract class Borrowed {
   #giveBack(loan: number): void {
     const unusedMs = this.deps.clock.monotonicMs() - this.usedAtMs;
     this.deps.send({ type: 'returned', loan, state: this.state, unusedMs });
+    this.#deadlines.rest();
     this.deps.onReturned(loan);
   }
 

@@ -61,7 +61,7 @@ export class LocalRoute {
         (!best || (each.freeSlots - best.freeSlots || each.usedAtMs - best.usedAtMs) > 0)
       )
         best = each;
-    return best ? ({ call, sinceMs }) => best.execute(call, sinceMs) : null;
+    return best ? (call, sinceMs) => best.execute(call, sinceMs) : null;
   }
 
   #expectSlots(): number {

@@ -9,7 +9,7 @@
 import type { OutputStream } from '../../../../protocols/schema/attempt.ts';
 import { FIRST_SLICE_BYTES, MAX_SLICE_BYTES, PacedReader } from '../../../base/lib/paced-reader.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
-import type { Pace } from '../../../base/lib/turns.ts';
+import type { MeteredPace, Pace } from '../../../base/lib/turns.ts';
 import type { ResidentPipes } from '../../../worker/exec/resident/pipes.ts';
 import type { ProcessListener } from '../../../worker/handlers/process-port.ts';
 
@@ -18,7 +18,7 @@ const FRAME_SLICE_BYTES = 16 * 1024;
 
 export interface PipeReader {
   readonly session: ProcessListener & { readonly isInsideFrame: boolean };
-  readonly pace: Pace;
+  readonly pace: Pace & Pick<MeteredPace, 'afterPoll'>;
   /** Whether responses may wait for the next poll. */
   readonly mayDelay: () => boolean;
 }
@@ -55,10 +55,6 @@ export class PacedPipes implements LentPipes {
       mayRun: () => this.#reader?.pace.mayRun() ?? true,
       later: (job) => (this.#reader === null ? clock.soon(job) : this.#reader.pace.later(job)),
     };
-    const afterPoll = (job: () => void): void => {
-      if (!pace.mayRun()) return void pace.later(() => deliver(job));
-      deliver(job);
-    };
     const deliver = (job: () => void): void => {
       this.#hasPolled = true;
       job();
@@ -69,7 +65,7 @@ export class PacedPipes implements LentPipes {
       pace: {
         mayRun: () => pace.mayRun() && !this.#reader?.mayDelay(),
         later: (job) => {
-          if (this.#reader?.mayDelay()) clock.soon(() => clock.soon(() => afterPoll(job)));
+          if (this.#reader?.mayDelay()) this.#reader.pace.afterPoll(() => deliver(job));
           else pace.later(job);
         },
       },

@@ -9,7 +9,6 @@ import type { Task } from '../../../../protocols/schema/task.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import type { Payer } from '../../entries/control.ts';
 import { payerOf } from '../../entries/control.ts';
-import type { QueuedCall } from '../../queue/call-queue.ts';
 import { Balancer, type Host } from '../../routing/balancer.ts';
 import type { NodeLinks } from '../../routing/node-links.ts';
 import type { NodeLoads } from '../../routing/node-loads.ts';
@@ -85,10 +84,10 @@ export class PeerRoute {
 
   #acquire(): ReturnType<Supply['acquire']> {
     const host = this.isPlaced ? this.#balancer.acquire(this.#deps.clock.monotonicMs()) : null;
-    return host && ((queued) => this.#send(queued, host));
+    return host && ((call) => this.#send(call, host));
   }
 
-  async #send({ call }: QueuedCall, host: Host): Promise<ExecutedCall | null> {
+  async #send(call: Call, host: Host): Promise<ExecutedCall | null> {
     const { chargedWays } = host;
     this.#calls += 1;
     const result = await this.#links.call(host, this.#taskId, call);

@@ -7,6 +7,7 @@ import type { ByteConsumer } from '../../../base/lib/paced-reader.ts';
 import { PacedReader } from '../../../base/lib/paced-reader.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import type { Pace } from '../../../base/lib/turns.ts';
+import { isNamed } from '../../../base/net/hop-by-hop.ts';
 import { pipeBody } from '../../../base/net/pipe-body.ts';
 import { ResponseParser } from '../../../base/net/response-parser.ts';
 import type { ResponseListener, ServerConnection } from '../../handlers/process-port.ts';
@@ -27,9 +28,8 @@ function encodeHead({ method, target, headers, input }: RequestHead, traceparent
   let hasLength = false;
   for (const [spelling, value] of headers) {
     if (!TOKEN.test(spelling) || !VALUE.test(value)) throw new Error('a header of the request is invalid');
-    const name = spelling.toLowerCase();
-    hasLength ||= name === 'content-length';
-    if (name !== 'traceparent' || traceparent === undefined) text += `${spelling}: ${value}\r\n`;
+    hasLength ||= isNamed(spelling, 'content-length');
+    if (traceparent === undefined || !isNamed(spelling, 'traceparent')) text += `${spelling}: ${value}\r\n`;
   }
   const isChunked = input === 'body' && !hasLength;
   if (isChunked) text += 'Transfer-Encoding: chunked\r\n';

@@ -247,3 +247,15 @@ test('writes wait for the end of a turn only while a long one is open', async ()
   pace.mayRun();
   assert.equal(corkedAfterGather(), 0);
 });
+
+test('a job that needs a poll waits for the next turn, also in a turn with time left', async () => {
+  const { turns, account, run } = newLoop();
+  const ran: string[] = [];
+  const a = account();
+  turns.afterPoll(a, () => ran.push('polled'));
+  turns.later(a, () => ran.push('plain'));
+  await run();
+  assert.deepEqual(ran, ['plain']);
+  await run();
+  assert.deepEqual(ran, ['plain', 'polled']);
+});

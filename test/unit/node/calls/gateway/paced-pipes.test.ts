@@ -40,7 +40,8 @@ function setUp() {
   const terms = { process: 'p', pipes: daemon.lend() ?? assert.fail() };
   const ports = stack.use(systemLoanPorts(process.pid, clock));
   /** Like a session, the reader drains the output before it takes a response. */
-  function open(name: string, { mayDelay = false, pace = UNPACED } = {}) {
+  function open(name: string, { mayDelay = false, pace: given = UNPACED } = {}) {
+    const pace = { ...given, afterPoll: (job: () => void) => void setImmediate(() => given.later(job)) };
     const listener = listenerOf(name);
     const onResponse = (bytes: Buffer): void => {
       pipes.drainOutput();

@@ -1,0 +1,47 @@
+/**
+ * Timers that are nearly always cancelled, such as time limits. They share one real timer, which a cancellation leaves
+ * running, because Node rebuilds its timer list whenever the only timer of a duration is set or cleared.
+ */
+import type { Cancel, Clock } from './ports.ts';
+
+export class Deadlines {
+  readonly #clock: Pick<Clock, 'after' | 'monotonicMs'>;
+  readonly #entries = new Set<{ readonly dueMs: number; readonly task: () => void }>();
+  #timer: { readonly dueMs: number; readonly cancel: Cancel } | null = null;
+
+  constructor(clock: Pick<Clock, 'after' | 'monotonicMs'>) {
+    this.#clock = clock;
+  }
+
+  readonly after = (delayMs: number, task: () => void): Cancel => {
+    const entry = { dueMs: this.#clock.monotonicMs() + delayMs, task };
+    this.#entries.add(entry);
+    this.#wakeBy(entry.dueMs);
+    return () => void this.#entries.delete(entry);
+  };
+
+  /** Stops the real timer if nothing waits for it. */
+  rest(): void {
+    if (this.#entries.size > 0) return;
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  #wakeBy(dueMs: number): void {
+    if (this.#timer !== null && this.#timer.dueMs <= dueMs) return;
+    this.#timer?.cancel();
+    this.#timer = {
+      dueMs,
+      cancel: this.#clock.after(dueMs - this.#clock.monotonicMs(), () => this.#run(dueMs)),
+    };
+  }
+
+  #run(firedMs: number): void {
+    // A timer can fire a fraction of a millisecond early.
+    const nowMs = Math.max(firedMs, this.#clock.monotonicMs());
+    this.#timer = null;
+    for (const entry of this.#entries)
+      if (entry.dueMs > nowMs) this.#wakeBy(entry.dueMs);
+      else if (this.#entries.delete(entry)) entry.task();
+  }
+}
