@@ -14,7 +14,7 @@ import {
 import type { LogEntry } from '../../../protocols/schema/function-activity.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
-import { type Interval, mergeIntervals } from '../routing/call-interval.ts';
+import { type Interval, toCallInterval } from '../routing/call-interval.ts';
 import { summarize } from '../routing/call-stats.ts';
 
 export interface OtlpLogsOptions {
@@ -80,7 +80,7 @@ export class OtlpLogs implements AsyncDisposable {
 
   addStats(owner: Owner, version: number, interval: Interval): void {
     const { calls, errors, rejected, coldStarts, p50Ms, p95Ms, p99Ms } = summarize([
-      mergeIntervals([interval]),
+      toCallInterval(interval),
     ]);
     const figures = {
       calls,

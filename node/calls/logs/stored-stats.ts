@@ -13,8 +13,13 @@ import {
   type NodeStats,
   type StatsRange,
 } from '../../../protocols/schema/function-activity.ts';
-import { sumGuarantees } from '../routing/call-counts.ts';
-import { addInterval, emptyInterval, type Interval, mergeIntervals } from '../routing/call-interval.ts';
+import {
+  addInterval,
+  emptyInterval,
+  type Interval,
+  toCallInterval,
+  totalsOf,
+} from '../routing/call-interval.ts';
 import { type ScanPace, type ScanRange, scan } from './scan.ts';
 import type { Position, Series } from './series.ts';
 
@@ -120,13 +125,11 @@ export async function readStats(
   };
   const gaps = await scanStats(series, range, add, pace);
   return {
-    intervals: [...steps.values()].map((step) => mergeIntervals([step])).sort((a, b) => a.atMs - b.atMs),
+    intervals: [...steps.values()].map(toCallInterval).sort((a, b) => a.atMs - b.atMs),
     versions: [...versions]
       .slice(0, MAX_LISTED_VERSIONS)
-      .map(([taskId, sum]) => ({ taskId, sum: mergeIntervals([sum]) })),
-    cache: total.cache.list(),
-    guarantee: sumGuarantees([total.guarantee]),
-    timings: total.timings,
+      .map(([taskId, sum]) => ({ taskId, sum: toCallInterval(sum) })),
+    ...totalsOf(total),
     gaps,
   };
 }

@@ -6,10 +6,11 @@ import {
   INTERVAL_MS,
   KEPT_INTERVALS,
   LATENCY_BUCKETS,
+  type NodeStats,
   type StatsRange,
 } from '../../../protocols/schema/function-activity.ts';
 import type { CallCache } from '../../../protocols/schema/invocation.ts';
-import { CacheCounts, sumCounts } from './call-counts.ts';
+import { CacheCounts, sumGuarantees } from './call-counts.ts';
 import { addTiming, NO_TIMINGS, sumTimings } from './latency-split.ts';
 import type { FinishedCall, TimeRange } from './types.ts';
 
@@ -77,17 +78,31 @@ export function addInterval(sum: Interval, part: Interval): void {
 }
 
 /** Sums several intervals. The result has the timestamp of the latest interval. */
-export function mergeIntervals(intervals: readonly Interval[]): CallInterval {
-  const histogram = new Map<number, number>();
-  for (const { latency } of intervals)
-    for (const [bucket, count] of latency) histogram.set(bucket, (histogram.get(bucket) ?? 0) + count);
-  return {
-    ...sumCounts(intervals),
-    atMs: Math.max(...intervals.map(({ atMs }) => atMs)),
-    coldStarts: intervals.reduce((sum, { coldStarts }) => sum + coldStarts, 0),
-    latency: [...histogram].map(([bucket, count]) => ({ bucket, count })),
-  };
+export function sumIntervals(intervals: readonly Interval[]): Interval {
+  const sum = emptyInterval(intervals.reduce((latest, { atMs }) => Math.max(latest, atMs), 0));
+  for (const part of intervals) addInterval(sum, part);
+  return sum;
 }
+
+/** Returns an interval as nodes send it to each other. */
+export function toCallInterval({
+  atMs,
+  calls,
+  errors,
+  rejected,
+  coldStarts,
+  latency,
+}: Interval): CallInterval {
+  const buckets = Array.from(latency, ([bucket, count]) => ({ bucket, count }));
+  return { atMs, calls, errors, rejected, coldStarts, latency: buckets };
+}
+
+/** Returns the statistics that a node reports only for a whole time range. */
+export const totalsOf = (total: Interval): Pick<NodeStats, 'cache' | 'guarantee' | 'timings'> => ({
+  cache: total.cache.list(),
+  guarantee: sumGuarantees([total.guarantee]),
+  timings: total.timings,
+});
 
 /** Widens the range to whole intervals, and divides it into at most KEPT_INTERVALS steps. */
 export function statsRangeOf(asked: TimeRange, nowMs: number): StatsRange | undefined {

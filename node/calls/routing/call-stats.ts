@@ -4,29 +4,29 @@
  */
 import { LRUCache } from 'lru-cache';
 import type { NodeOverview } from '../../../protocols/schema/call-overview.ts';
-import type { TimingSums } from '../../../protocols/schema/call-timing.ts';
 import {
   type CallInterval,
   type CallSummary,
-  type FunctionStats,
   INTERVAL_MS,
   KEPT_INTERVALS,
   LATENCY_BUCKETS,
   MAX_LISTED_VERSIONS,
+  type NodeStats,
 } from '../../../protocols/schema/function-activity.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { type FunctionKey, keyOfFunction } from '../../cluster/state/task-versions.ts';
-import { sumByInterval, sumCaches, sumCounts, sumGuarantees } from './call-counts.ts';
+import { sumByInterval, sumCounts, sumGuarantees } from './call-counts.ts';
 import {
   addInterval,
   countCall,
   emptyInterval,
   type Interval,
   latencyOf,
-  mergeIntervals,
+  sumIntervals,
+  toCallInterval,
+  totalsOf,
 } from './call-interval.ts';
-import { sumTimings } from './latency-split.ts';
 import type { FinishedCall } from './types.ts';
 
 /** The maximum number of functions whose recent statistics a node keeps in memory. */
@@ -43,15 +43,8 @@ interface History {
   lastRejectedAtMs: number | null;
 }
 
-/** Returns the intervals that are still retained. If `only` is given, only those task ids are included. */
-const retained = (
-  versions: History['versions'] | undefined,
-  nowMs: number,
-  only?: readonly string[],
-): readonly Interval[] =>
-  (only ?? [...(versions?.keys() ?? [])])
-    .flatMap((taskId) => versions?.get(taskId) ?? [])
-    .filter(({ atMs }) => atMs > nowMs - KEPT_INTERVALS * INTERVAL_MS);
+const retained = (intervals: readonly Interval[], nowMs: number): readonly Interval[] =>
+  intervals.filter(({ atMs }) => atMs > nowMs - KEPT_INTERVALS * INTERVAL_MS);
 
 export class CallStats {
   readonly #functions = new LRUCache<FunctionKey, History>({ max: MAX_FUNCTIONS });
@@ -69,47 +62,24 @@ export class CallStats {
     if (saved.rejected > 0) history.lastRejectedAtMs = saved.atMs;
   }
 
-  read(key: FunctionKey, nowMs: number, only?: readonly string[]): readonly CallInterval[] {
-    const intervals = retained(this.#functions.peek(key)?.versions, nowMs, only);
-    return [...Map.groupBy(intervals, ({ atMs }) => atMs).values()]
-      .map(mergeIntervals)
-      .sort((a, b) => a.atMs - b.atMs)
-      .slice(-KEPT_INTERVALS);
-  }
-
-  /** Returns each version's totals over its intervals. */
-  byVersion(
-    key: FunctionKey,
-    nowMs: number,
-    only?: readonly string[],
-  ): { taskId: string; sum: CallInterval }[] {
-    const versions = this.#functions.peek(key)?.versions;
-    return (only ?? [...(versions?.keys() ?? [])])
-      .flatMap((taskId) => {
-        const intervals = retained(versions, nowMs, [taskId]);
-        return intervals.length === 0 ? [] : { taskId, sum: mergeIntervals(intervals) };
-      })
-      .sort((a, b) => a.sum.atMs - b.sum.atMs)
-      .slice(-MAX_LISTED_VERSIONS);
-  }
-
-  /** Returns the cache statistics of a function, summed over the intervals that the `read` callback returns. */
-  cacheOf(
-    key: FunctionKey,
-    nowMs: number,
-    only?: readonly string[],
-  ): Pick<FunctionStats, 'cache' | 'guarantee'> {
-    const intervals = retained(this.#functions.peek(key)?.versions, nowMs, only);
+  /** @param only the task ids to include; undefined includes all */
+  read(key: FunctionKey, nowMs: number, only?: readonly string[]): NodeStats {
+    const stored = this.#functions.peek(key)?.versions ?? new Map<string, Interval[]>();
+    const versions = (only ?? [...stored.keys()])
+      .map((taskId) => ({ taskId, intervals: retained(stored.get(taskId) ?? [], nowMs) }))
+      .filter(({ intervals }) => intervals.length > 0);
+    const all = versions.flatMap(({ intervals }) => intervals);
     return {
-      cache: sumCaches(intervals.flatMap(({ cache }) => cache.list())),
-      guarantee: sumGuarantees(intervals.map(({ guarantee }) => guarantee)),
+      intervals: [...Map.groupBy(all, ({ atMs }) => atMs).values()]
+        .map((same) => toCallInterval(sumIntervals(same)))
+        .sort((a, b) => a.atMs - b.atMs)
+        .slice(-KEPT_INTERVALS),
+      versions: versions
+        .map(({ taskId, intervals }) => ({ taskId, sum: toCallInterval(sumIntervals(intervals)) }))
+        .sort((a, b) => a.sum.atMs - b.sum.atMs)
+        .slice(-MAX_LISTED_VERSIONS),
+      ...totalsOf(sumIntervals(all)),
     };
-  }
-
-  timingsOf(key: FunctionKey, nowMs: number, only?: readonly string[]): TimingSums {
-    return sumTimings(
-      retained(this.#functions.peek(key)?.versions, nowMs, only).map(({ timings }) => timings),
-    );
   }
 
   /**
@@ -120,7 +90,10 @@ export class CallStats {
     const spanMs = RATE_INTERVALS * INTERVAL_MS + (nowMs % INTERVAL_MS);
     const visible = [...this.#functions.values()]
       .filter(({ tenant }) => within === null || isWithin(tenant, within))
-      .map(({ versions, ...history }) => ({ ...history, intervals: retained(versions, nowMs) }))
+      .map(({ versions, ...history }) => ({
+        ...history,
+        intervals: retained([...versions.values()].flat(), nowMs),
+      }))
       .filter(({ intervals }) => intervals.length > 0);
     return {
       // If the wall clock has stepped back, there can be more than KEPT_INTERVALS intervals.
@@ -158,7 +131,7 @@ export class CallStats {
 function intervalsOf({ versions }: History, taskId: string, nowMs: number): Interval[] {
   const known = versions.get(taskId);
   if (known !== undefined) return known;
-  for (const id of versions.keys()) if (retained(versions, nowMs, [id]).length === 0) versions.delete(id);
+  for (const [id, earlier] of versions) if (retained(earlier, nowMs).length === 0) versions.delete(id);
   const intervals: Interval[] = [];
   versions.set(taskId, intervals);
   return intervals;

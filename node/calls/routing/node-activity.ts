@@ -48,13 +48,9 @@ export function answerActivity(request: ActivityRequest, deps: NodeActivityDepen
       const task = stateStore.task(request.taskId);
       if (task === undefined) return { type: request.type, intervals: [], processes: [] };
       const key = keyOfFunction(task);
-      const nowMs = clock.nowMs();
       return {
         type: request.type,
-        intervals: stats.read(key, nowMs, request.only),
-        versions: stats.byVersion(key, nowMs, request.only),
-        ...stats.cacheOf(key, nowMs, request.only),
-        timings: stats.timingsOf(key, nowMs, request.only),
+        ...stats.read(key, clock.nowMs(), request.only),
         processes: processes(null)
           .filter((each) => keyOfFunction(each) === key)
           .slice(0, MAX_LISTED_PROCESSES),

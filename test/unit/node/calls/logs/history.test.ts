@@ -216,7 +216,7 @@ for (const when of ['up', 'down'])
     else await rig.restart(replace);
     late({ requestId: null, stream: 'stdout', text: 'late' });
     assert.deepEqual(await rig.texts(namesake), []);
-    assert.deepEqual(rig.history.recent.read(keyOfFunction(f), rig.state.ms), []);
+    assert.deepEqual(rig.history.recent.read(keyOfFunction(f), rig.state.ms).intervals, []);
     await rig.restart();
     assert.deepEqual(await readdir(rig.directory), []);
   });
@@ -245,7 +245,7 @@ test('call statistics add up across restarts, both in the recent window and in a
     rig.history.record({ task: f, answer: succeed(NODE_LOST), latencyMs }, atMs);
     await rig.restart();
   }
-  assert.equal(summarize(rig.history.recent.read(keyOfFunction(f), nowMs)).errors, 2);
+  assert.equal(summarize(rig.history.recent.read(keyOfFunction(f), nowMs).intervals).errors, 2);
   const read = async (asked: object, only?: string[]) => {
     const range = statsRangeOf(asked, nowMs) ?? assert.fail();
     const { calls, p99Ms } = summarize((await rig.history.stats(f, range, only)).intervals);
@@ -289,7 +289,7 @@ test('timings and time-shared calls survive a restart, and the metrics agree wit
   );
   assert.deepEqual([timings?.queueMs, timings?.cpuWaitMs, timings?.cpu_wait], [4, 12, 4]);
   assert.deepEqual(guarantee, { enforced: 0, emulated: 0, missed: 1, timeShared: 1 });
-  assert.deepEqual(rig.history.recent.timingsOf(keyOfFunction(f), nowMs), timings);
+  assert.deepEqual(rig.history.recent.read(keyOfFunction(f), nowMs).timings, timings);
   const metrics = new InvocationMetrics();
   metrics.observe(call);
   const text = await metrics.registry.metrics();

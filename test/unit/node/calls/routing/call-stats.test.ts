@@ -52,13 +52,13 @@ test('call statistics add new calls to the counts that were restored from disk, 
   for (let times = 0; times < 2; times++) stats.restore(f, 'f', saved);
   assert.equal(stats.overview(null, STEP).functions[0]?.lastRejectedAtMs, STEP);
   for (const call of calls) stats.record({ ...call, task: { ...f, id: 'f2' } }, STEP + 7);
-  const intervals = stats.read(KEY, 2 * STEP);
+  const intervals = stats.read(KEY, 2 * STEP).intervals;
   const counts = { calls: 12, errors: 3, rejected: 3 };
   assert.deepEqual(
     [intervals.length, summarize(intervals)],
     [1, { ...counts, coldStarts: 3, p50Ms: 8, p95Ms: 64, p99Ms: 64 }],
   );
-  const { cache: caches, guarantee } = stats.cacheOf(KEY, 2 * STEP);
+  const { cache: caches = [], guarantee } = stats.read(KEY, 2 * STEP);
   assert.deepEqual(
     [caches.map((each) => each.calls), guarantee],
     [[6, 3, 3], { enforced: 6, emulated: 0, missed: 6 }],
@@ -72,14 +72,14 @@ test('call statistics add new calls to the counts that were restored from disk, 
   assert.equal(stats.overview(null, KEPT_MS + STEP).functions[0]?.lastRejectedAtMs, null);
   assert.deepEqual(stats.overview(null, KEPT_MS + 2 * STEP).functions, []);
   stats.forget(KEY);
-  assert.deepEqual(stats.read(KEY, STEP), []);
+  assert.deepEqual(stats.read(KEY, STEP).intervals, []);
 });
 
 test('a latency percentile is the lowest latency that covers that share of calls, or null without calls', () => {
   const stats = new CallStats();
   assert.equal(summarize([]).p50Ms, null);
   for (const latencyMs of [2, 4]) stats.record(served({}, latencyMs), 0);
-  assert.partialDeepStrictEqual(summarize(stats.read(KEY, 0)), { p50Ms: 2, p95Ms: 4 });
+  assert.partialDeepStrictEqual(summarize(stats.read(KEY, 0).intervals), { p50Ms: 2, p95Ms: 4 });
 });
 
 test('call statistics keep the newest intervals and versions in order, even if the clock moves back', () => {
@@ -87,22 +87,22 @@ test('call statistics keep the newest intervals and versions in order, even if t
   const count = Math.max(KEPT_INTERVALS, MAX_LISTED_VERSIONS) + 5;
   for (let at = count; at > 0; at--) stats.record(served({}, 1, { ...f, id: `v${at}` }), at * STEP);
   const newest = (length: number) => Array.from({ length }, (_, at) => (count - length + 1 + at) * STEP);
-  for (const intervals of [stats.read(KEY, 0), stats.overview(null, 0).intervals])
+  for (const intervals of [stats.read(KEY, 0).intervals, stats.overview(null, 0).intervals])
     assert.deepEqual(
       intervals.map(({ atMs }) => atMs),
       newest(KEPT_INTERVALS),
     );
   assert.deepEqual(
-    stats.byVersion(KEY, 0).map(({ sum }) => sum.atMs),
+    stats.read(KEY, 0).versions?.map(({ sum }) => sum.atMs),
     newest(MAX_LISTED_VERSIONS),
   );
   for (let at = 1; at <= count; at++) stats.record(served(), at * STEP);
-  assert.partialDeepStrictEqual(stats.byVersion(KEY, 0, ['f', 'none']), [
+  assert.partialDeepStrictEqual(stats.read(KEY, 0, ['f', 'none']).versions, [
     { sum: { calls: KEPT_INTERVALS, atMs: count * STEP } },
   ]);
   stats.record(served({}, 1, { ...f, id: 'later' }), 9 * KEPT_MS);
   assert.deepEqual(
-    stats.byVersion(KEY, 0).map(({ taskId }) => taskId),
+    stats.read(KEY, 0).versions?.map(({ taskId }) => taskId),
     ['later'],
   );
 });
@@ -143,5 +143,5 @@ test('a node retains the recent calls of a thousand functions', () => {
   const stats = new CallStats();
   for (let other = 0; other < 1000; other++)
     stats.record(served({}, 1, { ...f, name: other ? `f${other}` : 'f' }), 0);
-  assert.equal(stats.read(KEY, 0)[0]?.calls, 1);
+  assert.equal(stats.read(KEY, 0).intervals[0]?.calls, 1);
 });

@@ -106,7 +106,7 @@ test('latency percentiles over several intervals are accurate to within 5 %', ()
   const stats = new CallStats();
   for (let ms = 1; ms <= 1000; ms++)
     stats.record({ task: f, answer: succeed(NODE_LOST), latencyMs: ms }, ms * 100);
-  const { errors, p50Ms, p99Ms } = summarize(stats.read(keyOfFunction(f), 100_000));
+  const { errors, p50Ms, p99Ms } = summarize(stats.read(keyOfFunction(f), 100_000).intervals);
   assert.ok(errors === 1000 && Math.abs(Number(p50Ms) - 500) < 25 && Math.abs(Number(p99Ms) - 990) < 50);
-  assert.deepEqual(stats.read(keyOfFunction(f), 2_000_000), []);
+  assert.deepEqual(stats.read(keyOfFunction(f), 2_000_000).intervals, []);
 });
