@@ -31,7 +31,7 @@ import { CallStats } from './call-stats.ts';
 import { GatewayCalls } from './gateway-calls.ts';
 import { HostedWork } from './hosted-work.ts';
 import { Lease, type LeaseDependencies, type LeaseOptions, NEWS_WAIT_MS, POLL_MS } from './lease.ts';
-import { type ActivityRequest, answerWithHistory, type LogRequest } from './node-activity.ts';
+import { type ActivityRequest, answerActivity } from './node-activity.ts';
 import { type Destination, type NodeLinksOptions, PROBE_TASK } from './node-links.ts';
 import { callFor, policyOf, TICK_MS } from './policy.ts';
 import { RefusalLog } from './refusal-log.ts';
@@ -313,20 +313,14 @@ export class Invocations implements DirectInvocations {
   }
 
   /** Answers a request for this node's logs, statistics or processes. `activity` combines the answers of all nodes. */
-  async report(request: ActivityRequest | LogRequest): Promise<ControlResponse> {
-    const { stateStore, clock } = this.#deps;
-    const answer = await answerWithHistory(request, {
+  report(request: ActivityRequest): Promise<ControlResponse> {
+    return answerActivity(request, {
       ...this.#deps,
       stats: this.#stats,
-      hosted: this.hosted,
+      refusals: this.#refusals,
+      failedResponses: this.#failedResponses,
+      hosted: this.#host,
     });
-    if (request.type === 'call-overview' && answer.type === 'call-overview')
-      return { ...answer, refused: this.#refusals.overview(request.within, clock.nowMs(), stateStore) };
-    if (request.type !== 'function-stats' || answer.type !== 'function-stats') return answer;
-    const task = stateStore.task(request.taskId);
-    const all = task ? stateStore.versionsOf(task.name, tenantOf(task)).map(({ id }) => id) : [];
-    const read = (log: RefusalLog) => log.read(request.only ?? all, clock.nowMs(), request.range);
-    return { ...answer, refusals: read(this.#refusals), failedResponses: read(this.#failedResponses) };
   }
 
   #record(finished: FinishedCall): void {

@@ -1,7 +1,11 @@
 /** Answers other members' requests about this node's calls and processes. `ClusterActivity` combines the answers. */
 
 import { MAX_OVERVIEW_CLASSES, type NodeOverview } from '../../../protocols/schema/call-overview.ts';
-import { MAX_LISTED_PROCESSES, type ProcessReport } from '../../../protocols/schema/function-activity.ts';
+import {
+  MAX_LISTED_PROCESSES,
+  type NodeStats,
+  type ProcessReport,
+} from '../../../protocols/schema/function-activity.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
@@ -10,91 +14,94 @@ import { keyOfFunction } from '../../cluster/state/task-versions.ts';
 import { incarnationOf } from '../../cluster/state/tenants.ts';
 import type { CallStats } from './call-stats.ts';
 import { withUsage } from './instance-usage.ts';
-import type { CallHistory, HostedProcess, HostedProcesses } from './types.ts';
+import type { RefusalLog } from './refusal-log.ts';
+import type { CallHistory, HostedProcesses } from './types.ts';
 
 export type ActivityRequest = Extract<
   ControlRequest,
-  { type: 'function-stats' | 'call-overview' | 'process-list' | 'process-stop' }
+  { type: 'function-logs' | 'function-stats' | 'call-overview' | 'process-list' | 'process-stop' }
 >;
 
-export type LogRequest = Extract<ControlRequest, { type: 'function-logs' }>;
-
 export interface NodeActivityDependencies {
-  readonly stateStore: Pick<StateStore, 'task' | 'tenants'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'tenants' | 'versionsOf'>;
   readonly stats: CallStats;
+  readonly refusals: RefusalLog;
+  readonly failedResponses: RefusalLog;
+  readonly history?: CallHistory;
   readonly hosted: HostedProcesses;
   readonly clock: Pick<Clock, 'nowMs'>;
 }
 
-const toReport = ({ task, sample: _, ...process }: HostedProcess): ProcessReport => ({
-  ...process,
-  tenant: tenantOf(task),
-  name: task.name,
-});
-
-export function answerActivity(request: ActivityRequest, deps: NodeActivityDependencies): ControlResponse {
-  const { stateStore, stats, hosted, clock } = deps;
-  // The processes of a deleted tenant take a moment to stop, and its name may be in use again by then.
-  const isInherited = ({ taskId, tenant, createdAtMs }: ProcessReport): boolean =>
-    stateStore.task(taskId) === undefined &&
-    lineageOf(tenant).some((name) => createdAtMs < (incarnationOf(stateStore.tenants, name) ?? createdAtMs));
-  const processes = (within: string | null): ProcessReport[] =>
-    hosted
-      .processes()
-      .map(toReport)
-      .filter((each) => within === null || (isWithin(each.tenant, within) && !isInherited(each)));
+export async function answerActivity(
+  request: ActivityRequest,
+  deps: NodeActivityDependencies,
+): Promise<ControlResponse> {
+  const { stateStore, stats, refusals, history, hosted, clock } = deps;
+  history?.confirm();
   switch (request.type) {
-    case 'function-stats': {
-      const task = stateStore.task(request.taskId);
-      if (task === undefined) return { type: request.type, intervals: [], processes: [] };
-      const key = keyOfFunction(task);
-      return {
-        type: request.type,
-        ...stats.read(key, clock.nowMs(), request.only),
-        processes: processes(null)
-          .filter((each) => keyOfFunction(each) === key)
-          .slice(0, MAX_LISTED_PROCESSES),
-      };
+    case 'function-logs': {
+      const log = await history?.logs(stateStore.task(request.taskId), request);
+      return { type: request.type, entries: [], ...log };
     }
+    case 'function-stats':
+      return { type: request.type, ...(await statsOf(request, deps)) };
     case 'call-overview':
       return {
         type: request.type,
         ...stats.overview(request.within, clock.nowMs()),
-        classes: classesOf(processes(request.within)).slice(0, MAX_OVERVIEW_CLASSES),
+        classes: classesOf(processesWithin(request.within, deps)).slice(0, MAX_OVERVIEW_CLASSES),
+        refused: refusals.overview(request.within, clock.nowMs(), stateStore),
       };
     case 'process-list': {
       // If the list must be truncated, keep the oldest processes, because a stuck process is likely to be old.
-      const oldestFirst = processes(request.within).sort((a, b) => a.createdAtMs - b.createdAtMs);
-      return { type: 'process-list', processes: oldestFirst.slice(0, MAX_LISTED_PROCESSES) };
+      const oldestFirst = processesWithin(request.within, deps).sort((a, b) => a.createdAtMs - b.createdAtMs);
+      return { type: 'process-list', processes: await listed(oldestFirst, deps) };
     }
     case 'process-stop': {
-      const found = processes(request.within).find(({ id }) => id === request.id);
-      return { type: 'process-list', processes: found && hosted.stopProcess(found.id) ? [found] : [] };
+      const found = processesWithin(request.within, deps).find(({ id }) => id === request.id);
+      const stopped = found && hosted.stopProcess(found.id) ? [found] : [];
+      return { type: 'process-list', processes: await listed(stopped, deps) };
     }
   }
 }
 
-/** Answers an activity or log request, with the history on disk and the usage of the listed processes. */
-export async function answerWithHistory(
-  request: ActivityRequest | LogRequest,
-  deps: NodeActivityDependencies & { readonly history?: CallHistory },
-): Promise<ControlResponse> {
-  const { stateStore, history } = deps;
-  history?.confirm();
-  if (request.type === 'function-logs')
-    return {
-      type: request.type,
-      entries: [],
-      ...(await history?.logs(stateStore.task(request.taskId), request)),
-    };
-  let recent = answerActivity(request, deps);
-  if ((recent.type === 'process-list' || recent.type === 'function-stats') && recent.processes?.length)
-    recent = { ...recent, processes: await withUsage(recent.processes, deps.hosted.processes(), deps.clock) };
-  if (request.type !== 'function-stats' || recent.type !== 'function-stats' || !request.range || !history)
-    return recent;
-  const stored = await history.stats(stateStore.task(request.taskId), request.range, request.only);
-  return { type: request.type, ...stored, processes: recent.processes ?? [] };
+/** A time range is read from disk. Without one, the statistics are those of the last 15 minutes. */
+async function statsOf(
+  { taskId, range, only }: Extract<ActivityRequest, { type: 'function-stats' }>,
+  deps: NodeActivityDependencies,
+): Promise<NodeStats> {
+  const { stateStore, stats, refusals, failedResponses, history, clock } = deps;
+  const task = stateStore.task(taskId);
+  const key = task && keyOfFunction(task);
+  const calls =
+    range && history ? await history.stats(task, range, only) : key && stats.read(key, clock.nowMs(), only);
+  const own = processesWithin(null, deps).filter((each) => keyOfFunction(each) === key);
+  const taskIds = only ?? (task ? stateStore.versionsOf(task.name, tenantOf(task)).map(({ id }) => id) : []);
+  return {
+    intervals: [],
+    ...calls,
+    processes: await listed(own, deps),
+    refusals: refusals.read(taskIds, clock.nowMs(), range),
+    failedResponses: failedResponses.read(taskIds, clock.nowMs(), range),
+  };
 }
+
+function processesWithin(
+  within: string | null,
+  { stateStore, hosted }: NodeActivityDependencies,
+): ProcessReport[] {
+  // The processes of a deleted tenant take a moment to stop, and its name may be in use again by then.
+  const isInherited = ({ taskId, tenant, createdAtMs }: ProcessReport): boolean =>
+    stateStore.task(taskId) === undefined &&
+    lineageOf(tenant).some((name) => createdAtMs < (incarnationOf(stateStore.tenants, name) ?? createdAtMs));
+  return hosted
+    .processes()
+    .map(({ task, sample: _, ...process }) => ({ ...process, tenant: tenantOf(task), name: task.name }))
+    .filter((each) => within === null || (isWithin(each.tenant, within) && !isInherited(each)));
+}
+
+const listed = (reports: readonly ProcessReport[], { hosted, clock }: NodeActivityDependencies) =>
+  withUsage(reports.slice(0, MAX_LISTED_PROCESSES), hosted.processes(), clock);
 
 function classesOf(processes: readonly ProcessReport[]): NodeOverview['classes'] {
   const classes = new Map<string, NodeOverview['classes'][number]>();

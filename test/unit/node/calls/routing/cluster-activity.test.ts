@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { ClusterActivity } from '../../../../../node/calls/routing/activity.ts';
 import { CallStats } from '../../../../../node/calls/routing/call-stats.ts';
 import { type ActivityRequest, answerActivity } from '../../../../../node/calls/routing/node-activity.ts';
+import { RefusalLog } from '../../../../../node/calls/routing/refusal-log.ts';
 import type { HostedProcess } from '../../../../../node/calls/routing/types.ts';
 import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
 import {
@@ -74,9 +75,11 @@ function setUp(level = 4) {
         return true;
       },
     };
-    const response = answerActivity(request, {
+    const response = await answerActivity(request, {
       stateStore,
       stats: node.stats,
+      refusals: new RefusalLog(),
+      failedResponses: new RefusalLog(),
       hosted,
       clock: { nowMs: () => time.ms },
     });

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CallStats } from '../../../../../node/calls/routing/call-stats.ts';
 import { withUsage } from '../../../../../node/calls/routing/instance-usage.ts';
-import { answerWithHistory } from '../../../../../node/calls/routing/node-activity.ts';
+import { answerActivity } from '../../../../../node/calls/routing/node-activity.ts';
+import { RefusalLog } from '../../../../../node/calls/routing/refusal-log.ts';
 import type { ProcessReport } from '../../../../../protocols/schema/function-activity.ts';
 import { aHistory, unexpected } from '../../../../support/builders/calls.ts';
 import { aHostedProcess } from '../../../../support/builders/calls-host.ts';
@@ -54,10 +55,13 @@ test("a node lists a tenant's processes oldest first, and a function's with its 
     });
   const node = {
     stateStore: {
+      versionsOf: () => [],
       tenants: stateWithTask().stateStore.tenants,
       task: (id: string) => (id === 'f' ? { ...handlerTask('f'), tenant: 'a' } : undefined),
     },
     stats: new CallStats(),
+    refusals: new RefusalLog(),
+    failedResponses: new RefusalLog(),
     hosted: {
       stopProcess: unexpected,
       processes: () => [process(1, 'a', 'f'), process(2, 'b', 'f'), process(3, 'a.x', 'g')],
@@ -71,7 +75,7 @@ test("a node lists a tenant's processes oldest first, and a function's with its 
     [{ type: 'function-stats', taskId: 'f', range: { sinceMs: 0, untilMs: 1, stepMs: 1 } }, [1]],
     [{ type: 'function-stats', taskId: 'deleted' }, []],
   ] as const) {
-    const answer = await answerWithHistory(request, node);
+    const answer = await answerActivity(request, node);
     assert.deepEqual(
       'processes' in answer && answer.processes?.map(({ memoryBytes }) => memoryBytes),
       expected,

@@ -10,11 +10,8 @@ import {
   parseCursor,
   sumGaps,
 } from '../../../../../node/calls/routing/log-pages.ts';
-import {
-  type ActivityRequest,
-  answerWithHistory,
-  type LogRequest,
-} from '../../../../../node/calls/routing/node-activity.ts';
+import { type ActivityRequest, answerActivity } from '../../../../../node/calls/routing/node-activity.ts';
+import { RefusalLog } from '../../../../../node/calls/routing/refusal-log.ts';
 import type { CallHistory } from '../../../../../node/calls/routing/types.ts';
 import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
 import {
@@ -192,14 +189,13 @@ test('a node reads its disk only for logs and time ranges, and lists its oldest 
   const deps = {
     stateStore,
     stats: new CallStats(),
+    refusals: new RefusalLog(),
+    failedResponses: new RefusalLog(),
     hosted: { processes: () => processes, stopProcess: unexpected },
     clock: { nowMs: () => 0 },
   };
-  const ask = async (
-    request: ActivityRequest | LogRequest,
-    more: { history?: CallHistory } = { history },
-  ) => {
-    const answer = await answerWithHistory(request, { ...deps, ...more });
+  const ask = async (request: ActivityRequest, more: { history?: CallHistory } = { history }) => {
+    const answer = await answerActivity(request, { ...deps, ...more });
     const {
       entries,
       intervals,
