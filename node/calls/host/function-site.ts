@@ -23,7 +23,6 @@ import { LOADING, preloadStep } from './site-preload.ts';
 import { SiteProcesses, type StartFailure } from './site-processes.ts';
 import { type Running, SiteQueue, type SiteState } from './site-queue.ts';
 import { SiteScaler } from './site-scaler.ts';
-import type { RoutedCall } from './types.ts';
 import {
   type Borrower,
   type Budget,
@@ -31,7 +30,7 @@ import {
   type Loan,
   NO_BUDGET,
   type ProcessView,
-  type Site,
+  type RoutedCall,
   type SiteListener,
 } from './types.ts';
 
@@ -50,13 +49,14 @@ export interface SiteDependencies extends SiteDomainsDependencies {
   readonly topology: Pick<Topology, 'domains'>;
   readonly coRunners: CoRunnerTracker;
   readonly sampler: CallSampler;
+  readonly onClosed: () => void;
   readonly clock: Clock;
 }
 
-export class FunctionSite implements Site {
+export class FunctionSite {
   readonly #listener: SiteListener;
-  readonly #deps: SiteDependencies & { readonly onClosed: () => void };
-  readonly #domainIds: readonly number[] | undefined;
+  readonly #deps: SiteDependencies;
+  readonly #domainIds: readonly number[];
   readonly #state: SiteState = { running: null, budget: NO_BUDGET };
   readonly #queue: SiteQueue;
   readonly #health: SiteHealth;
@@ -64,12 +64,8 @@ export class FunctionSite implements Site {
   #isShrinking = false;
   #closed: Promise<void> | null = null;
 
-  /** @param domainIds the domains that the site may use; by default, that of its first dispatch */
-  constructor(
-    listener: SiteListener,
-    domainIds: readonly number[] | undefined,
-    dependencies: SiteDependencies & { readonly onClosed: () => void },
-  ) {
+  /** @param domainIds the domains that the site may use */
+  constructor(listener: SiteListener, domainIds: readonly number[], dependencies: SiteDependencies) {
     this.#listener = listener;
     this.#domainIds = domainIds;
     this.#deps = dependencies;
@@ -90,10 +86,12 @@ export class FunctionSite implements Site {
     return this.#state.running?.domains.all.some((each) => each.id === id) === true;
   }
 
+  /** The number of calls that are queued or in progress. */
   get calls(): number {
     return this.#queue.executing + this.#queue.length;
   }
 
+  /** How many simultaneous calls the site can usefully take. */
   get capacity(): number {
     const { busy, concurrency } = this.#state.budget;
     const useful = Math.min(busy, this.#state.running?.scaler.useful ?? 1) * concurrency;
@@ -102,6 +100,7 @@ export class FunctionSite implements Site {
     return Math.min(useful, Math.max(concurrency, useful - (this.#state.running?.loans.slots ?? 0)));
   }
 
+  /** How many processes have had a call in the last few seconds. */
   get processesInUse(): number {
     const sinceMs = this.#deps.clock.monotonicMs() - IN_USE_MS;
     return (this.#state.running?.processes.all ?? []).filter(
@@ -117,6 +116,10 @@ export class FunctionSite implements Site {
     };
   }
 
+  /**
+   * Sets the dispatch (the master's launch settings) from which processes are started. Calls wait until the site has a
+   * dispatch. A process that does not match a new dispatch finishes its calls and stops.
+   */
   setOrder(order: Dispatch): void {
     if (this.#closed !== null) return;
     const running = this.#state.running;
@@ -137,6 +140,7 @@ export class FunctionSite implements Site {
     this.review();
   }
 
+  /** Applies a new budget. This never fails a call in progress. */
   setBudget(budget: Budget): void {
     if (this.#closed !== null) return;
     const before = this.#state.budget;
@@ -152,10 +156,12 @@ export class FunctionSite implements Site {
     this.#loadMinimum();
   }
 
+  /** Never rejects, and always settles: the queue, initialization and the call each have a time limit. */
   call(call: RoutedCall): Promise<CallResult> {
     return this.#queue.call(call);
   }
 
+  /** Lends a slot to a gateway. Resolves with null if none can be spared soon. */
   async lend(borrower: Borrower): Promise<Loan | null> {
     const loan = this.#state.running?.loans.request(borrower) ?? null;
     this.#queue.pump();
@@ -166,6 +172,7 @@ export class FunctionSite implements Site {
     this.#state.running?.loans.recallAll();
   }
 
+  /** Starts loading up to `count` processes, within the budget. Call this repeatedly until the status is final. */
   preload(count: number, sinceMs: number): PreloadStatus {
     const { processes, loaded } = this.#state.budget;
     if (this.#state.running === null || processes === 0) return LOADING;
@@ -198,6 +205,7 @@ export class FunctionSite implements Site {
     });
   }
 
+  /** Kills the process, and fails its calls. Returns false if this site has no such process. */
   stopProcess(id: string): boolean {
     const process = this.#state.running?.processes.all.find((each) => idOf(each) === id);
     process?.stop(INSTANCE_STOPPED);
@@ -233,6 +241,7 @@ export class FunctionSite implements Site {
     this.#loadMinimum();
   }
 
+  /** Stops all processes and releases the cache ways. Calls in progress fail. */
   close(): Promise<void> {
     this.#closed ??= this.#close();
     return this.#closed;
@@ -252,8 +261,9 @@ export class FunctionSite implements Site {
   #open(order: Dispatch): Running {
     const { pool, topology, coRunners, sampler, clock } = this.#deps;
     const { onLog, sizeOf, passTo } = this.#listener;
-    const ids = this.#domainIds ?? [order.domain];
-    const listed = ids.map((id) => topology.domains.find((each) => each.id === id) ?? { ...NO_DOMAIN, id });
+    const listed = this.#domainIds.map(
+      (id) => topology.domains.find((each) => each.id === id) ?? { ...NO_DOMAIN, id },
+    );
     const domains = new SiteDomains(order, listed, this.#deps);
     domains.mostWays = this.#state.budget.mostWays;
     const onChange = this.#onChange.bind(this);

@@ -12,14 +12,13 @@ import type { BudgetRules } from './budget.ts';
 import { errorChunk } from './call-log.ts';
 import { PlacedSite, type PlacedSiteDependencies } from './placed-site.ts';
 import { combine } from './site-preload.ts';
-import type { Borrower, HostedProcess, HostedProcesses, Loan, LogChunk, RoutedCall, Sites } from './types.ts';
+import type { SiteSet } from './site-set.ts';
+import type { Borrower, HostedProcess, Loan, LogWriter, RoutedCall } from './types.ts';
 import { workerOrder } from './worker-order.ts';
-
-type LogWriter = (chunk: LogChunk) => void;
 
 export interface HostDependencies
   extends Omit<PlacedSiteDependencies, 'onLog' | 'sizeOf' | 'passTo' | 'onCondition'> {
-  readonly sites: Pick<Sites, 'open' | 'domainsLike'>;
+  readonly sites: Pick<SiteSet, 'open' | 'domainsLike'>;
   /** Returns the blocks of this node, except those for which the node's copy of the state is too old. */
   readonly records: () => readonly BudgetBlock[];
   /** Returns a function's task, budget rules and revision, or undefined once the function is deleted. */
@@ -50,7 +49,9 @@ interface HostedFunction {
 /** The rules for a deleted function. It takes no calls, even if it still has blocks. */
 const DELETED: BudgetRules = { concurrency: 1, isLimited: true, isReserved: false };
 
-export class FunctionHost implements HostedProcesses {
+export type HostedProcesses = Pick<FunctionHost, 'processes' | 'stopProcess'>;
+
+export class FunctionHost {
   readonly #deps: HostDependencies;
   readonly #functions = new Map<string, HostedFunction>();
   /** The state changes and the number of blocks at the last review. */
@@ -135,6 +136,7 @@ export class FunctionHost implements HostedProcesses {
       .filter(({ state, calls }) => state === 'idle' || (state === 'active' && calls > 0)).length;
   }
 
+  /** Lists the handler processes, including those of deleted functions that still have calls. */
   processes(): readonly HostedProcess[] {
     return [...this.#functions].flatMap(([taskId, hosted]) =>
       sitesOf(hosted).flatMap(({ site, mode }) =>
@@ -143,6 +145,7 @@ export class FunctionHost implements HostedProcesses {
     );
   }
 
+  /** Kills the process, and fails its calls. Returns false if this node has no such process. */
   stopProcess(id: string): boolean {
     return this.#sites().some(({ site }) => site.stopProcess(id));
   }

@@ -10,8 +10,9 @@ import type { ControlRequest, ControlResponse } from '../../../protocols/schema/
 import type { Mode } from '../../../protocols/schema/run.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { type BudgetRules, budgetOf, returnable } from './budget.ts';
-import type { RoutedCall } from './types.ts';
-import { NO_BUDGET, type Site, type SiteListener, type Sites } from './types.ts';
+import type { FunctionSite } from './function-site.ts';
+import type { SiteSet } from './site-set.ts';
+import { NO_BUDGET, type RoutedCall, type SiteListener } from './types.ts';
 
 /**
  * A site with calls fetches its dispatch again this often, because the dispatch carries the prediction for recent
@@ -24,7 +25,7 @@ export type CallMaster = (request: ControlRequest) => Promise<ControlResponse | 
 
 export interface PlacedSiteDependencies
   extends Pick<SiteListener, 'onLog' | 'sizeOf' | 'passTo' | 'onCondition'> {
-  readonly sites: Pick<Sites, 'open'>;
+  readonly sites: Pick<SiteSet, 'open'>;
   readonly callMaster: CallMaster;
   /** Returns a dispatch that this node has made itself, or null if the site should wait for the master's. */
   readonly localOrder: (block: BudgetBlock) => Dispatch | null;
@@ -38,7 +39,7 @@ export interface PlacedSiteDependencies
 const keyOf = ({ spec, generation }: BudgetBlock): string => `${spec.id} ${generation}`;
 
 export class PlacedSite {
-  readonly site: Site;
+  readonly site: FunctionSite;
   mode: Mode = 'INOP';
   readonly #deps: PlacedSiteDependencies;
   /** The ids of the blocks whose release has been reported to the master, or is being reported. */

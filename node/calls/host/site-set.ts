@@ -11,7 +11,7 @@ import { scalingOf } from '../../worker/handlers/process-pool.ts';
 import { DomainLoads, type DomainLoadsDependencies } from './domain-loads.ts';
 import { FunctionSite, type SiteDependencies } from './function-site.ts';
 import { CallSampler } from './sampling/call-sampler.ts';
-import type { Site, SiteListener, Sites } from './types.ts';
+import type { SiteListener } from './types.ts';
 
 const REVIEW_MS = 1000;
 /** A site without recent calls is reviewed in one of this many rounds, if only a distant idle timeout awaits it. */
@@ -21,13 +21,13 @@ const DISTANT_MS = 5 * RESTING_ROUNDS * REVIEW_MS;
 const MAX_CPUS = 0xffff;
 
 export interface SiteSetDependencies
-  extends Omit<SiteDependencies, 'loads' | 'sampler'>,
+  extends Omit<SiteDependencies, 'loads' | 'sampler' | 'onClosed'>,
     Pick<DomainLoadsDependencies, 'isSaturated'> {
   readonly partitions: SiteDependencies['partitions'] & Pick<Partitions, 'runTraffic'>;
 }
 
-export class SiteSet implements Sites {
-  readonly #deps: SiteDependencies;
+export class SiteSet {
+  readonly #deps: Omit<SiteDependencies, 'onClosed'>;
   readonly #open = new Set<FunctionSite>();
   /** The sites that were in a usage report since the last review. */
   readonly #used = new Set<FunctionSite>();
@@ -51,7 +51,7 @@ export class SiteSet implements Sites {
   }
 
   /** Opens a site. If the set has not started yet or has stopped, the site is closed immediately. */
-  open(listener: SiteListener, domains?: readonly number[]): Site {
+  open(listener: SiteListener, domains: readonly number[]): FunctionSite {
     const site: FunctionSite = new FunctionSite(listener, domains, {
       ...this.#deps,
       onClosed: () => this.#forget(site),
@@ -62,6 +62,7 @@ export class SiteSet implements Sites {
     return site;
   }
 
+  /** The node's domains with the same cache as this one, for which the same prediction holds. Never empty. */
   domainsLike(domain: number): readonly number[] {
     const { domains } = this.#deps.topology;
     const own = domains.find(({ id }) => id === domain);
@@ -69,10 +70,12 @@ export class SiteSet implements Sites {
     return own === undefined ? [domain] : alike.map(({ id }) => id);
   }
 
+  /** Keeps the processes of exactly these versions from being frozen, besides those that are always on. */
   holdAwake(taskIds: ReadonlySet<string>): void {
     this.#deps.pool.holdAwake(taskIds);
   }
 
+  /** Returns each function's resource usage since the previous call, covering direct calls and durable runs. */
   takeUses(): FunctionUse[] {
     const { pool, clock } = this.#deps;
     const elapsedMs = clock.monotonicMs() - this.#reportedAtMs;

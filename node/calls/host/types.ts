@@ -1,11 +1,7 @@
-/** The interfaces through which direct calls reach the handler processes of a node. */
-
-import type { Dispatch } from '../../../protocols/schema/attempt.ts';
-import type { FunctionUse, SiteCondition } from '../../../protocols/schema/budget.ts';
+import type { SiteCondition } from '../../../protocols/schema/budget.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { LogEntry } from '../../../protocols/schema/function-activity.ts';
 import type { Call, CallCache, CallResult, FinishedCache } from '../../../protocols/schema/invocation.ts';
-import type { PreloadStatus } from '../../../protocols/schema/preload.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Fault } from '../../worker/handlers/faults.ts';
@@ -17,6 +13,7 @@ export type { LoanEnd } from '../../worker/handlers/handler-process.ts';
 
 /** `requestId` is null for output that was written during initialization or between calls. */
 export type LogChunk = Pick<LogEntry, 'requestId' | 'stream' | 'text'>;
+export type LogWriter = (chunk: LogChunk) => void;
 
 /** A web server's request that has failed. The times are wall-clock times. */
 export interface FailedRequest {
@@ -180,47 +177,6 @@ export interface HostedProcess extends ProcessView {
   readonly mode: Mode;
 }
 
-export interface HostedProcesses {
-  /** Lists the handler processes, including those of deleted functions that still have calls. */
-  processes(): readonly HostedProcess[];
-  /** Kills the process, and fails its calls. Returns false if this node has no such process. */
-  stopProcess(id: string): boolean;
-}
-
-/** One function version on some LLC domains of this node: its queue, its processes and their cache class. */
-export interface Site {
-  /** The number of calls that are queued or in progress. */
-  readonly calls: number;
-  /** How many simultaneous calls the site can usefully take. */
-  readonly capacity: number;
-  readonly excess: Excess;
-  /**
-   * Sets the dispatch (the master's launch settings) from which processes are started. Calls wait until the site has a
-   * dispatch. A process that does not match a new dispatch finishes its calls and stops.
-   */
-  setOrder(order: Dispatch): void;
-  /** Applies a new budget. This never fails a call in progress. */
-  setBudget(budget: Budget): void;
-  /**
-   * Executes a call. Never rejects, and always settles: the queue, initialization and the call each have a time limit.
-   */
-  call(call: RoutedCall): Promise<CallResult>;
-  /** Lends a slot to a gateway. Resolves with null if none can be spared soon. */
-  lend(borrower: Borrower): Promise<Loan | null>;
-  recallLoans(): void;
-  /** How many processes have had a call in the last few seconds. */
-  readonly processesInUse: number;
-  /**
-   * Starts loading up to `count` processes, within the site's budget. Call this repeatedly until the status is final.
-   */
-  preload(count: number, sinceMs: number): PreloadStatus;
-  processes(): readonly ProcessView[];
-  /** Kills the process, and fails its calls. Returns false if this site has no such process. */
-  stopProcess(id: string): boolean;
-  /** Stops all processes and releases the cache ways. Calls in progress fail. */
-  close(): Promise<void>;
-}
-
 export interface SiteListener {
   onLog(chunk: LogChunk): void;
   /** Called when a problem of this node keeps processes from starting. */
@@ -233,18 +189,4 @@ export interface SiteListener {
   sizeOf(event: Uint8Array): number | null;
   /** Passes a call that the daemon has to the gateway that has the pipes of its process. */
   passTo(gateway: PipeUser, call: Call): Promise<CallResult>;
-}
-
-export interface Sites {
-  /** @param domains the domains that the site may use; by default, that of its first dispatch */
-  open(listener: SiteListener, domains?: readonly number[]): Site;
-  /** The node's domains with the same cache as this one, for which the same prediction holds. Never empty. */
-  domainsLike(domain: number): readonly number[];
-  /**
-   * Returns the resource usage of each function since this method was last called, covering direct calls and durable
-   * runs.
-   */
-  takeUses(): FunctionUse[];
-  /** Keeps the processes of exactly these versions from being frozen, besides those that are always on. */
-  holdAwake(taskIds: ReadonlySet<string>): void;
 }

@@ -25,7 +25,7 @@ import { summarize } from './call-stats.ts';
 import { summarizeTimings, sumTimings } from './latency-split.ts';
 import { combineLogs, cursorKey, NOT_STORED, parseCursor, sumGaps } from './log-pages.ts';
 import { sumRefusals } from './refusal-log.ts';
-import type { FunctionActivity, LogQuery, ResolvedTask, TimeRange } from './types.ts';
+import type { LogQuery, ResolvedTask, TimeRange } from './types.ts';
 
 const TIMEOUT_MS = 2_000;
 /** The timeout for statistics of a time range, which nodes read from disk. */
@@ -90,7 +90,11 @@ function fromRecords(member: Member, stateStore: StateStore): readonly Unnumbere
   }));
 }
 
-export class ClusterActivity implements FunctionActivity {
+/**
+ * A `task` argument covers the versions in its `selection`, or all versions of its function if it has no selection.
+ * `within` is a tenant with its sub-tenants, or null for all tenants.
+ */
+export class ClusterActivity {
   readonly #deps: ActivityDependencies;
 
   constructor(dependencies: ActivityDependencies) {
@@ -167,7 +171,10 @@ export class ClusterActivity implements FunctionActivity {
     return { instances: this.#instancesOf(collected, within), unreachable: unreachable(collected) };
   }
 
-  /** Stops a process. The cluster state does not record which node has the process, so every member is asked. */
+  /**
+   * Stops a process. The cluster state does not record which node has the process, so every member is asked. Works only
+   * on the master. Fails with NOT_FOUND, with UNAVAILABLE, or with CONFLICT if the node runs too old a release.
+   */
   async stopInstance(id: string, within: string | null): Promise<Answer<ListedInstance>> {
     const collected = await this.#collect(() => ({ type: 'process-stop', id, within }));
     const found = this.#instancesOf(collected, within).find((each) => each.id === id);

@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ProcessReport } from '../../../protocols/schema/function-activity.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { HostedProcess } from './types.ts';
+import type { HostedProcess } from '../host/types.ts';
 
 /** Reading blocks the event loop, so only this many processes are read in one turn. */
 const READ_AT_ONCE = 4;

@@ -22,10 +22,10 @@ import type { Mesh } from '../../cluster/mesh/types.ts';
 import { changesFunctions } from '../../cluster/state/references.ts';
 import { versionsInRelease } from '../../cluster/state/releases.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import type { HostDependencies } from '../host/host.ts';
-import { FunctionHost } from '../host/host.ts';
+import { FunctionHost, type HostDependencies, type HostedProcesses } from '../host/host.ts';
 import type { CallMaster } from '../host/placed-site.ts';
-import type { HostedProcesses, RoutedCall, Sites } from '../host/types.ts';
+import type { SiteSet } from '../host/site-set.ts';
+import type { RoutedCall } from '../host/types.ts';
 import { ClusterActivity } from './activity.ts';
 import { CallStats } from './call-stats.ts';
 import { GatewayCalls } from './gateway-calls.ts';
@@ -57,7 +57,7 @@ export interface InvocationsDependencies
     Pick<UsableBlocksDependencies, 'statusCache' | 'localStarts'> {
   readonly stateStore: StateStore;
   readonly mesh: Pick<Mesh, 'id' | 'call' | 'invoke'>;
-  readonly sites: Sites;
+  readonly sites: Pick<SiteSet, 'open' | 'domainsLike' | 'takeUses' | 'holdAwake'>;
   readonly callGateway: HostDependencies['callGateway'];
   /** The number of CPUs on which this node runs handlers. */
   readonly cpus: number;

@@ -12,10 +12,11 @@ import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { keyOfFunction } from '../../cluster/state/task-versions.ts';
 import { incarnationOf } from '../../cluster/state/tenants.ts';
+import type { HostedProcesses } from '../host/host.ts';
 import type { CallStats } from './call-stats.ts';
 import { withUsage } from './instance-usage.ts';
 import type { RefusalLog } from './refusal-log.ts';
-import type { CallHistory, HostedProcesses } from './types.ts';
+import type { CallHistory } from './types.ts';
 
 export type ActivityRequest = Extract<
   ControlRequest,

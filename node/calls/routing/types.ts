@@ -1,9 +1,4 @@
-/** The interfaces for invoking functions directly, and for querying their logs and statistics. */
-import type { CallOverview, InstanceList, ListedInstance } from '../../../protocols/schema/call-overview.ts';
 import type {
-  FunctionLog,
-  FunctionStats,
-  LogEntry,
   LogSelection,
   NodeLog,
   NodeStats,
@@ -13,6 +8,8 @@ import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts
 import type { Answer, ApiFailure } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
+import type { LogWriter } from '../host/types.ts';
+import type { ClusterActivity } from './activity.ts';
 import type { CallStats } from './call-stats.ts';
 
 /** The versions that NAME@VERSION or NAME@ALIAS resolves to. */
@@ -83,10 +80,6 @@ export interface CallGroup
   readonly count: number;
 }
 
-export type { HostedProcess, HostedProcesses } from '../host/types.ts';
-
-export type LogWriter = (chunk: Pick<LogEntry, 'requestId' | 'stream' | 'text'>) => void;
-
 /** The number of log records that this node has dropped since startup, by cause. */
 export type DroppedLogs = Readonly<Record<'overload' | 'disk' | 'export', number>>;
 
@@ -122,28 +115,11 @@ export interface LogQuery extends TimeRange {
   readonly requestId?: string | undefined;
 }
 
-/**
- * Queries the activity of functions across the cluster. A `task` argument covers the versions in its `selection`, or
- * all versions of its function if it has no selection. `within` is a tenant with its sub-tenants, or null for all
- * tenants.
- */
-export interface FunctionActivity {
-  stats(task: ResolvedTask, range?: TimeRange): Promise<FunctionStats>;
-  logs(task: ResolvedTask, query: LogQuery): Promise<FunctionLog>;
-  overview(within: string | null): Promise<CallOverview>;
-  instances(within: string | null): Promise<InstanceList>;
-  /**
-   * Stops an instance. Works only on the master. Fails with NOT_FOUND, with UNAVAILABLE, or with CONFLICT if the
-   * instance's node runs too old a release.
-   */
-  stopInstance(id: string, within: string | null): Promise<Answer<ListedInstance>>;
-}
-
 export interface DirectInvocations extends Invoker {
   /** Whether function instances can be used. False until all members of the cluster support instances. */
   readonly isSupported: boolean;
   readonly lease: Leases;
-  readonly activity: FunctionActivity;
+  readonly activity: ClusterActivity;
   readonly droppedLogs?: DroppedLogs | undefined;
 
   onCall(listener: (call: FinishedCall) => void): Cancel;

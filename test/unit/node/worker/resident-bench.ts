@@ -2,7 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
-import type { Budget, LogChunk, Site, Sites } from '../../../../node/calls/host/types.ts';
+import type { FunctionSite } from '../../../../node/calls/host/function-site.ts';
+import type { SiteSet } from '../../../../node/calls/host/site-set.ts';
+import type { Budget, LogChunk } from '../../../../node/calls/host/types.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { DEFAULT_SCALING, type Scaling } from '../../../../protocols/schema/function.ts';
 import { NO_INSTANCE } from '../../../../protocols/schema/invocation.ts';
@@ -33,19 +35,22 @@ export const scaled = (changes: Partial<Scaling>) => ({ scaling: { ...DEFAULT_SC
 
 /** Opens a site (a function's call queue and processes) that may run one process. */
 export function openSite(
-  sites: Sites,
+  sites: SiteSet,
   order: Dispatch,
   onLog = (_chunk: LogChunk): void => undefined,
   changes: Partial<Budget> = {},
-): Site {
-  const site = sites.open({
-    onLog,
-    onUnfit: () => undefined,
-    onCondition: async () => false,
-    onShrunk: () => undefined,
-    sizeOf: () => null,
-    passTo: unexpected,
-  });
+): FunctionSite {
+  const site = sites.open(
+    {
+      onLog,
+      onUnfit: () => undefined,
+      onCondition: async () => false,
+      onShrunk: () => undefined,
+      sizeOf: () => null,
+      passTo: unexpected,
+    },
+    [order.domain],
+  );
   const concurrency = order.scaling?.concurrency ?? 1;
   site.setBudget({ processes: 1, busy: 1, loaded: 0, concurrency, mostWays: 0, ...changes });
   site.setOrder(order);
@@ -88,7 +93,7 @@ export async function residentBench(options: LaunchBenchOptions) {
      * Makes a call. Like a router, this resends a call that was queued but not started. That includes a call whose wait
      * ends while a failed process is being cleaned up, when the site has no instance.
      */
-    const call = async (code: string, requestId: string = randomUUID()): ReturnType<Site['call']> => {
+    const call = async (code: string, requestId: string = randomUUID()): ReturnType<FunctionSite['call']> => {
       const result = await site.call({
         requestId,
         event: Buffer.from(JSON.stringify(code)),

@@ -20,7 +20,7 @@ export const BUDGET = { processes: 2, busy: 2, loaded: 2, concurrency: 1, mostWa
 const ignore = () => {};
 
 /** A site that has no dispatch yet. */
-export function createSite(domainIds?: readonly number[]) {
+export function createSite(domainIds: readonly number[] = [ORDER.domain]) {
   const clock = new FakeClock();
   const topology = { domains: [0, 2].map((id) => ({ id, cpus: [id, id + 1], ways: 12, wayBytes: 1 })) };
   const seen = { shrunk: 0, closed: 0, recalled: 0 };

@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { HostedProcess } from '../../../../../node/calls/host/types.ts';
 import { ClusterActivity } from '../../../../../node/calls/routing/activity.ts';
 import { CallStats } from '../../../../../node/calls/routing/call-stats.ts';
 import { type ActivityRequest, answerActivity } from '../../../../../node/calls/routing/node-activity.ts';
 import { RefusalLog } from '../../../../../node/calls/routing/refusal-log.ts';
-import type { HostedProcess } from '../../../../../node/calls/routing/types.ts';
 import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
 import {
   MAX_OVERVIEW_CLASSES,
