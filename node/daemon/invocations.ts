@@ -57,7 +57,6 @@ export async function openInvocations(
     history,
     sites,
     cpus: parts.topology.domains.reduce((sum, { cpus }) => sum + cpus.length, 0),
-    random: ports.random,
     sizeOf: sampleSize,
     logger: log('invoke'),
   });

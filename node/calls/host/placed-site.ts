@@ -5,7 +5,7 @@
 
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { type BudgetBlock, fenceOf, isGuarantee } from '../../../protocols/schema/budget.ts';
-import { type CallResult, NO_INSTANCE } from '../../../protocols/schema/invocation.ts';
+import type { CallResult } from '../../../protocols/schema/invocation.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
 import type { Clock } from '../../base/lib/ports.ts';
@@ -118,8 +118,8 @@ export class PlacedSite {
     this.#apply();
   }
 
+  /** Precondition: `takesCalls`. */
   call(call: RoutedCall): Promise<CallResult> {
-    if (!this.takesCalls) return Promise.resolve(NO_INSTANCE);
     this.#calledAtMs = this.#deps.clock.monotonicMs();
     return this.site.call(call);
   }

@@ -14,9 +14,10 @@ import {
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import { type Answer, fail } from '../../../protocols/schema/outcome.ts';
 import type { PreloadRequest } from '../../../protocols/schema/preload.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
-import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
+import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { type Tracing, tracedCall } from '../../base/tracing/tracing.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import { changesFunctions } from '../../cluster/state/references.ts';
@@ -33,7 +34,7 @@ import { HostedWork } from './hosted-work.ts';
 import { Lease, type LeaseDependencies, type LeaseOptions, NEWS_WAIT_MS, POLL_MS } from './lease.ts';
 import { type ActivityRequest, answerActivity } from './node-activity.ts';
 import { type Destination, type NodeLinksOptions, PROBE_TASK } from './node-links.ts';
-import { callFor, policyOf, TICK_MS } from './policy.ts';
+import { policyOf, TICK_MS } from './policy.ts';
 import { RefusalLog } from './refusal-log.ts';
 import { Relays } from './relays.ts';
 import { onlyWorkers, Resolver } from './resolver.ts';
@@ -65,7 +66,6 @@ export interface InvocationsDependencies
   readonly history?: CallHistory;
   readonly tracing?: Tracing | undefined;
   readonly clock: Clock;
-  readonly random: Pick<Random, 'next'>;
   readonly logger: Logger;
 }
 
@@ -177,10 +177,6 @@ export class Invocations implements DirectInvocations {
     return this.#deps.history?.dropped;
   }
 
-  get isSupported(): boolean {
-    return supports(this.#deps.stateStore.featureLevel, 'instances');
-  }
-
   start(): void {
     const { stateStore, sites, clock } = this.#deps;
     const followFunctions = (): void => {
@@ -243,24 +239,18 @@ export class Invocations implements DirectInvocations {
     return refusal === null ? this.#resolver.resolveId(taskId, tenant) : fail(refusal);
   }
 
-  async invoke(
-    task: ResolvedTask,
-    call: RoutedCall,
-    isAbandoned?: () => boolean,
-  ): Promise<Answer<ExecutedCall>> {
-    const { stateStore, clock } = this.#deps;
+  /** Routes a call as it is. Its gateway has already applied `callFor`. */
+  async invoke(task: Task, call: RoutedCall, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
+    const { clock } = this.#deps;
     const startedMs = clock.monotonicMs();
     if (lacksWebProcess(task)) return fail(onlyWorkers(task));
     const obstacle = this.#blocks.obstacle(task.id);
     const answer: Answer<ExecutedCall> =
-      obstacle === null
-        ? await this.#router.invoke(task, callFor(task, call, stateStore), isAbandoned)
-        : fail(obstacle);
+      obstacle === null ? await this.#router.invoke(task, call, isAbandoned) : fail(obstacle);
     if (!answer.ok && answer.error.code === 'NOT_FOUND') return answer;
     if (answer.ok && call.holder)
       void call.holder.latencyMs.then((latencyMs) => this.#record({ task, answer, latencyMs }));
-    else
-      this.#record({ task, answer, latencyMs: (call.stream?.beganAtMs ?? clock.monotonicMs()) - startedMs });
+    else this.#record({ task, answer, latencyMs: clock.monotonicMs() - startedMs });
     return answer;
   }
 

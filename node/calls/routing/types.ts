@@ -116,8 +116,6 @@ export interface LogQuery extends TimeRange {
 }
 
 export interface DirectInvocations extends Invoker {
-  /** Whether function instances can be used. False until all members of the cluster support instances. */
-  readonly isSupported: boolean;
   readonly lease: Leases;
   readonly activity: ClusterActivity;
   readonly droppedLogs?: DroppedLogs | undefined;

@@ -210,7 +210,6 @@ export class WholeNode implements Listener {
       cpus: TOPOLOGY.domains.flatMap(({ cpus }) => cpus).length,
       sizeOf: () => 0,
       callGateway: () => Promise.reject(new Error('gateways are not simulated')),
-      random: dice,
     });
     const refused: ControlResponse = {
       type: 'refused',

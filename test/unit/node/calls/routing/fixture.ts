@@ -182,7 +182,7 @@ export function cluster(
       return obstacle === undefined ? outcome : fail(obstacle);
     };
     return new Invocations(leases, {
-      ...{ stateStore, statusCache, clock, random, logger, sites, cpus },
+      ...{ stateStore, statusCache, clock, logger, sites, cpus },
       mesh: {
         id,
         call,

@@ -10,7 +10,7 @@ import type { FinishedCall } from '../../../../../node/calls/routing/types.ts';
 import type { Call, CallResult } from '../../../../../protocols/schema/invocation.ts';
 import { NO_INSTANCE } from '../../../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
-import { aHistory, aStream, unexpected } from '../../../../support/builders/calls.ts';
+import { aHistory, unexpected } from '../../../../support/builders/calls.ts';
 import { aCallReport } from '../../../../support/builders/calls-gateway.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
@@ -55,7 +55,6 @@ function entryNode(staleMs: number | null = 0) {
       callGateway: unexpected,
       peerTimeoutMs: 1000,
       sites: { takeUses: () => [], holdAwake: () => {}, open: unexpected, domainsLike: unexpected },
-      random: { next: () => 0 },
       history: aHistory({ record: (call: FinishedCall) => world.stored.push(call), confirm: () => {} }),
     },
   );
@@ -131,36 +130,22 @@ test('name resolution follows deployments and snapshots, and rejects programs an
 });
 
 test('every call and rejection is recorded with its latency, except a call whose version was deleted', async () => {
-  const { node, place, apply, world, clock } = entryNode();
+  const { node, place, apply, world } = entryNode();
   const heard: FinishedCall[] = [];
   const stopHearing = node.onCall((call) => heard.push(call));
-  const js = {
-    ...f,
-    id: 'js',
-    deployment: { ...f.deployment, handler: { runtime: 'node', file: 'a.js', name: 'h' } },
-  } as typeof f;
-  apply({ type: 'task-create', task: js });
-  const first = node.invoke(
-    { ...f, selection: { qualifier: 'live', versions: [f] } },
-    { ...CALL, stream: aStream() },
-  );
-  for (const taskId of ['f', 'js']) place(taskId);
+  const other = { ...f, id: 'other' };
+  apply({ type: 'task-create', task: other });
+  const first = node.invoke(f, CALL);
+  for (const taskId of ['f', 'other']) place(taskId);
   await first;
-  const stream = aStream({ beganAtMs: clock.monotonicMs() + 5 });
-  await node.invoke(js, { ...CALL, stream });
-  assert.deepEqual(
-    world.sent.map((call) => ({ ...call, stream: call.stream !== undefined })),
-    [
-      { ...CALL, qualifier: 'live', stream: false },
-      { ...CALL, stream: true },
-    ],
-  );
+  await node.invoke(other, CALL);
+  assert.deepEqual(world.sent, [CALL, CALL]);
   void node.invoke({ ...f, id: 'deleted' }, CALL);
-  apply({ type: 'task-delete', taskId: 'js', atMs: 1, keepsVersions: true });
+  apply({ type: 'task-delete', taskId: 'other', atMs: 1, keepsVersions: true });
   await settled();
   stopHearing();
   node.gateways.record(aCallReport({ rejected: 1 }));
-  assert.deepEqual([heard.length, world.stored.map(({ latencyMs }) => latencyMs)], [2, [30, 5, 0]]);
+  assert.deepEqual([heard.length, world.stored.map(({ latencyMs }) => latencyMs)], [2, [30, 30, 0]]);
 });
 
 test('a stopped node refuses its queued calls and leaves no timer', async () => {

@@ -86,3 +86,8 @@ test('a call keeps its stream only where the cluster and the runtime can stream'
     [call, buffered, buffered, A_CALL],
   );
 });
+
+test('a call carries the qualifier that its caller named', () => {
+  const task = { ...ONE, selection: { qualifier: 'live', versions: [ONE] } };
+  assert.deepEqual(callFor(task, A_CALL, { featureLevel: 5 }), { ...A_CALL, qualifier: 'live' });
+});
