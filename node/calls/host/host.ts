@@ -7,17 +7,15 @@ import { type BudgetBlock, fenceOf, type SiteCondition } from '../../../protocol
 import { type Call, type CallResult, NO_INSTANCE, notStarted } from '../../../protocols/schema/invocation.ts';
 import type { PreloadRequest, PreloadStatus } from '../../../protocols/schema/preload.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import type { PipeUser } from '../../worker/handlers/handler-process.ts';
 import type { BudgetRules } from './budget.ts';
 import { errorChunk } from './call-log.ts';
-import { PlacedSite, type PlacedSiteDependencies } from './placed-site.ts';
+import { PlacedSite, type PlacedSiteDependencies, type SiteRole } from './placed-site.ts';
 import { combine } from './site-preload.ts';
 import type { SiteSet } from './site-set.ts';
 import type { Borrower, HostedProcess, Loan, LogWriter, RoutedCall } from './types.ts';
 import { workerOrder } from './worker-order.ts';
 
-export interface HostDependencies
-  extends Omit<PlacedSiteDependencies, 'onLog' | 'sizeOf' | 'passTo' | 'onCondition'> {
+export interface HostDependencies extends PlacedSiteDependencies {
   readonly sites: Pick<SiteSet, 'open' | 'domainsLike'>;
   /** Returns the blocks of this node, except those for which the node's copy of the state is too old. */
   readonly records: () => readonly BudgetBlock[];
@@ -213,7 +211,8 @@ export class FunctionHost {
       [record.processType ?? [], domainsOf(record)].flat().join(),
     );
     for (const [key, [first]] of bySite)
-      if (!sites.has(key) && first !== undefined) sites.set(key, this.#open(hosted, domainsOf(first), first));
+      if (!sites.has(key) && first !== undefined)
+        sites.set(key, new PlacedSite(domainsOf(first), this.#roleOf(hosted, first), this.#deps));
     for (const [key, placed] of sites) {
       const own = bySite.get(key) ?? [];
       placed.follow(own, known?.rules ?? DELETED, known?.revision ?? []);
@@ -225,26 +224,22 @@ export class FunctionHost {
     }
   }
 
-  #open(hosted: HostedFunction, domains: readonly number[], { processType }: BudgetBlock): PlacedSite {
+  #roleOf(hosted: HostedFunction, { processType }: BudgetBlock): SiteRole {
     const { task, log } = hosted;
-    const common = {
-      ...this.#deps,
-      sizeOf: (event: Uint8Array) => this.#deps.sizeOf(task, event),
-      passTo: ({ address }: PipeUser, call: Call) => this.#deps.callGateway(address, task.id, call),
+    const forCalls: SiteRole = {
+      onLog: log,
+      onCondition: (condition) => this.#report(hosted, condition),
+      sizeOf: (event) => this.#deps.sizeOf(task, event),
+      passTo: ({ address }, call) => this.#deps.callGateway(address, task.id, call),
     };
-    if (processType === undefined)
-      return new PlacedSite(domains, {
-        ...common,
-        onLog: log,
-        onCondition: (each) => this.#report(hosted, each),
-      });
-    return new PlacedSite(domains, {
-      ...common,
+    if (processType === undefined) return forCalls;
+    return {
+      ...forCalls,
       onLog: (chunk) => log({ ...chunk, requestId: processType }),
       // How a worker fares says nothing about where its function's calls should go.
       onCondition: async () => false,
       adapt: (order) => workerOrder(order, task, processType),
-    });
+    };
   }
 }
 

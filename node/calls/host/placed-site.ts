@@ -23,16 +23,19 @@ const ORDER_LIFETIME_MS = 10_000;
 /** Resolves with null if there is no master, or if it cannot be reached. */
 export type CallMaster = (request: ControlRequest) => Promise<ControlResponse | null>;
 
-export interface PlacedSiteDependencies
-  extends Pick<SiteListener, 'onLog' | 'sizeOf' | 'passTo' | 'onCondition'> {
+/** The part of a site that depends on its function, and on whether it is a worker's. */
+export interface SiteRole extends Omit<SiteListener, 'onUnfit' | 'onShrunk'> {
+  /** Changes each dispatch before the site gets it. */
+  readonly adapt?: (order: Dispatch) => Dispatch;
+}
+
+export interface PlacedSiteDependencies {
   readonly sites: Pick<SiteSet, 'open'>;
   readonly callMaster: CallMaster;
   /** Returns a dispatch that this node has made itself, or null if the site should wait for the master's. */
   readonly localOrder: (block: BudgetBlock) => Dispatch | null;
   /** Reports that this node cannot start the block's function. */
   readonly onUnfit: (block: BudgetBlock, reason: string) => void;
-  /** Changes each dispatch before the site gets it. */
-  readonly adapt?: (order: Dispatch) => Dispatch;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -41,6 +44,7 @@ const keyOf = ({ spec, generation }: BudgetBlock): string => `${spec.id} ${gener
 export class PlacedSite {
   readonly site: FunctionSite;
   mode: Mode = 'INOP';
+  readonly #role: SiteRole;
   readonly #deps: PlacedSiteDependencies;
   /** The ids of the blocks whose release has been reported to the master, or is being reported. */
   readonly #confirmed = new Set<string>();
@@ -64,21 +68,13 @@ export class PlacedSite {
   } | null = null;
   #calledAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(domains: readonly number[], dependencies: PlacedSiteDependencies) {
+  constructor(domains: readonly number[], role: SiteRole, dependencies: PlacedSiteDependencies) {
+    this.#role = role;
     this.#deps = dependencies;
-    this.site = dependencies.sites.open(
-      {
-        onLog: dependencies.onLog,
-        onCondition: dependencies.onCondition,
-        sizeOf: dependencies.sizeOf,
-        passTo: dependencies.passTo,
-        onUnfit: (reason) => {
-          for (const block of this.#blocks()) dependencies.onUnfit(block, reason);
-        },
-        onShrunk: () => this.#apply(),
-      },
-      domains,
-    );
+    const onUnfit = (reason: string): void => {
+      for (const block of this.#blocks()) dependencies.onUnfit(block, reason);
+    };
+    this.site = dependencies.sites.open({ ...role, onUnfit, onShrunk: () => this.#apply() }, domains);
   }
 
   get takesCalls(): boolean {
@@ -176,7 +172,7 @@ export class PlacedSite {
     if (order !== null) {
       this.#order = 'present';
       this.#fetched = { revision, atMs, isLocal: given === null };
-      this.site.setOrder(this.#deps.adapt?.(order) ?? order);
+      this.site.setOrder(this.#role.adapt?.(order) ?? order);
     } else if (this.#order === 'missing') this.#order = 'stalled';
     this.#apply();
   }
