@@ -29,7 +29,7 @@ export interface GatewayCallsDependencies {
   readonly blocks: Pick<UsableBlocks, 'ofTask'>;
   readonly host: Pick<FunctionHost, 'lend' | 'recallLoans'>;
   readonly work: Pick<HostedWork, 'addLent' | 'loadFor'>;
-  readonly router: Pick<Router, 'isBetterElsewhere' | 'countLent'>;
+  readonly router: Pick<Router, 'routeOf'>;
   readonly record: (call: FinishedCall) => void;
 }
 
@@ -85,7 +85,9 @@ export class GatewayCalls {
   async lend(taskId: string, borrower: Borrower, isForPeers: boolean): Promise<Loan | null> {
     const { stateStore, router, host } = this.#deps;
     const task = stateStore.task(taskId);
-    return task && (isForPeers || !router.isBetterElsewhere(task)) ? host.lend(taskId, borrower) : null;
+    return task && (isForPeers || !router.routeOf(task).isBetterElsewhere)
+      ? host.lend(taskId, borrower)
+      : null;
   }
 
   /** @param callMs the time that finished and unfinished calls have spent on lent slots since the last report */
@@ -108,8 +110,9 @@ export class GatewayCalls {
     }
     if (rejected > 0) record({ task, answer: OVER_SHARE, latencyMs: 0, count: rejected });
     if (work.calls + demandMs === 0) return;
-    router.countLent(task, work);
-    if (router.isBetterElsewhere(task)) host.recallLoans(task.id);
+    const route = router.routeOf(task);
+    route.countLent(work);
+    if (route.isBetterElsewhere) host.recallLoans(task.id);
   }
 
   /** Returns a function's blocks if a gateway may send its calls to their nodes: while this node has none. */

@@ -19,7 +19,7 @@ import type { RoutedCall } from '../host/types.ts';
 import type { HostedWork } from './hosted-work.ts';
 import { NodeLoads } from './node-loads.ts';
 import { RecentCalls } from './recent-calls.ts';
-import { type LentWork, Route, type RouteDependencies } from './route.ts';
+import { Route, type RouteDependencies } from './route.ts';
 import { UsageBatch } from './usage-batch.ts';
 
 export interface RouterDependencies
@@ -57,7 +57,7 @@ export class Router {
   }
 
   async invoke(task: Task, call: RoutedCall, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
-    const route = this.#routeOf(task);
+    const route = this.routeOf(task);
     const epoch = this.#epoch;
     epoch.calls += 1;
     const answer = await route.invoke(call, isAbandoned);
@@ -65,13 +65,20 @@ export class Router {
     return answer;
   }
 
-  countLent(task: Task, work: LentWork): void {
-    this.#routeOf(task).countLent(work);
-  }
-
-  /** Whether gateways should leave the function's calls to this router, which would send them to another node. */
-  isBetterElsewhere(task: Task): boolean {
-    return this.#routeOf(task).isBetterElsewhere;
+  /** Opens the route if there is none. A route without load ends at the next tick, so do not retain it. */
+  routeOf(task: Task): Route {
+    let route = this.#routes.get(task.id);
+    if (route === undefined) {
+      route = new Route(task, {
+        ...this.#deps,
+        nodeLoads: this.#nodeLoads,
+        recent: this.#recent.memo(task.id),
+        onNews: () => void this.#reportLoad(),
+        onUsage: (usage) => this.#usage.add(usage),
+      });
+      this.#routes.set(task.id, route);
+    }
+    return route;
   }
 
   /** Updates the routes of these function versions from the cluster state, or by default all routes. */
@@ -97,21 +104,6 @@ export class Router {
       const failure = failureOf(taskId);
       if (failure !== null) route.refuse(failure);
     }
-  }
-
-  #routeOf(task: Task): Route {
-    let route = this.#routes.get(task.id);
-    if (route === undefined) {
-      route = new Route(task, {
-        ...this.#deps,
-        nodeLoads: this.#nodeLoads,
-        recent: this.#recent.memo(task.id),
-        onNews: () => void this.#reportLoad(),
-        onUsage: (usage) => this.#usage.add(usage),
-      });
-      this.#routes.set(task.id, route);
-    }
-    return route;
   }
 
   /** Reports the load to the master, one report at a time. A report to a deposed master, which may hang, does not count. */

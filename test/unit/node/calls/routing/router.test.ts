@@ -207,7 +207,7 @@ test('a drain waits only for calls begun before it', async () => {
 test('a router includes the calls that gateways serve in its reports of load and cache usage', async () => {
   const { router, tick, reports } = setUp();
   for (const demandMs of [500, 501])
-    router.countLent(f, { calls: 2, callMs: 10, demandMs, remote: { callMs: 0, wayMs: 0 } });
+    router.routeOf(f).countLent({ calls: 2, callMs: 10, demandMs, remote: { callMs: 0, wayMs: 0 } });
   await tick();
   assert.partialDeepStrictEqual(reports, [
     { loads: [{ concurrency: 3 }], usage: [{ calls: 4, callMs: 20, wayMs: 80 }] },
