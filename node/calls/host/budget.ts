@@ -2,7 +2,7 @@
  * Derives a function's budget at one site from its blocks, and finds the records that the node can
  * return to the master. Pure.
  */
-import { type BudgetBlock, processesOf } from '../../../protocols/schema/budget.ts';
+import { type BudgetBlock, isGuarantee, processesOf } from '../../../protocols/schema/budget.ts';
 import type { Budget, Excess } from './types.ts';
 
 export interface BudgetRules {
@@ -17,6 +17,9 @@ export interface BudgetRules {
   /** Whether the function's tenant, or a parent of it, has a limit on cache ways. @default false */
   readonly hasWayLimit?: boolean;
 }
+
+/** Whether a record allows processes, and is not being given up. */
+export const isOpen = (block: BudgetBlock): boolean => block.state !== 'draining' && !isGuarantee(block);
 
 export const sumProcesses = (records: readonly BudgetBlock[]): number =>
   records.reduce((sum, record) => sum + processesOf(record), 0);

@@ -4,12 +4,12 @@
  */
 
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
-import { type BudgetBlock, fenceOf, isGuarantee } from '../../../protocols/schema/budget.ts';
+import { type BudgetBlock, fenceOf } from '../../../protocols/schema/budget.ts';
 import type { CallResult } from '../../../protocols/schema/invocation.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import { type BudgetRules, budgetOf, returnable } from './budget.ts';
+import { type BudgetRules, budgetOf, isOpen, returnable } from './budget.ts';
 import type { FunctionSite } from './function-site.ts';
 import type { SiteSet } from './site-set.ts';
 import { NO_BUDGET, type RoutedCall, type SiteListener } from './types.ts';
@@ -121,7 +121,7 @@ export class PlacedSite {
   }
 
   #blocks(): BudgetBlock[] {
-    return this.#records.filter((each) => !isGuarantee(each) && each.state !== 'draining');
+    return this.#records.filter(isOpen);
   }
 
   #apply(): void {

@@ -1,11 +1,11 @@
 /** Chooses the node for the next call of one function version: the one with the least expected delay. Pure. */
 
-import { type BudgetBlock, isGuarantee, processesOf } from '../../../protocols/schema/budget.ts';
+import { type BudgetBlock, processesOf } from '../../../protocols/schema/budget.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { type CallResult, type ExecutedCall, isUnreachable } from '../../../protocols/schema/invocation.ts';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
 import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
-import { takesCalls } from '../host/budget.ts';
+import { isOpen, takesCalls } from '../host/budget.ts';
 import { cpuMsOf, delayMs } from './call-delay.ts';
 import { workOf } from './hosted-work.ts';
 import type { NodeLoads } from './node-loads.ts';
@@ -96,7 +96,7 @@ export class Balancer {
     this.#hosts = [...new Set([...byNode.keys(), ...known.keys()])]
       .map((node, index) => {
         const own = byNode.get(node) ?? [];
-        const blocks = own.filter((each) => !isGuarantee(each) && each.state !== 'draining');
+        const blocks = own.filter(isOpen);
         const processes = sumOf(blocks, (each) => (takesCalls(each, policy) ? processesOf(each) : 0));
         const ways = own.some(({ isAllocated }) => isAllocated) ? 0 : (own.at(-1)?.assignment.ways ?? 0);
         const preloaded = blocks.filter((each) => each.processes === undefined).length;

@@ -1,5 +1,6 @@
 /** Sums of call counts, over intervals, functions or nodes. Pure. */
 import type { CacheCount, CallCounts, GuaranteeCounts } from '../../../protocols/schema/function-activity.ts';
+import { sumOf } from '../../../protocols/schema/statistics.ts';
 
 /**
  * Counts calls by the cache allocation that they ran with. Way masks are ignored, because they differ between nodes.
@@ -26,21 +27,18 @@ export function sumCaches(parts: readonly CacheCount[]): readonly CacheCount[] {
   return counts.list();
 }
 
-const sum = <K extends string>(parts: readonly Readonly<Record<K, number>>[], field: K): number =>
-  parts.reduce((total, part) => total + part[field], 0);
-
 export const sumCounts = (parts: readonly CallCounts[]): CallCounts => ({
-  calls: sum(parts, 'calls'),
-  errors: sum(parts, 'errors'),
-  rejected: sum(parts, 'rejected'),
+  calls: sumOf(parts, ({ calls }) => calls),
+  errors: sumOf(parts, ({ errors }) => errors),
+  rejected: sumOf(parts, ({ rejected }) => rejected),
 });
 
 export const sumGuarantees = (parts: readonly GuaranteeCounts[]): GuaranteeCounts => ({
-  enforced: sum(parts, 'enforced'),
-  emulated: sum(parts, 'emulated'),
-  missed: sum(parts, 'missed'),
+  enforced: sumOf(parts, ({ enforced }) => enforced),
+  emulated: sumOf(parts, ({ emulated }) => emulated),
+  missed: sumOf(parts, ({ missed }) => missed),
   ...(parts.some(({ timeShared }) => timeShared) && {
-    timeShared: parts.reduce((total, { timeShared = 0 }) => total + timeShared, 0),
+    timeShared: sumOf(parts, ({ timeShared = 0 }) => timeShared),
   }),
 });
 

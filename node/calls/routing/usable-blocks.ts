@@ -4,7 +4,7 @@
  * no log, and no other node knows them. A function with a concurrency limit or a quota never gets one.
  */
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
-import { type BudgetBlock, isGuarantee, processesOf } from '../../../protocols/schema/budget.ts';
+import { type BudgetBlock, processesOf } from '../../../protocols/schema/budget.ts';
 import type { CallResult } from '../../../protocols/schema/invocation.ts';
 import type { ApiFailure, Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -13,7 +13,7 @@ import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import { silenceMs } from '../../cluster/membership/pace.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { sumProcesses } from '../host/budget.ts';
+import { isOpen, sumProcesses } from '../host/budget.ts';
 import type { Lease } from './lease.ts';
 import { type Policy, policyOf } from './policy.ts';
 
@@ -59,8 +59,6 @@ export function provisionalSize(
   const share = isReserved ? 0 : Math.floor((maxInstances - held) / nodes);
   return Math.max(share, held === 0 ? 1 : 0);
 }
-
-const isOpen = (block: BudgetBlock): boolean => block.state !== 'draining' && !isGuarantee(block);
 
 export class UsableBlocks {
   readonly #deps: UsableBlocksDependencies;

@@ -8,6 +8,7 @@ import type {
   TopicOrigin,
 } from '../../../protocols/schema/event-source.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
+import { orNull } from '../../base/lib/or-null.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 
 export interface Message {
@@ -84,14 +85,8 @@ export type CallOutcome =
   | { readonly type: 'not-started'; readonly message: string };
 
 /** Parses a message's content for filters. Anything but a JSON object is a plain string. */
-export function contentOf(text: string): unknown {
-  if (!/^\s*\{/.test(text)) return text;
-  try {
-    return JSON.parse(text);
-  } catch {
-    return text;
-  }
-}
+export const contentOf = (text: string): unknown =>
+  /^\s*\{/.test(text) ? (orNull(() => JSON.parse(text)) ?? text) : text;
 
 export const jsonList = (messages: readonly Message[]): string =>
   `[${messages.map(({ json }) => json).join()}]`;

@@ -4,6 +4,7 @@
  * per batch would limit a node to about 150 batches a second.
  */
 import type { KafkaTopic } from '../../../../protocols/schema/event-source.ts';
+import { Mutex } from '../../../base/lib/mutex.ts';
 import { pause } from '../../../base/lib/pause.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import { Signal } from '../../../base/lib/signal.ts';
@@ -41,7 +42,7 @@ export class Membership {
   #latest: Assignment | null = null;
   /** The partitions of earlier generations, by index. A call can outlast several rebalances. */
   readonly #earlier = new Map<number, Partition>();
-  #commits: Promise<unknown> = Promise.resolve();
+  readonly #commits = new Mutex();
   #cancelCommit: Cancel | null = null;
   #cancelRetry: Cancel | null = null;
   #hasJoined = false;
@@ -173,7 +174,7 @@ export class Membership {
 
   /** Sends one commit at a time. Resolves with whether it was accepted. */
   #commit(assignment: Assignment, offsetsOf: () => ReadonlyMap<number, bigint>): Promise<boolean> {
-    const commit = this.#commits.then(async () => {
+    return this.#commits.take(async () => {
       const offsets = offsetsOf();
       if (offsets.size === 0 || this.topic === null) return false;
       const isAccepted = await this.#deps.client.commit(assignment.generation, this.topic.id, offsets);
@@ -181,7 +182,5 @@ export class Membership {
       else assignment.end();
       return isAccepted;
     });
-    this.#commits = commit.catch(() => undefined);
-    return commit;
   }
 }

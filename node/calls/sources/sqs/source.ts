@@ -16,6 +16,7 @@ import {
   SQS_POLL_SECONDS,
 } from '../../../../protocols/schema/event-source-fields.ts';
 import { MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
+import { succeeds } from '../../../base/lib/or-null.ts';
 import { pause } from '../../../base/lib/pause.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import { reasonOf } from '../../../base/net/broker.ts';
@@ -155,11 +156,7 @@ export class SqsSource implements Source {
   ): Promise<{ untilMs: number }> {
     const nowMs = this.#context.clock.monotonicMs();
     const isExtended =
-      nowMs - askedAtMs > (1000 * seconds) / 3 &&
-      (await this.#hide(messages, seconds).then(
-        () => true,
-        () => false,
-      ));
+      nowMs - askedAtMs > (1000 * seconds) / 3 && (await succeeds(this.#hide(messages, seconds)));
     return { untilMs: (isExtended ? nowMs : askedAtMs) + 1000 * seconds };
   }
 
