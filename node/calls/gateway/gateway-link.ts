@@ -1,7 +1,6 @@
 /** The daemon's link to one gateway. Tracks the gateway's health and load. */
 import type { Clock } from '../../base/lib/ports.ts';
-import type { ServiceDependencies } from './gateway-service.ts';
-import { GatewayService, LEASE_MS } from './gateway-service.ts';
+import { GatewayService, LEASE_MS, type ServiceDependencies } from './gateway-service.ts';
 import { MessageBatch } from './message-batch.ts';
 import type { FromGateway, GatewayLoad, GatewaySettings, ListenerName, ToGateway } from './messages.ts';
 

@@ -1,12 +1,10 @@
 /** One call that a gateway executes on a slot that it has for only this call. */
 
-import type { CallResult } from '../../../protocols/schema/invocation.ts';
-import { notStarted } from '../../../protocols/schema/invocation.ts';
+import { type CallResult, notStarted } from '../../../protocols/schema/invocation.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { ClassMember } from '../../llc/classes/types.ts';
 import type { HandlerProcess, PipeUser } from '../../worker/handlers/handler-process.ts';
-import type { CallContext } from './direct-call.ts';
-import { isColdStart } from './direct-call.ts';
+import { type CallContext, isColdStart } from './direct-call.ts';
 import type { Borrower, CallHolder, Grant, Loan, LoanAccess, LoanKind, RoutedCall } from './types.ts';
 
 export interface GrantedContext extends CallContext {

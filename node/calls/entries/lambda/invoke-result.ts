@@ -25,18 +25,11 @@ export interface CallFacts {
   readonly wantsLogTail: boolean;
 }
 
-interface ErrorDocument {
-  readonly errorMessage: string;
-  readonly errorType: string;
-  readonly requestId: string;
-  readonly stackTrace: readonly string[];
-}
-
 export const errorDocumentOf = (
   failure: CallFailure,
   { type, message, stack }: HandlerException,
   requestId: string,
-): ErrorDocument => ({
+) => ({
   errorMessage: message,
   errorType: ERROR_TYPES[failure] ?? type,
   requestId,

@@ -8,8 +8,7 @@ import {
   NODE_UNREACHABLE,
   notStarted,
 } from '../../../../protocols/schema/invocation.ts';
-import type { Answer } from '../../../../protocols/schema/outcome.ts';
-import { succeed } from '../../../../protocols/schema/outcome.ts';
+import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Clock, Logger } from '../../../base/lib/ports.ts';
 import type { PipeUser } from '../../../worker/handlers/handler-process.ts';
 import type {

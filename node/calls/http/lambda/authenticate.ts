@@ -24,7 +24,6 @@ export interface SignedExchange extends Pick<Exchange, 'head' | 'client' | 'pace
 }
 
 /**
- 
  * @param mayWait throws if the caller is over its rate limit
  * @throws ApiError
  */
