@@ -74,10 +74,10 @@ async function statsOf(
   const { stateStore, stats, refusals, failedResponses, history, clock } = deps;
   const task = stateStore.task(taskId);
   const key = task && keyOfFunction(task);
-  const calls =
-    range && history ? await history.stats(task, range, only) : key && stats.read(key, clock.nowMs(), only);
   const own = processesWithin(null, deps).filter((each) => keyOfFunction(each) === key);
   const taskIds = only ?? (task ? stateStore.versionsOf(task.name, tenantOf(task)).map(({ id }) => id) : []);
+  const calls =
+    range && history ? await history.stats(task, range, only) : key && stats.read(key, clock.nowMs(), only);
   return {
     intervals: [],
     ...calls,
