@@ -23,9 +23,9 @@ import {
 } from '../schemas/aliases.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 import { auditSubject } from './webhooks.ts';
 
-const tags = ['tasks'];
 const url = '/functions/:name/aliases/:alias';
 
 function keyOf(request: FastifyRequest): AliasKey {
@@ -40,6 +40,7 @@ const changing = {
 } as const satisfies FastifyContextConfig;
 
 export function aliasRoutes(app: App, { backend, functionUrlOf }: RouteContext): void {
+  const route = routeGroup(app, 'tasks');
   const present = (view: AliasView) => {
     const { alias } = view;
     const main = backend.functionNamed({ tenant: alias.tenant, name: referenceOf(alias) });
@@ -48,17 +49,12 @@ export function aliasRoutes(app: App, { backend, functionUrlOf }: RouteContext):
     return presentAlias(view, hasUrl ? functionUrlOf({ ...main.value.task, name }) : null);
   };
 
-  app.route({
-    method: 'GET',
-    url: '/aliases',
+  route('GET', '/aliases', {
+    operationId: 'listAliases',
+    summary: 'List aliases',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'listAliases',
-      tags,
-      summary: 'List aliases',
-      querystring: AliasListQuery,
-      response: { 200: AliasList, ...masterErrors(404) },
-    },
+    querystring: AliasListQuery,
+    response: { 200: AliasList, ...masterErrors(404) },
     handler: async (request) => {
       const { function_name: name } = request.query;
       const of = name === undefined ? undefined : unwrap(backend.functionNamed(qualify(request, name))).task;
@@ -68,17 +64,12 @@ export function aliasRoutes(app: App, { backend, functionUrlOf }: RouteContext):
     },
   });
 
-  app.route({
-    method: 'GET',
-    url,
+  route('GET', url, {
+    operationId: 'getAlias',
+    summary: 'Show an alias',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'getAlias',
-      tags,
-      summary: 'Show an alias',
-      params: AliasParams,
-      response: { 200: AliasAnswer, ...masterErrors(404) },
-    },
+    params: AliasParams,
+    response: { 200: AliasAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const key = keyOf(request);
       const view = backend
@@ -88,20 +79,15 @@ export function aliasRoutes(app: App, { backend, functionUrlOf }: RouteContext):
     },
   });
 
-  app.route({
-    method: 'PUT',
-    url,
+  route('PUT', url, {
+    operationId: 'putAlias',
+    summary: 'Create, move or change an alias',
+    description:
+      'Responds once every reachable node routes NAME@ALIAS by the change. Calls and runs that were already accepted keep their version.',
     config: changing,
-    schema: {
-      operationId: 'putAlias',
-      tags,
-      summary: 'Create, move or change an alias',
-      description:
-        'Responds once every reachable node routes NAME@ALIAS by the change. Calls and runs that were already accepted keep their version.',
-      params: AliasParams,
-      body: AliasBody,
-      response: { 200: AliasAnswer, ...masterErrors(404, 409) },
-    },
+    params: AliasParams,
+    body: AliasBody,
+    response: { 200: AliasAnswer, ...masterErrors(404, 409) },
     handler: async (request) =>
       present(
         unwrap(
@@ -110,20 +96,15 @@ export function aliasRoutes(app: App, { backend, functionUrlOf }: RouteContext):
       ),
   });
 
-  app.route({
-    method: 'DELETE',
-    url,
+  route('DELETE', url, {
+    operationId: 'deleteAlias',
+    summary: 'Delete an alias',
+    description:
+      'Its versions remain. Schedules, triggers and routes that name it fail until it exists again.',
     config: changing,
-    schema: {
-      operationId: 'deleteAlias',
-      tags,
-      summary: 'Delete an alias',
-      description:
-        'Its versions remain. Schedules, triggers and routes that name it fail until it exists again.',
-      params: AliasParams,
-      querystring: DeleteAliasQuery,
-      response: { 200: DeletedAlias, ...masterErrors(404, 409) },
-    },
+    params: AliasParams,
+    querystring: DeleteAliasQuery,
+    response: { 200: DeletedAlias, ...masterErrors(404, 409) },
     handler: async (request) => {
       const key = keyOf(request);
       const view = unwrap(

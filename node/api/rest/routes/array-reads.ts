@@ -27,9 +27,8 @@ import { masterErrors } from '../schemas/fields.ts';
 import { pageOf } from '../schemas/pages.ts';
 import { limitWait } from '../wait-limit.ts';
 import { type App, clientSignal, type RouteContext, waitsWith } from './context.ts';
+import { routeGroup } from './declare.ts';
 
-const tags = ['arrays'];
-const config = { scope: 'read' } as const;
 const POLL_MS = 100;
 /** A page of results ends when it exceeds this size or has taken this long. */
 const PAGE_BYTES = 2 * 1024 ** 2;
@@ -62,17 +61,14 @@ function outputBytes({ run, stdout, stderr, value }: RunView): number {
 }
 
 export function arrayReadRoutes(app: App, { backend, clock, stopping }: RouteContext): void {
-  app.route({
-    method: 'GET',
-    url: '/arrays',
-    config,
-    schema: {
-      operationId: 'listArrays',
-      tags,
-      summary: 'List arrays',
-      querystring: ArrayListQuery,
-      response: { 200: ArrayList, ...masterErrors() },
-    },
+  const route = routeGroup(app, 'arrays');
+
+  route('GET', '/arrays', {
+    operationId: 'listArrays',
+    summary: 'List arrays',
+    config: { scope: 'read' },
+    querystring: ArrayListQuery,
+    response: { 200: ArrayList, ...masterErrors() },
     handler: async (request) => {
       const reach = tenantAccessOf(request);
       const visible = backend.arrays.all().filter(({ header }) => sees(reach, header.spec));
@@ -81,18 +77,13 @@ export function arrayReadRoutes(app: App, { backend, clock, stopping }: RouteCon
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/arrays/:array_id',
-    config: { ...config, waitsFor: waitsWith('wait', 'GET /arrays/ID?wait') },
-    schema: {
-      operationId: 'getArray',
-      tags,
-      summary: 'Show an array, or wait for it',
-      params: ArrayParams,
-      querystring: ArrayWaitQuery,
-      response: { 200: ArrayStatus, ...masterErrors(404) },
-    },
+  route('GET', '/arrays/:array_id', {
+    operationId: 'getArray',
+    summary: 'Show an array, or wait for it',
+    config: { scope: 'read', waitsFor: waitsWith('wait', 'GET /arrays/ID?wait') },
+    params: ArrayParams,
+    querystring: ArrayWaitQuery,
+    response: { 200: ArrayStatus, ...masterErrors(404) },
     handler: async (request, reply) => {
       const deadlineMs = clock.monotonicMs() + limitWait(request, 1000 * (request.query.wait ?? 0), clock);
       const hungUp = clientSignal(reply);
@@ -106,33 +97,23 @@ export function arrayReadRoutes(app: App, { backend, clock, stopping }: RouteCon
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/arrays/:array_id/items',
-    config,
-    schema: {
-      operationId: 'listArrayItems',
-      tags,
-      summary: 'List the states and run ids of the items of an array',
-      params: ArrayParams,
-      querystring: ItemQuery,
-      response: { 200: ItemPage, ...masterErrors(404) },
-    },
+  route('GET', '/arrays/:array_id/items', {
+    operationId: 'listArrayItems',
+    summary: 'List the states and run ids of the items of an array',
+    config: { scope: 'read' },
+    params: ArrayParams,
+    querystring: ItemQuery,
+    response: { 200: ItemPage, ...masterErrors(404) },
     handler: async (request) => presentItems(visibleArray(backend, request), request.query),
   });
 
-  app.route({
-    method: 'GET',
-    url: '/arrays/:array_id/results',
-    config: { ...config, waitsFor: () => 'file transfer' },
-    schema: {
-      operationId: 'listArrayResults',
-      tags,
-      summary: 'List the items of an array with their output and return values',
-      params: ArrayParams,
-      querystring: ItemQuery,
-      response: { 200: ResultPage, ...masterErrors(404) },
-    },
+  route('GET', '/arrays/:array_id/results', {
+    operationId: 'listArrayResults',
+    summary: 'List the items of an array with their output and return values',
+    config: { scope: 'read', waitsFor: () => 'file transfer' },
+    params: ArrayParams,
+    querystring: ItemQuery,
+    response: { 200: ResultPage, ...masterErrors(404) },
     handler: async (request) => {
       const array = visibleArray(backend, request);
       const { items, next } = presentItems(array, request.query);

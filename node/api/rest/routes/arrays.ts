@@ -18,9 +18,9 @@ import {
 import { masterErrors } from '../schemas/fields.ts';
 import { visibleArray } from './array-reads.ts';
 import { type App, idempotencyKey, type RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 import { toSubmission } from './execution.ts';
 
-const tags = ['arrays'];
 const config = { repeatable: true, scope: 'submit' } as const;
 
 const invalid = (message: string): ApiError => new ApiError('BAD_REQUEST', message);
@@ -51,19 +51,16 @@ function toContent(
 }
 
 export function arrayRoutes(app: App, { backend, clock }: RouteContext): void {
-  app.route({
-    method: 'POST',
-    url: '/arrays',
+  const route = routeGroup(app, 'arrays');
+
+  route('POST', '/arrays', {
+    operationId: 'createArray',
+    summary: 'Submit an array',
+    description:
+      'Accepts all items or none, however full the queue is. The error for an invalid item starts with "item INDEX:", counted from 0.',
     config,
-    schema: {
-      operationId: 'createArray',
-      tags,
-      summary: 'Submit an array',
-      description:
-        'Accepts all items or none, however full the queue is. The error for an invalid item starts with "item INDEX:", counted from 0.',
-      body: ArrayBody,
-      response: { 202: ArrayStatus, ...masterErrors(404, 409, 422) },
-    },
+    body: ArrayBody,
+    response: { 202: ArrayStatus, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
       const { parameters, ...shared } = toSubmission(request.body, tenantAccessOf(request), clock.nowMs());
       const asked = {
@@ -77,19 +74,14 @@ export function arrayRoutes(app: App, { backend, clock }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/arrays/:array_id/items',
+  route('POST', '/arrays/:array_id/items', {
+    operationId: 'uploadArrayItems',
+    summary: 'Upload more items of an array',
+    description: 'The array starts when it has `size` items. Repeating a request has no effect.',
     config,
-    schema: {
-      operationId: 'uploadArrayItems',
-      tags,
-      summary: 'Upload more items of an array',
-      description: 'The array starts when it has `size` items. Repeating a request has no effect.',
-      params: ArrayParams,
-      body: AppendBody,
-      response: { 202: ArrayStatus, ...masterErrors(404, 409, 422) },
-    },
+    params: ArrayParams,
+    body: AppendBody,
+    response: { 202: ArrayStatus, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
       const { id } = visibleArray(backend, request).header.spec;
       const { offset, items } = request.body;
@@ -98,19 +90,14 @@ export function arrayRoutes(app: App, { backend, clock }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/arrays/:array_id/cancel',
+  route('POST', '/arrays/:array_id/cancel', {
+    operationId: 'cancelArray',
+    summary: 'Cancel the unfinished items of an array',
+    description:
+      'The array is `cancelling` until all its runs have ended. A finished array is left as it is.',
     config: { scope: 'submit' },
-    schema: {
-      operationId: 'cancelArray',
-      tags,
-      summary: 'Cancel the unfinished items of an array',
-      description:
-        'The array is `cancelling` until all its runs have ended. A finished array is left as it is.',
-      params: ArrayParams,
-      response: { 202: ArrayStatus, ...masterErrors(404) },
-    },
+    params: ArrayParams,
+    response: { 202: ArrayStatus, ...masterErrors(404) },
     handler: async (request, reply) => {
       const { id } = visibleArray(backend, request).header.spec;
       return reply
@@ -119,20 +106,15 @@ export function arrayRoutes(app: App, { backend, clock }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/arrays/:array_id/retry-failed',
+  route('POST', '/arrays/:array_id/retry-failed', {
+    operationId: 'retryArray',
+    summary: 'Retry the failed items of an array',
+    description:
+      'Each item that failed, timed out or was lost gets a new run with its original parameters, secrets and options.',
     config,
-    schema: {
-      operationId: 'retryArray',
-      tags,
-      summary: 'Retry the failed items of an array',
-      description:
-        'Each item that failed, timed out or was lost gets a new run with its original parameters, secrets and options.',
-      params: ArrayParams,
-      body: RetryBody,
-      response: { 202: RetryAnswer, ...masterErrors(404, 409) },
-    },
+    params: ArrayParams,
+    body: RetryBody,
+    response: { 202: RetryAnswer, ...masterErrors(404, 409) },
     handler: async (request, reply) => {
       const { id } = visibleArray(backend, request).header.spec;
       const { include_cancelled: includeCancelled = false, latest = false } = request.body;
@@ -142,18 +124,13 @@ export function arrayRoutes(app: App, { backend, clock }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/arrays/:array_id',
+  route('DELETE', '/arrays/:array_id', {
+    operationId: 'deleteArray',
+    summary: 'Delete an array that is not active',
+    description: 'Drops the parameters and secrets that it keeps for retries. Its runs remain.',
     config: { scope: 'submit' },
-    schema: {
-      operationId: 'deleteArray',
-      tags,
-      summary: 'Delete an array that is not active',
-      description: 'Drops the parameters and secrets that it keeps for retries. Its runs remain.',
-      params: ArrayParams,
-      response: { 200: ArrayStatus, ...masterErrors(404, 409) },
-    },
+    params: ArrayParams,
+    response: { 200: ArrayStatus, ...masterErrors(404, 409) },
     handler: async (request) => {
       const array = visibleArray(backend, request);
       unwrap(await backend.changeArrays((arrays) => arrays.delete(array.header.spec.id)));

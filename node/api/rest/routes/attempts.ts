@@ -6,6 +6,7 @@ import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { masterErrors, RawBody } from '../schemas/fields.ts';
 import { OutputQuery, RunParams } from '../schemas/runs.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 import { visibleRun } from './runs.ts';
 
 function outputsOf(run: Run, attempt: number): Pick<RunResult, 'stdout' | 'stderr'> {
@@ -24,27 +25,24 @@ function outputsOf(run: Run, attempt: number): Pick<RunResult, 'stdout' | 'stder
 }
 
 export function attemptRoutes(app: App, { backend }: RouteContext): void {
-  app.route({
-    method: 'GET',
-    url: '/runs/:run_id/attempts/:attempt/output',
+  const route = routeGroup(app, 'runs');
+
+  route('GET', '/runs/:run_id/attempts/:attempt/output', {
+    operationId: 'getAttemptOutput',
+    summary: 'Get the output of a finished attempt',
+    description: 'Attempts count from 1. The run lists their outcomes in `earlier_attempts`.',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'getAttemptOutput',
-      tags: ['runs'],
-      summary: 'Get the output of a finished attempt',
-      description: 'Attempts count from 1. The run lists their outcomes in `earlier_attempts`.',
-      params: Type.Object({
-        ...RunParams.properties,
-        attempt: Type.String({
-          pattern: '^[1-9][0-9]{0,5}$',
-          'x-expected': 'an attempt number, starting at 1',
-        }),
+    params: Type.Object({
+      ...RunParams.properties,
+      attempt: Type.String({
+        pattern: '^[1-9][0-9]{0,5}$',
+        'x-expected': 'an attempt number, starting at 1',
       }),
-      querystring: Type.Object({ stream: OutputQuery.properties.stream }),
-      response: {
-        200: RawBody('application/octet-stream', 'The bytes as the program wrote them.', 'sorted\n'),
-        ...masterErrors(404, 409),
-      },
+    }),
+    querystring: Type.Object({ stream: OutputQuery.properties.stream }),
+    response: {
+      200: RawBody('application/octet-stream', 'The bytes as the program wrote them.', 'sorted\n'),
+      ...masterErrors(404, 409),
     },
     handler: async (request, reply) => {
       const { params, query } = request;

@@ -7,6 +7,7 @@ import { nullable, whole } from '../../../../protocols/schema/fields.ts';
 import type { BlobStorageView } from '../backend.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 
 const text = (description: string) => Type.String({ description });
 
@@ -76,16 +77,13 @@ function present({ storage, migration, obstacle, members }: BlobStorageView): St
 }
 
 export function blobStoreRoutes(app: App, { backend }: RouteContext): void {
-  app.route({
-    method: 'GET',
-    url: '/cluster/blob-store',
+  const route = routeGroup(app, 'cluster');
+
+  route('GET', '/cluster/blob-store', {
+    operationId: 'getBlobStore',
+    summary: 'Show where files are stored, and the progress of a migration',
     config: { scope: 'operate' },
-    schema: {
-      operationId: 'getBlobStore',
-      tags: ['cluster'],
-      summary: 'Show where files are stored, and the progress of a migration',
-      response: { 200: BlobStoreStatus, ...masterErrors() },
-    },
+    response: { 200: BlobStoreStatus, ...masterErrors() },
     handler: async () => present(backend.blobStorage()),
   });
 }

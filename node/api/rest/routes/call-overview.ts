@@ -1,5 +1,5 @@
 /** The calls and instances of all functions that the caller can see. Any node lists them, with or without a master. */
-import Type, { type Static } from 'typebox';
+import Type from 'typebox';
 import { CallOverview, InstanceList, ListedInstance } from '../../../../protocols/schema/call-overview.ts';
 import { ProcessId } from '../../../../protocols/schema/function-activity.ts';
 import { unwrap } from '../../../calls/http/errors.ts';
@@ -7,6 +7,7 @@ import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { jsonOf, toJson } from '../json.ts';
 import { localErrors, masterErrors } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 
 const at = '2025-01-31T12:00:00.000Z';
 const counts = { calls: 63, errors: 1, rejected: 37 };
@@ -71,54 +72,40 @@ const StopAnswer = {
 const InstanceParams = Type.Object({ instance_id: ProcessId });
 
 export function callOverviewRoutes(app: App, { backend }: RouteContext): void {
+  const route = routeGroup(app, 'execution');
   const config = { local: true, scope: 'read' } as const;
 
-  app.route({
-    method: 'GET',
-    url: '/calls',
+  route('GET', '/calls', {
+    operationId: 'getCallOverview',
+    summary: 'Get the call statistics and cache of all functions',
     config,
-    schema: {
-      operationId: 'getCallOverview',
-      tags: ['execution'],
-      summary: 'Get the call statistics and cache of all functions',
-      response: { 200: OverviewAnswer, ...localErrors() },
-    },
+    response: { 200: OverviewAnswer, ...localErrors() },
     handler: async (request) =>
       toJson(await backend.invoker.activity.overview(tenantAccessOf(request).within)),
   });
 
-  app.route({
-    method: 'GET',
-    url: '/instances',
+  route('GET', '/instances', {
+    operationId: 'listInstances',
+    summary: 'List instances',
+    description: 'Includes the instances of deleted functions that still have calls.',
     config,
-    schema: {
-      operationId: 'listInstances',
-      tags: ['execution'],
-      summary: 'List instances',
-      description: 'Includes the instances of deleted functions that still have calls.',
-      response: { 200: ListAnswer, ...localErrors() },
-    },
+    response: { 200: ListAnswer, ...localErrors() },
     handler: async (request) =>
       toJson(await backend.invoker.activity.instances(tenantAccessOf(request).within)),
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/instances/:instance_id',
+  route('DELETE', '/instances/:instance_id', {
+    operationId: 'stopInstance',
+    summary: 'Stop an instance',
+    description:
+      'Kills the process. Its calls in progress fail and are not repeated. The node starts another process when calls need one.',
     config: {
       scope: 'operate',
       isTenantScoped: true,
-      subject: ({ params }) => (params as Static<typeof InstanceParams>).instance_id,
+      subject: ({ params }) => params.instance_id,
     },
-    schema: {
-      operationId: 'stopInstance',
-      tags: ['execution'],
-      summary: 'Stop an instance',
-      description:
-        'Kills the process. Its calls in progress fail and are not repeated. The node starts another process when calls need one.',
-      params: InstanceParams,
-      response: { 200: StopAnswer, ...masterErrors(404, 409) },
-    },
+    params: InstanceParams,
+    response: { 200: StopAnswer, ...masterErrors(404, 409) },
     handler: async (request) =>
       toJson(
         unwrap(

@@ -6,6 +6,7 @@ import { sees, type TenantAccess, tenantAccessOf } from '../../../calls/http/ten
 import { masterErrors, Refusal } from '../schemas/fields.ts';
 import { Result } from '../schemas/run-result.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 import { missingRun } from './runs.ts';
 
 /** The number of cancellations that share one commit. */
@@ -31,6 +32,8 @@ const CancelAnswer = Type.Object(
 );
 
 export function cancelRoutes(app: App, { backend }: RouteContext): void {
+  const route = routeGroup(app, 'runs');
+
   async function cancel(id: string, reach: TenantAccess): Promise<Static<typeof Outcome>> {
     const run = await backend.knownRun(id);
     if (run === null || !sees(reach, run.spec))
@@ -40,19 +43,13 @@ export function cancelRoutes(app: App, { backend }: RouteContext): void {
     return { run_id: id, code: answer.error.code, message: answer.error.message };
   }
 
-  app.route({
-    method: 'POST',
-    url: '/runs/cancel',
+  route('POST', '/runs/cancel', {
+    operationId: 'cancelRuns',
+    summary: 'Cancel many runs',
+    description: 'A run that cannot be cancelled does not affect the others. The request is safe to repeat.',
     config: { repeatable: true, scope: 'submit' },
-    schema: {
-      operationId: 'cancelRuns',
-      tags: ['runs'],
-      summary: 'Cancel many runs',
-      description:
-        'A run that cannot be cancelled does not affect the others. The request is safe to repeat.',
-      body: CancelBody,
-      response: { 200: CancelAnswer, ...masterErrors() },
-    },
+    body: CancelBody,
+    response: { 200: CancelAnswer, ...masterErrors() },
     handler: async (request) => {
       const ids = request.body.run_ids;
       const reach = tenantAccessOf(request);

@@ -22,11 +22,13 @@ import {
 import { masterErrors } from '../schemas/fields.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
 import { type App, idempotencyKey, type RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 
 const mayReadSecrets = ({ principal }: FastifyRequest): boolean =>
   principal !== null && includes(principal.scope, 'operate');
 
 export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: RouteContext): void {
+  const route = routeGroup(app, 'tasks');
   const config = { repeatable: true, scope: 'submit', waitsFor: () => 'POST /functions' } as const;
   const response = {
     200: DeployAnswer,
@@ -45,19 +47,14 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
     return presentProgress(outcome);
   }
 
-  app.route({
-    method: 'POST',
-    url: '/functions',
+  route('POST', '/functions', {
+    operationId: 'deployFunction',
+    summary: 'Deploy a function',
+    description:
+      'Deploys code that was uploaded with POST /files: runs the build command, detects the handler, installs the dependencies, runs the release command, loads the handler and commits a new version. Fields override fsched.json. A failed build, release or load returns 422 with its output and leaves the previous version live. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow deployment returns 202; repeat the request to poll it.',
     config,
-    schema: {
-      operationId: 'deployFunction',
-      tags: ['tasks'],
-      summary: 'Deploy a function',
-      description:
-        'Deploys code that was uploaded with POST /files: runs the build command, detects the handler, installs the dependencies, runs the release command, loads the handler and commits a new version. Fields override fsched.json. A failed build, release or load returns 422 with its output and leaves the previous version live. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow deployment returns 202; repeat the request to poll it.',
-      body: DeployBody,
-      response,
-    },
+    body: DeployBody,
+    response,
     handler: (request, reply) => {
       const version = toDeployRequest(tenantAccessOf(request).own, request.body);
       const mayKeepSecrets = version.secrets.length > 0 && mayReadSecrets(request);
@@ -65,19 +62,14 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/deployments/plan',
+  route('POST', '/deployments/plan', {
+    operationId: 'planDeployment',
+    summary: 'Preview a deployment',
+    description:
+      'Validates the body of POST /functions, and returns the settings that it would drop. It builds, loads and changes nothing.',
     config: { scope: 'submit' },
-    schema: {
-      operationId: 'planDeployment',
-      tags: ['tasks'],
-      summary: 'Preview a deployment',
-      description:
-        'Validates the body of POST /functions, and returns the settings that it would drop. It builds, loads and changes nothing.',
-      body: DeployBody,
-      response: { 200: PlanAnswer, ...masterErrors(404, 409, 422, 507) },
-    },
+    body: DeployBody,
+    response: { 200: PlanAnswer, ...masterErrors(404, 409, 422, 507) },
     handler: async (request) => {
       const plan = unwrap(
         await backend.planDeployment(toDeployRequest(tenantAccessOf(request).own, request.body)),
@@ -91,20 +83,15 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
     },
   });
 
-  app.route({
-    method: 'PATCH',
-    url: '/functions/:name',
+  route('PATCH', '/functions/:name', {
+    operationId: 'updateFunction',
+    summary: 'Change settings of a function',
+    description:
+      'Creates a version from the stored code, dependencies, secrets and settings of the newest one. An absent field stays, and null removes it. Concurrent updates apply one after the other. Keeping a secret needs the scope `operate`. It is verified and polled like POST /functions.',
     config,
-    schema: {
-      operationId: 'updateFunction',
-      tags: ['tasks'],
-      summary: 'Change settings of a function',
-      description:
-        'Creates a version from the stored code, dependencies, secrets and settings of the newest one. An absent field stays, and null removes it. Concurrent updates apply one after the other. Keeping a secret needs the scope `operate`. It is verified and polled like POST /functions.',
-      params: PlainNameParams,
-      body: UpdateBody,
-      response,
-    },
+    params: PlainNameParams,
+    body: UpdateBody,
+    response,
     handler: (request, reply) => {
       const mayKeepSecrets = mayReadSecrets(request);
       return deploy(
@@ -115,20 +102,15 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/functions/:name/rollback',
+  route('POST', '/functions/:name/rollback', {
+    operationId: 'rollBackFunction',
+    summary: 'Roll a function back',
+    description:
+      'Creates a version with the code, dependencies, secrets, settings and profiles of an earlier one. It deletes nothing and moves no alias. It is verified and polled like POST /functions.',
     config,
-    schema: {
-      operationId: 'rollBackFunction',
-      tags: ['tasks'],
-      summary: 'Roll a function back',
-      description:
-        'Creates a version with the code, dependencies, secrets, settings and profiles of an earlier one. It deletes nothing and moves no alias. It is verified and polled like POST /functions.',
-      params: PlainNameParams,
-      body: RollbackBody,
-      response,
-    },
+    params: PlainNameParams,
+    body: RollbackBody,
+    response,
     handler: (request, reply) => {
       const { name, tenant } = qualify(request, request.params.name);
       const { version, verify, skip_release: skipsRelease } = request.body;

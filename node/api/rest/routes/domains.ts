@@ -21,8 +21,7 @@ import {
 } from '../schemas/domains.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
-
-const tags = ['domains'];
+import { routeGroup } from './declare.ts';
 
 function valid<T>(parsed: Outcome<T, string>): T {
   if (!parsed.ok) throw new ApiError('BAD_REQUEST', parsed.error);
@@ -35,19 +34,15 @@ const patternOf = ({ params }: FastifyRequest): string =>
   valid(parseDomainPattern((params as Static<typeof GrantParams>).pattern));
 
 export function domainRoutes(app: App, context: RouteContext): void {
+  const route = routeGroup(app, 'domains');
   const { backend, options } = context;
   const ofTenant = { scope: 'operate', isTenantScoped: true } as const satisfies FastifyContextConfig;
 
-  app.route({
-    method: 'GET',
-    url: '/domains',
+  route('GET', '/domains', {
+    operationId: 'listDomains',
+    summary: 'List custom domains, and the names that tenants may use',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'listDomains',
-      tags,
-      summary: 'List custom domains, and the names that tenants may use',
-      response: { 200: DomainList, ...masterErrors() },
-    },
+    response: { 200: DomainList, ...masterErrors() },
     handler: async (request) => {
       const reach = tenantAccessOf(request);
       const { domains, grants } = backend.domains();
@@ -60,24 +55,19 @@ export function domainRoutes(app: App, context: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'PUT',
-    url: '/domains/:name',
+  route('PUT', '/domains/:name', {
+    operationId: 'putDomain',
+    summary: 'Add a custom domain or change its target',
+    description:
+      "The tenant needs a grant for the name. The target's URL or routes decide who may call the domain.",
     config: {
       ...ofTenant,
       subject: (request) =>
-        `${nameOf(request)} to ${(request.body as Static<typeof DomainBody>).target} of tenant ${tenantAccessOf(request).own}`,
+        `${nameOf(request)} to ${request.body.target} of tenant ${tenantAccessOf(request).own}`,
     },
-    schema: {
-      operationId: 'putDomain',
-      tags,
-      summary: 'Add a custom domain or change its target',
-      description:
-        "The tenant needs a grant for the name. The target's URL or routes decide who may call the domain.",
-      params: DomainParams,
-      body: DomainBody,
-      response: { 200: DomainAnswer, ...masterErrors(404, 409) },
-    },
+    params: DomainParams,
+    body: DomainBody,
+    response: { 200: DomainAnswer, ...masterErrors(404, 409) },
     handler: async (request) => {
       const name = nameOf(request);
       const wanted = {
@@ -92,18 +82,13 @@ export function domainRoutes(app: App, context: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/domains/:name',
+  route('DELETE', '/domains/:name', {
+    operationId: 'deleteDomain',
+    summary: 'Remove a custom domain',
+    description: 'Its target remains.',
     config: { ...ofTenant, subject: nameOf },
-    schema: {
-      operationId: 'deleteDomain',
-      tags,
-      summary: 'Remove a custom domain',
-      description: 'Its target remains.',
-      params: DomainParams,
-      response: { 200: DomainAnswer, ...masterErrors(404) },
-    },
+    params: DomainParams,
+    response: { 200: DomainAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const [name, reach] = [nameOf(request), tenantAccessOf(request)];
       const removed = await backend.changeDomains((service) =>
@@ -113,42 +98,31 @@ export function domainRoutes(app: App, context: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'PUT',
-    url: '/domain-grants/:pattern',
+  route('PUT', '/domain-grants/:pattern', {
+    operationId: 'putDomainGrant',
+    summary: 'Allow a tenant to use host names',
+    description: 'The grants of two tenants may not match the same name.',
     config: {
       scope: 'admin',
-      subject: (request) =>
-        `${patternOf(request)} to tenant ${(request.body as Static<typeof GrantBody>).tenant}`,
+      subject: (request) => `${patternOf(request)} to tenant ${request.body.tenant}`,
     },
-    schema: {
-      operationId: 'putDomainGrant',
-      tags,
-      summary: 'Allow a tenant to use host names',
-      description: 'The grants of two tenants may not match the same name.',
-      params: GrantParams,
-      body: GrantBody,
-      response: { 200: GrantAnswer, ...masterErrors(404, 409) },
-    },
+    params: GrantParams,
+    body: GrantBody,
+    response: { 200: GrantAnswer, ...masterErrors(404, 409) },
     handler: async (request) => {
       const [pattern, { tenant }] = [patternOf(request), request.body];
       return presentGrant(unwrap(await backend.changeDomains((service) => service.grant(pattern, tenant))));
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/domain-grants/:pattern',
+  route('DELETE', '/domain-grants/:pattern', {
+    operationId: 'deleteDomainGrant',
+    summary: 'Withdraw a grant',
+    description: 'Without `force`, the request is refused while a domain needs the grant.',
     config: { scope: 'admin', subject: patternOf },
-    schema: {
-      operationId: 'deleteDomainGrant',
-      tags,
-      summary: 'Withdraw a grant',
-      description: 'Without `force`, the request is refused while a domain needs the grant.',
-      params: GrantParams,
-      querystring: WithdrawQuery,
-      response: { 200: WithdrawalAnswer, ...masterErrors(404, 409) },
-    },
+    params: GrantParams,
+    querystring: WithdrawQuery,
+    response: { 200: WithdrawalAnswer, ...masterErrors(404, 409) },
     handler: async (request) => {
       const [pattern, { force = false }] = [patternOf(request), request.query];
       const { grant, removed } = unwrap(

@@ -14,9 +14,9 @@ import {
 } from '../schemas/event-sources.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 import { auditSubject } from './webhooks.ts';
 
-const tags = ['triggers'];
 const change = {
   scope: 'operate',
   isTenantScoped: true,
@@ -24,14 +24,13 @@ const change = {
 } as const;
 
 export function eventSourceRoutes(app: App, { backend }: RouteContext): void {
-  app.route({
-    method: 'GET',
-    url: '/event-sources',
+  const route = routeGroup(app, 'triggers');
+
+  route('GET', '/event-sources', {
+    operationId: 'listEventSources',
+    summary: 'List event sources',
     config: { scope: 'read' },
-    schema: {
-      ...{ operationId: 'listEventSources', tags, summary: 'List event sources' },
-      response: { 200: SourceList, ...masterErrors() },
-    },
+    response: { 200: SourceList, ...masterErrors() },
     handler: async (request) => {
       const reach = tenantAccessOf(request);
       const visible = backend.eventSources().filter(({ source }) => sees(reach, source.settings));
@@ -39,15 +38,12 @@ export function eventSourceRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/event-sources/:name',
+  route('GET', '/event-sources/:name', {
+    operationId: 'getEventSource',
+    summary: 'Show an event source and its status',
     config: { scope: 'read' },
-    schema: {
-      ...{ operationId: 'getEventSource', tags, summary: 'Show an event source and its status' },
-      params: SourceParams,
-      response: { 200: SourceAnswer, ...masterErrors(404) },
-    },
+    params: SourceParams,
+    response: { 200: SourceAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const { tenant, name } = qualify(request, request.params.name);
       const view = backend
@@ -57,22 +53,15 @@ export function eventSourceRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'PUT',
-    url: '/event-sources/:name',
+  route('PUT', '/event-sources/:name', {
+    operationId: 'putEventSource',
+    summary: 'Call a function with batches from SQS, Kafka or RabbitMQ',
+    description:
+      'Creates the source, or replaces its settings. The master first connects to the broker, and responds with 422 if it cannot use the queue or topic.',
     config: change,
-    schema: {
-      ...{
-        operationId: 'putEventSource',
-        tags,
-        summary: 'Call a function with batches from SQS, Kafka or RabbitMQ',
-      },
-      description:
-        'Creates the source, or replaces its settings. The master first connects to the broker, and responds with 422 if it cannot use the queue or topic.',
-      params: SourceParams,
-      body: SourceBody,
-      response: { 200: SourceAnswer, ...masterErrors(404, 409, 422) },
-    },
+    params: SourceParams,
+    body: SourceBody,
+    response: { 200: SourceAnswer, ...masterErrors(404, 409, 422) },
     handler: async (request) => {
       const { function_name: functionName, credentials, paused } = request.body;
       const settings = settingsOf({ ...qualify(request, request.params.name), functionName }, request.body);
@@ -81,20 +70,17 @@ export function eventSourceRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/event-sources/:name/pause',
+  route('POST', '/event-sources/:name/pause', {
+    operationId: 'pauseEventSource',
+    summary: 'Pause or resume an event source',
+    description: 'Calls in progress finish, and messages wait in the broker.',
     config: { ...change, repeatable: true },
-    schema: {
-      ...{ operationId: 'pauseEventSource', tags, summary: 'Pause or resume an event source' },
-      description: 'Calls in progress finish, and messages wait in the broker.',
-      params: SourceParams,
-      body: Type.Object(
-        { paused: Type.Boolean() },
-        { title: 'PauseEventSource', examples: [{ paused: true }] },
-      ),
-      response: { 200: SourceAnswer, ...masterErrors(404, 409) },
-    },
+    params: SourceParams,
+    body: Type.Object(
+      { paused: Type.Boolean() },
+      { title: 'PauseEventSource', examples: [{ paused: true }] },
+    ),
+    response: { 200: SourceAnswer, ...masterErrors(404, 409) },
     handler: async (request) => {
       const name = qualify(request, request.params.name);
       return presentSource(
@@ -103,16 +89,13 @@ export function eventSourceRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/event-sources/:name',
+  route('DELETE', '/event-sources/:name', {
+    operationId: 'deleteEventSource',
+    summary: 'Remove an event source',
+    description: "Calls in progress finish. Messages and a consumer group's offsets stay in the broker.",
     config: change,
-    schema: {
-      ...{ operationId: 'deleteEventSource', tags, summary: 'Remove an event source' },
-      description: "Calls in progress finish. Messages and a consumer group's offsets stay in the broker.",
-      params: SourceParams,
-      response: { 200: SourceAnswer, ...masterErrors(404) },
-    },
+    params: SourceParams,
+    response: { 200: SourceAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const name = qualify(request, request.params.name);
       return presentSource(unwrap(await backend.changeSources((service) => service.remove(name))));

@@ -8,6 +8,7 @@ import { EventStreams, streamEvents } from '../event-streams.ts';
 import { EventQuery, EventStream } from '../schemas/events.ts';
 import { localErrors } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 
 const HEADERS = {
   'content-type': 'text/event-stream',
@@ -18,22 +19,18 @@ const HEADERS = {
 };
 
 export function eventRoutes(app: App, context: RouteContext): void {
+  const route = routeGroup(app, 'cluster');
   const { backend, clock, options, stopping } = context;
   const streams = new EventStreams(options);
 
-  app.route({
-    method: 'GET',
-    url: '/events',
+  route('GET', '/events', {
+    operationId: 'followEvents',
+    summary: 'Stream cluster events',
+    description:
+      'Every node serves the same events with the same ids, even without a master. To resume at any node, send the last id in the Last-Event-ID header or in `after`; the header takes precedence. A lagging node waits until it catches up. A node that no longer retains all requested events sends `events-missed` first. A removed node sends `events-ended` and closes the stream.',
     config: { local: true, scope: 'read', isEndless: true, waitsFor: () => 'GET /events' },
-    schema: {
-      operationId: 'followEvents',
-      tags: ['cluster'],
-      summary: 'Stream cluster events',
-      description:
-        'Every node serves the same events with the same ids, even without a master. To resume at any node, send the last id in the Last-Event-ID header or in `after`; the header takes precedence. A lagging node waits until it catches up. A node that no longer retains all requested events sends `events-missed` first. A removed node sends `events-ended` and closes the stream.',
-      querystring: EventQuery,
-      response: { 200: EventStream, ...localErrors(503) },
-    },
+    querystring: EventQuery,
+    response: { 200: EventStream, ...localErrors(503) },
     handler: async (request, reply) => {
       const { after = null, type = null, run = null, task = null, node = null } = request.query;
       const { within } = tenantAccessOf(request);

@@ -9,6 +9,7 @@ import { DEFAULT_EXEC_TIME_LIMIT_MS, describeCommand } from '../../../master/fun
 import { masterErrors } from '../schemas/fields.ts';
 import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
 import { type App, idempotencyKey, type RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 import { auditSubject } from './webhooks.ts';
 
 const ExecBody = Type.Object(
@@ -28,20 +29,17 @@ function subject(request: FastifyRequest): string {
 }
 
 export function execRoutes(app: App, { backend }: RouteContext): void {
-  app.route({
-    method: 'POST',
-    url: '/functions/:name/exec',
+  const route = routeGroup(app, 'tasks');
+
+  route('POST', '/functions/:name/exec', {
+    operationId: 'execCommand',
+    summary: 'Run a one-off command',
+    description:
+      "Submits a run that executes the command with the version's code, dependencies, variables, secrets and network. The run is never started twice. Follow it with GET /runs/{run_id}/output, and stop it with DELETE /runs/{run_id}.",
     config: { repeatable: true, scope: 'operate', isTenantScoped: true, subject },
-    schema: {
-      operationId: 'execCommand',
-      tags: ['tasks'],
-      summary: 'Run a one-off command',
-      description:
-        "Submits a run that executes the command with the version's code, dependencies, variables, secrets and network. The run is never started twice. Follow it with GET /runs/{run_id}/output, and stop it with DELETE /runs/{run_id}.",
-      params: InvokeParams,
-      body: ExecBody,
-      response: { 202: RunDetail, ...masterErrors(404, 409, 422) },
-    },
+    params: InvokeParams,
+    body: ExecBody,
+    response: { 202: RunDetail, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
       const { command: argv, time_limit_seconds: seconds } = request.body;
       const { task } = unwrap(backend.functionNamed(qualify(request, request.params.name)));

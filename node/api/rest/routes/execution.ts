@@ -38,6 +38,7 @@ import { toSecrets } from '../schemas/secrets.ts';
 import { presentBestTime } from '../schemas/tasks.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
 import { type App, clientSignal, idempotencyKey, type RouteContext, waitsWith } from './context.ts';
+import { routeGroup } from './declare.ts';
 
 /**
  * Converts a request body, and handles what the schema cannot express: length limits in bytes, and input sizes that
@@ -122,24 +123,20 @@ const keyOfPart = (key: string, index: number): string =>
   `${createHash('sha256').update(key).digest('hex')} ${index}`;
 
 export function executionRoutes(app: App, context: RouteContext): void {
+  const route = routeGroup(app, 'execution');
   const { backend, clock } = context;
   const config = { repeatable: true, scope: 'submit' } as const;
   const benchmarks = new PolledJobs<Awaited<ReturnType<RestBackend['benchmark']>>>(clock, context.stopping);
 
-  app.route({
-    method: 'POST',
-    url: '/controller/task/run',
+  route('POST', '/controller/task/run', {
+    operationId: 'runTask',
+    summary: 'Run a task and wait for its result',
+    description:
+      'Runs a task whose cache need is known from a benchmark or earlier runs. Any other task (mode INOP) runs only with `unmeasured`, or through /submit. With `Prefer: respond-async, wait=SECONDS`, a slower run returns 202 and its id. Repeating a request with the same Idempotency-Key returns the same run. A failed program also returns 200: check `state`, `exit_status` and `error`.',
     config: { ...config, waitsFor: () => 'POST /controller/task/run' },
-    preValidation: requireOriginalKeys,
-    schema: {
-      operationId: 'runTask',
-      tags: ['execution'],
-      summary: 'Run a task and wait for its result',
-      description:
-        'Runs a task whose cache need is known from a benchmark or earlier runs. Any other task (mode INOP) runs only with `unmeasured`, or through /submit. With `Prefer: respond-async, wait=SECONDS`, a slower run returns 202 and its id. Repeating a request with the same Idempotency-Key returns the same run. A failed program also returns 200: check `state`, `exit_status` and `error`.',
-      body: RunBody,
-      response: { 200: RunAnswer, 202: Accepted, 307: StillWaiting, ...masterErrors(404, 409, 422) },
-    },
+    options: { preValidation: requireOriginalKeys },
+    body: RunBody,
+    response: { 200: RunAnswer, 202: Accepted, 307: StillWaiting, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
       const asked = {
         ...toRequest(request.body, request),
@@ -163,24 +160,19 @@ export function executionRoutes(app: App, context: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/controller/task/benchmark',
+  route('POST', '/controller/task/benchmark', {
+    operationId: 'benchmarkTask',
+    summary: 'Benchmark a task',
+    description:
+      'Measures the task at enough way counts to determine its slowdown curve, which makes it ready for execution. The program executes several times. If one execution measures the whole curve, a second profile may be taken at half the input size. A handler without an input size needs only `parameters`; its profile has size 0. Afterwards, GET /predictor/explain has a recommendation. GET /runs?task_id= shows progress. Disconnecting cancels the benchmark. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow benchmark returns 202; repeat the request to poll it.',
     config: { ...config, waitsFor: () => 'POST /controller/task/benchmark' },
-    preValidation: requireOriginalKeys,
-    schema: {
-      operationId: 'benchmarkTask',
-      tags: ['execution'],
-      summary: 'Benchmark a task',
-      description:
-        'Measures the task at enough way counts to determine its slowdown curve, which makes it ready for execution. The program executes several times. If one execution measures the whole curve, a second profile may be taken at half the input size. A handler without an input size needs only `parameters`; its profile has size 0. Afterwards, GET /predictor/explain has a recommendation. GET /runs?task_id= shows progress. Disconnecting cancels the benchmark. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow benchmark returns 202; repeat the request to poll it.',
-      body: BenchmarkBody,
-      response: {
-        200: BenchmarkAnswer,
-        202: BenchmarkProgress,
-        307: StillWaiting,
-        ...masterErrors(404, 409, 422),
-      },
+    options: { preValidation: requireOriginalKeys },
+    body: BenchmarkBody,
+    response: {
+      200: BenchmarkAnswer,
+      202: BenchmarkProgress,
+      307: StillWaiting,
+      ...masterErrors(404, 409, 422),
     },
     handler: async (request, reply) => {
       const asked = {
@@ -207,20 +199,15 @@ export function executionRoutes(app: App, context: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/submit',
+  route('POST', '/submit', {
+    operationId: 'submit',
+    summary: 'Submit a function',
+    description:
+      'Runs the newest version of the function, or the one given as NAME@VERSION or NAME@ALIAS. Responds when the run is committed or, with `wait`, when it finishes. Repeating a request with the same Idempotency-Key returns the same run.',
     config: { ...config, waitsFor: waitsWith('wait', 'POST /submit?wait') },
-    schema: {
-      operationId: 'submit',
-      tags: ['execution'],
-      summary: 'Submit a function',
-      description:
-        'Runs the newest version of the function, or the one given as NAME@VERSION or NAME@ALIAS. Responds when the run is committed or, with `wait`, when it finishes. Repeating a request with the same Idempotency-Key returns the same run.',
-      body: SubmitBody,
-      querystring: SubmitQuery,
-      response: { 200: RunDetail, 202: Accepted, ...masterErrors(404, 409, 422) },
-    },
+    body: SubmitBody,
+    querystring: SubmitQuery,
+    response: { 200: RunDetail, 202: Accepted, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
       const asked = toEvent(request.body, tenantAccessOf(request), clock.nowMs());
       const run = unwrap(
@@ -233,19 +220,14 @@ export function executionRoutes(app: App, context: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/runs/batch',
+  route('POST', '/runs/batch', {
+    operationId: 'submitBatch',
+    summary: 'Submit many runs',
+    description:
+      'Combines several /submit requests. If a run is rejected because the queue is full, so are all later runs in the batch. Repeating a request with the same Idempotency-Key returns the same runs.',
     config,
-    schema: {
-      operationId: 'submitBatch',
-      tags: ['execution'],
-      summary: 'Submit many runs',
-      description:
-        'Combines several /submit requests. If a run is rejected because the queue is full, so are all later runs in the batch. Repeating a request with the same Idempotency-Key returns the same runs.',
-      body: BatchBody,
-      response: { 202: BatchAnswer, ...masterErrors() },
-    },
+    body: BatchBody,
+    response: { 202: BatchAnswer, ...masterErrors() },
     handler: async (request, reply) => {
       const { runs } = request.body;
       const key = idempotencyKey(request);

@@ -7,6 +7,7 @@ import { FAILURE_LIMITS, type FailedDeploy } from '../../../master/functions/fai
 import { toJson } from '../json.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 
 const Listed = Type.Object({
   id: Type.String(),
@@ -52,19 +53,14 @@ const DetailAnswer = Type.Object(
 const present = ({ output: _, ...listed }: FailedDeploy): Static<typeof Listed> => toJson(listed);
 
 export function failedDeployRoutes(app: App, { backend }: RouteContext): void {
-  const config = { scope: 'read' } as const;
+  const route = routeGroup(app, 'tasks');
 
-  app.route({
-    method: 'GET',
-    url: '/deployments/failed',
-    config,
-    schema: {
-      operationId: 'listFailedDeployments',
-      tags: ['tasks'],
-      summary: 'List recent failed deployments',
-      description: `The master retains the last ${FAILURE_LIMITS.perTenant} of each tenant and ${FAILURE_LIMITS.total} in all. A new master starts with none.`,
-      response: { 200: ListAnswer, ...masterErrors() },
-    },
+  route('GET', '/deployments/failed', {
+    operationId: 'listFailedDeployments',
+    summary: 'List recent failed deployments',
+    description: `The master retains the last ${FAILURE_LIMITS.perTenant} of each tenant and ${FAILURE_LIMITS.total} in all. A new master starts with none.`,
+    config: { scope: 'read' },
+    response: { 200: ListAnswer, ...masterErrors() },
     handler: async (request) => {
       const access = tenantAccessOf(request);
       const all = unwrap(await backend.failedDeploys());
@@ -72,19 +68,14 @@ export function failedDeployRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/deployments/failed/:id',
-    config,
-    schema: {
-      operationId: 'getFailedDeployment',
-      tags: ['tasks'],
-      summary: 'Show a failed deployment and its output',
-      params: Type.Object({
-        id: Type.String({ maxLength: 128, description: 'The id of a listed failed deployment.' }),
-      }),
-      response: { 200: DetailAnswer, ...masterErrors(404) },
-    },
+  route('GET', '/deployments/failed/:id', {
+    operationId: 'getFailedDeployment',
+    summary: 'Show a failed deployment and its output',
+    config: { scope: 'read' },
+    params: Type.Object({
+      id: Type.String({ maxLength: 128, description: 'The id of a listed failed deployment.' }),
+    }),
+    response: { 200: DetailAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const access = tenantAccessOf(request);
       const found = unwrap(await backend.failedDeploys()).find(({ id }) => id === request.params.id);

@@ -22,26 +22,23 @@ import { masterErrors } from '../schemas/fields.ts';
 import { formatCursor, readPage } from '../schemas/pages.ts';
 import { RunParams } from '../schemas/runs.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 import { missingRun, visibleRun } from './runs.ts';
 
 type Selection = Static<typeof DiscardBody>;
 type Answer = Static<typeof HandledEvents>;
 
 export function failedEventRoutes(app: App, context: RouteContext): void {
+  const route = routeGroup(app, 'runs');
   const { backend } = context;
 
-  app.route({
-    method: 'GET',
-    url: '/failed-events',
+  route('GET', '/failed-events', {
+    operationId: 'listFailedEvents',
+    summary: 'List failed asynchronous events',
+    description: 'An event stays until it is replayed or discarded, or until its run expires.',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'listFailedEvents',
-      tags: ['runs'],
-      summary: 'List failed asynchronous events',
-      description: 'An event stays until it is replayed or discarded, or until its run expires.',
-      querystring: FailedEventQuery,
-      response: { 200: FailedEventList, ...masterErrors(404) },
-    },
+    querystring: FailedEventQuery,
+    response: { 200: FailedEventList, ...masterErrors(404) },
     handler: async (request) => {
       const { function_name: name, ...page } = request.query;
       const access = tenantAccessOf(request);
@@ -68,19 +65,14 @@ export function failedEventRoutes(app: App, context: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/failed-events/:run_id',
+  route('GET', '/failed-events/:run_id', {
+    operationId: 'getFailedEvent',
+    summary: 'Get the event of a failed run',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'getFailedEvent',
-      tags: ['runs'],
-      summary: 'Get the event of a failed run',
-      params: RunParams,
-      response: {
-        200: EventAnswer,
-        ...masterErrors(404),
-      },
+    params: RunParams,
+    response: {
+      200: EventAnswer,
+      ...masterErrors(404),
     },
     handler: async (request, reply) => {
       const run = await visibleRun(backend, request, request.params.run_id);
@@ -92,34 +84,24 @@ export function failedEventRoutes(app: App, context: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/failed-events/replay',
+  route('POST', '/failed-events/replay', {
+    operationId: 'replayFailedEvents',
+    summary: 'Replay failed events',
+    description:
+      'Submits each event as a new run of the current version, and takes it off the list. An event is replayed once, however often the request is repeated. If the new run fails, that run is listed.',
     config: { scope: 'submit' },
-    schema: {
-      operationId: 'replayFailedEvents',
-      tags: ['runs'],
-      summary: 'Replay failed events',
-      description:
-        'Submits each event as a new run of the current version, and takes it off the list. An event is replayed once, however often the request is repeated. If the new run fails, that run is listed.',
-      body: ReplayBody,
-      response: { 200: HandledEvents, ...masterErrors(404) },
-    },
+    body: ReplayBody,
+    response: { 200: HandledEvents, ...masterErrors(404) },
     handler: (request) => handle(request, request.body, { type: 'replay', to: request.body.to }, context),
   });
 
-  app.route({
-    method: 'POST',
-    url: '/failed-events/discard',
+  route('POST', '/failed-events/discard', {
+    operationId: 'discardFailedEvents',
+    summary: 'Discard failed events',
+    description: 'Deletes the events. Their runs stay readable.',
     config: { scope: 'submit' },
-    schema: {
-      operationId: 'discardFailedEvents',
-      tags: ['runs'],
-      summary: 'Discard failed events',
-      description: 'Deletes the events. Their runs stay readable.',
-      body: DiscardBody,
-      response: { 200: HandledEvents, ...masterErrors(404) },
-    },
+    body: DiscardBody,
+    response: { 200: HandledEvents, ...masterErrors(404) },
     handler: (request) => handle(request, request.body, { type: 'discard' }, context),
   });
 }

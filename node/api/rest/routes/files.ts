@@ -17,27 +17,26 @@ import {
 } from '../schemas/files.ts';
 import { RunParams } from '../schemas/runs.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 import { visibleRun } from './runs.ts';
 
 export function uploadRoutes(app: App, { backend }: RouteContext): void {
+  const route = routeGroup(app, 'files');
+
   app.register(async (scope) => {
     scope.removeAllContentTypeParsers();
     scope.addContentTypeParser('*', (_request, _payload, done) => done(null));
-    scope.route({
-      method: 'POST',
-      url: '/files',
+    const upload = routeGroup(scope, 'files');
+    upload('POST', '/files', {
+      operationId: 'uploadFile',
+      summary: 'Upload a file',
+      description:
+        "Stores the request body for 24 hours, as an input for the tenant's runs or as code to deploy.",
       config: { scope: 'submit', waitsFor: () => 'file transfer' },
-      schema: {
-        operationId: 'uploadFile',
-        tags: ['files'],
-        summary: 'Upload a file',
-        description:
-          "Stores the request body for 24 hours, as an input for the tenant's runs or as code to deploy.",
-        consumes: ['application/octet-stream'],
-        body: FileContent,
-        response: { 200: FileAnswer, ...masterErrors(404, 409, 507) },
-      },
-      validatorCompiler: () => () => true,
+      options: { validatorCompiler: () => () => true },
+      consumes: ['application/octet-stream'],
+      body: FileContent,
+      response: { 200: FileAnswer, ...masterErrors(404, 409, 507) },
       handler: async (request) => {
         if (/^multipart\/form-data/i.test(request.headers['content-type'] ?? ''))
           throw new ApiError(
@@ -51,16 +50,11 @@ export function uploadRoutes(app: App, { backend }: RouteContext): void {
     });
   });
 
-  app.route({
-    method: 'GET',
-    url: '/files',
+  route('GET', '/files', {
+    operationId: 'listFiles',
+    summary: 'List uploaded files',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'listFiles',
-      tags: ['files'],
-      summary: 'List uploaded files',
-      response: { 200: FileList, ...masterErrors() },
-    },
+    response: { 200: FileList, ...masterErrors() },
     handler: async (request) => {
       const reach = tenantAccessOf(request);
       return {
@@ -72,18 +66,13 @@ export function uploadRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/files/:sha256',
+  route('DELETE', '/files/:sha256', {
+    operationId: 'deleteFile',
+    summary: 'Delete an uploaded file',
+    description: 'Runs that were already submitted with the file still receive it.',
     config: { scope: 'submit' },
-    schema: {
-      operationId: 'deleteFile',
-      tags: ['files'],
-      summary: 'Delete an uploaded file',
-      description: 'Runs that were already submitted with the file still receive it.',
-      params: FileParams,
-      response: { 200: MessageBody('The file was deleted.', 'file deleted'), ...masterErrors(404) },
-    },
+    params: FileParams,
+    response: { 200: MessageBody('The file was deleted.', 'file deleted'), ...masterErrors(404) },
     handler: async (request) => {
       unwrap(await backend.deleteFile(tenantAccessOf(request).own, request.params.sha256));
       return { message: 'file deleted' };
@@ -92,6 +81,8 @@ export function uploadRoutes(app: App, { backend }: RouteContext): void {
 }
 
 export function outputRoutes(app: App, { backend }: RouteContext): void {
+  const route = routeGroup(app, 'files');
+
   async function finishedRun(request: FastifyRequest, id: string): Promise<Run> {
     const run = await visibleRun(backend, request, id);
     if (!isTerminal(run))
@@ -105,17 +96,13 @@ export function outputRoutes(app: App, { backend }: RouteContext): void {
     return content;
   }
 
-  app.route({
-    method: 'GET',
-    url: '/runs/:run_id/value',
+  route('GET', '/runs/:run_id/value', {
+    operationId: 'getRunValue',
+    tags: ['runs'],
+    summary: 'Get the return value of a run',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'getRunValue',
-      tags: ['runs'],
-      summary: 'Get the return value of a run',
-      params: RunParams,
-      response: { 200: InvokeAnswer, ...masterErrors(404, 409) },
-    },
+    params: RunParams,
+    response: { 200: InvokeAnswer, ...masterErrors(404, 409) },
     handler: async (request, reply) => {
       const { spec, state, result } = await finishedRun(request, request.params.run_id);
       const value = result?.value;
@@ -129,21 +116,15 @@ export function outputRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/runs/:run_id/files/:name',
+  route('GET', '/runs/:run_id/files/:name', {
+    operationId: 'getRunFile',
+    summary: 'Download an output file',
+    description: 'The result of the run lists the files with their URLs. Encode a slash in the name as %2F.',
     config: { scope: 'read', waitsFor: () => 'file transfer' },
-    schema: {
-      operationId: 'getRunFile',
-      tags: ['files'],
-      summary: 'Download an output file',
-      description:
-        'The result of the run lists the files with their URLs. Encode a slash in the name as %2F.',
-      params: OutputFileParams,
-      response: {
-        200: RawBody('application/octet-stream', 'The content of the file.', '42\n'),
-        ...masterErrors(404, 409),
-      },
+    params: OutputFileParams,
+    response: {
+      200: RawBody('application/octet-stream', 'The content of the file.', '42\n'),
+      ...masterErrors(404, 409),
     },
     handler: async (request, reply) => {
       const { run_id: id, name } = request.params;
@@ -165,19 +146,14 @@ export function outputRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/runs/:run_id/files',
+  route('DELETE', '/runs/:run_id/files', {
+    operationId: 'deleteRunFiles',
+    summary: 'Delete the output files of a run',
     config: { scope: 'submit' },
-    schema: {
-      operationId: 'deleteRunFiles',
-      tags: ['files'],
-      summary: 'Delete the output files of a run',
-      params: RunParams,
-      response: {
-        200: MessageBody('The files no longer count against the quota.', 'output files deleted'),
-        ...masterErrors(404, 409),
-      },
+    params: RunParams,
+    response: {
+      200: MessageBody('The files no longer count against the quota.', 'output files deleted'),
+      ...masterErrors(404, 409),
     },
     handler: async (request) => {
       const { spec } = await finishedRun(request, request.params.run_id);

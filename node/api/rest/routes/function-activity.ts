@@ -10,6 +10,7 @@ import type { ResolvedTask, TimeRange } from '../../../calls/routing/types.ts';
 import { jsonOf, toJson } from '../json.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 
 const total = { calls: 120, errors: 1, rejected: 0, cold_starts: 1, p50_ms: 0.5, p95_ms: 1, p99_ms: 32 };
 const at = '2025-01-31T12:00:00.000Z';
@@ -103,42 +104,33 @@ const LogQuery = Type.Object({
 });
 
 export function functionActivityRoutes(app: App, { backend }: RouteContext): void {
+  const route = routeGroup(app, 'execution');
   const config = { local: true, scope: 'read' } as const;
   const resolve = async (name: string, tenant: string): Promise<ResolvedTask> => {
     unwrap(await backend.invoker.lease.confirm('tokens'));
     return unwrap(await backend.invoker.resolve(name, tenant));
   };
 
-  app.route({
-    method: 'GET',
-    url: '/functions/:name/stats',
+  route('GET', '/functions/:name/stats', {
+    operationId: 'getFunctionStats',
+    summary: "Get a function's call statistics and instances",
     config,
-    schema: {
-      operationId: 'getFunctionStats',
-      tags: ['execution'],
-      summary: "Get a function's call statistics and instances",
-      params: InvokeParams,
-      querystring: RangeQuery,
-      response: { 200: StatsAnswer, ...masterErrors(404, 409) },
-    },
+    params: InvokeParams,
+    querystring: RangeQuery,
+    response: { 200: StatsAnswer, ...masterErrors(404, 409) },
     handler: async (request) => {
       const task = await resolve(request.params.name, tenantAccessOf(request).own);
       return toJson(await backend.invoker.activity.stats(task, rangeOf(request.query)));
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/functions/:name/logs',
+  route('GET', '/functions/:name/logs', {
+    operationId: 'getFunctionLogs',
+    summary: "Get a function's logs",
     config,
-    schema: {
-      operationId: 'getFunctionLogs',
-      tags: ['execution'],
-      summary: "Get a function's logs",
-      params: InvokeParams,
-      querystring: LogQuery,
-      response: { 200: LogAnswer, ...masterErrors(404, 409) },
-    },
+    params: InvokeParams,
+    querystring: LogQuery,
+    response: { 200: LogAnswer, ...masterErrors(404, 409) },
     handler: async (request) => {
       const task = await resolve(request.params.name, tenantAccessOf(request).own);
       const { cursor, request_id: requestId, search, from } = request.query;

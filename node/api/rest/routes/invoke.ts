@@ -16,6 +16,7 @@ import { Accepted } from '../schemas/execution.ts';
 import { masterErrors, toMs } from '../schemas/fields.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
 import { type App, clientSignal, idempotencyKey, type RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 import { accept } from './execution.ts';
 
 type InvokeRequest = FastifyRequest<{
@@ -26,32 +27,28 @@ type InvokeRequest = FastifyRequest<{
 const DURABLE_TOO_LARGE = `the event is larger than the limit of ${MAX_RUN_EVENT_BYTES} bytes for a durable call; send less data, or pass it as an input file of a run`;
 
 export function invokeRoutes(app: App, context: RouteContext): void {
+  const route = routeGroup(app, 'execution');
   const waitsFor = (request: FastifyRequest): string => {
     const { name } = request.params as Static<typeof InvokeParams>;
     return functionSubject(name.replace(/@[\w-]+$/, ''));
   };
   const tooLarge = (): ApiError => new ApiError('TOO_LARGE', DURABLE_TOO_LARGE);
-  app.route({
-    method: 'POST',
-    url: INVOKE_ROUTE,
-    bodyLimit: MAX_EVENT_BYTES,
+  route('POST', INVOKE_ROUTE, {
+    operationId: 'invokeFunction',
+    summary: 'Invoke a handler',
+    description:
+      'Calls the handler with the body as its event, and responds with its return value. By default the call goes directly to a resident instance and executes at most once; after 429 or 503 it has not started. The header Fsched-Cache says which cache ways it had, and whether they were enforced. It is a durable run instead, which executes at least once, with `durable=true`, an Idempotency-Key, `max_slowdown`, `time_limit_seconds` or `Prefer: respond-async, wait=SECONDS`. With that preference a slow run returns 202. Use POST /submit for input files, retries and plain programs.',
     config: { repeatable: true, scope: 'submit', waitsFor, tooLarge },
-    schema: {
-      operationId: 'invokeFunction',
-      tags: ['execution'],
-      summary: 'Invoke a handler',
-      description:
-        'Calls the handler with the body as its event, and responds with its return value. By default the call goes directly to a resident instance and executes at most once; after 429 or 503 it has not started. The header Fsched-Cache says which cache ways it had, and whether they were enforced. It is a durable run instead, which executes at least once, with `durable=true`, an Idempotency-Key, `max_slowdown`, `time_limit_seconds` or `Prefer: respond-async, wait=SECONDS`. With that preference a slow run returns 202. Use POST /submit for input files, retries and plain programs.',
-      params: InvokeParams,
-      querystring: InvokeQuery,
-      body: Event,
-      response: {
-        200: InvokeAnswer,
-        202: Accepted,
-        307: StillWaiting,
-        422: InvokeFailure,
-        ...masterErrors(404, 409),
-      },
+    options: { bodyLimit: MAX_EVENT_BYTES },
+    params: InvokeParams,
+    querystring: InvokeQuery,
+    body: Event,
+    response: {
+      200: InvokeAnswer,
+      202: Accepted,
+      307: StillWaiting,
+      422: InvokeFailure,
+      ...masterErrors(404, 409),
     },
     handler: (request, reply) => invokeDurably(request, reply, context),
   });

@@ -1,5 +1,4 @@
 /** The predictor: generosity, versions of the model, training, explanations. */
-import type { Static } from 'typebox';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { ExplainRequest } from '../../../master/requests.ts';
@@ -17,70 +16,48 @@ import {
   TrainingBegun,
 } from '../schemas/predictor.ts';
 import type { App, RouteContext } from './context.ts';
-
-const tags = ['predictor'];
+import { routeGroup } from './declare.ts';
 
 export function predictorRoutes(app: App, { backend }: RouteContext): void {
-  app.route({
-    method: 'GET',
-    url: '/scheduler/generosity',
+  const route = routeGroup(app, 'predictor');
+
+  route('GET', '/scheduler/generosity', {
+    operationId: 'getGenerosity',
+    summary: 'Show the generosity',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'getGenerosity',
-      tags,
-      summary: 'Show the generosity',
-      response: { 200: Generosity, ...masterErrors() },
-    },
+    response: { 200: Generosity, ...masterErrors() },
     handler: async () => ({ generosity: backend.generosity() }),
   });
 
-  app.route({
-    method: 'GET',
-    url: '/predictor/model',
+  route('GET', '/predictor/model', {
+    operationId: 'getModel',
+    summary: 'Show the predictor in use',
+    description:
+      "Returns the model's version and scores, the selectable versions, and the version loaded on each node.",
     config: { scope: 'read' },
-    schema: {
-      operationId: 'getModel',
-      tags,
-      summary: 'Show the predictor in use',
-      description:
-        "Returns the model's version and scores, the selectable versions, and the version loaded on each node.",
-      response: { 200: Model, ...masterErrors() },
-    },
+    response: { 200: Model, ...masterErrors() },
     handler: async () => presentModel(backend.predictor()),
   });
 
-  app.route({
-    method: 'POST',
-    url: '/predictor/model/select',
-    config: {
-      scope: 'operate',
-      subject: ({ body }) => `version ${(body as Static<typeof SelectBody>).version}`,
-    },
-    schema: {
-      operationId: 'selectModel',
-      tags,
-      summary: 'Select a model version',
-      body: SelectBody,
-      response: { 200: Selected, ...masterErrors(404) },
-    },
+  route('POST', '/predictor/model/select', {
+    operationId: 'selectModel',
+    summary: 'Select a model version',
+    config: { scope: 'operate', subject: ({ body }) => `version ${body.version}` },
+    body: SelectBody,
+    response: { 200: Selected, ...masterErrors(404) },
     handler: async ({ body: { version } }) => {
       unwrap(await backend.selectModel(version));
       return { message: `version ${version} is now current; the nodes are loading it`, current: version };
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/predictor/model/train',
+  route('POST', '/predictor/model/train', {
+    operationId: 'trainModel',
+    summary: "Train the model on the cluster's measurements",
+    description:
+      'Responds when training starts. The new model replaces the current version only if it scores better on held-out tasks.',
     config: { scope: 'operate', subject: () => 'the model' },
-    schema: {
-      operationId: 'trainModel',
-      tags,
-      summary: "Train the model on the cluster's measurements",
-      description:
-        'Responds when training starts. The new model replaces the current version only if it scores better on held-out tasks.',
-      response: { 202: TrainingBegun, ...masterErrors(409) },
-    },
+    response: { 202: TrainingBegun, ...masterErrors(409) },
     handler: async (_request, reply) => {
       const { tasks, points } = unwrap(await backend.trainModel());
       const message = `training started on ${points} points of ${tasks} tasks; see GET /predictor/model for the result`;
@@ -88,19 +65,14 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/predictor/explain',
+  route('GET', '/predictor/explain', {
+    operationId: 'explainPrediction',
+    summary: 'Explain how many ways a run would get',
+    description:
+      'Returns the measured points, the predicted curve with its uncertainty band, the chosen ways, and a recommendation. format=svg returns a chart (image/svg+xml).',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'explainPrediction',
-      tags,
-      summary: 'Explain how many ways a run would get',
-      description:
-        'Returns the measured points, the predicted curve with its uncertainty band, the chosen ways, and a recommendation. format=svg returns a chart (image/svg+xml).',
-      querystring: ExplainQuery,
-      response: { 200: ExplanationAnswer, ...masterErrors(404) },
-    },
+    querystring: ExplainQuery,
+    response: { 200: ExplanationAnswer, ...masterErrors(404) },
     handler: async (request, reply) => {
       const { query } = request;
       const { own, within } = tenantAccessOf(request);

@@ -25,10 +25,10 @@ import {
 } from '../schemas/projects.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
 import { type App, idempotencyKey, type RouteContext } from './context.ts';
-
-const tags = ['projects'];
+import { routeGroup } from './declare.ts';
 
 export function projectRoutes(app: App, context: RouteContext): void {
+  const route = routeGroup(app, 'projects');
   const { backend, functionUrlOf, clock } = context;
   const urlOf = (project: Project): string | null => (project.hasRoutes ? functionUrlOf(project) : null);
   const present = (view: ProjectView) => presentProject(view, urlOf(view.project));
@@ -47,16 +47,11 @@ export function projectRoutes(app: App, context: RouteContext): void {
     return () => backend.record(auditEventOf(request, principal, `${parts} of ${name}`, context));
   }
 
-  app.route({
-    method: 'GET',
-    url: '/projects',
+  route('GET', '/projects', {
+    operationId: 'listProjects',
+    summary: 'List projects',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'listProjects',
-      tags,
-      summary: 'List projects',
-      response: { 200: ProjectList, ...masterErrors() },
-    },
+    response: { 200: ProjectList, ...masterErrors() },
     handler: async (request) => {
       const reach = tenantAccessOf(request);
       return {
@@ -68,17 +63,12 @@ export function projectRoutes(app: App, context: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/projects/:name',
+  route('GET', '/projects/:name', {
+    operationId: 'getProject',
+    summary: 'Show a project',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'getProject',
-      tags,
-      summary: 'Show a project',
-      params: ProjectParams,
-      response: { 200: ProjectAnswer, ...masterErrors(404) },
-    },
+    params: ProjectParams,
+    response: { 200: ProjectAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const { tenant, name } = qualify(request, request.params.name);
       const view = backend
@@ -88,9 +78,11 @@ export function projectRoutes(app: App, context: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'PUT',
-    url: '/projects/:name',
+  route('PUT', '/projects/:name', {
+    operationId: 'deployProject',
+    summary: 'Deploy a project',
+    description:
+      'Builds and loads every function as POST /functions does, then commits all versions, aliases, schedules, event sources and routes in one step, or none. Schedules, event sources and routes of the previous deployment that the request lacks are removed; functions stay. An alias or an event source needs the scope `operate`. It is polled like POST /functions.',
     config: {
       repeatable: true,
       scope: 'submit',
@@ -101,20 +93,13 @@ export function projectRoutes(app: App, context: RouteContext): void {
           `the project's settings, variables and routes are larger than the limit of ${bodyLimit} bytes as JSON; split the project`,
         ),
     },
-    schema: {
-      operationId: 'deployProject',
-      tags,
-      summary: 'Deploy a project',
-      description:
-        'Builds and loads every function as POST /functions does, then commits all versions, aliases, schedules, event sources and routes in one step, or none. Schedules, event sources and routes of the previous deployment that the request lacks are removed; functions stay. An alias or an event source needs the scope `operate`. It is polled like POST /functions.',
-      params: ProjectParams,
-      body: ProjectBody,
-      response: {
-        200: ProjectDeployment,
-        202: DeployProgress,
-        307: StillWaiting,
-        ...masterErrors(404, 409, 422, 507),
-      },
+    params: ProjectParams,
+    body: ProjectBody,
+    response: {
+      200: ProjectDeployment,
+      202: DeployProgress,
+      307: StillWaiting,
+      ...masterErrors(404, 409, 422, 507),
     },
     handler: async (request, reply) => {
       const owner = qualify(request, request.params.name);
@@ -144,18 +129,13 @@ export function projectRoutes(app: App, context: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/projects/:name',
+  route('DELETE', '/projects/:name', {
+    operationId: 'deleteProject',
+    summary: 'Delete a project',
+    description: 'Removes its routes, schedules and event sources. Its functions and their aliases stay.',
     config: { scope: 'submit' },
-    schema: {
-      operationId: 'deleteProject',
-      tags,
-      summary: 'Delete a project',
-      description: 'Removes its routes, schedules and event sources. Its functions and their aliases stay.',
-      params: ProjectParams,
-      response: { 200: ProjectAnswer, ...masterErrors(404) },
-    },
+    params: ProjectParams,
+    response: { 200: ProjectAnswer, ...masterErrors(404) },
     handler: async (request) =>
       present(unwrap(await backend.deleteProject(qualify(request, request.params.name)))),
   });

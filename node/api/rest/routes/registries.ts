@@ -11,8 +11,7 @@ import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { LoginAnswer, LoginBody, LoginList, presentLogin, RegistryParams } from '../schemas/registries.ts';
 import type { App, RouteContext } from './context.ts';
-
-const tags = ['registries'];
+import { routeGroup } from './declare.ts';
 
 const keyOf = (request: FastifyRequest): LoginKey => ({
   tenant: tenantAccessOf(request).own,
@@ -20,22 +19,18 @@ const keyOf = (request: FastifyRequest): LoginKey => ({
 });
 
 export function registryRoutes(app: App, { backend }: RouteContext): void {
+  const route = routeGroup(app, 'registries');
   const config = {
     scope: 'operate',
     isTenantScoped: true,
     subject: (request: FastifyRequest) => `${keyOf(request).registry} of tenant ${keyOf(request).tenant}`,
   } as const satisfies FastifyContextConfig;
 
-  app.route({
-    method: 'GET',
-    url: '/registries',
+  route('GET', '/registries', {
+    operationId: 'listRegistryLogins',
+    summary: 'List the image registries with stored credentials',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'listRegistryLogins',
-      tags,
-      summary: 'List the image registries with stored credentials',
-      response: { 200: LoginList, ...masterErrors() },
-    },
+    response: { 200: LoginList, ...masterErrors() },
     handler: async (request) => {
       const reach = tenantAccessOf(request);
       return {
@@ -47,38 +42,28 @@ export function registryRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'PUT',
-    url: '/registries/:registry',
+  route('PUT', '/registries/:registry', {
+    operationId: 'putRegistryLogin',
+    summary: 'Store credentials for an image registry',
+    description:
+      "They are sealed like secrets, and used for the tenant's deploys and pulls from that registry.",
     config,
-    schema: {
-      operationId: 'putRegistryLogin',
-      tags,
-      summary: 'Store credentials for an image registry',
-      description:
-        "They are sealed like secrets, and used for the tenant's deploys and pulls from that registry.",
-      params: RegistryParams,
-      body: LoginBody,
-      response: { 200: LoginAnswer, ...masterErrors(404, 409) },
-    },
+    params: RegistryParams,
+    body: LoginBody,
+    response: { 200: LoginAnswer, ...masterErrors(404, 409) },
     handler: async (request) =>
       presentLogin(
         unwrap(await backend.changeLogins((service) => service.put(keyOf(request), request.body))),
       ),
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/registries/:registry',
+  route('DELETE', '/registries/:registry', {
+    operationId: 'deleteRegistryLogin',
+    summary: 'Delete the credentials for an image registry',
+    description: 'Nodes keep starting the images that they have.',
     config,
-    schema: {
-      operationId: 'deleteRegistryLogin',
-      tags,
-      summary: 'Delete the credentials for an image registry',
-      description: 'Nodes keep starting the images that they have.',
-      params: RegistryParams,
-      response: { 200: LoginAnswer, ...masterErrors(404) },
-    },
+    params: RegistryParams,
+    response: { 200: LoginAnswer, ...masterErrors(404) },
     handler: async (request) =>
       presentLogin(unwrap(await backend.changeLogins((service) => service.delete(keyOf(request))))),
   });

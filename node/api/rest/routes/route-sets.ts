@@ -17,22 +17,17 @@ import {
   toRouteSet,
 } from '../schemas/route-sets.ts';
 import type { App, RouteContext } from './context.ts';
-
-const tags = ['routes'];
+import { routeGroup } from './declare.ts';
 
 export function routeSetRoutes(app: App, { backend, functionUrlOf, signingKeys }: RouteContext): void {
+  const route = routeGroup(app, 'routes');
   const present = (set: RouteSet) => presentRouteSet(set, functionUrlOf(set));
 
-  app.route({
-    method: 'GET',
-    url: '/routes',
+  route('GET', '/routes', {
+    operationId: 'listRouteSets',
+    summary: 'List HTTP route sets',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'listRouteSets',
-      tags,
-      summary: 'List HTTP route sets',
-      response: { 200: RouteSetList, ...masterErrors() },
-    },
+    response: { 200: RouteSetList, ...masterErrors() },
     handler: async (request) => {
       const reach = tenantAccessOf(request);
       const visible = backend.routeSets().filter((set) => sees(reach, set));
@@ -40,37 +35,26 @@ export function routeSetRoutes(app: App, { backend, functionUrlOf, signingKeys }
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/routes/:name',
+  route('GET', '/routes/:name', {
+    operationId: 'getRouteSet',
+    summary: 'Show an HTTP route set',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'getRouteSet',
-      tags,
-      summary: 'Show an HTTP route set',
-      params: RouteSetParams,
-      response: { 200: RouteSetAnswer, ...masterErrors(404) },
-    },
+    params: RouteSetParams,
+    response: { 200: RouteSetAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const name = qualify(request, request.params.name);
       return present(backend.routeSet(name) ?? unwrap(unknownName('route set', name)));
     },
   });
 
-  app.route({
-    method: 'PUT',
-    url: '/routes/:name',
+  route('PUT', '/routes/:name', {
+    operationId: 'putRouteSet',
+    summary: 'Create or replace an HTTP route set',
+    description: 'The name is the first part of its host name. Every function must exist and have a handler.',
     config: { scope: 'submit' },
-    schema: {
-      operationId: 'putRouteSet',
-      tags,
-      summary: 'Create or replace an HTTP route set',
-      description:
-        'The name is the first part of its host name. Every function must exist and have a handler.',
-      params: RouteSetParams,
-      body: RouteSetBody,
-      response: { 200: RouteSetAnswer, ...masterErrors(404, 409) },
-    },
+    params: RouteSetParams,
+    body: RouteSetBody,
+    response: { 200: RouteSetAnswer, ...masterErrors(404, 409) },
     handler: async (request) => {
       const wanted = toRouteSet(qualify(request, request.params.name), request.body);
       const set = unwrap(await backend.changeRoutes((service) => service.put(wanted)));
@@ -79,18 +63,13 @@ export function routeSetRoutes(app: App, { backend, functionUrlOf, signingKeys }
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/routes/:name',
+  route('DELETE', '/routes/:name', {
+    operationId: 'deleteRouteSet',
+    summary: 'Delete an HTTP route set',
+    description: 'Its functions remain.',
     config: { scope: 'submit' },
-    schema: {
-      operationId: 'deleteRouteSet',
-      tags,
-      summary: 'Delete an HTTP route set',
-      description: 'Its functions remain.',
-      params: RouteSetParams,
-      response: { 200: RouteSetAnswer, ...masterErrors(404) },
-    },
+    params: RouteSetParams,
+    response: { 200: RouteSetAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const name = qualify(request, request.params.name);
       return present(unwrap(await backend.changeRoutes((service) => service.delete(name))));

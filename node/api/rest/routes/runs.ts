@@ -16,6 +16,7 @@ import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
 import { OutputQuery, presentRuns, RunList, RunParams, RunQuery } from '../schemas/runs.ts';
 import { limitWait } from '../wait-limit.ts';
 import { type App, clientSignal, type RouteContext, waitsWith } from './context.ts';
+import { routeGroup } from './declare.ts';
 
 const MIN_HEARTBEAT_MS = 250;
 
@@ -38,17 +39,14 @@ export async function visibleRun(backend: RestBackend, request: FastifyRequest, 
 }
 
 export function runRoutes(app: App, { backend, clock }: RouteContext): void {
-  app.route({
-    method: 'GET',
-    url: '/runs',
+  const route = routeGroup(app, 'runs');
+
+  route('GET', '/runs', {
+    operationId: 'listRuns',
+    summary: 'List runs',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'listRuns',
-      tags: ['runs'],
-      summary: 'List runs',
-      querystring: RunQuery,
-      response: { 200: RunList, ...masterErrors() },
-    },
+    querystring: RunQuery,
+    response: { 200: RunList, ...masterErrors() },
     handler: async (request) => {
       const { state = null, task_id: taskId = null, function_name: name, search, ...page } = request.query;
       const { within } = tenantAccessOf(request);
@@ -65,17 +63,12 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/runs/:run_id',
+  route('GET', '/runs/:run_id', {
+    operationId: 'getRun',
+    summary: 'Show a run',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'getRun',
-      tags: ['runs'],
-      summary: 'Show a run',
-      params: RunParams,
-      response: { 200: RunDetail, ...masterErrors(404) },
-    },
+    params: RunParams,
+    response: { 200: RunDetail, ...masterErrors(404) },
     handler: async (request) => {
       const { params } = request;
       const view = await backend.runView(params.run_id);
@@ -85,18 +78,13 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/runs/:run_id',
+  route('DELETE', '/runs/:run_id', {
+    operationId: 'cancelRun',
+    summary: 'Cancel a run',
+    description: 'A queued run is removed from the queue. A running one is killed.',
     config: { scope: 'submit' },
-    schema: {
-      operationId: 'cancelRun',
-      tags: ['runs'],
-      summary: 'Cancel a run',
-      description: 'A queued run is removed from the queue. A running one is killed.',
-      params: RunParams,
-      response: { 200: RunDetail, ...masterErrors(404, 409) },
-    },
+    params: RunParams,
+    response: { 200: RunDetail, ...masterErrors(404, 409) },
     handler: async (request) => {
       const { params } = request;
       await visibleRun(backend, request, params.run_id);
@@ -105,22 +93,17 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/runs/:run_id/output',
+  route('GET', '/runs/:run_id/output', {
+    operationId: 'getRunOutput',
+    summary: 'Get the output of a run',
+    description:
+      "Returns one stream's output so far. With follow=true, streams it until the run finishes. The header Fsched-Truncated marks the output of a finished run that exceeded the limit. With `Accept: application/x-ndjson` the response is JSON lines of type `data`, `heartbeat` and `end`, which a proxy does not time out.",
     config: { scope: 'read', waitsFor: waitsWith('follow', 'followed output') },
-    schema: {
-      operationId: 'getRunOutput',
-      tags: ['runs'],
-      summary: 'Get the output of a run',
-      description:
-        "Returns one stream's output so far. With follow=true, streams it until the run finishes. The header Fsched-Truncated marks the output of a finished run that exceeded the limit. With `Accept: application/x-ndjson` the response is JSON lines of type `data`, `heartbeat` and `end`, which a proxy does not time out.",
-      params: RunParams,
-      querystring: OutputQuery,
-      response: {
-        200: RawBody('application/octet-stream', 'The bytes as the program wrote them.', 'sorted\n'),
-        ...masterErrors(404),
-      },
+    params: RunParams,
+    querystring: OutputQuery,
+    response: {
+      200: RawBody('application/octet-stream', 'The bytes as the program wrote them.', 'sorted\n'),
+      ...masterErrors(404),
     },
     handler: async (request, reply) => {
       const { params, query } = request;

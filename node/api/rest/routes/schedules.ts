@@ -14,8 +14,7 @@ import {
   toScheduleRequest,
 } from '../schemas/schedules.ts';
 import type { App, RouteContext } from './context.ts';
-
-const tags = ['schedules'];
+import { routeGroup } from './declare.ts';
 
 /** Rejects parameters that cannot be serialized again, because responses include them with the schedule. */
 function checkShowable(parameters: unknown): void {
@@ -27,53 +26,40 @@ function checkShowable(parameters: unknown): void {
 }
 
 export function scheduleRoutes(app: App, { backend }: RouteContext): void {
+  const route = routeGroup(app, 'schedules');
+
   /** The schedules that the caller may see. */
   const seenBy = (request: FastifyRequest): readonly ScheduleView[] => {
     const reach = tenantAccessOf(request);
     return backend.schedules().filter(({ schedule }) => sees(reach, schedule));
   };
 
-  app.route({
-    method: 'GET',
-    url: '/schedules',
+  route('GET', '/schedules', {
+    operationId: 'listSchedules',
+    summary: 'List the schedules',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'listSchedules',
-      tags,
-      summary: 'List the schedules',
-      response: { 200: ScheduleList, ...masterErrors() },
-    },
+    response: { 200: ScheduleList, ...masterErrors() },
     handler: async (request) => ({ schedules: seenBy(request).map(presentSchedule) }),
   });
 
-  app.route({
-    method: 'GET',
-    url: '/schedules/:name',
+  route('GET', '/schedules/:name', {
+    operationId: 'getSchedule',
+    summary: 'Show a schedule',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'getSchedule',
-      tags,
-      summary: 'Show a schedule',
-      params: ScheduleParams,
-      response: { 200: ScheduleAnswer, ...masterErrors(404) },
-    },
+    params: ScheduleParams,
+    response: { 200: ScheduleAnswer, ...masterErrors(404) },
     handler: async (request) =>
       presentSchedule(unwrap(backend.scheduleNamed(qualify(request, request.params.name)))),
   });
 
-  app.route({
-    method: 'POST',
-    url: '/schedules',
+  route('POST', '/schedules', {
+    operationId: 'createSchedule',
+    summary: 'Create a cron schedule',
+    description:
+      'Each occurrence submits one run. Repeating the request returns the existing schedule. To change a schedule, delete it first.',
     config: { scope: 'submit', repeatable: true },
-    schema: {
-      operationId: 'createSchedule',
-      tags,
-      summary: 'Create a cron schedule',
-      description:
-        'Each occurrence submits one run. Repeating the request returns the existing schedule. To change a schedule, delete it first.',
-      body: ScheduleBody,
-      response: { 201: ScheduleAnswer, ...masterErrors(404, 409, 422) },
-    },
+    body: ScheduleBody,
+    response: { 201: ScheduleAnswer, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
       const { body, bodyText, principal } = request;
       checkShowable(body.parameters);
@@ -83,36 +69,26 @@ export function scheduleRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/schedules/:name/pause',
+  route('POST', '/schedules/:name/pause', {
+    operationId: 'pauseSchedule',
+    summary: 'Pause or resume a schedule',
     config: { scope: 'submit', repeatable: true },
-    schema: {
-      operationId: 'pauseSchedule',
-      tags,
-      summary: 'Pause or resume a schedule',
-      params: ScheduleParams,
-      body: PauseBody,
-      response: { 200: ScheduleAnswer, ...masterErrors(404) },
-    },
+    params: ScheduleParams,
+    body: PauseBody,
+    response: { 200: ScheduleAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const name = qualify(request, request.params.name);
       return presentSchedule(unwrap(await backend.pauseSchedule(name, request.body.paused)));
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/schedules/:name',
+  route('DELETE', '/schedules/:name', {
+    operationId: 'deleteSchedule',
+    summary: 'Delete a schedule',
+    description: 'Runs that the schedule already created are not affected.',
     config: { scope: 'submit' },
-    schema: {
-      operationId: 'deleteSchedule',
-      tags,
-      summary: 'Delete a schedule',
-      description: 'Runs that the schedule already created are not affected.',
-      params: ScheduleParams,
-      response: { 200: ScheduleAnswer, ...masterErrors(404) },
-    },
+    params: ScheduleParams,
+    response: { 200: ScheduleAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const name = qualify(request, request.params.name);
       return presentSchedule(unwrap(await backend.deleteSchedule(name)));

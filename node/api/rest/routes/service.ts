@@ -16,6 +16,7 @@ import {
   presentHealth,
 } from '../schemas/service.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 
 const links = {
   dashboard: '/ui',
@@ -31,35 +32,26 @@ const links = {
 };
 
 export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteContext): void {
+  const route = routeGroup(app, 'node');
   const config = { local: true, scope: 'read' } as const;
   const forProbes = { local: true, scope: 'probe' } as const;
   const forAnyone = { local: true, scope: 'anyone' } as const;
 
-  app.route({
-    method: 'GET',
-    url: '/',
+  route('GET', '/', {
+    operationId: 'getIndex',
+    summary: 'List the main endpoints',
     config,
-    schema: {
-      operationId: 'getIndex',
-      tags: ['node'],
-      summary: 'List the main endpoints',
-      response: { 200: Index, ...localErrors() },
-    },
+    response: { 200: Index, ...localErrors() },
     handler: async () => ({ name: 'fsched', version: VERSION, links }),
   });
 
-  app.route({
-    method: 'GET',
-    url: '/healthz',
+  route('GET', '/healthz', {
+    operationId: 'getHealth',
+    summary: "Get this node's health",
+    description:
+      'Always returns 200 while the node is up, with or without a master. Unauthenticated callers receive only `status`.',
     config: forAnyone,
-    schema: {
-      operationId: 'getHealth',
-      tags: ['node'],
-      summary: "Get this node's health",
-      description:
-        'Always returns 200 while the node is up, with or without a master. Unauthenticated callers receive only `status`.',
-      response: { 200: HealthAnswer, ...localErrors() },
-    },
+    response: { 200: HealthAnswer, ...localErrors() },
     handler: async ({ principal }) => {
       const health = backend.localHealth();
       if (principal === null) return presentBriefly(health);
@@ -68,33 +60,23 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/livez',
+  route('GET', '/livez', {
+    operationId: 'getLiveness',
+    summary: 'Liveness probe',
+    description:
+      'Succeeds whenever the node responds, whatever its health. Use it to decide when to restart the node.',
     config: forProbes,
-    schema: {
-      operationId: 'getLiveness',
-      tags: ['node'],
-      summary: 'Liveness probe',
-      description:
-        'Succeeds whenever the node responds, whatever its health. Use it to decide when to restart the node.',
-      response: { 200: ProbeAnswer, ...localErrors() },
-    },
+    response: { 200: ProbeAnswer, ...localErrors() },
     handler: async () => ({ status: 'ok' }) as const,
   });
 
-  app.route({
-    method: 'GET',
-    url: '/readyz',
+  route('GET', '/readyz', {
+    operationId: 'getReadiness',
+    summary: 'Readiness probe',
+    description:
+      'Succeeds if the node is serving, knows a master, and is neither drained nor stopping. During an election the request waits briefly for the new master.',
     config: forProbes,
-    schema: {
-      operationId: 'getReadiness',
-      tags: ['node'],
-      summary: 'Readiness probe',
-      description:
-        'Succeeds if the node is serving, knows a master, and is neither drained nor stopping. During an election the request waits briefly for the new master.',
-      response: { 200: ProbeAnswer, ...localErrors(503) },
-    },
+    response: { 200: ProbeAnswer, ...localErrors(503) },
     handler: async (_request, reply) => {
       const { leaving } = backend.localHealth();
       if (leaving !== null) throw new ApiError('UNAVAILABLE', leaving);
@@ -104,18 +86,13 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: CALLS_PROBE,
+  route('GET', CALLS_PROBE, {
+    operationId: 'getCallReadiness',
+    summary: 'Readiness probe for function URLs',
+    description:
+      'Succeeds if the node serves calls that need no fsched token, with or without a master, and is neither drained nor stopping. The function URL listener also answers it.',
     config: forProbes,
-    schema: {
-      operationId: 'getCallReadiness',
-      tags: ['node'],
-      summary: 'Readiness probe for function URLs',
-      description:
-        'Succeeds if the node serves calls that need no fsched token, with or without a master, and is neither drained nor stopping. The function URL listener also answers it.',
-      response: { 200: ProbeAnswer, ...localErrors(503) },
-    },
+    response: { 200: ProbeAnswer, ...localErrors(503) },
     handler: async () => {
       const error = whyNotServing(backend);
       if (error !== null) throw error;
@@ -123,54 +100,40 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/whoami',
+  route('GET', '/whoami', {
+    operationId: 'getCaller',
+    tags: ['access'],
+    summary: "Get the caller's identity and permissions",
     config,
-    schema: {
-      operationId: 'getCaller',
-      tags: ['access'],
-      summary: "Get the caller's identity and permissions",
-      response: { 200: Caller, ...localErrors() },
-    },
+    response: { 200: Caller, ...localErrors() },
     handler: async ({ principal }) => {
       if (principal === null) throw needsToken();
       return presentCaller(principal);
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/metrics',
+  route('GET', '/metrics', {
+    operationId: 'getMetrics',
+    summary: "Get this node's Prometheus metrics",
     config,
-    schema: {
-      operationId: 'getMetrics',
-      tags: ['node'],
-      summary: "Get this node's Prometheus metrics",
-      response: {
-        200: RawBody('text/plain', 'Prometheus text format.', 'fsched_is_master 1\n'),
-        ...localErrors(),
-      },
+    response: {
+      200: RawBody('text/plain', 'Prometheus text format.', 'fsched_is_master 1\n'),
+      ...localErrors(),
     },
     handler: async ({ principal }, reply) =>
       reply.type(metrics.contentType).send(await metrics.scrape(principal?.tenant === null)),
   });
 
-  app.route({
-    method: 'GET',
-    url: '/openapi.json',
+  route('GET', '/openapi.json', {
+    operationId: 'getOpenApi',
+    summary: 'Get this OpenAPI document',
     config: forAnyone,
-    schema: {
-      operationId: 'getOpenApi',
-      tags: ['node'],
-      summary: 'Get this OpenAPI document',
-      response: {
-        200: Type.Object(
-          { openapi: Type.String() },
-          { description: 'OpenAPI 3.1.', examples: [{ openapi: '3.1.0' }] },
-        ),
-        ...localErrors(),
-      },
+    response: {
+      200: Type.Object(
+        { openapi: Type.String() },
+        { description: 'OpenAPI 3.1.', examples: [{ openapi: '3.1.0' }] },
+      ),
+      ...localErrors(),
     },
     handler: async (_request, reply) => reply.send(app.swagger() as { openapi: string }),
   });

@@ -1,6 +1,5 @@
 /** Tasks: upload, look up, delete. */
 import { fastifyMultipart } from '@fastify/multipart';
-import type { Static } from 'typebox';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { masterErrors } from '../schemas/fields.ts';
@@ -22,32 +21,31 @@ import {
 } from '../schemas/tasks.ts';
 import { receiveUpload } from '../upload.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 
 const unknownTask = (id: string) =>
   new ApiError('NOT_FOUND', `there is no task "${id}"; GET /tasks lists them`);
 
 export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteContext): void {
+  const route = routeGroup(app, 'tasks');
+
   // A separate Fastify scope, because this route takes a multipart form instead of JSON.
   app.register(async (scope) => {
     scope.removeAllContentTypeParsers();
     await scope.register(fastifyMultipart);
     // Leave other content types unread, so that the handler can explain that it needs a form.
     scope.addContentTypeParser('*', (_request, _payload, done) => done(null));
-    scope.route({
-      method: 'POST',
-      url: '/controller/task/new',
+    const upload = routeGroup(scope, 'tasks');
+    upload('POST', '/controller/task/new', {
+      operationId: 'createTask',
+      summary: 'Upload a task',
+      description: 'Streams a task file to the cluster. Responds once a quorum has it on disk.',
       config: { scope: 'submit' },
-      schema: {
-        operationId: 'createTask',
-        tags: ['tasks'],
-        summary: 'Upload a task',
-        description: 'Streams a task file to the cluster. Responds once a quorum has it on disk.',
-        consumes: ['multipart/form-data'],
-        body: UploadForm,
-        response: { 200: TaskIdBody, ...masterErrors(404, 409, 507) },
-      },
       // The schema is only for the OpenAPI document. The form is validated while it streams.
-      validatorCompiler: () => () => true,
+      options: { validatorCompiler: () => () => true },
+      consumes: ['multipart/form-data'],
+      body: UploadForm,
+      response: { 200: TaskIdBody, ...masterErrors(404, 409, 507) },
       handler: async (request) => {
         const warnings: string[] = [];
         const task = await receiveUpload(request, backend, options.maxUploadBytes, (each) =>
@@ -58,17 +56,12 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
     });
   });
 
-  app.route({
-    method: 'GET',
-    url: '/tasks',
+  route('GET', '/tasks', {
+    operationId: 'listTasks',
+    summary: 'List tasks',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'listTasks',
-      tags: ['tasks'],
-      summary: 'List tasks',
-      querystring: TaskQuery,
-      response: { 200: TaskList, ...masterErrors() },
-    },
+    querystring: TaskQuery,
+    response: { 200: TaskList, ...masterErrors() },
     handler: async (request) => {
       const reach = tenantAccessOf(request);
       const seen = backend.tasks().filter((task) => sees(reach, task));
@@ -79,17 +72,12 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/tasks/:task_id',
+  route('GET', '/tasks/:task_id', {
+    operationId: 'getTask',
+    summary: 'Show a task and its profiles',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'getTask',
-      tags: ['tasks'],
-      summary: 'Show a task and its profiles',
-      params: TaskParams,
-      response: { 200: TaskDetail, ...masterErrors(404) },
-    },
+    params: TaskParams,
+    response: { 200: TaskDetail, ...masterErrors(404) },
     handler: async (request) => {
       const id = request.params.task_id;
       const found = backend.task(id);
@@ -98,41 +86,31 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/functions/:name',
+  route('GET', '/functions/:name', {
+    operationId: 'getFunction',
+    summary: 'Look up a function by name',
+    description:
+      'Returns the task that /submit would run. The name is resolved in one tenant: that of the Fsched-Tenant header, else that of the token, else `default`.',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'getFunction',
-      tags: ['tasks'],
-      summary: 'Look up a function by name',
-      description:
-        'Returns the task that /submit would run. The name is resolved in one tenant: that of the Fsched-Tenant header, else that of the token, else `default`.',
-      params: FunctionParams,
-      response: { 200: TaskDetail, ...masterErrors(404) },
-    },
+    params: FunctionParams,
+    response: { 200: TaskDetail, ...masterErrors(404) },
     handler: async (request) =>
       presentTaskDetail(unwrap(backend.functionNamed(qualify(request, request.params.name))), functionUrlOf),
   });
 
-  app.route({
-    method: 'PUT',
-    url: '/tasks/:task_id/limits',
+  route('PUT', '/tasks/:task_id/limits', {
+    operationId: 'limitTask',
+    summary: "Set a function's concurrency limit",
+    description:
+      'The limit is cluster-wide and covers all versions, including future ones. Excess runs wait without blocking other functions. Runs in progress are not affected.',
     config: {
       scope: 'operate',
       isTenantScoped: true,
-      subject: ({ params }) => (params as Static<typeof TaskParams>).task_id,
+      subject: ({ params }) => params.task_id,
     },
-    schema: {
-      operationId: 'limitTask',
-      tags: ['tasks'],
-      summary: "Set a function's concurrency limit",
-      description:
-        'The limit is cluster-wide and covers all versions, including future ones. Excess runs wait without blocking other functions. Runs in progress are not affected.',
-      params: TaskParams,
-      body: LimitsBody,
-      response: { 200: TaskAnswer, ...masterErrors(404, 409) },
-    },
+    params: TaskParams,
+    body: LimitsBody,
+    response: { 200: TaskAnswer, ...masterErrors(404, 409) },
     handler: async (request) => {
       const id = request.params.task_id;
       const find = () =>
@@ -145,24 +123,19 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/tasks/:task_id',
+  route('DELETE', '/tasks/:task_id', {
+    operationId: 'deleteTask',
+    summary: 'Delete a task',
+    description:
+      'Deletes the task with its profiles and recorded run times. Its file is removed from all nodes within two hours. Finished runs remain. A version that an alias points to is refused with 409. The function name then resolves to the newest remaining version.',
     config: {
       scope: 'operate',
       isTenantScoped: true,
-      subject: ({ params }) => (params as Static<typeof TaskParams>).task_id,
+      subject: ({ params }) => params.task_id,
     },
-    schema: {
-      operationId: 'deleteTask',
-      tags: ['tasks'],
-      summary: 'Delete a task',
-      description:
-        'Deletes the task with its profiles and recorded run times. Its file is removed from all nodes within two hours. Finished runs remain. A version that an alias points to is refused with 409. The function name then resolves to the newest remaining version.',
-      params: TaskParams,
-      querystring: DeleteTaskQuery,
-      response: { 200: DeletedTask, ...masterErrors(404, 409) },
-    },
+    params: TaskParams,
+    querystring: DeleteTaskQuery,
+    response: { 200: DeletedTask, ...masterErrors(404, 409) },
     handler: async (request) => {
       const { params, query } = request;
       const known = backend.tasks().find(({ id }) => id === params.task_id);

@@ -6,8 +6,8 @@ import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { MessageBody, masterErrors } from '../schemas/fields.ts';
 import { presentTenant, TenantAnswer, TenantBody, TenantList, TenantParams } from '../schemas/tenants.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 
-const tags = ['tenants'];
 const subject = ({ params }: { readonly params: unknown }): string =>
   (params as Static<typeof TenantParams>).name;
 
@@ -20,16 +20,13 @@ const toLimits = (limits: Static<typeof TenantBody>['limits']): TenantLimits => 
 });
 
 export function tenantRoutes(app: App, { backend }: RouteContext): void {
-  app.route({
-    method: 'GET',
-    url: '/tenants',
+  const route = routeGroup(app, 'tenants');
+
+  route('GET', '/tenants', {
+    operationId: 'listTenants',
+    summary: 'List tenants with their quotas and usage',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'listTenants',
-      tags,
-      summary: 'List tenants with their quotas and usage',
-      response: { 200: TenantList, ...masterErrors() },
-    },
+    response: { 200: TenantList, ...masterErrors() },
     handler: async (request) => {
       const reach = tenantAccessOf(request);
       const seen = backend.tenants().filter(({ tenant }) => sees(reach, { tenant: tenant.name }));
@@ -37,18 +34,13 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'PUT',
-    url: '/tenants/:name',
+  route('PUT', '/tenants/:name', {
+    operationId: 'putTenant',
+    summary: 'Create a tenant or replace its settings',
     config: { scope: 'admin', subject },
-    schema: {
-      operationId: 'putTenant',
-      tags,
-      summary: 'Create a tenant or replace its settings',
-      params: TenantParams,
-      body: TenantBody,
-      response: { 200: TenantAnswer, ...masterErrors(404, 409) },
-    },
+    params: TenantParams,
+    body: TenantBody,
+    response: { 200: TenantAnswer, ...masterErrors(404, 409) },
     handler: async ({ params, body }) => {
       const { weight = 1, limits, retention } = body;
       return presentTenant(
@@ -63,19 +55,14 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/tenants/:name',
+  route('DELETE', '/tenants/:name', {
+    operationId: 'deleteTenant',
+    summary: 'Delete an empty tenant',
     config: { scope: 'admin', subject },
-    schema: {
-      operationId: 'deleteTenant',
-      tags,
-      summary: 'Delete an empty tenant',
-      params: TenantParams,
-      response: {
-        200: MessageBody('The tenant was deleted.', 'tenant acme deleted'),
-        ...masterErrors(404, 409),
-      },
+    params: TenantParams,
+    response: {
+      200: MessageBody('The tenant was deleted.', 'tenant acme deleted'),
+      ...masterErrors(404, 409),
     },
     handler: async ({ params }) => {
       unwrap(await backend.deleteTenant(params.name));

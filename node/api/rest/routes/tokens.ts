@@ -17,99 +17,76 @@ import {
   TokenParams,
 } from '../schemas/tokens.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 
-const tags = ['access'];
 const scope = 'admin';
 /** Responses that contain a secret must not be cached. */
 const NO_STORE = { 'cache-control': 'no-store' };
 
 export function tokenRoutes(app: App, { backend }: RouteContext): void {
-  app.route({
-    method: 'GET',
-    url: '/tokens',
+  const route = routeGroup(app, 'access');
+
+  route('GET', '/tokens', {
+    operationId: 'listTokens',
+    summary: 'List the tokens',
     config: { scope },
-    schema: {
-      operationId: 'listTokens',
-      tags,
-      summary: 'List the tokens',
-      response: { 200: TokenList, ...masterErrors() },
-    },
+    response: { 200: TokenList, ...masterErrors() },
     handler: async () => ({ tokens: backend.tokens().map(presentToken) }),
   });
 
-  app.route({
-    method: 'POST',
-    url: '/tokens',
+  route('POST', '/tokens', {
+    operationId: 'createToken',
+    summary: 'Create a token',
+    description: 'Not idempotent. If the response is lost, revoke the token and create another.',
     config: {
       scope,
       subject: ({ body }) => {
-        const { kind, name, scope: of, role, tenant } = body as Static<typeof TokenBody>;
+        const { kind, name, scope: of, role, tenant } = body;
         return [kind, of ?? role, tenant && `of ${tenant}`, name && JSON.stringify(name)]
           .filter(Boolean)
           .join(' ');
       },
     },
-    schema: {
-      operationId: 'createToken',
-      tags,
-      summary: 'Create a token',
-      description: 'Not idempotent. If the response is lost, revoke the token and create another.',
-      body: TokenBody,
-      response: { 201: MadeAnswer, ...masterErrors(404, 409) },
-    },
+    body: TokenBody,
+    response: { 201: MadeAnswer, ...masterErrors(404, 409) },
     handler: async ({ body, principal }, reply) => {
       const made = unwrap(await backend.createToken(toRequest(body), principal?.who ?? 'nobody'));
       return reply.code(201).headers(NO_STORE).send(presentMade(made));
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/tokens/:id/rotate',
-    config: { scope, subject: ({ params }) => (params as Static<typeof TokenParams>).id },
-    schema: {
-      operationId: 'rotateToken',
-      tags,
-      summary: 'Rotate a token',
-      description:
-        'Creates a token with the same properties and lifetime, counted from now, and revokes the old one immediately.',
-      params: TokenParams,
-      response: { 201: MadeAnswer, ...masterErrors(404, 409) },
-    },
+  route('POST', '/tokens/:id/rotate', {
+    operationId: 'rotateToken',
+    summary: 'Rotate a token',
+    description:
+      'Creates a token with the same properties and lifetime, counted from now, and revokes the old one immediately.',
+    config: { scope, subject: ({ params }) => params.id },
+    params: TokenParams,
+    response: { 201: MadeAnswer, ...masterErrors(404, 409) },
     handler: async ({ params, principal }, reply) => {
       const made = unwrap(await backend.rotateToken(params.id, principal?.who ?? 'nobody'));
       return reply.code(201).headers(NO_STORE).send(presentMade(made));
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/tokens/:id',
-    config: { scope, subject: ({ params }) => (params as Static<typeof TokenParams>).id },
-    schema: {
-      operationId: 'revokeToken',
-      tags,
-      summary: 'Revoke a token',
-      description: 'Nodes reject the token once this request returns.',
-      params: TokenParams,
-      response: { 200: TokenAnswer, ...masterErrors(404) },
-    },
+  route('DELETE', '/tokens/:id', {
+    operationId: 'revokeToken',
+    summary: 'Revoke a token',
+    description: 'Nodes reject the token once this request returns.',
+    config: { scope, subject: ({ params }) => params.id },
+    params: TokenParams,
+    response: { 200: TokenAnswer, ...masterErrors(404) },
     handler: async ({ params }) => presentToken(unwrap(await backend.revokeToken(params.id))),
   });
 
-  app.route({
-    method: 'GET',
-    url: '/audit',
+  route('GET', '/audit', {
+    operationId: 'getAuditTrail',
+    summary: 'Get the audit log',
+    description:
+      'Actions that need the operate or admin scope, each recorded before it executes. The latest 10000 are retained.',
     config: { scope },
-    schema: {
-      operationId: 'getAuditTrail',
-      tags,
-      summary: 'Get the audit log',
-      description:
-        'Actions that need the operate or admin scope, each recorded before it executes. The latest 10000 are retained.',
-      querystring: AuditQuery,
-      response: { 200: AuditTrail, ...masterErrors() },
-    },
+    querystring: AuditQuery,
+    response: { 200: AuditTrail, ...masterErrors() },
     handler: async ({ query }) => {
       const sinceMs = query.since === undefined ? null : Date.parse(query.since);
       if (Number.isNaN(sinceMs))

@@ -2,7 +2,6 @@
  * Routes for queue triggers. Changing a trigger needs the `operate` scope, because a trigger makes the master connect
  * to another host.
  */
-import type { Static } from 'typebox';
 import { unwrap } from '../../../calls/http/errors.ts';
 import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { unknownName } from '../../../master/names.ts';
@@ -16,21 +15,17 @@ import {
   toTriggerRequest,
 } from '../schemas/triggers.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 import { auditSubject } from './webhooks.ts';
 
-const tags = ['triggers'];
-
 export function triggerRoutes(app: App, { backend }: RouteContext): void {
-  app.route({
-    method: 'GET',
-    url: '/triggers',
+  const route = routeGroup(app, 'triggers');
+
+  route('GET', '/triggers', {
+    operationId: 'listTriggers',
+    summary: 'List queue triggers',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'listTriggers',
-      tags,
-      summary: 'List queue triggers',
-      response: { 200: TriggerList, ...masterErrors() },
-    },
+    response: { 200: TriggerList, ...masterErrors() },
     handler: async (request) => {
       const reach = tenantAccessOf(request);
       const visible = backend.triggers().filter(({ trigger }) => sees(reach, trigger.settings));
@@ -38,17 +33,12 @@ export function triggerRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'GET',
-    url: '/triggers/:name',
+  route('GET', '/triggers/:name', {
+    operationId: 'getTrigger',
+    summary: 'Show a queue trigger and its status',
     config: { scope: 'read' },
-    schema: {
-      operationId: 'getTrigger',
-      tags,
-      summary: 'Show a queue trigger and its status',
-      params: TriggerParams,
-      response: { 200: TriggerAnswer, ...masterErrors(404) },
-    },
+    params: TriggerParams,
+    response: { 200: TriggerAnswer, ...masterErrors(404) },
     handler: async (request) => {
       const { tenant, name } = qualify(request, request.params.name);
       const view = backend
@@ -58,22 +48,14 @@ export function triggerRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/triggers',
-    config: {
-      scope: 'operate',
-      subject: (request) => auditSubject(request, request.body as Static<typeof TriggerBody>),
-    },
-    schema: {
-      operationId: 'createTrigger',
-      tags,
-      summary: 'Run a function for each message in a RabbitMQ queue',
-      description:
-        'The master first connects to the broker, and responds with 422 if the login fails or the queue does not exist. Repeating the request with other credentials replaces them.',
-      body: TriggerBody,
-      response: { 201: TriggerAnswer, ...masterErrors(404, 409, 422) },
-    },
+  route('POST', '/triggers', {
+    operationId: 'createTrigger',
+    summary: 'Run a function for each message in a RabbitMQ queue',
+    description:
+      'The master first connects to the broker, and responds with 422 if the login fails or the queue does not exist. Repeating the request with other credentials replaces them.',
+    config: { scope: 'operate', subject: (request) => auditSubject(request, request.body) },
+    body: TriggerBody,
+    response: { 201: TriggerAnswer, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
       const wanted = toTriggerRequest(
         request.body,
@@ -84,21 +66,13 @@ export function triggerRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/triggers/:name',
-    config: {
-      scope: 'operate',
-      subject: (request) => auditSubject(request, request.params as Static<typeof TriggerParams>),
-    },
-    schema: {
-      operationId: 'deleteTrigger',
-      tags,
-      summary: 'Remove a queue trigger',
-      description: 'Messages in progress return to the queue. Their runs continue, but send no reply.',
-      params: TriggerParams,
-      response: { 200: TriggerAnswer, ...masterErrors(404) },
-    },
+  route('DELETE', '/triggers/:name', {
+    operationId: 'deleteTrigger',
+    summary: 'Remove a queue trigger',
+    description: 'Messages in progress return to the queue. Their runs continue, but send no reply.',
+    config: { scope: 'operate', subject: (request) => auditSubject(request, request.params) },
+    params: TriggerParams,
+    response: { 200: TriggerAnswer, ...masterErrors(404) },
     handler: async (request) =>
       presentTrigger(unwrap(await backend.deleteTrigger(qualify(request, request.params.name)))),
   });

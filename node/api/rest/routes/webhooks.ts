@@ -1,6 +1,5 @@
 /** Routes for webhooks, which are notified of finished runs. */
 import type { FastifyRequest } from 'fastify';
-import type { Static } from 'typebox';
 import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
@@ -14,8 +13,8 @@ import {
   WebhookParams,
 } from '../schemas/webhooks.ts';
 import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
 
-const tags = ['webhooks'];
 /**
  * These routes need the `operate` scope, because webhooks send run data out of the cluster and their URLs may be
  * secret.
@@ -28,16 +27,13 @@ export function auditSubject(request: FastifyRequest, { name }: { readonly name:
 }
 
 export function webhookRoutes(app: App, { backend }: RouteContext): void {
-  app.route({
-    method: 'GET',
-    url: '/webhooks',
+  const route = routeGroup(app, 'webhooks');
+
+  route('GET', '/webhooks', {
+    operationId: 'listWebhooks',
+    summary: 'List the webhooks',
     config: { scope },
-    schema: {
-      operationId: 'listWebhooks',
-      tags,
-      summary: 'List the webhooks',
-      response: { 200: WebhookList, ...masterErrors() },
-    },
+    response: { 200: WebhookList, ...masterErrors() },
     handler: async (request) => {
       const reach = tenantAccessOf(request);
       const visible = backend.webhooks().filter(({ webhook }) => sees(reach, webhook));
@@ -45,22 +41,14 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'POST',
-    url: '/webhooks',
-    config: {
-      scope,
-      subject: (request) => auditSubject(request, request.body as Static<typeof WebhookBody>),
-    },
-    schema: {
-      operationId: 'createWebhook',
-      tags,
-      summary: 'Create a webhook',
-      description:
-        'Each finished run is posted as JSON at least once: {"type": "run.succeeded", "timestamp", "data"}, where data is the run as GET /runs lists it. Requests carry a Standard Webhooks signature, and are retried for 24 hours until the response is 2xx. With the Fsched-Tenant header the webhook receives the runs of that tenant and its sub-tenants; without it, those of all tenants. `function_name` selects one function of that tenant, or of `default` without the header.',
-      body: WebhookBody,
-      response: { 201: WebhookAnswer, ...masterErrors(404, 409) },
-    },
+  route('POST', '/webhooks', {
+    operationId: 'createWebhook',
+    summary: 'Create a webhook',
+    description:
+      'Each finished run is posted as JSON at least once: {"type": "run.succeeded", "timestamp", "data"}, where data is the run as GET /runs lists it. Requests carry a Standard Webhooks signature, and are retried for 24 hours until the response is 2xx. With the Fsched-Tenant header the webhook receives the runs of that tenant and its sub-tenants; without it, those of all tenants. `function_name` selects one function of that tenant, or of `default` without the header.',
+    config: { scope, subject: (request) => auditSubject(request, request.body) },
+    body: WebhookBody,
+    response: { 201: WebhookAnswer, ...masterErrors(404, 409) },
     handler: async (request, reply) => {
       const { body, principal } = request;
       checkUrl(body.url);
@@ -72,21 +60,13 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
     },
   });
 
-  app.route({
-    method: 'DELETE',
-    url: '/webhooks/:name',
-    config: {
-      scope,
-      subject: (request) => auditSubject(request, request.params as Static<typeof WebhookParams>),
-    },
-    schema: {
-      operationId: 'deleteWebhook',
-      tags,
-      summary: 'Delete a webhook',
-      description: 'Pending deliveries are discarded.',
-      params: WebhookParams,
-      response: { 200: WebhookAnswer, ...masterErrors(404) },
-    },
+  route('DELETE', '/webhooks/:name', {
+    operationId: 'deleteWebhook',
+    summary: 'Delete a webhook',
+    description: 'Pending deliveries are discarded.',
+    config: { scope, subject: (request) => auditSubject(request, request.params) },
+    params: WebhookParams,
+    response: { 200: WebhookAnswer, ...masterErrors(404) },
     handler: async (request) =>
       presentWebhook(unwrap(await backend.deleteWebhook(qualify(request, request.params.name)))),
   });
