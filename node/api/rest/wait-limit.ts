@@ -8,6 +8,7 @@ import Type, { type Static } from 'typebox';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { RestOptions } from '../../calls/http/options.ts';
 import { idempotencyKey } from './routes/context.ts';
+import { documented } from './schemas/fields.ts';
 
 /**
  * nginx's default `proxy_read_timeout`. With a default `proxy_pass`, nginx adds no identifying header, but can be
@@ -79,16 +80,13 @@ export function waitLimitHeader(request: FastifyRequest, clock: Clock): Readonly
 const MESSAGE =
   'still in progress, and the proxy would time out: follow the redirect (curl -L) to keep waiting, or raise --proxy-timeout on the node';
 
-export const StillWaiting = Type.Object(
-  { message: Type.String(), run_id: Type.Optional(Type.String()) },
-  {
-    title: 'StillWaiting',
-    description:
-      'Only behind a reverse proxy: the work continues, and following the redirect resumes the wait.',
-    headers: { location: { type: 'string', description: 'The same request, with its idempotency key.' } },
-    examples: [{ message: MESSAGE, run_id: 'run123' }],
-  },
-);
+export const StillWaiting = documented('StillWaiting', {
+  description:
+    'Only behind a reverse proxy: the work continues, and following the redirect resumes the wait.',
+  properties: { message: Type.String(), run_id: Type.Optional(Type.String()) },
+  headers: { location: { type: 'string', description: 'The same request, with its idempotency key.' } },
+  examples: [{ message: MESSAGE, run_id: 'run123' }],
+});
 
 /**
  * Redirects the client to the same request, so that the client continues to wait. Returns the body of the redirect.

@@ -5,7 +5,7 @@ import Type, { type Static } from 'typebox';
 import { addressOf, QUORUM, settingOf } from '../../../../protocols/schema/blob-storage.ts';
 import { nullable, whole } from '../../../../protocols/schema/fields.ts';
 import type { BlobStorageView } from '../backend.ts';
-import { masterErrors } from '../schemas/fields.ts';
+import { documented, masterErrors } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -20,8 +20,9 @@ const Migration = Type.Object({
   problem: nullable(text('Why the migration is stalled. It keeps trying.')),
 });
 
-const BlobStoreStatus = Type.Object(
-  {
+const BlobStoreStatus = documented('BlobStoreStatus', {
+  description: 'Where the cluster stores its files.',
+  properties: {
     store: text("Where new files go: `quorum` for the voters' disks, or the URL of a bucket."),
     folder: nullable(text("The URL of the folder with this cluster's objects.")),
     endpoint: nullable(text('The endpoint for nodes without a setting of their own.')),
@@ -37,23 +38,19 @@ const BlobStoreStatus = Type.Object(
       }),
     ),
   },
-  {
-    title: 'BlobStoreStatus',
-    description: 'Where the cluster stores its files.',
-    examples: [
-      {
-        store: 's3://files/fsched',
-        folder: 's3://files/fsched/5f0c2a7d9b3e41c8a6d1e0f4b7c39a52/',
-        endpoint: null,
-        sources: [],
-        migration: null,
-        obstacle: null,
-        retired: [],
-        members: [{ name: 'n1', voter: true, setting: 's3://files/fsched' }],
-      },
-    ],
-  },
-);
+  examples: [
+    {
+      store: 's3://files/fsched',
+      folder: 's3://files/fsched/5f0c2a7d9b3e41c8a6d1e0f4b7c39a52/',
+      endpoint: null,
+      sources: [],
+      migration: null,
+      obstacle: null,
+      retired: [],
+      members: [{ name: 'n1', voter: true, setting: 's3://files/fsched' }],
+    },
+  ],
+});
 
 function present({ storage, migration, obstacle, members }: BlobStorageView): Static<typeof BlobStoreStatus> {
   const { current, sources, retired } = storage;

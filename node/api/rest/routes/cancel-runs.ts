@@ -3,7 +3,7 @@ import Type, { type Static } from 'typebox';
 import { RunId } from '../../../../protocols/schema/fields.ts';
 import { unwrap } from '../../../calls/http/errors.ts';
 import { sees, type TenantAccess, tenantAccessOf } from '../../../calls/http/tenancy.ts';
-import { masterErrors, Refusal } from '../schemas/fields.ts';
+import { documented, masterErrors, Refusal } from '../schemas/fields.ts';
 import { Result } from '../schemas/run-result.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
@@ -12,24 +12,21 @@ import { missingRun } from './runs.ts';
 /** The number of cancellations that share one commit. */
 const RUNS_PER_STEP = 500;
 
-const CancelBody = Type.Object(
-  { run_ids: Type.Array(RunId, { minItems: 1, maxItems: 10_000 }) },
-  { title: 'CancelRequest', examples: [{ run_ids: ['run123', 'run124'] }] },
-);
+const CancelBody = documented('CancelRequest', {
+  properties: { run_ids: Type.Array(RunId, { minItems: 1, maxItems: 10_000 }) },
+  examples: [{ run_ids: ['run123', 'run124'] }],
+});
 
 const Outcome = Type.Union([
   Type.Object({ run_id: Type.String(), state: Result.properties.state }),
   Type.Object({ run_id: Type.String(), ...Refusal.properties }),
 ]);
 
-const CancelAnswer = Type.Object(
-  { runs: Type.Array(Outcome) },
-  {
-    title: 'CancelAnswer',
-    description: 'In request order: the state of each run, or why it was not cancelled.',
-    examples: [{ runs: [{ run_id: 'run123', state: 'cancelled' }] }],
-  },
-);
+const CancelAnswer = documented('CancelAnswer', {
+  description: 'In request order: the state of each run, or why it was not cancelled.',
+  properties: { runs: Type.Array(Outcome) },
+  examples: [{ runs: [{ run_id: 'run123', state: 'cancelled' }] }],
+});
 
 export function cancelRoutes(app: App, { backend }: RouteContext): void {
   const route = routeGroup(app, 'runs');

@@ -12,7 +12,7 @@ import {
   SourceParams,
   settingsOf,
 } from '../schemas/event-sources.ts';
-import { masterErrors } from '../schemas/fields.ts';
+import { documented, masterErrors } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 import { auditSubject } from './webhooks.ts';
@@ -76,10 +76,10 @@ export function eventSourceRoutes(app: App, { backend }: RouteContext): void {
     description: 'Calls in progress finish, and messages wait in the broker.',
     config: { ...change, repeatable: true },
     params: SourceParams,
-    body: Type.Object(
-      { paused: Type.Boolean() },
-      { title: 'PauseEventSource', examples: [{ paused: true }] },
-    ),
+    body: documented('PauseEventSource', {
+      properties: { paused: Type.Boolean() },
+      examples: [{ paused: true }],
+    }),
     response: { 200: SourceAnswer, ...masterErrors(404, 409) },
     handler: async (request) => {
       const name = qualify(request, request.params.name);

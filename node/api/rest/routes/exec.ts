@@ -6,22 +6,22 @@ import { InvokeParams } from '../../../calls/entries/invoke/schema.ts';
 import { unwrap } from '../../../calls/http/errors.ts';
 import { qualify } from '../../../calls/http/tenancy.ts';
 import { DEFAULT_EXEC_TIME_LIMIT_MS, describeCommand } from '../../../master/functions/command-service.ts';
-import { masterErrors } from '../schemas/fields.ts';
+import { documented, masterErrors } from '../schemas/fields.ts';
 import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
 import { type App, idempotencyKey, type RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 import { auditSubject } from './webhooks.ts';
 
-const ExecBody = Type.Object(
-  {
+const ExecBody = documented('ExecRequest', {
+  properties: {
     command: ArgumentVector,
     time_limit_seconds: Type.Optional({
       ...TimeLimitField,
       description: `Time limit of the command. Default: ${DEFAULT_EXEC_TIME_LIMIT_MS / 1000}.`,
     }),
   },
-  { title: 'ExecRequest', examples: [{ command: ['python', 'manage.py', 'clearsessions'] }] },
-);
+  examples: [{ command: ['python', 'manage.py', 'clearsessions'] }],
+});
 
 function subject(request: FastifyRequest): string {
   const { command } = request.body as Static<typeof ExecBody>;

@@ -5,7 +5,7 @@ import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { FAILURE_LIMITS, type FailedDeploy } from '../../../master/functions/failed-deploys.ts';
 import { toJson } from '../json.ts';
-import { masterErrors } from '../schemas/fields.ts';
+import { documented, masterErrors } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -27,28 +27,22 @@ const example = {
   ...{ stage: 'verify', run_id: null, summary: 'the server of shop did not start', superseded: false },
 };
 
-const ListAnswer = Type.Object(
-  { failed_deployments: Type.Array(Listed) },
-  {
-    title: 'FailedDeploymentList',
-    description: 'Newest first.',
-    examples: [{ failed_deployments: [example] }],
-  },
-);
+const ListAnswer = documented('FailedDeploymentList', {
+  description: 'Newest first.',
+  properties: { failed_deployments: Type.Array(Listed) },
+  examples: [{ failed_deployments: [example] }],
+});
 
-const DetailAnswer = Type.Object(
-  {
+const DetailAnswer = documented('FailedDeployment', {
+  description: 'The failed deployment and its output.',
+  properties: {
     ...Listed.properties,
     output: Type.String({
       description: `The error with the output that it quotes, shortened to ${FAILURE_LIMITS.outputCharacters} characters.`,
     }),
   },
-  {
-    title: 'FailedDeployment',
-    description: 'The failed deployment and its output.',
-    examples: [{ ...example, output: `${example.summary}\nModuleNotFoundError: No module named 'shop'` }],
-  },
-);
+  examples: [{ ...example, output: `${example.summary}\nModuleNotFoundError: No module named 'shop'` }],
+});
 
 const present = ({ output: _, ...listed }: FailedDeploy): Static<typeof Listed> => toJson(listed);
 

@@ -12,7 +12,7 @@ import { FunctionName, nullable, whole } from '../../../../protocols/schema/fiel
 import { TenantName } from '../../../../protocols/schema/tenant.ts';
 import type { AliasChange, AliasView } from '../../../master/functions/alias-service.ts';
 import { timestamp } from '../json.ts';
-import { named, Timestamp } from './fields.ts';
+import { documented, named, Timestamp } from './fields.ts';
 
 const Version = whole({ minimum: 1, description: 'A version number.' });
 const Canary = Type.Object({ version: Version, weight: CanaryWeight });
@@ -31,8 +31,9 @@ export const DeleteAliasQuery = Type.Object({
   }),
 });
 
-export const AliasBody = Type.Object(
-  {
+export const AliasBody = documented('AliasRequest', {
+  description: 'Omitted fields keep their values.',
+  properties: {
     version: Type.Optional(
       Type.Union([Version, Type.Literal('latest')], {
         description: 'The main version; required for a new alias. `latest` follows every deploy.',
@@ -53,12 +54,8 @@ export const AliasBody = Type.Object(
       }),
     ),
   },
-  {
-    title: 'AliasRequest',
-    description: 'Omitted fields keep their values.',
-    examples: [{ version: 1 }, { version: 3, canary: { version: 4, weight: 0.1 } }],
-  },
-);
+  examples: [{ version: 1 }, { version: 3, canary: { version: 4, weight: 0.1 } }],
+});
 
 const AliasObject = named('Alias', {
   name: AliasName,
@@ -98,19 +95,21 @@ const example: AliasJson = {
 };
 
 export const AliasAnswer = { ...AliasObject, description: 'The alias.', examples: [example] };
-export const DeletedAlias = Type.Object(
-  {
+export const DeletedAlias = documented('DeletedAlias', {
+  description: 'The alias as it was.',
+  properties: {
     ...AliasObject.properties,
     warnings: Type.Optional(
       Type.Array(Type.String(), { description: "Present if the function's URL still calls the alias." }),
     ),
   },
-  { title: 'DeletedAlias', description: 'The alias as it was.', examples: [example] },
-);
-export const AliasList = Type.Object(
-  { aliases: Type.Array(AliasObject) },
-  { title: 'AliasList', description: 'Aliases, grouped by function.', examples: [{ aliases: [example] }] },
-);
+  examples: [example],
+});
+export const AliasList = documented('AliasList', {
+  description: 'Aliases, grouped by function.',
+  properties: { aliases: Type.Array(AliasObject) },
+  examples: [{ aliases: [example] }],
+});
 
 export const presentAlias = ({ alias, version, canary }: AliasView, address: string | null): AliasJson => ({
   name: alias.name,

@@ -4,6 +4,7 @@ import { ITEM_STATES, MAX_ARRAY_ITEMS } from '../../../../protocols/schema/array
 import { nullable, whole } from '../../../../protocols/schema/fields.ts';
 import { type ArrayView, runIdOf } from '../../../cluster/state/array-view.ts';
 import type { RunView } from '../backend.ts';
+import { documented } from './fields.ts';
 import { PageQuery } from './pages.ts';
 import { presentResult, Result } from './run-result.ts';
 
@@ -59,19 +60,17 @@ export type ItemResultJson = Static<typeof ItemResult>;
 const next = nullable(Type.Integer({ description: '`offset` of the next page; null on the last page.' }));
 const example = { index: 0, array_index: 1, state: 'succeeded', run_id: 'run123' };
 
-export const ItemPage = Type.Object(
-  { items: Type.Array(Item), next },
-  { title: 'ArrayItemPage', description: 'In index order.', examples: [{ items: [example], next: null }] },
-);
+export const ItemPage = documented('ArrayItemPage', {
+  description: 'In index order.',
+  properties: { items: Type.Array(Item), next },
+  examples: [{ items: [example], next: null }],
+});
 
-export const ResultPage = Type.Object(
-  { results: Type.Array(ItemResult), next },
-  {
-    title: 'ArrayResultPage',
-    description: 'In index order. A page with large results has fewer than `limit`.',
-    examples: [{ results: [{ ...example, exit_status: 0, value: 42 }], next: null }],
-  },
-);
+export const ResultPage = documented('ArrayResultPage', {
+  description: 'In index order. A page with large results has fewer than `limit`.',
+  properties: { results: Type.Array(ItemResult), next },
+  examples: [{ results: [{ ...example, exit_status: 0, value: 42 }], next: null }],
+});
 
 export function presentItems(
   array: ArrayView,

@@ -6,7 +6,7 @@ import { ARRAY_STATES, type ArrayView, isFinished, stateOf } from '../../../clus
 import { expiresAtMs } from '../../../master/arrays/limits.ts';
 import { timestamp } from '../json.ts';
 import { SubmitBody } from './execution.ts';
-import { Timestamp, Verbatim } from './fields.ts';
+import { documented, Timestamp, Verbatim } from './fields.ts';
 import { PageQuery, pageProperties } from './pages.ts';
 
 export const ArrayParams = Type.Object({ array_id: ArrayId });
@@ -28,8 +28,8 @@ const Items = Type.Array(Verbatim({}), {
   description: 'The parameters of one run each, passed on as written.',
 });
 
-export const ArrayBody = Type.Object(
-  {
+export const ArrayBody = documented('ArrayRequest', {
+  properties: {
     ...SubmitBody.properties,
     parameters: Type.Optional(
       Verbatim({ description: 'With `range`: an object, to which `array_index` is added.' }),
@@ -49,19 +49,19 @@ export const ArrayBody = Type.Object(
       }),
     ),
   },
-  { title: 'ArrayRequest', examples: [{ function_name: 'render', range: { first: 1, last: 100 } }] },
-);
+  examples: [{ function_name: 'render', range: { first: 1, last: 100 } }],
+});
 
-export const AppendBody = Type.Object(
-  {
+export const AppendBody = documented('ArrayUpload', {
+  properties: {
     offset: whole({ maximum: MAX_ARRAY_ITEMS, description: 'The number of items before these.' }),
     items: Items,
   },
-  { title: 'ArrayUpload', examples: [{ offset: 1000, items: [{ input_size: 5 }] }] },
-);
+  examples: [{ offset: 1000, items: [{ input_size: 5 }] }],
+});
 
-export const RetryBody = Type.Object(
-  {
+export const RetryBody = documented('ArrayRetryRequest', {
+  properties: {
     include_cancelled: Type.Optional(Type.Boolean({ description: 'Also retry cancelled items.' })),
     latest: Type.Optional(
       Type.Boolean({
@@ -69,8 +69,8 @@ export const RetryBody = Type.Object(
       }),
     ),
   },
-  { title: 'ArrayRetryRequest', examples: [{ latest: true }] },
-);
+  examples: [{ latest: true }],
+});
 
 const example = {
   array_id: 'array123',
@@ -98,8 +98,9 @@ const example = {
 };
 const count = Type.Integer();
 
-export const ArrayStatus = Type.Object(
-  {
+export const ArrayStatus = documented('ArrayStatus', {
+  description: 'An array and the progress of its items.',
+  properties: {
     array_id: Type.String(),
     tenant: Type.String(),
     function_name: Type.String(),
@@ -126,26 +127,20 @@ export const ArrayStatus = Type.Object(
     finished_at: nullable(Timestamp),
     expires_at: nullable(Timestamp),
   },
-  { title: 'ArrayStatus', description: 'An array and the progress of its items.', examples: [example] },
-);
+  examples: [example],
+});
 
-export const ArrayList = Type.Object(
-  { arrays: Type.Array(ArrayStatus), ...pageProperties },
-  {
-    title: 'ArrayList',
-    description: 'Arrays, newest first.',
-    examples: [{ arrays: [example], total: 1, next: null }],
-  },
-);
+export const ArrayList = documented('ArrayList', {
+  description: 'Arrays, newest first.',
+  properties: { arrays: Type.Array(ArrayStatus), ...pageProperties },
+  examples: [{ arrays: [example], total: 1, next: null }],
+});
 
-export const RetryAnswer = Type.Object(
-  { retried: count, array: ArrayStatus },
-  {
-    title: 'ArrayRetry',
-    description: 'How many items get a new run.',
-    examples: [{ retried: 1, array: example }],
-  },
-);
+export const RetryAnswer = documented('ArrayRetry', {
+  description: 'How many items get a new run.',
+  properties: { retried: count, array: ArrayStatus },
+  examples: [{ retried: 1, array: example }],
+});
 
 export function presentArray(array: ArrayView): Static<typeof ArrayStatus> {
   const { spec, uploaded, retries, error, updatedAtMs } = array.header;

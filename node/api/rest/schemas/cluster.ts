@@ -10,10 +10,10 @@ import { isWithin } from '../../../../protocols/schema/tenant.ts';
 import { PLAIN_WORD } from '../../../../protocols/schema/text.ts';
 import { ClusterView, DomainView, MemberView } from '../../../../protocols/schema/views.ts';
 import { jsonOf, jsonProperties, nullableProperties, toJson } from '../json.ts';
-import { named } from './fields.ts';
+import { documented, named } from './fields.ts';
 
-export const WorkerBody = Type.Object(
-  {
+export const WorkerBody = documented('WorkerRequest', {
+  properties: {
     host: Type.String({
       minLength: 1,
       maxLength: 512,
@@ -23,39 +23,33 @@ export const WorkerBody = Type.Object(
       'x-expected': 'a host, host:port or multiaddr without spaces',
     }),
   },
-  { title: 'WorkerRequest', examples: [{ host: '192.168.1.10' }] },
-);
+  examples: [{ host: '192.168.1.10' }],
+});
 
 export const REMOVED = 'worker node successfully removed';
-export const RemovedBody = Type.Object(
-  {
+export const RemovedBody = documented('RemovedWorker', {
+  description: 'The node was removed from the cluster.',
+  properties: {
     message: Type.String(),
     revoked_tokens: Type.Array(Type.String(), {
       description: 'Ids of the join tokens that were revoked to prevent the node from rejoining.',
     }),
   },
-  {
-    title: 'RemovedWorker',
-    description: 'The node was removed from the cluster.',
-    examples: [{ message: REMOVED, revoked_tokens: ['3f1c9a52d0e84b6f'] }],
-  },
-);
+  examples: [{ message: REMOVED, revoked_tokens: ['3f1c9a52d0e84b6f'] }],
+});
 
-export const WorkerList = Type.Object(
-  { workers: Type.Array(Type.Object({ id: Type.String(), host: Type.String() })) },
-  {
-    title: 'WorkerList',
-    description: 'The members of the cluster.',
-    examples: [
-      {
-        workers: [
-          { id: 'worker1', host: '192.168.1.10' },
-          { id: 'worker2', host: '192.168.1.11' },
-        ],
-      },
-    ],
-  },
-);
+export const WorkerList = documented('WorkerList', {
+  description: 'The members of the cluster.',
+  properties: { workers: Type.Array(Type.Object({ id: Type.String(), host: Type.String() })) },
+  examples: [
+    {
+      workers: [
+        { id: 'worker1', host: '192.168.1.10' },
+        { id: 'worker2', host: '192.168.1.11' },
+      ],
+    },
+  ],
+});
 
 const { load1, profilers, troubles, modelVersion: _, ...machineProperties } = machine;
 const { role, host, alive, drained, runs, lag } = MemberView.properties;
@@ -240,35 +234,31 @@ export const WorkerParams = Type.Object({
   }),
 });
 
-export const DrainBody = Type.Object(
-  { drained: Type.Boolean({ description: 'A drained node accepts no new runs and transfers leadership.' }) },
-  { title: 'DrainRequest', examples: [{ drained: true }] },
-);
-export const Drained = Type.Object(
-  { id: Type.String(), drained: Type.Boolean() },
-  {
-    title: 'Drained',
-    description:
-      "The drain state is committed and survives a failover. GET /cluster shows the node's remaining runs.",
-    examples: [{ id: '12D3KooWExample', drained: true }],
+export const DrainBody = documented('DrainRequest', {
+  properties: {
+    drained: Type.Boolean({ description: 'A drained node accepts no new runs and transfers leadership.' }),
   },
-);
+  examples: [{ drained: true }],
+});
+export const Drained = documented('Drained', {
+  description:
+    "The drain state is committed and survives a failover. GET /cluster shows the node's remaining runs.",
+  properties: { id: Type.String(), drained: Type.Boolean() },
+  examples: [{ id: '12D3KooWExample', drained: true }],
+});
 
-export const LogLevelBody = Type.Object(
-  { level: LogLevel },
-  { title: 'LogLevelRequest', examples: [{ level: 'debug' }] },
-);
-export const ChangedLogLevel = Type.Object(
-  { id: Type.String(), level: LogLevel },
-  {
-    title: 'ChangedLogLevel',
-    description: 'The log level, which applies until the node restarts.',
-    examples: [{ id: '12D3KooWExample', level: 'debug' }],
-  },
-);
+export const LogLevelBody = documented('LogLevelRequest', {
+  properties: { level: LogLevel },
+  examples: [{ level: 'debug' }],
+});
+export const ChangedLogLevel = documented('ChangedLogLevel', {
+  description: 'The log level, which applies until the node restarts.',
+  properties: { id: Type.String(), level: LogLevel },
+  examples: [{ id: '12D3KooWExample', level: 'debug' }],
+});
 
-export const HandoverBody = Type.Object(
-  {
+export const HandoverBody = documented('HandoverRequest', {
+  properties: {
     to: Type.Optional(
       Type.String({
         minLength: 1,
@@ -277,23 +267,21 @@ export const HandoverBody = Type.Object(
       }),
     ),
   },
-  { title: 'HandoverRequest', examples: [{ to: '12D3KooWExample' }] },
-);
-export const Handover = Type.Object(
-  { to: Type.String(), term: Type.Integer({ description: 'The term that the transfer ends.' }) },
-  {
-    title: 'Handover',
-    description:
-      'The transfer has started. GET /cluster shows the new master in a later term, or the same term if the transfer failed.',
-    examples: [{ to: '12D3KooWExample', term: 3 }],
-  },
-);
+  examples: [{ to: '12D3KooWExample' }],
+});
+export const Handover = documented('Handover', {
+  description:
+    'The transfer has started. GET /cluster shows the new master in a later term, or the same term if the transfer failed.',
+  properties: { to: Type.String(), term: Type.Integer({ description: 'The term that the transfer ends.' }) },
+  examples: [{ to: '12D3KooWExample', term: 3 }],
+});
 
 const { commitIndex, appliedIndex, lastIndex } = ClusterView.properties.consensus.properties;
 const { health, queued, running } = ClusterView.properties;
 
-export const Cluster = Type.Object(
-  {
+export const Cluster = documented('Cluster', {
+  description: 'The cluster as its master sees it.',
+  properties: {
     cluster_id: Type.String(),
     term: jsonOf(Term),
     master: jsonOf(nullable(NodeId)),
@@ -306,29 +294,25 @@ export const Cluster = Type.Object(
     members: Type.Array(Worker),
     ...jsonProperties({ health, versions: TableVersions, queued, running }),
   },
-  {
-    title: 'Cluster',
-    description: 'The cluster as its master sees it.',
-    examples: [
-      {
-        cluster_id: 'c0ffee',
-        term: 3,
-        master: '12D3KooWExample',
-        voters: ['12D3KooWExample'],
-        learners: [],
-        feature_level: 2,
-        commit_index: 42,
-        applied_index: 42,
-        last_index: 42,
-        members: [workerExample],
-        health: { state: 'healthy', reasons: [] },
-        versions: { members: 1, tasks: 1, profiles: 1, runs: 4, models: 0, observations: 3 },
-        queued: 0,
-        running: 1,
-      },
-    ],
-  },
-);
+  examples: [
+    {
+      cluster_id: 'c0ffee',
+      term: 3,
+      master: '12D3KooWExample',
+      voters: ['12D3KooWExample'],
+      learners: [],
+      feature_level: 2,
+      commit_index: 42,
+      applied_index: 42,
+      last_index: 42,
+      members: [workerExample],
+      health: { state: 'healthy', reasons: [] },
+      versions: { members: 1, tasks: 1, profiles: 1, runs: 4, models: 0, observations: 3 },
+      queued: 0,
+      running: 1,
+    },
+  ],
+});
 export type ClusterJson = Static<typeof Cluster>;
 
 export function presentCluster(view: ClusterView, within: string | null): ClusterJson {

@@ -9,6 +9,7 @@ import { VARIABLE_RULE, Variable } from '../../../../protocols/schema/task.ts';
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
 import type { DeployRequest, UpdateRequest } from '../../../master/functions/deploy-types.ts';
+import { documented } from './fields.ts';
 import { SecretsField, toSecrets } from './secrets.ts';
 import { TaskAnswer } from './tasks.ts';
 
@@ -44,8 +45,8 @@ const changesOf = (description: string) =>
     }),
   );
 
-export const DeployBody = Type.Object(
-  {
+export const DeployBody = documented('DeployRequest', {
+  properties: {
     sha256: Type.Optional({
       ...Sha256,
       description:
@@ -65,35 +66,32 @@ export const DeployBody = Type.Object(
       }),
     ),
   },
-  {
-    title: 'DeployRequest',
-    examples: [{ sha256: taskExample?.sha256, file_name: 'thumbnail.zip', size_from: 'width' }],
-  },
-);
+  examples: [{ sha256: taskExample?.sha256, file_name: 'thumbnail.zip', size_from: 'width' }],
+});
 
 export const PlainNameParams = Type.Object({
   name: { ...FunctionName, description: 'Function name, without a version or alias.' },
 });
 
-export const UpdateBody = Type.Object(
-  {
+export const UpdateBody = documented('FunctionUpdate', {
+  properties: {
     ...SettingsPatch.properties,
     secrets: changesOf('Base64 secret values'),
     secret_environment: changesOf('Secret variables'),
     verify,
     skip_release: SkipRelease,
   },
-  { title: 'FunctionUpdate', examples: [{ environment: { LEVEL: 'debug' }, url: null }] },
-);
+  examples: [{ environment: { LEVEL: 'debug' }, url: null }],
+});
 
-export const RollbackBody = Type.Object(
-  {
+export const RollbackBody = documented('Rollback', {
+  properties: {
     version: whole({ minimum: 1, maximum: 999_999_999, description: 'The version to copy.' }),
     verify,
     skip_release: SkipRelease,
   },
-  { title: 'Rollback', examples: [{ version: 1 }] },
-);
+  examples: [{ version: 1 }],
+});
 
 const toSet = (changes: Changes = {}): Record<string, string> =>
   Object.fromEntries(

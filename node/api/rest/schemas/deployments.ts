@@ -8,7 +8,7 @@ import type { Task } from '../../../../protocols/schema/task.ts';
 import type { Deployed, DeployProgress as Progress } from '../../../master/functions/deploy-types.ts';
 import { PROGRAM_PARTS } from '../../../master/profiling/carry-over.ts';
 import { jsonOf } from '../json.ts';
-import { Refusal, Verbatim } from './fields.ts';
+import { documented, Refusal, Verbatim } from './fields.ts';
 import { presentTask, TaskAnswer } from './tasks.ts';
 
 const [taskExample] = TaskAnswer.examples;
@@ -38,8 +38,9 @@ export const presentProgress = ({ stage, runId, commandRuns }: Progress): Static
   ...presentCommandRuns(commandRuns),
 });
 
-export const DeployAnswer = Type.Object(
-  {
+export const DeployAnswer = documented('Deployment', {
+  description: 'The function version that is now live.',
+  properties: {
     ...TaskAnswer.properties,
     created: Type.Boolean({
       description: 'False if the newest version already had this code and these settings.',
@@ -70,12 +71,8 @@ export const DeployAnswer = Type.Object(
     dropped: Dropped,
     warnings: Type.Array(Type.String()),
   },
-  {
-    title: 'Deployment',
-    description: 'The function version that is now live.',
-    examples: [deploymentExample],
-  },
-);
+  examples: [deploymentExample],
+});
 
 export function presentDeployment(
   { task, isNew, build, commandRuns, carryOver, verification, dropped, warnings }: Deployed,
@@ -91,8 +88,9 @@ export function presentDeployment(
   };
 }
 
-export const PlanAnswer = Type.Object(
-  {
+export const PlanAnswer = documented('DeployPlan', {
+  description: 'What the deployment would replace.',
+  properties: {
     name: Type.String({ description: 'Function name.' }),
     replaces: nullable(Type.Integer({ description: 'The newest version. Null for a new function.' })),
     dropped: Dropped,
@@ -108,27 +106,20 @@ export const PlanAnswer = Type.Object(
       ),
     ),
   },
-  {
-    title: 'DeployPlan',
-    description: 'What the deployment would replace.',
-    examples: [{ name: 'thumbnail', replaces: 2, dropped: [], warnings: [] }],
-  },
-);
+  examples: [{ name: 'thumbnail', replaces: 2, dropped: [], warnings: [] }],
+});
 
-export const DeployProgress = Type.Object(
-  {
+export const DeployProgress = documented('DeployProgress', {
+  description: 'The deployment is in progress. Repeat the request with the same Idempotency-Key.',
+  properties: {
     stage: Type.Enum(['inspect', 'pull', 'resolve', 'install', 'build', 'release', 'verify']),
     run_id: nullable(
       Type.String({ description: 'The run of this stage. A build writes all its output to standard error.' }),
     ),
     command_runs: CommandRuns,
   },
-  {
-    title: 'DeployProgress',
-    description: 'The deployment is in progress. Repeat the request with the same Idempotency-Key.',
-    examples: [{ stage: 'install', run_id: 'run123' }],
-  },
-);
+  examples: [{ stage: 'install', run_id: 'run123' }],
+});
 
 export const Event = Verbatim({
   title: 'FunctionEvent',
@@ -149,17 +140,14 @@ export const InvokeAnswer = Type.Unknown({
   examples: [{ width: 200, height: 150 }],
 });
 
-export const InvokeFailure = Type.Object(
-  {
+export const InvokeFailure = documented('InvokeFailure', {
+  description: 'The handler raised an exception, timed out or was cancelled.',
+  properties: {
     ...Refusal.properties,
     run_id: Type.Optional(Type.String()),
     request_id: Type.Optional(Type.String()),
     failure: Type.Optional(CallFailure),
     exception: Type.Optional(jsonOf(HandlerException)),
   },
-  {
-    title: 'InvokeFailure',
-    description: 'The handler raised an exception, timed out or was cancelled.',
-    examples: [{ code: 'UNPROCESSABLE', message: "KeyError: 'width'", run_id: 'run123' }],
-  },
-);
+  examples: [{ code: 'UNPROCESSABLE', message: "KeyError: 'width'", run_id: 'run123' }],
+});

@@ -7,7 +7,7 @@ import { cookieDomainsAt, reservedBy } from '../../../base/net/domain-names.ts';
 import type { DomainView } from '../../../master/functions/domain-targets.ts';
 import { timestamp } from '../json.ts';
 import type { RouteContext } from '../routes/context.ts';
-import { named, Timestamp } from './fields.ts';
+import { documented, named, Timestamp } from './fields.ts';
 
 export const HostName = name(255, {
   description: 'Host name. It is stored in lower-case ASCII (Punycode), without a final dot.',
@@ -23,15 +23,15 @@ const Target = name(512, {
 });
 
 export const DomainParams = Type.Object({ name: HostName });
-export const DomainBody = Type.Object(
-  { target: Target },
-  { title: 'CustomDomainRequest', examples: [{ target: 'routes:shop' }] },
-);
+export const DomainBody = documented('CustomDomainRequest', {
+  properties: { target: Target },
+  examples: [{ target: 'routes:shop' }],
+});
 export const GrantParams = Type.Object({ pattern: Pattern });
-export const GrantBody = Type.Object(
-  { tenant: TenantName },
-  { title: 'DomainGrantRequest', examples: [{ tenant: 'acme' }] },
-);
+export const GrantBody = documented('DomainGrantRequest', {
+  properties: { tenant: TenantName },
+  examples: [{ tenant: 'acme' }],
+});
 export const WithdrawQuery = Type.Object({
   force: Type.Optional(Type.Boolean({ description: 'Also delete the domains that need the grant.' })),
 });
@@ -70,22 +70,16 @@ const grant = { pattern: '*.example.com', tenant: 'acme', created_at: '2025-01-3
 
 export const DomainAnswer = { ...DomainObject, description: 'The domain.', examples: [domain] };
 export const GrantAnswer = { ...GrantObject, description: 'The grant.', examples: [grant] };
-export const DomainList = Type.Object(
-  { domains: Type.Array(DomainObject), grants: Type.Array(GrantObject) },
-  {
-    title: 'CustomDomainList',
-    description: 'Domains and grants, oldest first.',
-    examples: [{ domains: [domain], grants: [grant] }],
-  },
-);
-export const WithdrawalAnswer = Type.Object(
-  { grant: GrantObject, removed_domains: Type.Array(HostName) },
-  {
-    title: 'DomainWithdrawal',
-    description: 'The withdrawn grant, and the domains that were deleted with it.',
-    examples: [{ grant, removed_domains: [domain.name] }],
-  },
-);
+export const DomainList = documented('CustomDomainList', {
+  description: 'Domains and grants, oldest first.',
+  properties: { domains: Type.Array(DomainObject), grants: Type.Array(GrantObject) },
+  examples: [{ domains: [domain], grants: [grant] }],
+});
+export const WithdrawalAnswer = documented('DomainWithdrawal', {
+  description: 'The withdrawn grant, and the domains that were deleted with it.',
+  properties: { grant: GrantObject, removed_domains: Type.Array(HostName) },
+  examples: [{ grant, removed_domains: [domain.name] }],
+});
 
 export function presentDomain(
   { domain, host, cookieDomains }: DomainView,

@@ -16,15 +16,15 @@ import { nullable } from '../../../../protocols/schema/fields.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
 import type { SourceView } from '../../../master/sources/service.ts';
 import { jsonProperties, timestamp, toJson } from '../json.ts';
-import { named, Timestamp } from './fields.ts';
+import { documented, named, Timestamp } from './fields.ts';
 
 const { name, tenant, functionName } = SourceSettings.properties;
 const sqs = { queue_url: 'https://sqs.eu-west-1.amazonaws.com/111122223333/orders' };
 
 export const SourceParams = Type.Object({ name });
 
-export const SourceBody = Type.Object(
-  {
+export const SourceBody = documented('EventSourceRequest', {
+  properties: {
     function_name: functionName,
     ...SourceFields.properties,
     credentials: Type.Optional(
@@ -34,8 +34,8 @@ export const SourceBody = Type.Object(
       }),
     ),
   },
-  { title: 'EventSourceRequest', examples: [{ function_name: 'process-orders', sqs }] },
-);
+  examples: [{ function_name: 'process-orders', sqs }],
+});
 
 export const ProjectSourceBody = Type.Object({
   name,
@@ -85,14 +85,11 @@ const example: SourceJson = {
 };
 
 export const SourceAnswer = { ...SourceObject, description: 'The event source.', examples: [example] };
-export const SourceList = Type.Object(
-  { event_sources: Type.Array(SourceObject) },
-  {
-    title: 'EventSourceList',
-    description: 'Event sources, oldest first.',
-    examples: [{ event_sources: [example] }],
-  },
-);
+export const SourceList = documented('EventSourceList', {
+  description: 'Event sources, oldest first.',
+  properties: { event_sources: Type.Array(SourceObject) },
+  examples: [{ event_sources: [example] }],
+});
 
 export const presentSource = ({ source, status }: SourceView): SourceJson => ({
   name: source.settings.name,

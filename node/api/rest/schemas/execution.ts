@@ -10,7 +10,7 @@ import {
 } from '../../../../protocols/schema/fields.ts';
 import { MAX_TRIAL_ROUNDS, MIN_TRIAL_ROUNDS } from '../../../../protocols/schema/interference.ts';
 import { PROFILERS } from '../../../../protocols/schema/task.ts';
-import { InputSizeField, Refusal, Verbatim } from './fields.ts';
+import { documented, InputSizeField, Refusal, Verbatim } from './fields.ts';
 import { FileFields } from './files.ts';
 import { runOptionFields } from './run-options.ts';
 import { Result, resultExample } from './run-result.ts';
@@ -32,8 +32,8 @@ const executed = {
   time_limit_seconds: Type.Optional(TimeLimitField),
 };
 
-export const RunBody = Type.Object(
-  {
+export const RunBody = documented('RunRequest', {
+  properties: {
     ...executed,
     max_slowdown: Type.Optional(MaxSlowdownField),
     secrets: Type.Optional(SecretsField),
@@ -45,8 +45,8 @@ export const RunBody = Type.Object(
       }),
     ),
   },
-  { title: 'RunRequest', examples: [{ command: 'python3', task_id: 'task123', input_size: 1024 }] },
-);
+  examples: [{ command: 'python3', task_id: 'task123', input_size: 1024 }],
+});
 export type RunBodyJson = Static<typeof RunBody>;
 
 export const NOT_READY =
@@ -72,8 +72,8 @@ export const RunAnswer = Type.Union(
   },
 );
 
-export const BenchmarkBody = Type.Object(
-  {
+export const BenchmarkBody = documented('BenchmarkRequest', {
+  properties: {
     ...executed,
     profiler: Type.Optional(
       Type.Enum(['auto', ...PROFILERS], {
@@ -99,24 +99,19 @@ export const BenchmarkBody = Type.Object(
       }),
     ),
   },
-  {
-    title: 'BenchmarkRequest',
-    examples: [{ command: 'python3', task_id: 'task123', input_size: 1024, profiler: 'auto' }],
-  },
-);
+  examples: [{ command: 'python3', task_id: 'task123', input_size: 1024, profiler: 'auto' }],
+});
 
-export const BenchmarkProgress = Type.Object(
-  { idempotency_key: Type.String(), poll_within_seconds: Type.Number() },
-  {
-    title: 'BenchmarkProgress',
-    description:
-      'The benchmark is running. Repeat the request with this Idempotency-Key in time, or it is cancelled.',
-    examples: [{ idempotency_key: 'key123', poll_within_seconds: 30 }],
-  },
-);
+export const BenchmarkProgress = documented('BenchmarkProgress', {
+  description:
+    'The benchmark is running. Repeat the request with this Idempotency-Key in time, or it is cancelled.',
+  properties: { idempotency_key: Type.String(), poll_within_seconds: Type.Number() },
+  examples: [{ idempotency_key: 'key123', poll_within_seconds: 30 }],
+});
 
-export const BenchmarkAnswer = Type.Object(
-  {
+export const BenchmarkAnswer = documented('Benchmark', {
+  description: 'The task is ready for execution.',
+  properties: {
     message: Type.String(),
     exec_time: Type.Object({
       input_size: Type.Integer(),
@@ -126,18 +121,14 @@ export const BenchmarkAnswer = Type.Object(
       }),
     }),
   },
-  {
-    title: 'Benchmark',
-    description: 'The task is ready for execution.',
-    examples: [{ message: BENCHMARKED, exec_time: { input_size: 1024, time: '15ms' } }],
-  },
-);
+  examples: [{ message: BENCHMARKED, exec_time: { input_size: 1024, time: '15ms' } }],
+});
 
 export const PARAMETERS_DESCRIPTION =
   'Any JSON value. The program receives it byte for byte on standard input and, up to 100 KiB, in FSCHED_PARAMETERS; FSCHED_PARAMETERS_BYTES has its size. A handler receives it as its event. The input size is the field that the function names in `size_from`, else `input_size`, else a guess: the length in bytes.';
 
-export const SubmitBody = Type.Object(
-  {
+export const SubmitBody = documented('Submission', {
+  properties: {
     function_name: {
       ...FunctionName,
       description: 'Function to run: NAME for the newest version, NAME@VERSION or NAME@ALIAS.',
@@ -155,46 +146,40 @@ export const SubmitBody = Type.Object(
     ),
     ...FileFields.properties,
   },
-  { title: 'Submission', examples: [{ function_name: 'my_function', parameters: { arg1: 'value1' } }] },
-);
+  examples: [{ function_name: 'my_function', parameters: { arg1: 'value1' } }],
+});
 
 export type SubmitBodyJson = Static<typeof SubmitBody>;
 
 export const MAX_BATCH = 10_000;
-export const BatchBody = Type.Object(
-  { runs: Type.Array(SubmitBody, { minItems: 1, maxItems: MAX_BATCH }) },
-  {
-    title: 'Batch',
-    examples: [
-      {
-        runs: [
-          { function_name: 'squares', parameters: { input_size: 1000 } },
-          { function_name: 'squares', parameters: { input_size: 2000 } },
-        ],
-      },
-    ],
-  },
-);
+export const BatchBody = documented('Batch', {
+  properties: { runs: Type.Array(SubmitBody, { minItems: 1, maxItems: MAX_BATCH }) },
+  examples: [
+    {
+      runs: [
+        { function_name: 'squares', parameters: { input_size: 1000 } },
+        { function_name: 'squares', parameters: { input_size: 2000 } },
+      ],
+    },
+  ],
+});
 
-export const BatchAnswer = Type.Object(
-  {
+export const BatchAnswer = documented('BatchAnswer', {
+  description: 'Entries with a run_id are committed and will execute.',
+  properties: {
     runs: Type.Array(Type.Union([Type.Object({ run_id: Type.String(), state }), Refusal]), {
       description: 'In request order: each created run, or the reason it was rejected.',
     }),
   },
-  {
-    title: 'BatchAnswer',
-    description: 'Entries with a run_id are committed and will execute.',
-    examples: [
-      {
-        runs: [
-          { run_id: 'run123', state: 'queued' },
-          { code: 'QUEUE_FULL', message: 'the queue is full; try again later' },
-        ],
-      },
-    ],
-  },
-);
+  examples: [
+    {
+      runs: [
+        { run_id: 'run123', state: 'queued' },
+        { code: 'QUEUE_FULL', message: 'the queue is full; try again later' },
+      ],
+    },
+  ],
+});
 
 export const SubmitQuery = Type.Object({
   wait: Type.Optional(
@@ -207,12 +192,9 @@ export const SubmitQuery = Type.Object({
   ),
 });
 
-export const Accepted = Type.Object(
-  { run_id: Type.String(), status_url: Type.String(), state },
-  {
-    title: 'AcceptedRun',
-    description: 'The run is committed and will execute.',
-    headers: { location: { type: 'string', description: 'Path at which to poll the run.' } },
-    examples: [{ run_id: 'run123', status_url: '/runs/run123', state: 'queued' }],
-  },
-);
+export const Accepted = documented('AcceptedRun', {
+  description: 'The run is committed and will execute.',
+  properties: { run_id: Type.String(), status_url: Type.String(), state },
+  headers: { location: { type: 'string', description: 'Path at which to poll the run.' } },
+  examples: [{ run_id: 'run123', status_url: '/runs/run123', state: 'queued' }],
+});

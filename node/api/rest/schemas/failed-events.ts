@@ -9,7 +9,7 @@ import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { OutletStatus } from '../../../master/async-events/delivery-loop.ts';
 import type { Handled } from '../../../master/async-events/failed-events.ts';
 import { invocationsOf } from '../../../master/async-events/records.ts';
-import { Refusal } from './fields.ts';
+import { documented, Refusal } from './fields.ts';
 import { PageQuery, pageProperties } from './pages.ts';
 
 const { Optional } = Type;
@@ -57,18 +57,15 @@ const example = {
   event_bytes: 17,
 };
 
-export const FailedEventList = Type.Object(
-  {
+export const FailedEventList = documented('FailedEventList', {
+  description: 'Newest first.',
+  properties: {
     failed_events: Type.Array(FailedEvent),
     ...pageProperties,
     destinations: Type.Array(DestinationState, { description: 'The destinations that have been used.' }),
   },
-  {
-    title: 'FailedEventList',
-    description: 'Newest first.',
-    examples: [{ failed_events: [example], total: 1, next: null, destinations: [] }],
-  },
-);
+  examples: [{ failed_events: [example], total: 1, next: null, destinations: [] }],
+});
 
 export const EventAnswer = Type.Unknown({
   title: 'FailedEvent',
@@ -90,13 +87,13 @@ const selection = {
   ),
 };
 
-export const DiscardBody = Type.Object(selection, {
-  title: 'DiscardRequest',
+export const DiscardBody = documented('DiscardRequest', {
+  properties: selection,
   examples: [{ run_ids: ['run123'] }],
 });
 
-export const ReplayBody = Type.Object(
-  {
+export const ReplayBody = documented('ReplayRequest', {
+  properties: {
     ...selection,
     to: Optional({
       ...Qualifier,
@@ -104,11 +101,12 @@ export const ReplayBody = Type.Object(
         'An alias or a version. Default: the alias that the event was sent to, or else the newest version.',
     }),
   },
-  { title: 'ReplayRequest', examples: [{ function_name: 'mail' }] },
-);
+  examples: [{ function_name: 'mail' }],
+});
 
-export const HandledEvents = Type.Object(
-  {
+export const HandledEvents = documented('HandledEvents', {
+  description: 'The events that left the list, and those that stay.',
+  properties: {
     done: Type.Array(
       Type.Object({
         run_id: Type.String(),
@@ -125,20 +123,16 @@ export const HandledEvents = Type.Object(
       Type.String({ description: 'Why the remaining events must wait, such as a full queue.' }),
     ),
   },
-  {
-    title: 'HandledEvents',
-    description: 'The events that left the list, and those that stay.',
-    examples: [
-      {
-        done: [{ run_id: 'run123', replay_run_id: 'run124' }],
-        refused: [],
-        remaining: 0,
-        until: '2025-01-31T12:00:00.000Z',
-        obstacle: null,
-      },
-    ],
-  },
-);
+  examples: [
+    {
+      done: [{ run_id: 'run123', replay_run_id: 'run124' }],
+      refused: [],
+      remaining: 0,
+      until: '2025-01-31T12:00:00.000Z',
+      obstacle: null,
+    },
+  ],
+});
 
 export function presentFailedEvent(run: Run): Static<typeof FailedEvent> {
   const { spec, state, error, finishedAtMs } = run;

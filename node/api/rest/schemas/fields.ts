@@ -13,6 +13,12 @@ export { toNeeds } from '../../../../protocols/schema/run-options.ts';
 export const named = <P extends TProperties>(title: string, properties: P) =>
   Type.Object(properties, { title });
 
+/** A named object schema that is the whole body of a request or response, with its description and examples. */
+export const documented = <P extends TProperties>(
+  title: string,
+  { properties, ...annotations }: TSchemaOptions & { readonly properties: P },
+) => Type.Object(properties, { title, ...annotations });
+
 /** The input size is a number, or a string of digits as old clients send it. */
 export const InputSizeField = Type.Union([InputSize, Type.String({ pattern: '^[0-9]{1,16}$' })], {
   description:
@@ -28,10 +34,11 @@ export const toMs = (seconds: number | undefined): number | null =>
 export const { request: needsFields, response: NeedsShown, present: presentNeeds } = RUN_OPTIONS.needs;
 
 export const MessageBody = (description: string, example: string) =>
-  Type.Object(
-    { message: Type.String() },
-    { title: 'Message', description, examples: [{ message: example }] },
-  );
+  documented('Message', {
+    description,
+    properties: { message: Type.String() },
+    examples: [{ message: example }],
+  });
 
 /** Describes a response that is not JSON. */
 export const RawBody = (mediaType: string, description: string, example: string) => ({

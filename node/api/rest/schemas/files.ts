@@ -12,7 +12,7 @@ import {
 } from '../../../../protocols/schema/files.ts';
 import type { CallRequest } from '../../../master/functions/function-call.ts';
 import { jsonProperties, timestamp } from '../json.ts';
-import { named, Timestamp } from './fields.ts';
+import { documented, named, Timestamp } from './fields.ts';
 
 const Input = Type.Union(
   [
@@ -72,14 +72,11 @@ export const FileAnswer = {
   description: 'The file is on disk at a quorum.',
   examples: [example],
 };
-export const FileList = Type.Object(
-  { files: Type.Array(UploadedFile) },
-  {
-    title: 'UploadedFileList',
-    description: 'Uploaded files, oldest first.',
-    examples: [{ files: [example] }],
-  },
-);
+export const FileList = documented('UploadedFileList', {
+  description: 'Uploaded files, oldest first.',
+  properties: { files: Type.Array(UploadedFile) },
+  examples: [{ files: [example] }],
+});
 
 export const presentUpload = ({
   uploadedAtMs,

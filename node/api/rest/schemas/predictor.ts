@@ -21,13 +21,16 @@ import { PROFILERS } from '../../../../protocols/schema/task.ts';
 import { VERDICTS } from '../../../master/profiling/findings.ts';
 import type { Explanation, PredictorView } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
-import { named, Timestamp } from './fields.ts';
+import { documented, named, Timestamp } from './fields.ts';
 import { Drift, meanOrNull } from './tasks.ts';
 
-export const Generosity = Type.Object(
-  { generosity: Type.Number({ description: 'How much cache a run is granted beyond what it needs.' }) },
-  { title: 'Generosity', description: 'The current generosity.', examples: [{ generosity: -0.1 }] },
-);
+export const Generosity = documented('Generosity', {
+  description: 'The current generosity.',
+  properties: {
+    generosity: Type.Number({ description: 'How much cache a run is granted beyond what it needs.' }),
+  },
+  examples: [{ generosity: -0.1 }],
+});
 
 const { tasks, points } = jsonProperties(LearnedFrom.properties);
 
@@ -45,8 +48,9 @@ const ModelNode = Type.Object({
   ),
 });
 
-export const Model = Type.Object(
-  {
+export const Model = documented('Model', {
+  description: 'The predictor in use, its versions and the version on each node.',
+  properties: {
     model: Type.String(),
     backend: Backend,
     version: Type.Integer({ description: 'Model version that the master uses; 0 is the bundled model.' }),
@@ -66,47 +70,41 @@ export const Model = Type.Object(
       last: nullable(Type.String({ description: 'Outcome of the last training under the current master.' })),
     }),
   },
-  {
-    title: 'Model',
-    description: 'The predictor in use, its versions and the version on each node.',
-    examples: [
-      {
-        model: 'fsched',
-        backend: PREDICTION_BACKEND,
-        version: 1,
-        description: 'A learned model of slowdown by bytes of cache.',
-        generosity: -0.1,
-        sha256: '9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08',
-        current: 1,
-        versions: [
-          {
-            version: 1,
-            sha256: '9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08',
-            size: 81_920,
-            base: 0,
-            before: { loss: 0.9, within: 0.94, ways_ratio: 1.2, questions: 400 },
-            after: { loss: 0.7, within: 0.96, ways_ratio: 1.1, questions: 400 },
-            extent: { functions: 34, curves: 210, points: 3400 },
-            learned: { tasks: 4, points: 30 },
-            seed: 42,
-            backend: 'wasm',
-            node: '12D3KooWExample',
-            trained_at: '2025-01-31T12:00:00.000Z',
-          },
-        ],
-        dropped: [],
-        nodes: [
-          { id: '12D3KooWExample', name: 'alpha', alive: true, version: 1, backend: PREDICTION_BACKEND },
-        ],
-        training: { running: null, last: 'version 1 was accepted' },
-      },
-    ],
-  },
-);
+  examples: [
+    {
+      model: 'fsched',
+      backend: PREDICTION_BACKEND,
+      version: 1,
+      description: 'A learned model of slowdown by bytes of cache.',
+      generosity: -0.1,
+      sha256: '9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08',
+      current: 1,
+      versions: [
+        {
+          version: 1,
+          sha256: '9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08',
+          size: 81_920,
+          base: 0,
+          before: { loss: 0.9, within: 0.94, ways_ratio: 1.2, questions: 400 },
+          after: { loss: 0.7, within: 0.96, ways_ratio: 1.1, questions: 400 },
+          extent: { functions: 34, curves: 210, points: 3400 },
+          learned: { tasks: 4, points: 30 },
+          seed: 42,
+          backend: 'wasm',
+          node: '12D3KooWExample',
+          trained_at: '2025-01-31T12:00:00.000Z',
+        },
+      ],
+      dropped: [],
+      nodes: [{ id: '12D3KooWExample', name: 'alpha', alive: true, version: 1, backend: PREDICTION_BACKEND }],
+      training: { running: null, last: 'version 1 was accepted' },
+    },
+  ],
+});
 export type ModelJson = Static<typeof Model>;
 
-export const SelectBody = Type.Object(
-  {
+export const SelectBody = documented('ModelChoice', {
+  properties: {
     version: Type.Integer({
       minimum: 0,
       maximum: Number.MAX_SAFE_INTEGER,
@@ -114,26 +112,20 @@ export const SelectBody = Type.Object(
       'x-expected': 'a version that GET /predictor/model lists, or 0',
     }),
   },
-  { title: 'ModelChoice', examples: [{ version: 1 }] },
-);
+  examples: [{ version: 1 }],
+});
 
-export const Selected = Type.Object(
-  { message: Type.String(), current: Type.Integer() },
-  {
-    title: 'ChosenModel',
-    description: 'The selection is committed. Nodes load the version in the background.',
-    examples: [{ message: 'version 1 is now current', current: 1 }],
-  },
-);
+export const Selected = documented('ChosenModel', {
+  description: 'The selection is committed. Nodes load the version in the background.',
+  properties: { message: Type.String(), current: Type.Integer() },
+  examples: [{ message: 'version 1 is now current', current: 1 }],
+});
 
-export const TrainingBegun = Type.Object(
-  { message: Type.String(), tasks, points },
-  {
-    title: 'Training',
-    description: 'Training continues in the background; see `training` in GET /predictor/model.',
-    examples: [{ message: 'training started on 30 points of 4 tasks', tasks: 4, points: 30 }],
-  },
-);
+export const TrainingBegun = documented('Training', {
+  description: 'Training continues in the background; see `training` in GET /predictor/model.',
+  properties: { message: Type.String(), tasks, points },
+  examples: [{ message: 'training started on 30 points of 4 tasks', tasks: 4, points: 30 }],
+});
 
 export const ExplainQuery = Type.Object({
   task_id: Type.Optional(TaskId),

@@ -17,7 +17,7 @@ import { timestamp } from '../json.ts';
 import { DeployBody, toDeployRequest } from './deploy-requests.ts';
 import { DeployAnswer, deploymentExample } from './deployments.ts';
 import { ProjectSourceBody, settingsOf } from './event-sources.ts';
-import { named, Timestamp } from './fields.ts';
+import { documented, named, Timestamp } from './fields.ts';
 import { RouteSetBody, toRouteSet } from './route-sets.ts';
 
 const { name, tenant } = Project.properties;
@@ -47,8 +47,8 @@ const ScheduleBody = Type.Object({
   paused: Type.Optional(Type.Boolean()),
 });
 
-export const ProjectBody = Type.Object(
-  {
+export const ProjectBody = documented('ProjectRequest', {
+  properties: {
     functions: Type.Array(FunctionBody, { minItems: 1, maxItems: MAX_PROJECT_FUNCTIONS }),
     schedules: Type.Optional(Type.Array(ScheduleBody, { maxItems: MAX_PROJECT_SCHEDULES })),
     event_sources: Type.Optional(Type.Array(ProjectSourceBody, { maxItems: MAX_EVENT_SOURCES })),
@@ -56,18 +56,15 @@ export const ProjectBody = Type.Object(
     upgrade,
     verify,
   },
-  {
-    title: 'ProjectRequest',
-    examples: [
-      {
-        functions: [
-          { name: 'get-item', sha256: 'ab'.repeat(32), file_name: 'api.zip', handler: 'app.handler' },
-        ],
-        http: { routes: [{ method: 'GET', path: '/items/{id}', function_name: 'get-item' }] },
-      },
-    ],
-  },
-);
+  examples: [
+    {
+      functions: [
+        { name: 'get-item', sha256: 'ab'.repeat(32), file_name: 'api.zip', handler: 'app.handler' },
+      ],
+      http: { routes: [{ method: 'GET', path: '/items/{id}', function_name: 'get-item' }] },
+    },
+  ],
+});
 
 export const ProjectParams = Type.Object({ name });
 
@@ -96,23 +93,21 @@ const example = {
 };
 
 export const ProjectAnswer = { ...ProjectObject, description: 'The project.', examples: [example] };
-export const ProjectList = Type.Object(
-  { projects: Type.Array(ProjectObject) },
-  { title: 'ProjectList', description: 'Projects, oldest first.', examples: [{ projects: [example] }] },
-);
-export const ProjectDeployment = Type.Object(
-  {
+export const ProjectList = documented('ProjectList', {
+  description: 'Projects, oldest first.',
+  properties: { projects: Type.Array(ProjectObject) },
+  examples: [{ projects: [example] }],
+});
+export const ProjectDeployment = documented('ProjectDeployment', {
+  description: 'The function versions that are now live, in the order of the request.',
+  properties: {
     name,
     url,
     functions: Type.Array(Type.Object(DeployAnswer.properties)),
     warnings: Type.Array(Type.String()),
   },
-  {
-    title: 'ProjectDeployment',
-    description: 'The function versions that are now live, in the order of the request.',
-    examples: [{ name: example.name, url: example.url, functions: [deploymentExample], warnings: [] }],
-  },
-);
+  examples: [{ name: example.name, url: example.url, functions: [deploymentExample], warnings: [] }],
+});
 
 export function toProjectRequest(
   owner: QualifiedName,

@@ -3,11 +3,12 @@ import Type, { type Static } from 'typebox';
 import { RegistryName } from '../../../../protocols/schema/oci-image.ts';
 import { RegistryCredentials, type RegistryLogin } from '../../../../protocols/schema/registry-login.ts';
 import { TenantName } from '../../../../protocols/schema/tenant.ts';
+import { documented } from './fields.ts';
 
 export const RegistryParams = Type.Object({ registry: RegistryName });
 
-export const LoginBody = Type.Object(RegistryCredentials.properties, {
-  title: 'RegistryCredentials',
+export const LoginBody = documented('RegistryCredentials', {
+  properties: RegistryCredentials.properties,
   examples: [{ username: 'deploy', password: 'an access token' }],
 });
 
@@ -18,24 +19,22 @@ const example = {
   updated_at: '2026-01-01T00:00:00.000Z',
 };
 
-export const LoginAnswer = Type.Object(
-  {
+export const LoginAnswer = documented('RegistryLogin', {
+  description: 'Stored credentials, without the password.',
+  properties: {
     registry: RegistryName,
     tenant: TenantName,
     username: RegistryCredentials.properties.username,
     updated_at: Type.String({ format: 'date-time', description: 'When the credentials were stored.' }),
   },
-  { title: 'RegistryLogin', description: 'Stored credentials, without the password.', examples: [example] },
-);
+  examples: [example],
+});
 
-export const LoginList = Type.Object(
-  { registries: Type.Array(LoginAnswer) },
-  {
-    title: 'RegistryLoginList',
-    description: 'The registries with credentials.',
-    examples: [{ registries: [example] }],
-  },
-);
+export const LoginList = documented('RegistryLoginList', {
+  description: 'The registries with credentials.',
+  properties: { registries: Type.Array(LoginAnswer) },
+  examples: [{ registries: [example] }],
+});
 
 export const presentLogin = ({
   registry,

@@ -12,7 +12,7 @@ import { MAX_ROUTES, Route, RouteSet } from '../../../../protocols/schema/route-
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import type { RouteSetRequest } from '../../../master/functions/route-service.ts';
 import { timestamp } from '../json.ts';
-import { named, Timestamp } from './fields.ts';
+import { documented, named, Timestamp } from './fields.ts';
 
 const { method, path, functionName, payload, access, authorizer, scopes } = Route.properties;
 const { name, tenant, stage, stageVariables, binaryMediaTypes } = RouteSet.properties;
@@ -36,8 +36,8 @@ const settings = {
 };
 const common = { method: 'GET', path: '/items/{id}', function_name: 'get-item' } as const;
 
-export const RouteSetBody = Type.Object(
-  {
+export const RouteSetBody = documented('RouteSetRequest', {
+  properties: {
     routes: Type.Array(
       Type.Object({
         method,
@@ -53,8 +53,8 @@ export const RouteSetBody = Type.Object(
     ),
     ...settings,
   },
-  { title: 'RouteSetRequest', examples: [{ routes: [{ ...common, access: 'public' }] }] },
-);
+  examples: [{ routes: [{ ...common, access: 'public' }] }],
+});
 
 export const RouteSetParams = Type.Object({ name });
 
@@ -90,10 +90,11 @@ const example = {
 };
 
 export const RouteSetAnswer = { ...RouteSetObject, description: 'The route set.', examples: [example] };
-export const RouteSetList = Type.Object(
-  { route_sets: Type.Array(RouteSetObject) },
-  { title: 'RouteSetList', description: 'Route sets, oldest first.', examples: [{ route_sets: [example] }] },
-);
+export const RouteSetList = documented('RouteSetList', {
+  description: 'Route sets, oldest first.',
+  properties: { route_sets: Type.Array(RouteSetObject) },
+  examples: [{ route_sets: [example] }],
+});
 
 const guardOf = (route: Pick<Route, 'authorizer' | 'scopes'>) => ({
   ...(route.authorizer !== undefined && { authorizer: route.authorizer }),

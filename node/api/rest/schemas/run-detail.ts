@@ -8,6 +8,7 @@ import type { RunView } from '../backend.ts';
 import { jsonOf } from '../json.ts';
 import { whyWays } from '../why-ways.ts';
 import { AttemptJson, presentAttempt } from './attempts.ts';
+import { documented } from './fields.ts';
 import { presentResult, Result, resultExample } from './run-result.ts';
 import { presentRun, RunSummary, summaryExample } from './runs.ts';
 
@@ -49,8 +50,9 @@ const Receipt = Type.Object(
   },
 );
 
-export const RunDetail = Type.Object(
-  {
+export const RunDetail = documented('RunDetail', {
+  description: 'The run, with its result once it has finished.',
+  properties: {
     ...RunSummary.properties,
     waits: nullable(
       Type.Object(
@@ -94,30 +96,25 @@ export const RunDetail = Type.Object(
     ),
     result: nullable(Result),
   },
-  {
-    title: 'RunDetail',
-    description: 'The run, with its result once it has finished.',
-    examples: [
-      {
-        ...summaryExample,
-        waits: null,
-        ways_reason:
-          '3 ways keep it within 5 % of its time with the whole cache; 1 more was free and helps it',
-        node_reason: 'alpha had capacity; beta had too few free ways',
-        receipt: {
-          alone_seconds: 0.014,
-          alone_least_seconds: 0.012,
-          alone_most_seconds: 0.015,
-          sharing_cost_seconds: 0.001,
-          basis: 'its ways were not enforced, and it shared the cache with 1 other run on average',
-        },
-        race: null,
-        rival_of: null,
-        result: resultExample,
+  examples: [
+    {
+      ...summaryExample,
+      waits: null,
+      ways_reason: '3 ways keep it within 5 % of its time with the whole cache; 1 more was free and helps it',
+      node_reason: 'alpha had capacity; beta had too few free ways',
+      receipt: {
+        alone_seconds: 0.014,
+        alone_least_seconds: 0.012,
+        alone_most_seconds: 0.015,
+        sharing_cost_seconds: 0.001,
+        basis: 'its ways were not enforced, and it shared the cache with 1 other run on average',
       },
-    ],
-  },
-);
+      race: null,
+      rival_of: null,
+      result: resultExample,
+    },
+  ],
+});
 export type RunDetailJson = Static<typeof RunDetail>;
 
 export const presentRunDetail = (view: RunView): RunDetailJson => ({

@@ -9,7 +9,7 @@ import { isBestEffort } from '../../../master/scheduler/demand.ts';
 import type { RunPage } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { reportedChoice } from '../why-ways.ts';
-import { named, Timestamp } from './fields.ts';
+import { documented, named, Timestamp } from './fields.ts';
 import { formatCursor, PageQuery, pageProperties } from './pages.ts';
 import { presentRunOptions, shownOptionFields } from './run-options.ts';
 import { choice, choiceExample, timestampOrNull } from './run-result.ts';
@@ -84,8 +84,9 @@ export const summaryExample: RunSummaryJson = {
   error: null,
 };
 
-export const RunList = Type.Object(
-  {
+export const RunList = documented('RunList', {
+  description: 'Runs, newest first.',
+  properties: {
     runs: Type.Array(RunSummary),
     ...pageProperties,
     unsearched: Type.Optional(
@@ -95,12 +96,8 @@ export const RunList = Type.Object(
       }),
     ),
   },
-  {
-    title: 'RunList',
-    description: 'Runs, newest first.',
-    examples: [{ runs: [summaryExample], total: 1, next: null }],
-  },
-);
+  examples: [{ runs: [summaryExample], total: 1, next: null }],
+});
 export type RunListJson = Static<typeof RunList>;
 
 export const RunQuery = Type.Object({

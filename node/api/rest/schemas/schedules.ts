@@ -9,7 +9,7 @@ import type { ScheduleRequest } from '../../../master/requests.ts';
 import type { ScheduleView } from '../../../master/triggers/schedule-service.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { PARAMETERS_DESCRIPTION, SubmitBody } from './execution.ts';
-import { named, Timestamp } from './fields.ts';
+import { documented, named, Timestamp } from './fields.ts';
 import { RecurringOptionsJson, recurringOptionFields, toRecurringOptions } from './run-options.ts';
 
 const { name, cron, timezone, missed, overlap } = Schedule.properties;
@@ -27,8 +27,8 @@ const bodyExample = {
   parameters: { input_size: 1000 },
 } as const;
 
-export const ScheduleBody = Type.Object(
-  {
+export const ScheduleBody = documented('ScheduleRequest', {
+  properties: {
     name,
     function_name: {
       ...function_name,
@@ -43,19 +43,19 @@ export const ScheduleBody = Type.Object(
     missed: Type.Optional({ ...missed, default: DEFAULTS.missed }),
     overlap: Type.Optional({ ...overlap, default: DEFAULTS.overlap }),
   },
-  { title: 'ScheduleRequest', examples: [bodyExample] },
-);
+  examples: [bodyExample],
+});
 
 export const ScheduleParams = Type.Object({ name: ScheduleName });
 
-export const PauseBody = Type.Object(
-  {
+export const PauseBody = documented('SchedulePause', {
+  properties: {
     paused: Type.Boolean({
       description: 'True pauses the schedule, false resumes it. Occurrences during the pause are skipped.',
     }),
   },
-  { title: 'SchedulePause', examples: [{ paused: true }] },
-);
+  examples: [{ paused: true }],
+});
 
 const {
   id: _,
@@ -116,10 +116,11 @@ const example: ScheduleJson = {
 };
 
 export const ScheduleAnswer = { ...ScheduleObject, description: 'The schedule.', examples: [example] };
-export const ScheduleList = Type.Object(
-  { schedules: Type.Array(ScheduleObject) },
-  { title: 'ScheduleList', description: 'Schedules, oldest first.', examples: [{ schedules: [example] }] },
-);
+export const ScheduleList = documented('ScheduleList', {
+  description: 'Schedules, oldest first.',
+  properties: { schedules: Type.Array(ScheduleObject) },
+  examples: [{ schedules: [example] }],
+});
 
 export function presentSchedule(view: ScheduleView): ScheduleJson {
   const { schedule, paused, nextAtMs, lastRun, lastRunState, lastSkipped, trouble } = view;

@@ -6,7 +6,7 @@ import { TenantName } from '../../../../protocols/schema/tenant.ts';
 import { Scope } from '../../../../protocols/schema/token.ts';
 import type { Principal } from '../../../calls/http/principal.ts';
 import type { RestBackend } from '../backend.ts';
-import { named } from './fields.ts';
+import { documented, named } from './fields.ts';
 
 const Health = named('Health', {
   status: Type.Enum(['ok', 'no_master', 'disk_full', 'removed'], {
@@ -61,13 +61,15 @@ export const HealthAnswer = Type.Union([Health, BriefHealth], {
   examples: [example, briefExample],
 });
 
-export const ProbeAnswer = Type.Object(
-  { status: Type.Literal('ok') },
-  { title: 'Probe', description: 'Yes.', examples: [{ status: 'ok' }] },
-);
+export const ProbeAnswer = documented('Probe', {
+  description: 'Yes.',
+  properties: { status: Type.Literal('ok') },
+  examples: [{ status: 'ok' }],
+});
 
-export const Caller = Type.Object(
-  {
+export const Caller = documented('Caller', {
+  description: 'The authenticated caller.',
+  properties: {
     who: Type.String({ description: 'Name of the token, user or node.' }),
     scope: { ...Scope, description: "The caller's permissions." },
     tenant: nullable({
@@ -75,24 +77,21 @@ export const Caller = Type.Object(
       description: 'The tenant that the caller is restricted to. Null for all tenants.',
     }),
   },
-  {
-    title: 'Caller',
-    description: 'The authenticated caller.',
-    examples: [{ who: 'ci', scope: 'submit', tenant: null }],
-  },
-);
+  examples: [{ who: 'ci', scope: 'submit', tenant: null }],
+});
 export type CallerJson = Static<typeof Caller>;
 
 export const presentCaller = ({ who, scope, tenant }: Principal): CallerJson => ({ who, scope, tenant });
 
-export const Index = Type.Object(
-  { name: Type.String(), version: Type.String(), links: Type.Record(Type.String(), Type.String()) },
-  {
-    title: 'Index',
-    description: 'Links to the main endpoints.',
-    examples: [{ name: 'fsched', version: '0.4.0', links: { openapi: '/openapi.json' } }],
+export const Index = documented('Index', {
+  description: 'Links to the main endpoints.',
+  properties: {
+    name: Type.String(),
+    version: Type.String(),
+    links: Type.Record(Type.String(), Type.String()),
   },
-);
+  examples: [{ name: 'fsched', version: '0.4.0', links: { openapi: '/openapi.json' } }],
+});
 
 const NO_MASTER_YET =
   'there is no master now: an election is in progress, or a majority of the voters is down';

@@ -16,23 +16,21 @@ import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { DriftView } from '../../../../protocols/schema/views.ts';
 import type { TaskView } from '../backend.ts';
 import { jsonOf, jsonProperties, toJson } from '../json.ts';
-import { NeedsShown, named, needsFields, presentNeeds } from './fields.ts';
+import { documented, NeedsShown, named, needsFields, presentNeeds } from './fields.ts';
 import { FunctionFields, presentFunctionFields } from './function-fields.ts';
 import { OptionalPageQuery, pageProperties } from './pages.ts';
 import { presentTaskSecrets, SecretNames, SecretsField } from './secrets.ts';
 import { presentVariables, VariablesField } from './variables.ts';
 
-export const TaskIdBody = Type.Object(
-  { task_id: Type.String(), warnings: Type.Optional(Type.Array(Type.String())) },
-  {
-    title: 'NewTask',
-    description: 'The task is stored on a majority of the voters.',
-    examples: [{ task_id: 'task123' }],
-  },
-);
+export const TaskIdBody = documented('NewTask', {
+  description: 'The task is stored on a majority of the voters.',
+  properties: { task_id: Type.String(), warnings: Type.Optional(Type.Array(Type.String())) },
+  examples: [{ task_id: 'task123' }],
+});
 
-export const UploadForm = Type.Object(
-  {
+export const UploadForm = documented('Upload', {
+  description: 'The file, and optional fields before or after it.',
+  properties: {
     file: Type.String({ format: 'binary', description: 'The program. Its name must not contain a path.' }),
     name: Type.Optional(
       Type.String({
@@ -67,8 +65,7 @@ export const UploadForm = Type.Object(
     settings: Type.Optional(SettingsFields),
     ...needsFields,
   },
-  { title: 'Upload', description: 'The file, and optional fields before or after it.' },
-);
+});
 
 const MostRunning = nullable(MaxRunning);
 
@@ -223,14 +220,11 @@ const taskExample = {
 };
 
 export const TaskQuery = Type.Object(OptionalPageQuery);
-export const TaskList = Type.Object(
-  { tasks: Type.Array(Task), ...pageProperties },
-  {
-    title: 'TaskList',
-    description: 'Tasks, newest first.',
-    examples: [{ tasks: [taskExample], total: 1, next: null }],
-  },
-);
+export const TaskList = documented('TaskList', {
+  description: 'Tasks, newest first.',
+  properties: { tasks: Type.Array(Task), ...pageProperties },
+  examples: [{ tasks: [taskExample], total: 1, next: null }],
+});
 
 const ConfiguredUrl = Type.Object(
   {
@@ -243,8 +237,9 @@ const ConfiguredUrl = Type.Object(
   },
 );
 
-export const TaskDetail = Type.Object(
-  {
+export const TaskDetail = documented('TaskDetail', {
+  description: 'The task and its profiles.',
+  properties: {
     ...Task.properties,
     profiles: Type.Array(ProfileBody),
     drift: Drift,
@@ -256,40 +251,36 @@ export const TaskDetail = Type.Object(
     ),
     configured_url: Type.Optional(ConfiguredUrl),
   },
-  {
-    title: 'TaskDetail',
-    description: 'The task and its profiles.',
-    examples: [
-      {
-        ...taskExample,
-        profiles: [
-          {
-            input_size: 1024,
-            command: 'python3',
-            profiler: 'wallclock',
-            note: null,
-            ways: 16,
-            way_bytes: 1048576,
-            cpu_model: 'Example CPU',
-            pages: 780,
-            node: '12D3KooWExample',
-            measured_at: '2025-01-31T12:01:00.000Z',
-            points: [
-              {
-                ways: 16,
-                seconds: [0.015, 0.015],
-                bandwidth_bytes_per_second: null,
-                mean_seconds: 0.015,
-                spread_seconds: 0,
-              },
-            ],
-          },
-        ],
-        drift: null,
-      },
-    ],
-  },
-);
+  examples: [
+    {
+      ...taskExample,
+      profiles: [
+        {
+          input_size: 1024,
+          command: 'python3',
+          profiler: 'wallclock',
+          note: null,
+          ways: 16,
+          way_bytes: 1048576,
+          cpu_model: 'Example CPU',
+          pages: 780,
+          node: '12D3KooWExample',
+          measured_at: '2025-01-31T12:01:00.000Z',
+          points: [
+            {
+              ways: 16,
+              seconds: [0.015, 0.015],
+              bandwidth_bytes_per_second: null,
+              mean_seconds: 0.015,
+              spread_seconds: 0,
+            },
+          ],
+        },
+      ],
+      drift: null,
+    },
+  ],
+});
 
 export type TaskDetailJson = Static<typeof TaskDetail>;
 
@@ -318,14 +309,11 @@ export const FunctionParams = Type.Object({
   },
 });
 
-export const LimitsBody = Type.Object(
-  { max_running: MostRunning },
-  {
-    title: 'TaskLimits',
-    description: 'The concurrency limit. Null removes it.',
-    examples: [{ max_running: 3 }],
-  },
-);
+export const LimitsBody = documented('TaskLimits', {
+  description: 'The concurrency limit. Null removes it.',
+  properties: { max_running: MostRunning },
+  examples: [{ max_running: 3 }],
+});
 
 export const TaskAnswer = { ...Task, description: 'The updated task.', examples: [taskExample] };
 
@@ -338,20 +326,17 @@ export const DeleteTaskQuery = Type.Object({
   ),
 });
 
-export const DeletedTask = Type.Object(
-  {
+export const DeletedTask = documented('DeletedTask', {
+  description: 'The task was deleted.',
+  properties: {
     task_id: Type.String(),
     name: Type.String(),
     cancelled_runs: Type.Array(Type.String(), {
       description: 'Ids of the runs that the deletion cancelled.',
     }),
   },
-  {
-    title: 'DeletedTask',
-    description: 'The task was deleted.',
-    examples: [{ task_id: 'task123', name: 'quick_sort', cancelled_runs: ['run123'] }],
-  },
-);
+  examples: [{ task_id: 'task123', name: 'quick_sort', cancelled_runs: ['run123'] }],
+});
 
 /** Formats the mean time of the profile's measured point with the most cache ways. */
 export function presentBestTime(profile: Profile): string {

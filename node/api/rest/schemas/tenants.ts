@@ -9,15 +9,17 @@ import {
 } from '../../../../protocols/schema/tenant.ts';
 import type { TenantView } from '../../../master/access/tenant-service.ts';
 import { jsonProperties, toJson } from '../json.ts';
-import { named } from './fields.ts';
+import { documented, named } from './fields.ts';
 
 export const TenantParams = Type.Object({ name: TenantName });
 
 const { runs, ways, waySecondsPerDay, queued, storedBytes } = TenantLimits.properties;
 const limits = named('TenantLimits', jsonProperties(TenantLimits.properties));
 
-export const TenantBody = Type.Object(
-  {
+export const TenantBody = documented('TenantRequest', {
+  description:
+    'Omitted fields reset to their defaults: weight 1 and no limits. An omitted `retention` is unchanged; send {} to reset it.',
+  properties: {
     weight: Type.Optional(Tenant.properties.weight),
     retention: Type.Optional(TenantRetention),
     limits: Type.Optional(
@@ -30,13 +32,8 @@ export const TenantBody = Type.Object(
       }),
     ),
   },
-  {
-    title: 'TenantRequest',
-    description:
-      'Omitted fields reset to their defaults: weight 1 and no limits. An omitted `retention` is unchanged; send {} to reset it.',
-    examples: [{ weight: 3, limits: { runs: 64, way_seconds_per_day: 500_000 } }],
-  },
-);
+  examples: [{ weight: 3, limits: { runs: 64, way_seconds_per_day: 500_000 } }],
+});
 
 const TenantJson = named('Tenant', {
   name: TenantName,
@@ -73,14 +70,11 @@ const example: TenantJson = {
 };
 
 export const TenantAnswer = { ...TenantJson, description: 'The tenant.', examples: [example] };
-export const TenantList = Type.Object(
-  { tenants: Type.Array(TenantJson) },
-  {
-    title: 'TenantList',
-    description: 'Tenants, sorted by name. `default` always exists.',
-    examples: [{ tenants: [example] }],
-  },
-);
+export const TenantList = documented('TenantList', {
+  description: 'Tenants, sorted by name. `default` always exists.',
+  properties: { tenants: Type.Array(TenantJson) },
+  examples: [{ tenants: [example] }],
+});
 
 export const presentTenant = ({ tenant, wayMs, wayMsToday, ...rest }: TenantView): TenantJson => ({
   name: tenant.name,

@@ -13,7 +13,7 @@ import {
 } from '../../../../protocols/schema/token.ts';
 import type { IssuedToken, TokenView } from '../../../master/access/token-service.ts';
 import { jsonOf, jsonProperties, toJson } from '../json.ts';
-import { named, TIMESTAMP_PATTERN } from './fields.ts';
+import { documented, named, TIMESTAMP_PATTERN } from './fields.ts';
 import { PageQuery, pageOf, pageProperties } from './pages.ts';
 
 const MINUTE = 60;
@@ -29,8 +29,8 @@ const Kind = Type.Enum(['api', 'join'], {
   description: 'Token kind. api: authenticates API requests. join: admits nodes to the cluster.',
 });
 
-export const TokenBody = Type.Object(
-  {
+export const TokenBody = documented('TokenRequest', {
+  properties: {
     kind: Kind,
     name: Type.Optional(name(64, { description: 'Display name of the token.' })),
     scope: Type.Optional({ ...Scope, description: 'Permissions of an API token. Default: submit.' }),
@@ -67,8 +67,8 @@ export const TokenBody = Type.Object(
       ),
     ),
   },
-  { title: 'TokenRequest', examples: [{ kind: 'api', name: 'ci', scope: 'submit', ttl_seconds: 2_592_000 }] },
-);
+  examples: [{ kind: 'api', name: 'ci', scope: 'submit', ttl_seconds: 2_592_000 }],
+});
 
 export const TokenParams = Type.Object({ id: TokenId });
 
@@ -131,14 +131,11 @@ export const MadeAnswer = {
   description: 'The new token. Its secret value is returned only once.',
   examples: [{ ...example, token: `fsa_${'0'.repeat(64)}` }],
 };
-export const TokenList = Type.Object(
-  { tokens: Type.Array(Token) },
-  {
-    title: 'TokenList',
-    description: 'Tokens, newest first, without their secret values.',
-    examples: [{ tokens: [example] }],
-  },
-);
+export const TokenList = documented('TokenList', {
+  description: 'Tokens, newest first, without their secret values.',
+  properties: { tokens: Type.Array(Token) },
+  examples: [{ tokens: [example] }],
+});
 
 export function presentToken(known: TokenView): TokenJson {
   const { id, name, createdAtMs, createdBy, expiresAtMs, revokedAtMs } = known.token;
@@ -179,29 +176,26 @@ export const AuditQuery = Type.Object({
   ),
 });
 
-export const AuditTrail = Type.Object(
-  { entries: Type.Array(jsonOf(AuditEntry)), ...pageProperties },
-  {
-    title: 'AuditTrail',
-    description: 'Audit log entries, newest first.',
-    examples: [
-      {
-        entries: [
-          {
-            at: '2025-01-31T12:00:00.000Z',
-            who: 'root',
-            token_id: null,
-            node: '12D3KooWExample',
-            action: 'DELETE /cluster/workers/:id',
-            subject: '12D3KooWOther',
-          },
-        ],
-        total: 1,
-        next: null,
-      },
-    ],
-  },
-);
+export const AuditTrail = documented('AuditTrail', {
+  description: 'Audit log entries, newest first.',
+  properties: { entries: Type.Array(jsonOf(AuditEntry)), ...pageProperties },
+  examples: [
+    {
+      entries: [
+        {
+          at: '2025-01-31T12:00:00.000Z',
+          who: 'root',
+          token_id: null,
+          node: '12D3KooWExample',
+          action: 'DELETE /cluster/workers/:id',
+          subject: '12D3KooWOther',
+        },
+      ],
+      total: 1,
+      next: null,
+    },
+  ],
+});
 export type AuditJson = Static<typeof AuditTrail>;
 
 /** @param entries newest first */

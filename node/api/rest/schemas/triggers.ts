@@ -11,7 +11,7 @@ import { ApiError } from '../../../calls/http/errors.ts';
 import type { TriggerRequest, TriggerView } from '../../../master/triggers/queue/service.ts';
 import { jsonProperties, timestamp, toJson } from '../json.ts';
 import { SubmitBody } from './execution.ts';
-import { named, Timestamp, toMs } from './fields.ts';
+import { documented, named, Timestamp, toMs } from './fields.ts';
 import { RecurringOptionsJson, recurringOptionFields, toRecurringOptions } from './run-options.ts';
 
 const { timeLimitMs: _limit, options: _options, ...fields } = TriggerSettings.properties;
@@ -19,8 +19,8 @@ const { max_slowdown, time_limit_seconds } = SubmitBody.properties;
 const URL_FORM = 'amqp[s]://USER:PASSWORD@HOST[:PORT][/VHOST][?heartbeat=SECONDS]';
 const common = { name: 'orders', function_name: 'process-order', queue: 'orders' };
 
-export const TriggerBody = Type.Object(
-  {
+export const TriggerBody = documented('TriggerRequest', {
+  properties: {
     name: fields.name,
     function_name: fields.functionName,
     url: { ...fields.url, description: `${URL_FORM}. The credentials are sealed and never returned.` },
@@ -31,8 +31,8 @@ export const TriggerBody = Type.Object(
     time_limit_seconds,
     ...recurringOptionFields,
   },
-  { title: 'TriggerRequest', examples: [{ ...common, url: 'amqps://fsched:secret@broker.example.com' }] },
-);
+  examples: [{ ...common, url: 'amqps://fsched:secret@broker.example.com' }],
+});
 
 export const TriggerParams = Type.Object({ name: fields.name });
 
@@ -79,10 +79,11 @@ const example: TriggerJson = {
 };
 
 export const TriggerAnswer = { ...TriggerObject, description: 'The trigger.', examples: [example] };
-export const TriggerList = Type.Object(
-  { triggers: Type.Array(TriggerObject) },
-  { title: 'TriggerList', description: 'Triggers, oldest first.', examples: [{ triggers: [example] }] },
-);
+export const TriggerList = documented('TriggerList', {
+  description: 'Triggers, oldest first.',
+  properties: { triggers: Type.Array(TriggerObject) },
+  examples: [{ triggers: [example] }],
+});
 
 export function presentTrigger({ trigger, status }: TriggerView): TriggerJson {
   const { timeLimitMs, ...settings } = trigger.settings;

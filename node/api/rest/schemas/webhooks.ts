@@ -8,15 +8,15 @@ import { Webhook, WebhookName } from '../../../../protocols/schema/webhook.ts';
 import type { WebhookRequest } from '../../../master/requests.ts';
 import type { WebhookView } from '../../../master/triggers/webhook-service.ts';
 import { jsonProperties, timestamp, toJson } from '../json.ts';
-import { named, Timestamp } from './fields.ts';
+import { documented, named, Timestamp } from './fields.ts';
 import { presentRun } from './runs.ts';
 
 const { name, url, functionName } = Webhook.properties;
 const bodyExample = { name: 'ci', url: 'https://example.com/fsched' } as const;
 const PREFIX = 'whsec_';
 
-export const WebhookBody = Type.Object(
-  {
+export const WebhookBody = documented('WebhookRequest', {
+  properties: {
     name,
     url,
     function_name: Type.Optional(functionName),
@@ -26,11 +26,8 @@ export const WebhookBody = Type.Object(
       'x-expected': '24 to 64 bytes in base64, such as the output of "openssl rand -base64 32"',
     }),
   },
-  {
-    title: 'WebhookRequest',
-    examples: [{ ...bodyExample, secret: `${PREFIX}${'MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw'}` }],
-  },
-);
+  examples: [{ ...bodyExample, secret: `${PREFIX}${'MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw'}` }],
+});
 
 export const WebhookParams = Type.Object({ name: WebhookName });
 
@@ -66,10 +63,11 @@ const example: WebhookJson = {
 };
 
 export const WebhookAnswer = { ...WebhookObject, description: 'The webhook.', examples: [example] };
-export const WebhookList = Type.Object(
-  { webhooks: Type.Array(WebhookObject) },
-  { title: 'WebhookList', description: 'Schedules, oldest first.', examples: [{ webhooks: [example] }] },
-);
+export const WebhookList = documented('WebhookList', {
+  description: 'Schedules, oldest first.',
+  properties: { webhooks: Type.Array(WebhookObject) },
+  examples: [{ webhooks: [example] }],
+});
 
 export function presentWebhook({ webhook, pending, trouble, ...state }: WebhookView): WebhookJson {
   const { id: _, secrets: __, tenant = null, ...rest } = webhook;
