@@ -5,11 +5,9 @@ import Type, { type Static } from 'typebox';
 import { addressOf, QUORUM, settingOf } from '../../../../protocols/schema/blob-storage.ts';
 import { nullable, whole } from '../../../../protocols/schema/fields.ts';
 import type { BlobStorageView } from '../backend.ts';
-import { documented, masterErrors } from '../schemas/fields.ts';
+import { documented, masterErrors, text } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
-
-const text = (description: string) => Type.String({ description });
 
 const Migration = Type.Object({
   files: whole({ description: 'Referenced files. Zero until they have been listed.' }),

@@ -5,21 +5,19 @@ import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { FAILURE_LIMITS, type FailedDeploy } from '../../../master/functions/failed-deploys.ts';
 import { toJson } from '../json.ts';
-import { documented, masterErrors } from '../schemas/fields.ts';
+import { documented, flag, masterErrors, text } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
 const Listed = Type.Object({
   id: Type.String(),
   tenant: Type.String(),
-  function_name: Type.String({ description: 'The function may not exist.' }),
+  function_name: text('The function may not exist.'),
   failed_at: Type.String({ format: 'date-time' }),
-  stage: Type.String({
-    description: 'The stage that failed, as in the progress of a deployment, or `commit`.',
-  }),
-  run_id: nullable(Type.String({ description: 'The run of that stage, which has its whole output.' })),
-  summary: Type.String({ description: 'The first line of the error.' }),
-  superseded: Type.Boolean({ description: 'True if a later deployment of the function has succeeded.' }),
+  stage: text('The stage that failed, as in the progress of a deployment, or `commit`.'),
+  run_id: nullable(text('The run of that stage, which has its whole output.')),
+  summary: text('The first line of the error.'),
+  superseded: flag('True if a later deployment of the function has succeeded.'),
 });
 
 const example = {
@@ -37,9 +35,9 @@ const DetailAnswer = documented('FailedDeployment', {
   description: 'The failed deployment and its output.',
   properties: {
     ...Listed.properties,
-    output: Type.String({
-      description: `The error with the output that it quotes, shortened to ${FAILURE_LIMITS.outputCharacters} characters.`,
-    }),
+    output: text(
+      `The error with the output that it quotes, shortened to ${FAILURE_LIMITS.outputCharacters} characters.`,
+    ),
   },
   examples: [{ ...example, output: `${example.summary}\nModuleNotFoundError: No module named 'shop'` }],
 });

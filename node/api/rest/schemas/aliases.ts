@@ -12,7 +12,7 @@ import { FunctionName, nullable, whole } from '../../../../protocols/schema/fiel
 import { TenantName } from '../../../../protocols/schema/tenant.ts';
 import type { AliasChange, AliasView } from '../../../master/functions/alias-service.ts';
 import { timestamp } from '../json.ts';
-import { documented, named, Timestamp } from './fields.ts';
+import { documented, flag, named, Timestamp, text, textList } from './fields.ts';
 
 const Version = whole({ minimum: 1, description: 'A version number.' });
 const Canary = Type.Object({ version: Version, weight: CanaryWeight });
@@ -61,17 +61,13 @@ const AliasObject = named('Alias', {
   name: AliasName,
   function_name: FunctionName,
   tenant: TenantName,
-  reference: Type.String({ description: 'NAME@ALIAS, for use wherever a function name is accepted.' }),
+  reference: text('NAME@ALIAS, for use wherever a function name is accepted.'),
   version: { ...Version, description: 'The main version.' },
-  follows_latest: Type.Boolean({ description: 'Whether the main version is always the newest one.' }),
+  follows_latest: flag('Whether the main version is always the newest one.'),
   canary: nullable(Canary),
   description: AliasDescription,
   url: Url,
-  address: nullable(
-    Type.String({
-      description: 'Its function URL. Null if it has none, or the node that answered serves none.',
-    }),
-  ),
+  address: nullable(text('Its function URL. Null if it has none, or the node that answered serves none.')),
   revision: AliasRevision,
   created_at: Timestamp,
   updated_at: Timestamp,
@@ -99,9 +95,7 @@ export const DeletedAlias = documented('DeletedAlias', {
   description: 'The alias as it was.',
   properties: {
     ...AliasObject.properties,
-    warnings: Type.Optional(
-      Type.Array(Type.String(), { description: "Present if the function's URL still calls the alias." }),
-    ),
+    warnings: Type.Optional(textList("Present if the function's URL still calls the alias.")),
   },
   examples: [example],
 });

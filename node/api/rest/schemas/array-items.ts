@@ -4,7 +4,7 @@ import { ITEM_STATES, MAX_ARRAY_ITEMS } from '../../../../protocols/schema/array
 import { nullable, whole } from '../../../../protocols/schema/fields.ts';
 import { type ArrayView, runIdOf } from '../../../cluster/state/array-view.ts';
 import type { RunView } from '../backend.ts';
-import { documented } from './fields.ts';
+import { documented, flag, integer, text } from './fields.ts';
 import { PageQuery } from './pages.ts';
 import { presentResult, Result } from './run-result.ts';
 
@@ -18,14 +18,10 @@ export const ItemQuery = Type.Object({
 
 const Item = Type.Object(
   {
-    index: Type.Integer({ description: 'The position in the array, from 0.' }),
-    array_index: Type.Optional(
-      Type.Integer({ description: 'For a range: the number that the run received.' }),
-    ),
+    index: integer('The position in the array, from 0.'),
+    array_index: Type.Optional(integer('For a range: the number that the run received.')),
     state: State,
-    run_id: nullable(
-      Type.String({ description: 'The latest run. Null if the item is pending, or ended without one.' }),
-    ),
+    run_id: nullable(text('The latest run. Null if the item is pending, or ended without one.')),
   },
   { title: 'ArrayItem' },
 );
@@ -48,16 +44,14 @@ const Outcome = Type.Partial(Type.Pick(Result, [...OUTCOME]));
 const ItemResult = Type.Object(
   {
     ...Item.properties,
-    expired: Type.Optional(
-      Type.Boolean({ description: 'The run is no longer retained; only its state is known.' }),
-    ),
+    expired: Type.Optional(flag('The run is no longer retained; only its state is known.')),
     ...Outcome.properties,
   },
   { title: 'ArrayResult' },
 );
 export type ItemResultJson = Static<typeof ItemResult>;
 
-const next = nullable(Type.Integer({ description: '`offset` of the next page; null on the last page.' }));
+const next = nullable(integer('`offset` of the next page; null on the last page.'));
 const example = { index: 0, array_index: 1, state: 'succeeded', run_id: 'run123' };
 
 export const ItemPage = documented('ArrayItemPage', {

@@ -6,7 +6,7 @@ import { ARRAY_STATES, type ArrayView, isFinished, stateOf } from '../../../clus
 import { expiresAtMs } from '../../../master/arrays/limits.ts';
 import { timestamp } from '../json.ts';
 import { SubmitBody } from './execution.ts';
-import { documented, Timestamp, Verbatim } from './fields.ts';
+import { documented, flag, integer, Timestamp, text, Verbatim } from './fields.ts';
 import { PageQuery, pageProperties } from './pages.ts';
 
 export const ArrayParams = Type.Object({ array_id: ArrayId });
@@ -62,11 +62,9 @@ export const AppendBody = documented('ArrayUpload', {
 
 export const RetryBody = documented('ArrayRetryRequest', {
   properties: {
-    include_cancelled: Type.Optional(Type.Boolean({ description: 'Also retry cancelled items.' })),
+    include_cancelled: Type.Optional(flag('Also retry cancelled items.')),
     latest: Type.Optional(
-      Type.Boolean({
-        description: 'Use the newest version of the function for all runs that are created from now on.',
-      }),
+      flag('Use the newest version of the function for all runs that are created from now on.'),
     ),
   },
   examples: [{ latest: true }],
@@ -107,7 +105,7 @@ export const ArrayStatus = documented('ArrayStatus', {
     task_id: Type.String(),
     state: Type.Enum([...ARRAY_STATES]),
     size: count,
-    uploaded: Type.Integer({ description: 'Items received. Nothing runs until this equals `size`.' }),
+    uploaded: integer('Items received. Nothing runs until this equals `size`.'),
     counts: Type.Object(
       {
         pending: count,
@@ -121,8 +119,8 @@ export const ArrayStatus = documented('ArrayStatus', {
       },
       { description: 'Items by state; they add up to `size`. A pending item has no run yet.' },
     ),
-    retries: Type.Integer({ description: 'How often failed items were retried.' }),
-    error: nullable(Type.String({ description: 'The latest reason why an item got no run.' })),
+    retries: integer('How often failed items were retried.'),
+    error: nullable(text('The latest reason why an item got no run.')),
     created_at: Timestamp,
     finished_at: nullable(Timestamp),
     expires_at: nullable(Timestamp),

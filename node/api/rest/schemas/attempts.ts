@@ -4,16 +4,16 @@ import { nullable } from '../../../../protocols/schema/fields.ts';
 import { HandlerException } from '../../../../protocols/schema/function.ts';
 import { EarlierAttempt } from '../../../../protocols/schema/run.ts';
 import { jsonOf, timestamp } from '../json.ts';
-import { Timestamp } from './fields.ts';
+import { integer, Timestamp } from './fields.ts';
 
 export const AttemptJson = Type.Object({
-  attempt: Type.Integer({ description: 'Its output is at /runs/{run_id}/attempts/{attempt}/output.' }),
+  attempt: integer('Its output is at /runs/{run_id}/attempts/{attempt}/output.'),
   node: Type.String(),
   state: jsonOf(EarlierAttempt.properties.state),
   error: nullable(Type.String()),
   started_at: nullable(Timestamp),
   finished_at: Timestamp,
-  exit_status: nullable(Type.Integer({ description: 'Null if its node reported no result.' })),
+  exit_status: nullable(integer('Null if its node reported no result.')),
   signal: nullable(Type.String()),
   execution_seconds: nullable(Type.Number()),
   stdout_truncated: Type.Boolean(),

@@ -10,7 +10,7 @@ import { isWithin } from '../../../../protocols/schema/tenant.ts';
 import { PLAIN_WORD } from '../../../../protocols/schema/text.ts';
 import { ClusterView, DomainView, MemberView } from '../../../../protocols/schema/views.ts';
 import { jsonOf, jsonProperties, nullableProperties, toJson } from '../json.ts';
-import { documented, named } from './fields.ts';
+import { decimal, documented, flag, integer, named, text, textList } from './fields.ts';
 
 export const WorkerBody = documented('WorkerRequest', {
   properties: {
@@ -31,9 +31,7 @@ export const RemovedBody = documented('RemovedWorker', {
   description: 'The node was removed from the cluster.',
   properties: {
     message: Type.String(),
-    revoked_tokens: Type.Array(Type.String(), {
-      description: 'Ids of the join tokens that were revoked to prevent the node from rejoining.',
-    }),
+    revoked_tokens: textList('Ids of the join tokens that were revoked to prevent the node from rejoining.'),
   },
   examples: [{ message: REMOVED, revoked_tokens: ['3f1c9a52d0e84b6f'] }],
 });
@@ -61,21 +59,21 @@ const Domain = { ...jsonOf(DomainView), title: 'Domain' };
 const Worker = named('Worker', {
   ...jsonProperties(memberProperties),
   ...jsonProperties({ role, host, alive, drained, runs, lag }),
-  last_heard_seconds: nullable(Type.Number({ description: "Seconds since the node's last heartbeat." })),
+  last_heard_seconds: nullable(decimal("Seconds since the node's last heartbeat.")),
   ...jsonProperties(nullableProperties(machineProperties)),
-  feature_level: nullable(Type.Integer({ description: 'The highest feature level that the node supports.' })),
+  feature_level: nullable(integer('The highest feature level that the node supports.')),
   load: jsonOf(nullable(load1)),
   profilers: jsonOf(profilers),
   troubles: jsonOf(troubles),
-  labels: Type.Array(Type.String(), { description: 'Node labels, set with `fsched start --label`.' }),
-  ways: nullable(Type.Integer({ description: 'Total ways across all LLC domains.' })),
+  labels: textList('Node labels, set with `fsched start --label`.'),
+  ways: nullable(integer('Total ways across all LLC domains.')),
   free_ways: nullable(Type.Integer()),
   reserved: Type.Optional(jsonOf(MemberView.properties.reserved)),
   instances: Type.Optional(
     Type.Array(
       Type.Object({
         id: Type.String(),
-        task_id: nullable(Type.String({ description: "Null for another tenant's instance." })),
+        task_id: nullable(text("Null for another tenant's instance.")),
         state: jsonOf(BlockState),
       }),
       {
@@ -206,8 +204,8 @@ const originalsOf = ({ ways, free_ways }: WorkerJson) => ({ total_cache: ways, f
 
 const ListedWorker = named('ListedWorker', {
   ...Worker.properties,
-  total_cache: nullable(Type.Integer({ description: 'The same as `ways`.' })),
-  free_cache: nullable(Type.Integer({ description: 'The same as `free_ways`.' })),
+  total_cache: nullable(integer('The same as `ways`.')),
+  free_cache: nullable(integer('The same as `free_ways`.')),
 });
 
 export const WorkerMap = Type.Record(Type.String(), ListedWorker, {
@@ -236,7 +234,7 @@ export const WorkerParams = Type.Object({
 
 export const DrainBody = documented('DrainRequest', {
   properties: {
-    drained: Type.Boolean({ description: 'A drained node accepts no new runs and transfers leadership.' }),
+    drained: flag('A drained node accepts no new runs and transfers leadership.'),
   },
   examples: [{ drained: true }],
 });
@@ -272,7 +270,7 @@ export const HandoverBody = documented('HandoverRequest', {
 export const Handover = documented('Handover', {
   description:
     'The transfer has started. GET /cluster shows the new master in a later term, or the same term if the transfer failed.',
-  properties: { to: Type.String(), term: Type.Integer({ description: 'The term that the transfer ends.' }) },
+  properties: { to: Type.String(), term: integer('The term that the transfer ends.') },
   examples: [{ to: '12D3KooWExample', term: 3 }],
 });
 
@@ -285,9 +283,7 @@ export const Cluster = documented('Cluster', {
     cluster_id: Type.String(),
     term: jsonOf(Term),
     master: jsonOf(nullable(NodeId)),
-    feature_level: Type.Integer({
-      description: 'Rises once all members support a higher level, and never falls.',
-    }),
+    feature_level: integer('Rises once all members support a higher level, and never falls.'),
     voters: Type.Array(Type.String()),
     learners: Type.Array(Type.String()),
     ...jsonProperties({ commitIndex, appliedIndex, lastIndex }),

@@ -9,7 +9,7 @@ import { VARIABLE_RULE, Variable } from '../../../../protocols/schema/task.ts';
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
 import type { DeployRequest, UpdateRequest } from '../../../master/functions/deploy-types.ts';
-import { documented } from './fields.ts';
+import { documented, flag } from './fields.ts';
 import { SecretsField, toSecrets } from './secrets.ts';
 import { TaskAnswer } from './tasks.ts';
 
@@ -17,14 +17,10 @@ type Changes = Readonly<Record<string, string | null>>;
 
 const [taskExample] = TaskAnswer.examples;
 
-const verify = Type.Optional(
-  Type.Boolean({ description: 'Load the handler before the version goes live. Default: true.' }),
-);
+const verify = Type.Optional(flag('Load the handler before the version goes live. Default: true.'));
 
 const SkipRelease = Type.Optional(
-  Type.Boolean({
-    description: 'Let the version go live without running its release command. Default: false.',
-  }),
+  flag('Let the version go live without running its release command. Default: false.'),
 );
 
 const SecretVariables = Type.Unsafe<Readonly<Record<string, string>>>({
@@ -60,11 +56,7 @@ export const DeployBody = documented('DeployRequest', {
     secrets: Type.Optional(SecretsField),
     secret_environment: Type.Optional(SecretVariables),
     verify,
-    upgrade: Type.Optional(
-      Type.Boolean({
-        description: 'Resolve the dependencies again, even if their declaration is unchanged.',
-      }),
-    ),
+    upgrade: Type.Optional(flag('Resolve the dependencies again, even if their declaration is unchanged.')),
   },
   examples: [{ sha256: taskExample?.sha256, file_name: 'thumbnail.zip', size_from: 'width' }],
 });

@@ -8,7 +8,7 @@ import type { Task } from '../../../../protocols/schema/task.ts';
 import type { Deployed, DeployProgress as Progress } from '../../../master/functions/deploy-types.ts';
 import { PROGRAM_PARTS } from '../../../master/profiling/carry-over.ts';
 import { jsonOf } from '../json.ts';
-import { documented, Refusal, Verbatim } from './fields.ts';
+import { documented, flag, integer, Refusal, text, textList, Verbatim } from './fields.ts';
 import { presentTask, TaskAnswer } from './tasks.ts';
 
 const [taskExample] = TaskAnswer.examples;
@@ -18,10 +18,9 @@ export const deploymentExample = {
   ...{ created: true, build: 'none', verification: 'loaded', dropped: [], warnings: [] },
 };
 
-const Dropped = Type.Array(Type.String(), {
-  description:
-    'The settings of the replaced version that the new one lacks, such as `variable A` or `time-limit`.',
-});
+const Dropped = textList(
+  'The settings of the replaced version that the new one lacks, such as `variable A` or `time-limit`.',
+);
 
 const CommandRuns = Type.Optional(
   Type.Array(Type.Object({ stage: Type.Enum(['build', 'release']), run_id: Type.String() }), {
@@ -42,19 +41,15 @@ export const DeployAnswer = documented('Deployment', {
   description: 'The function version that is now live.',
   properties: {
     ...TaskAnswer.properties,
-    created: Type.Boolean({
-      description: 'False if the newest version already had this code and these settings.',
-    }),
+    created: flag('False if the newest version already had this code and these settings.'),
     build: Type.Enum(['none', 'reused', 'installed'], { description: 'How the dependencies were obtained.' }),
     command_runs: CommandRuns,
-    function_url: Type.Optional(
-      Type.String({ description: "The function's URL at the master, if that node serves function URLs." }),
-    ),
+    function_url: Type.Optional(text("The function's URL at the master, if that node serves function URLs.")),
     carried_profiles: Type.Optional(
       Type.Object(
         {
-          version: Type.Integer({ description: 'The earlier version that has profiles.' }),
-          count: Type.Integer({ description: 'How many of them were copied to this version.' }),
+          version: integer('The earlier version that has profiles.'),
+          count: integer('How many of them were copied to this version.'),
           changed: Type.Array(Type.Enum(PROGRAM_PARTS), {
             description: 'What differs from that version. Profiles carry over only if this is empty.',
           }),
@@ -91,8 +86,8 @@ export function presentDeployment(
 export const PlanAnswer = documented('DeployPlan', {
   description: 'What the deployment would replace.',
   properties: {
-    name: Type.String({ description: 'Function name.' }),
-    replaces: nullable(Type.Integer({ description: 'The newest version. Null for a new function.' })),
+    name: text('Function name.'),
+    replaces: nullable(integer('The newest version. Null for a new function.')),
     dropped: Dropped,
     warnings: Type.Array(Type.String()),
     derived: Type.Optional(
@@ -100,7 +95,7 @@ export const PlanAnswer = documented('DeployPlan', {
         Type.Object({
           setting: Type.Enum(['build', 'serve', 'release']),
           value: Type.String(),
-          source: Type.String({ description: 'The file that it follows from.' }),
+          source: text('The file that it follows from.'),
         }),
         { description: "The commands that the project's own files give, in place of settings." },
       ),
@@ -113,9 +108,7 @@ export const DeployProgress = documented('DeployProgress', {
   description: 'The deployment is in progress. Repeat the request with the same Idempotency-Key.',
   properties: {
     stage: Type.Enum(['inspect', 'pull', 'resolve', 'install', 'build', 'release', 'verify']),
-    run_id: nullable(
-      Type.String({ description: 'The run of this stage. A build writes all its output to standard error.' }),
-    ),
+    run_id: nullable(text('The run of this stage. A build writes all its output to standard error.')),
     command_runs: CommandRuns,
   },
   examples: [{ stage: 'install', run_id: 'run123' }],

@@ -7,7 +7,7 @@ import { cookieDomainsAt, reservedBy } from '../../../base/net/domain-names.ts';
 import type { DomainView } from '../../../master/functions/domain-targets.ts';
 import { timestamp } from '../json.ts';
 import type { RouteContext } from '../routes/context.ts';
-import { documented, named, Timestamp } from './fields.ts';
+import { documented, flag, named, Timestamp, text, textList } from './fields.ts';
 
 export const HostName = name(255, {
   description: 'Host name. It is stored in lower-case ASCII (Punycode), without a final dot.',
@@ -33,7 +33,7 @@ export const GrantBody = documented('DomainGrantRequest', {
   examples: [{ tenant: 'acme' }],
 });
 export const WithdrawQuery = Type.Object({
-  force: Type.Optional(Type.Boolean({ description: 'Also delete the domains that need the grant.' })),
+  force: Type.Optional(flag('Also delete the domains that need the grant.')),
 });
 
 const DomainObject = named('CustomDomain', {
@@ -45,14 +45,11 @@ const DomainObject = named('CustomDomain', {
       'Only an `active` domain is served. `no_url`: the target has lost its URL. `target_deleted`: the domain must be added again. `reserved`: the responding node uses the name for its API or its function URLs.',
   }),
   target_url: nullable(
-    Type.String({
-      description:
-        "The target's own URL, whose access rules apply. Null if it has none, or if the responding node serves no function URLs.",
-    }),
+    text(
+      "The target's own URL, whose access rules apply. Null if it has none, or if the responding node serves no function URLs.",
+    ),
   ),
-  cookie_domains: Type.Array(Type.String(), {
-    description: 'The values that the Domain attribute of a cookie may have.',
-  }),
+  cookie_domains: textList('The values that the Domain attribute of a cookie may have.'),
   updated_at: Timestamp,
 });
 const GrantObject = named('DomainGrant', { pattern: Pattern, tenant: TenantName, created_at: Timestamp });

@@ -16,7 +16,7 @@ import { nullable } from '../../../../protocols/schema/fields.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
 import type { SourceView } from '../../../master/sources/service.ts';
 import { jsonProperties, timestamp, toJson } from '../json.ts';
-import { documented, named, Timestamp } from './fields.ts';
+import { decimal, documented, integer, named, Timestamp, text } from './fields.ts';
 
 const { name, tenant, functionName } = SourceSettings.properties;
 const sqs = { queue_url: 'https://sqs.eu-west-1.amazonaws.com/111122223333/orders' };
@@ -46,15 +46,13 @@ export const ProjectSourceBody = Type.Object({
 const Status = Type.Object(
   {
     state: Type.Enum(['connecting', 'consuming', 'stalled', 'disconnected', 'paused']),
-    error: nullable(Type.String({ description: 'Why the source is stalled or disconnected.' })),
-    backlog: nullable(
-      Type.Integer({ description: 'Messages that wait in the broker. Null without a consumer.' }),
-    ),
+    error: nullable(text('Why the source is stalled or disconnected.')),
+    backlog: nullable(integer('Messages that wait in the broker. Null without a consumer.')),
     in_progress: Type.Integer(),
-    messages_per_second: Type.Number({ description: 'Successes in the last five seconds.' }),
+    messages_per_second: decimal('Successes in the last five seconds.'),
     ...jsonProperties({ ...MessageCounts.properties, lastFailure: ConsumerReport.properties.lastFailure }),
     blocked_partitions: Type.Array(BlockedPartition),
-    nodes: Type.Array(Type.String({ description: 'A node that consumes.' })),
+    nodes: Type.Array(text('A node that consumes.')),
   },
   { description: 'Counts can restart with a new master. Null in a stale read from another node.' },
 );
@@ -65,7 +63,7 @@ const SourceObject = named('EventSource', {
   function_name: functionName,
   ...SourceFields.properties,
   credentials: Type.Enum(['own', 'function']),
-  project: nullable(Type.String({ description: 'The project whose file defines the source.' })),
+  project: nullable(text('The project whose file defines the source.')),
   created_at: Timestamp,
   created_by: Type.String(),
   status: nullable(Status),

@@ -10,7 +10,7 @@ import {
 } from '../../../../protocols/schema/fields.ts';
 import { MAX_TRIAL_ROUNDS, MIN_TRIAL_ROUNDS } from '../../../../protocols/schema/interference.ts';
 import { PROFILERS } from '../../../../protocols/schema/task.ts';
-import { documented, InputSizeField, Refusal, Verbatim } from './fields.ts';
+import { documented, flag, InputSizeField, Refusal, text, Verbatim } from './fields.ts';
 import { FileFields } from './files.ts';
 import { runOptionFields } from './run-options.ts';
 import { Result, resultExample } from './run-result.ts';
@@ -39,10 +39,9 @@ export const RunBody = documented('RunRequest', {
     secrets: Type.Optional(SecretsField),
     race: runOptionFields.race,
     unmeasured: Type.Optional(
-      Type.Boolean({
-        description:
-          'Run the task even if its cache need is unknown (mode INOP), with an equal share of the cache. Default: false.',
-      }),
+      flag(
+        'Run the task even if its cache need is unknown (mode INOP), with an equal share of the cache. Default: false.',
+      ),
     ),
   },
   examples: [{ command: 'python3', task_id: 'task123', input_size: 1024 }],
@@ -57,10 +56,9 @@ export const RunAnswer = Type.Union(
   [
     Type.Object({ result: Result, mode: Type.Enum(['INOP', 'BENCHMARKED', 'ASSISTED']) }),
     Type.Object({
-      message: Type.String({
-        description:
-          "Nothing was run, because the task's cache need is unknown (mode INOP). Benchmark it, or set `unmeasured`.",
-      }),
+      message: text(
+        "Nothing was run, because the task's cache need is unknown (mode INOP). Benchmark it, or set `unmeasured`.",
+      ),
     }),
   ],
   {
@@ -115,10 +113,9 @@ export const BenchmarkAnswer = documented('Benchmark', {
     message: Type.String(),
     exec_time: Type.Object({
       input_size: Type.Integer(),
-      time: Type.String({
-        description:
-          'Mean time with the most ways, such as "850us", "15ms" or "1.234s". With cachegrind it is an estimate for a 1 GHz machine.',
-      }),
+      time: text(
+        'Mean time with the most ways, such as "850us", "15ms" or "1.234s". With cachegrind it is an estimate for a 1 GHz machine.',
+      ),
     }),
   },
   examples: [{ message: BENCHMARKED, exec_time: { input_size: 1024, time: '15ms' } }],

@@ -9,7 +9,7 @@ import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { OutletStatus } from '../../../master/async-events/delivery-loop.ts';
 import type { Handled } from '../../../master/async-events/failed-events.ts';
 import { invocationsOf } from '../../../master/async-events/records.ts';
-import { documented, Refusal } from './fields.ts';
+import { documented, integer, Refusal, text } from './fields.ts';
 import { PageQuery, pageProperties } from './pages.ts';
 
 const { Optional } = Type;
@@ -17,7 +17,7 @@ const { Optional } = Type;
 const named = {
   tenant: Type.String(),
   function_name: Type.String(),
-  qualifier: nullable(Type.String({ description: 'The alias or version that the event was sent to.' })),
+  qualifier: nullable(text('The alias or version that the event was sent to.')),
 };
 
 const FailedEvent = Type.Object({
@@ -35,9 +35,9 @@ const DestinationState = Type.Object({
     description: 'The setting that names the destination.',
   }),
   pending: Type.Integer(),
-  delivered: Type.Integer({ description: 'Counted by the current master, like `dropped`.' }),
+  delivered: integer('Counted by the current master, like `dropped`.'),
   dropped: Type.Integer(),
-  error: nullable(Type.String({ description: 'Why the pending deliveries wait.' })),
+  error: nullable(text('Why the pending deliveries wait.')),
   last_dropped: nullable(Type.Object({ run_id: Type.String(), reason: Type.String() })),
 });
 
@@ -110,18 +110,15 @@ export const HandledEvents = documented('HandledEvents', {
     done: Type.Array(
       Type.Object({
         run_id: Type.String(),
-        replay_run_id: nullable(Type.String({ description: 'The new run. Null after a discard.' })),
+        replay_run_id: nullable(text('The new run. Null after a discard.')),
       }),
     ),
     refused: Type.Array(Type.Object({ run_id: Type.String(), ...Refusal.properties })),
-    remaining: Type.Integer({
-      description:
-        'About how many events of the function are left. Repeat the request with `until` to continue.',
-    }),
-    until: Type.String({ format: 'date-time' }),
-    obstacle: nullable(
-      Type.String({ description: 'Why the remaining events must wait, such as a full queue.' }),
+    remaining: integer(
+      'About how many events of the function are left. Repeat the request with `until` to continue.',
     ),
+    until: Type.String({ format: 'date-time' }),
+    obstacle: nullable(text('Why the remaining events must wait, such as a full queue.')),
   },
   examples: [
     {

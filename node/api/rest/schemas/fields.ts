@@ -9,6 +9,13 @@ import { type ApiErrorCode, STATUS_OF } from '../../../calls/http/errors.ts';
 export { TIMESTAMP_PATTERN, Timestamp } from '../../../../protocols/schema/option-kinds.ts';
 export { toNeeds } from '../../../../protocols/schema/run-options.ts';
 
+// Fields without bounds, whose only annotation is their description.
+export const text = (description: string) => Type.String({ description });
+export const textList = (description: string) => Type.Array(Type.String(), { description });
+export const integer = (description: string) => Type.Integer({ description });
+export const decimal = (description: string) => Type.Number({ description });
+export const flag = (description: string) => Type.Boolean({ description });
+
 /** An object schema with a title, which makes it a named component of the OpenAPI document. */
 export const named = <P extends TProperties>(title: string, properties: P) =>
   Type.Object(properties, { title });
@@ -100,15 +107,11 @@ const RetryAfter = {
 const RETRYABLE = [429, 503, 507];
 
 export const Refusal = named('Refusal', {
-  message: Type.String({
-    description: 'Human-readable problem and remedy. The wording can change between releases.',
-  }),
+  message: text('Human-readable problem and remedy. The wording can change between releases.'),
   code: Type.Enum(Object.keys(STATUS_OF).sort() as ApiErrorCode[], {
     description: 'Stable, machine-readable error code.',
   }),
-  function_name: Type.Optional(
-    Type.String({ description: "The function that made a project's deployment fail." }),
-  ),
+  function_name: Type.Optional(text("The function that made a project's deployment fail.")),
 });
 
 function errorBody(status: number): TSchema {

@@ -12,7 +12,7 @@ import {
 } from '../../../../protocols/schema/files.ts';
 import type { CallRequest } from '../../../master/functions/function-call.ts';
 import { jsonProperties, timestamp } from '../json.ts';
-import { documented, named, Timestamp } from './fields.ts';
+import { documented, named, Timestamp, text } from './fields.ts';
 
 const Input = Type.Union(
   [
@@ -97,7 +97,7 @@ export const OutputFileParams = Type.Object({ run_id: RunId, name: RunPath });
 
 export const OutputFile = named('OutputFile', {
   ...jsonProperties(RunFile.properties),
-  url: Type.String({ description: 'Path to download the file from.' }),
+  url: text('Path to download the file from.'),
 });
 
 export const presentOutputFile = (runId: string, file: RunFile): Static<typeof OutputFile> => ({

@@ -10,6 +10,7 @@ import { InterpreterRequirement } from '../../../../protocols/schema/runtime-ver
 import { presentAll, writtenFields } from '../../../../protocols/schema/setting-kinds.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { jsonOf, toJson } from '../json.ts';
+import { text, textList } from './fields.ts';
 
 export const FunctionFields = Type.Object({
   deployment: Type.Optional(
@@ -24,15 +25,10 @@ export const FunctionFields = Type.Object({
         image: Type.Optional(
           Type.Object(
             {
-              digest: Type.String({
-                description: 'The digest that the tag resolved to at deployment, as sha256:HEX.',
-              }),
-              architectures: Type.Array(Type.String(), { description: 'Such as amd64.' }),
+              digest: text('The digest that the tag resolved to at deployment, as sha256:HEX.'),
+              architectures: textList('Such as amd64.'),
               stored: Type.Optional(
-                Type.Array(Type.String(), {
-                  description:
-                    'The architectures whose layers the cluster stores. The others need the registry.',
-                }),
+                textList('The architectures whose layers the cluster stores. The others need the registry.'),
               ),
             },
             { description: 'Present for a container image.' },

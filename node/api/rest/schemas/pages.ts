@@ -1,6 +1,7 @@
 /** Cursor pagination for lists that can grow. Items are ordered newest first. */
 import Type from 'typebox';
 import { nullable } from '../../../../protocols/schema/fields.ts';
+import { integer, text } from './fields.ts';
 
 /** Identifies the last item of a page. */
 export interface Cursor {
@@ -39,8 +40,8 @@ export const OptionalPageQuery = {
 
 /** The fields that every page has besides its items. */
 export const pageProperties = {
-  total: Type.Integer({ description: 'Total number of entries across all pages.' }),
-  next: nullable(Type.String({ description: '`cursor` of the next page; null on the last page.' })),
+  total: integer('Total number of entries across all pages.'),
+  next: nullable(text('`cursor` of the next page; null on the last page.')),
 };
 
 interface PageRequest {

@@ -21,20 +21,20 @@ import { PROFILERS } from '../../../../protocols/schema/task.ts';
 import { VERDICTS } from '../../../master/profiling/findings.ts';
 import type { Explanation, PredictorView } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
-import { documented, named, Timestamp } from './fields.ts';
+import { decimal, documented, flag, integer, named, Timestamp, text, textList } from './fields.ts';
 import { Drift, meanOrNull } from './tasks.ts';
 
 export const Generosity = documented('Generosity', {
   description: 'The current generosity.',
   properties: {
-    generosity: Type.Number({ description: 'How much cache a run is granted beyond what it needs.' }),
+    generosity: decimal('How much cache a run is granted beyond what it needs.'),
   },
   examples: [{ generosity: -0.1 }],
 });
 
 const { tasks, points } = jsonProperties(LearnedFrom.properties);
 
-const Backend = Type.String({ description: 'Backend that computes predictions.' });
+const Backend = text('Backend that computes predictions.');
 
 const ModelNode = Type.Object({
   id: Type.String(),
@@ -42,9 +42,7 @@ const ModelNode = Type.Object({
   alive: Type.Boolean(),
   backend: nullable(Backend),
   version: nullable(
-    Type.Integer({
-      description: 'Model version loaded on the node. Null if it has none or has not reported yet.',
-    }),
+    integer('Model version loaded on the node. Null if it has none or has not reported yet.'),
   ),
 });
 
@@ -53,11 +51,11 @@ export const Model = documented('Model', {
   properties: {
     model: Type.String(),
     backend: Backend,
-    version: Type.Integer({ description: 'Model version that the master uses; 0 is the bundled model.' }),
+    version: integer('Model version that the master uses; 0 is the bundled model.'),
     description: Type.String(),
     generosity: Type.Number(),
-    sha256: nullable(Type.String({ description: 'SHA-256 of the model weights in use.' })),
-    current: Type.Integer({ description: 'The version that every node should use.' }),
+    sha256: nullable(text('SHA-256 of the model weights in use.')),
+    current: integer('The version that every node should use.'),
     versions: Type.Array(jsonOf(ModelVersion), {
       description: 'Selectable versions other than 0, oldest first.',
     }),
@@ -67,7 +65,7 @@ export const Model = documented('Model', {
     nodes: Type.Array(ModelNode),
     training: Type.Object({
       running: nullable(Type.Object({ since: Timestamp, tasks, points })),
-      last: nullable(Type.String({ description: 'Outcome of the last training under the current master.' })),
+      last: nullable(text('Outcome of the last training under the current master.')),
     }),
   },
   examples: [
@@ -155,7 +153,7 @@ const Measured = Type.Object({
   }),
   origin: Type.Enum(['benchmark', 'run']),
   way_bytes: Type.Integer(),
-  weight: Type.Number({ description: 'Current weight of this evidence, from 0 to 1.' }),
+  weight: decimal('Current weight of this evidence, from 0 to 1.'),
   points: Type.Array(
     Type.Object({ ways: Type.Number(), mean_seconds: Type.Number(), samples: Type.Integer() }),
   ),
@@ -179,25 +177,17 @@ const Recommendation = Type.Object(
       Type.Enum(VERDICTS, { description: 'The verdict of real calls beside neighbours, without the curve.' }),
     ),
     message: Type.String(),
-    full_command: Type.Optional(
-      Type.String({ description: 'The command that applies all of the advice, if it changes anything.' }),
-    ),
+    full_command: Type.Optional(text('The command that applies all of the advice, if it changes anything.')),
     command: nullable(
-      Type.String({
-        description: 'The command that sets the limit. Null unless cache matters and the function lacks it.',
-      }),
+      text('The command that sets the limit. Null unless cache matters and the function lacks it.'),
     ),
-    max_slowdown: nullable(Type.Number({ description: 'The recommended limit. Null unless cache matters.' })),
-    memory_bytes: Type.Optional(
-      Type.Integer({ description: 'The recommended memory, if warm calls were timed.' }),
-    ),
-    concurrency: Type.Optional(
-      Type.Integer({ description: 'The recommended concurrency, if warm calls were timed.' }),
-    ),
-    ways: nullable(Type.Integer({ description: 'Ways that this limit takes for one call at a time.' })),
-    simulated: Type.Boolean({ description: 'Whether any of the evidence is simulated.' }),
-    enforced: Type.Boolean({ description: 'Whether any node enforces partitions.' }),
-    notes: Type.Array(Type.String(), { description: 'The limits of the evidence.' }),
+    max_slowdown: nullable(decimal('The recommended limit. Null unless cache matters.')),
+    memory_bytes: Type.Optional(integer('The recommended memory, if warm calls were timed.')),
+    concurrency: Type.Optional(integer('The recommended concurrency, if warm calls were timed.')),
+    ways: nullable(integer('Ways that this limit takes for one call at a time.')),
+    simulated: flag('Whether any of the evidence is simulated.'),
+    enforced: flag('Whether any node enforces partitions.'),
+    notes: textList('The limits of the evidence.'),
   },
   { description: 'Whether to set a slowdown target. Older masters omit it.' },
 );
@@ -207,19 +197,16 @@ const ExplanationBody = named('Explanation', {
   function: Type.String(),
   input_size: Type.Integer(),
   mode: jsonOf(Mode),
-  ways: Type.Integer({ description: 'Ways that a run would request now.' }),
+  ways: integer('Ways that a run would request now.'),
   needed: nullable(
-    Type.Integer({
-      description: 'Minimum ways for the allowed slowdown; any others come from generosity. Null if unknown.',
-    }),
+    integer('Minimum ways for the allowed slowdown; any others come from generosity. Null if unknown.'),
   ),
   why: Type.String(),
   expected_slowdown: nullable(Type.Number()),
   at_most: nullable(
-    Type.Number({
-      description:
-        'The 90 % quantile of the predicted slowdown. Null without a cache curve, or if partitions are not enforced.',
-    }),
+    decimal(
+      'The 90 % quantile of the predicted slowdown. Null without a cache curve, or if partitions are not enforced.',
+    ),
   ),
   max_slowdown: Type.Number(),
   generosity: Type.Number(),
@@ -234,9 +221,7 @@ const ExplanationBody = named('Explanation', {
   }),
   full_cache_seconds: nullable(Type.Number()),
   simulated: Type.Optional(
-    Type.Boolean({
-      description: 'True if full_cache_seconds is simulated cycles at 1 GHz, not elapsed time.',
-    }),
+    flag('True if full_cache_seconds is simulated cycles at 1 GHz, not elapsed time.'),
   ),
   slowdown: Type.Array(Type.Number(), {
     description:
@@ -249,9 +234,9 @@ const ExplanationBody = named('Explanation', {
   calibration: nullable(
     Type.Object(
       {
-        price: Type.Number({ description: 'Measured cost of a cache miss, relative to the simulated cost.' }),
-        aim: Type.Number({ description: 'Fraction of the allowed slowdown that the allocation targets.' }),
-        runs: Type.Integer({ description: 'Number of runs with enforced ways behind this calibration.' }),
+        price: decimal('Measured cost of a cache miss, relative to the simulated cost.'),
+        aim: decimal('Fraction of the allowed slowdown that the allocation targets.'),
+        runs: integer('Number of runs with enforced ways behind this calibration.'),
       },
       {
         description:

@@ -9,6 +9,7 @@ import { ApiError } from '../../../calls/http/errors.ts';
 import { adviseSize } from '../../../master/functions/input-size.ts';
 import type { RunView } from '../backend.ts';
 import { jsonOf } from '../json.ts';
+import { text } from './fields.ts';
 import { OutputFile, presentOutputFile } from './files.ts';
 
 export const Products = Type.Object({
@@ -18,7 +19,7 @@ export const Products = Type.Object({
   size_guess: Type.Optional(
     Type.Object(
       {
-        field: nullable(Type.String({ description: 'The probable source of the real size.' })),
+        field: nullable(text('The probable source of the real size.')),
         message: Type.String(),
       },
       { description: 'Present if the input size was guessed. Such a run has no slowdown prediction.' },

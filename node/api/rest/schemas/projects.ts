@@ -17,15 +17,13 @@ import { timestamp } from '../json.ts';
 import { DeployBody, toDeployRequest } from './deploy-requests.ts';
 import { DeployAnswer, deploymentExample } from './deployments.ts';
 import { ProjectSourceBody, settingsOf } from './event-sources.ts';
-import { documented, named, Timestamp } from './fields.ts';
+import { documented, integer, named, Timestamp, text } from './fields.ts';
 import { RouteSetBody, toRouteSet } from './route-sets.ts';
 
 const { name, tenant } = Project.properties;
 const { upgrade, verify, ...functionFields } = DeployBody.properties;
 const url = nullable(
-  Type.String({
-    description: 'Base URL of its routes. Null without routes, or if the node serves no function URLs.',
-  }),
+  text('Base URL of its routes. Null without routes, or if the node serves no function URLs.'),
 );
 
 const FunctionBody = Type.Object({
@@ -75,12 +73,10 @@ const ProjectObject = named('Project', {
   functions: Type.Array(
     Type.Object({
       name: FunctionName,
-      version: nullable(
-        Type.Integer({ description: 'The version that the project deployed. Null if it was deleted.' }),
-      ),
+      version: nullable(integer('The version that the project deployed. Null if it was deleted.')),
     }),
   ),
-  schedules: Type.Array(Type.String({ description: 'Schedule name.' })),
+  schedules: Type.Array(text('Schedule name.')),
   deployed_at: Timestamp,
 });
 const example = {

@@ -12,7 +12,7 @@ import { MAX_ROUTES, Route, RouteSet } from '../../../../protocols/schema/route-
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import type { RouteSetRequest } from '../../../master/functions/route-service.ts';
 import { timestamp } from '../json.ts';
-import { documented, named, Timestamp } from './fields.ts';
+import { documented, named, Timestamp, text, textList } from './fields.ts';
 
 const { method, path, functionName, payload, access, authorizer, scopes } = Route.properties;
 const { name, tenant, stage, stageVariables, binaryMediaTypes } = RouteSet.properties;
@@ -61,7 +61,7 @@ export const RouteSetParams = Type.Object({ name });
 const RouteSetObject = named('RouteSet', {
   name,
   tenant,
-  url: nullable(Type.String({ description: 'Null if the node that answered serves no function URLs.' })),
+  url: nullable(text('Null if the node that answered serves no function URLs.')),
   routes: Type.Array(
     Type.Object({
       method,
@@ -76,9 +76,7 @@ const RouteSetObject = named('RouteSet', {
   ),
   ...settings,
   updated_at: Timestamp,
-  warnings: Type.Optional(
-    Type.Array(Type.String(), { description: 'After a change: the authorizers that cannot verify tokens.' }),
-  ),
+  warnings: Type.Optional(textList('After a change: the authorizers that cannot verify tokens.')),
 });
 
 const example = {

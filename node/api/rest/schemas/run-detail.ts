@@ -8,25 +8,21 @@ import type { RunView } from '../backend.ts';
 import { jsonOf } from '../json.ts';
 import { whyWays } from '../why-ways.ts';
 import { AttemptJson, presentAttempt } from './attempts.ts';
-import { documented } from './fields.ts';
+import { decimal, documented, integer, text } from './fields.ts';
 import { presentResult, Result, resultExample } from './run-result.ts';
 import { presentRun, RunSummary, summaryExample } from './runs.ts';
 
 const Race = Type.Object(
   {
-    run_id: Type.String({ description: 'Run id of the speculative attempt, which has its own record.' }),
-    node: Type.String({ description: 'Node of the speculative attempt.' }),
-    after_seconds: Type.Number({
-      description: 'Seconds from the placement of the first attempt to the speculative attempt.',
-    }),
-    expected_seconds: Type.Number({ description: 'Expected duration of the run, in seconds.' }),
+    run_id: text('Run id of the speculative attempt, which has its own record.'),
+    node: text('Node of the speculative attempt.'),
+    after_seconds: decimal('Seconds from the placement of the first attempt to the speculative attempt.'),
+    expected_seconds: decimal('Expected duration of the run, in seconds.'),
     state: {
       ...jsonOf(RunState),
       description: 'State of the speculative attempt; `succeeded` if it produced the result.',
     },
-    beaten_node: nullable(
-      Type.String({ description: 'Node of the first attempt if the speculative attempt won, else null.' }),
-    ),
+    beaten_node: nullable(text('Node of the first attempt if the speculative attempt won, else null.')),
   },
   {
     description:
@@ -36,13 +32,11 @@ const Race = Type.Object(
 
 const Receipt = Type.Object(
   {
-    alone_seconds: Type.Number({
-      description: 'Estimated duration if the program had run alone with the whole cache.',
-    }),
-    alone_least_seconds: Type.Number({ description: '5th percentile of the `alone_seconds` estimate.' }),
-    alone_most_seconds: Type.Number({ description: '95th percentile of the `alone_seconds` estimate.' }),
-    sharing_cost_seconds: Type.Number({ description: 'Time that the run took beyond `alone_seconds`.' }),
-    basis: Type.String({ description: 'How much cache the run had.' }),
+    alone_seconds: decimal('Estimated duration if the program had run alone with the whole cache.'),
+    alone_least_seconds: decimal('5th percentile of the `alone_seconds` estimate.'),
+    alone_most_seconds: decimal('95th percentile of the `alone_seconds` estimate.'),
+    sharing_cost_seconds: decimal('Time that the run took beyond `alone_seconds`.'),
+    basis: text('How much cache the run had.'),
   },
   {
     description:
@@ -57,35 +51,28 @@ export const RunDetail = documented('RunDetail', {
     waits: nullable(
       Type.Object(
         {
-          ahead: Type.Integer({ description: "Number of the tenant's runs ahead in the queue." }),
+          ahead: integer("Number of the tenant's runs ahead in the queue."),
           why: Type.String(),
           turn_in_seconds: nullable(
-            Type.Number({
-              description:
-                "Estimated seconds until the run starts, at the tenant's recent start rate. Null if unknown.",
-            }),
+            decimal(
+              "Estimated seconds until the run starts, at the tenant's recent start rate. Null if unknown.",
+            ),
           ),
         },
         { description: 'Why the run is waiting. Null if it is not waiting, or this node does not know.' },
       ),
     ),
     ways_reason: nullable(
-      Type.String({
-        description:
-          'Why the run has this number of ways, and how many it would get alone. Null for benchmarks.',
-      }),
+      text('Why the run has this number of ways, and how many it would get alone. Null for benchmarks.'),
     ),
     node_reason: nullable(
-      Type.String({
-        description:
-          'Why the node was chosen, and why up to six others were not. Null before placement, or if a member ran an older version.',
-      }),
+      text(
+        'Why the node was chosen, and why up to six others were not. Null before placement, or if a member ran an older version.',
+      ),
     ),
     receipt: nullable(Receipt),
     race: nullable(Race),
-    rival_of: nullable(
-      Type.String({ description: 'For a speculative attempt, the id of the original run. Otherwise null.' }),
-    ),
+    rival_of: nullable(text('For a speculative attempt, the id of the original run. Otherwise null.')),
     earlier_attempts: Type.Optional(
       Type.Array(AttemptJson, {
         description: 'Attempts after which the run was requeued, oldest first. Absent if there are none.',

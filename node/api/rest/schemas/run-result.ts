@@ -18,14 +18,13 @@ import { orNull } from '../../../base/lib/or-null.ts';
 import type { RunView } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { reportedChoice } from '../why-ways.ts';
-import { named, Timestamp } from './fields.ts';
+import { flag, integer, named, Timestamp, text } from './fields.ts';
 import { Products, presentProducts } from './products.ts';
 
 const guaranteed = Type.Optional(
-  Type.Boolean({
-    description:
-      'Whether the run set `max_slowdown` and had the needed ways in an enforced partition. Otherwise `at_most` does not apply. False until the run has finished.',
-  }),
+  flag(
+    'Whether the run set `max_slowdown` and had the needed ways in an enforced partition. Otherwise `at_most` does not apply. False until the run has finished.',
+  ),
 );
 export const choice = jsonOf(
   nullable(
@@ -42,9 +41,9 @@ const { pid, cpus } = jsonProperties(RunResult.properties);
 
 const Bytes = (stream: string) =>
   nullable(
-    Type.String({
-      description: `The exact bytes of ${stream} if it is not valid UTF-8, in which case "${stream}" contains U+FFFD. Otherwise null.`,
-    }),
+    text(
+      `The exact bytes of ${stream} if it is not valid UTF-8, in which case "${stream}" contains U+FFFD. Otherwise null.`,
+    ),
   );
 
 /**
@@ -52,25 +51,19 @@ const Bytes = (stream: string) =>
  * ways.
  */
 export const Result = named('Result', {
-  id: Type.String({ description: 'Id of the run.' }),
-  cos: Type.Integer({ description: 'Last-level cache ways allocated to the run; the same as `ways`.' }),
+  id: text('Id of the run.'),
+  cos: integer('Last-level cache ways allocated to the run; the same as `ways`.'),
   command: Type.String(),
   input_size: Type.Integer(),
   pid,
   stdout: Type.String(),
   stderr: Type.String(),
   exit_status: nullable(
-    Type.Integer({
-      description: 'Exit code of the program: 128 + N if signal N killed it, 127 if it could not start.',
-    }),
+    integer('Exit code of the program: 128 + N if signal N killed it, 127 if it could not start.'),
   ),
   timestamp: nullable({ ...Timestamp, description: 'When the program started.' }),
   execution_time: Type.Object({ secs: Type.Integer(), nanos: Type.Integer() }),
-  warm: nullable(
-    Type.Boolean({
-      description: 'Whether the run used a pre-started process. Null if the node did not report it.',
-    }),
-  ),
+  warm: nullable(flag('Whether the run used a pre-started process. Null if the node did not report it.')),
   prepared_at: nullable({
     ...Timestamp,
     description:
@@ -88,13 +81,12 @@ export const Result = named('Result', {
   enforcement_reason: nullable(Type.String()),
   cache_use: jsonOf(nullable(CacheUse)),
   bandwidth_percent: nullable(
-    Type.Integer({ description: 'Memory bandwidth limit of the run. Null if it had no individual limit.' }),
+    integer('Memory bandwidth limit of the run. Null if it had no individual limit.'),
   ),
   usual_ways: nullable(
-    Type.Integer({
-      description:
-        'Ways that the run had for nearly all of its time, including spare ways. 0 if the number changed too often; null if it always had `ways`.',
-    }),
+    integer(
+      'Ways that the run had for nearly all of its time, including spare ways. 0 if the number changed too often; null if it always had `ways`.',
+    ),
   ),
   isolation: jsonOf(nullable(Isolation)),
   choice,

@@ -9,7 +9,7 @@ import { isBestEffort } from '../../../master/scheduler/demand.ts';
 import type { RunPage } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { reportedChoice } from '../why-ways.ts';
-import { documented, named, Timestamp } from './fields.ts';
+import { documented, flag, integer, named, Timestamp, text } from './fields.ts';
 import { formatCursor, PageQuery, pageProperties } from './pages.ts';
 import { presentRunOptions, shownOptionFields } from './run-options.ts';
 import { choice, choiceExample, timestampOrNull } from './run-result.ts';
@@ -19,24 +19,20 @@ const { taskId, purpose, mode, command, inputSize, measure, createdAtMs } = RunS
 
 export const RunSummary = named('Run', {
   run_id: jsonOf(RunId),
-  function_name: nullable(Type.String({ description: 'Function name. Null if the function was deleted.' })),
+  function_name: nullable(text('Function name. Null if the function was deleted.')),
   ...jsonProperties({ taskId, purpose, mode, command, inputSize, measure, createdAtMs }),
   choice,
-  best_effort: Type.Optional(
-    Type.Boolean({ description: 'Whether the run shares ways instead of waiting for its own.' }),
-  ),
+  best_effort: Type.Optional(flag('Whether the run shares ways instead of waiting for its own.')),
   state: jsonOf(RunState),
   time_limit_seconds: Type.Number(),
   node: nullable(Type.String()),
   domain: nullable(Type.Integer()),
-  ways: Type.Integer({
-    description: 'Ways allocated to the run, or the ways requested if it is not placed yet.',
-  }),
+  ways: integer('Ways allocated to the run, or the ways requested if it is not placed yet.'),
   measurement: nullable(
     Type.Object(
       {
         seconds: Type.Number(),
-        cycles: nullable(Type.Integer({ description: 'Instructions + 10 x L1 misses + 100 x LLC misses.' })),
+        cycles: nullable(integer('Instructions + 10 x L1 misses + 100 x LLC misses.')),
         i_refs: nullable(Type.Integer()),
         l1_misses: nullable(Type.Integer()),
         ll_misses: nullable(Type.Integer()),
@@ -47,12 +43,12 @@ export const RunSummary = named('Run', {
   secrets: { ...SecretNames, description: "Names of the run's secrets, in addition to the task's." },
   tenant: TenantName,
   ...shownOptionFields,
-  retried: Type.Integer({ description: 'Number of retries after the program failed.' }),
+  retried: integer('Number of retries after the program failed.'),
   attempts: Type.Integer(),
   assigned_at: nullable({ ...Timestamp, description: 'When the latest attempt was placed on a node.' }),
   started_at: nullable(Timestamp),
   finished_at: nullable(Timestamp),
-  error: nullable(Type.String({ description: 'The cause of the failure and its remedy.' })),
+  error: nullable(text('The cause of the failure and its remedy.')),
 });
 export type RunSummaryJson = Static<typeof RunSummary>;
 
@@ -90,10 +86,9 @@ export const RunList = documented('RunList', {
     runs: Type.Array(RunSummary),
     ...pageProperties,
     unsearched: Type.Optional(
-      Type.Integer({
-        description:
-          'Older archived runs that `search` did not read. Absent if it read all. Other filters let it search further back.',
-      }),
+      integer(
+        'Older archived runs that `search` did not read. Absent if it read all. Other filters let it search further back.',
+      ),
     ),
   },
   examples: [{ runs: [summaryExample], total: 1, next: null }],

@@ -9,7 +9,7 @@ import type { ScheduleRequest } from '../../../master/requests.ts';
 import type { ScheduleView } from '../../../master/triggers/schedule-service.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { PARAMETERS_DESCRIPTION, SubmitBody } from './execution.ts';
-import { documented, named, Timestamp } from './fields.ts';
+import { documented, flag, named, Timestamp, text } from './fields.ts';
 import { RecurringOptionsJson, recurringOptionFields, toRecurringOptions } from './run-options.ts';
 
 const { name, cron, timezone, missed, overlap } = Schedule.properties;
@@ -50,9 +50,7 @@ export const ScheduleParams = Type.Object({ name: ScheduleName });
 
 export const PauseBody = documented('SchedulePause', {
   properties: {
-    paused: Type.Boolean({
-      description: 'True pauses the schedule, false resumes it. Occurrences during the pause are skipped.',
-    }),
+    paused: flag('True pauses the schedule, false resumes it. Occurrences during the pause are skipped.'),
   },
   examples: [{ paused: true }],
 });
@@ -68,9 +66,7 @@ const {
 const ScheduleObject = named('Schedule', {
   ...jsonProperties(told),
   parameters: Type.Unknown({ description: 'Parameters of each run, as submitted. Null if there are none.' }),
-  event_bridge: Type.Optional(
-    Type.Boolean({ description: "Each run gets EventBridge's scheduled event instead of the parameters." }),
-  ),
+  event_bridge: Type.Optional(flag("Each run gets EventBridge's scheduled event instead of the parameters.")),
   time_limit_seconds,
   options: RecurringOptionsJson,
   paused: Type.Boolean(),
@@ -94,9 +90,7 @@ const ScheduleObject = named('Schedule', {
       { description: 'The last occurrence that was skipped.' },
     ),
   ),
-  trouble: nullable(
-    Type.String({ description: 'Why the run that is due has not been created yet. Creation is retried.' }),
-  ),
+  trouble: nullable(text('Why the run that is due has not been created yet. Creation is retried.')),
 });
 export type ScheduleJson = Static<typeof ScheduleObject>;
 

@@ -12,6 +12,7 @@ import {
 } from '../../../../protocols/schema/secret.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
+import { textList } from './fields.ts';
 
 export const SecretsField = Type.Unsafe<Readonly<Record<string, string>>>({
   type: 'object',
@@ -22,7 +23,7 @@ export const SecretsField = Type.Unsafe<Readonly<Record<string, string>>>({
 });
 
 /** Responses contain only the names of secrets, never their values. */
-export const SecretNames = Type.Array(Type.String(), { description: 'Secret names.' });
+export const SecretNames = textList('Secret names.');
 export const namesOf = (secrets: readonly { readonly name: string }[]): string[] =>
   secrets.map(({ name }) => name);
 

@@ -6,14 +6,14 @@ import { TenantName } from '../../../../protocols/schema/tenant.ts';
 import { Scope } from '../../../../protocols/schema/token.ts';
 import type { Principal } from '../../../calls/http/principal.ts';
 import type { RestBackend } from '../backend.ts';
-import { documented, named } from './fields.ts';
+import { decimal, documented, named, text, textList } from './fields.ts';
 
 const Health = named('Health', {
   status: Type.Enum(['ok', 'no_master', 'disk_full', 'removed'], {
     description:
       'Node status. disk_full: the node accepts no runs or uploads. removed: it is no longer a member. The other values say whether it knows a master.',
   }),
-  message: nullable(Type.String({ description: 'The problem and its remedy, if the status is not ok.' })),
+  message: nullable(text('The problem and its remedy, if the status is not ok.')),
   id: Type.String(),
   name: Type.String(),
   version: Type.String(),
@@ -21,13 +21,13 @@ const Health = named('Health', {
   term: Type.Integer(),
   master: nullable(Type.String()),
   enforcement: Type.String(),
-  troubles: Type.Array(Type.String(), { description: "Health warnings that need an operator's attention." }),
+  troubles: textList("Health warnings that need an operator's attention."),
   limits: Type.Optional(LimitStatus),
   disk: nullable(
     Type.Object(
       {
         free_bytes: Type.Number(),
-        reserve_bytes: Type.Number({ description: 'Disk space reserved for the Raft log.' }),
+        reserve_bytes: decimal('Disk space reserved for the Raft log.'),
       },
       { description: 'Disk space of the node. Null until it is measured.' },
     ),
@@ -70,7 +70,7 @@ export const ProbeAnswer = documented('Probe', {
 export const Caller = documented('Caller', {
   description: 'The authenticated caller.',
   properties: {
-    who: Type.String({ description: 'Name of the token, user or node.' }),
+    who: text('Name of the token, user or node.'),
     scope: { ...Scope, description: "The caller's permissions." },
     tenant: nullable({
       ...TenantName,

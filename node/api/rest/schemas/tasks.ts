@@ -16,7 +16,17 @@ import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { DriftView } from '../../../../protocols/schema/views.ts';
 import type { TaskView } from '../backend.ts';
 import { jsonOf, jsonProperties, toJson } from '../json.ts';
-import { documented, NeedsShown, named, needsFields, presentNeeds } from './fields.ts';
+import {
+  documented,
+  flag,
+  integer,
+  NeedsShown,
+  named,
+  needsFields,
+  presentNeeds,
+  text,
+  textList,
+} from './fields.ts';
 import { FunctionFields, presentFunctionFields } from './function-fields.ts';
 import { OptionalPageQuery, pageProperties } from './pages.ts';
 import { presentTaskSecrets, SecretNames, SecretsField } from './secrets.ts';
@@ -40,16 +50,12 @@ export const UploadForm = documented('Upload', {
       }),
     ),
     command: Type.Optional(
-      Type.String({
-        description:
-          'Command that POST /submit starts the file with. Default: chosen by its extension or #! line.',
-      }),
+      text('Command that POST /submit starts the file with. Default: chosen by its extension or #! line.'),
     ),
     entry: Type.Optional(
-      Type.String({
-        description:
-          "For an archive (.tar, .tar.gz, .tgz, .zip): the path of the program to start. The archive's contents appear in each run's working directory.",
-      }),
+      text(
+        "For an archive (.tar, .tar.gz, .tgz, .zip): the path of the program to start. The archive's contents appear in each run's working directory.",
+      ),
     ),
     environment: Type.Optional(VariablesField),
     secrets: Type.Optional(SecretsField),
@@ -87,28 +93,23 @@ const { id, ...taskProperties } = jsonProperties(shownProperties);
 const Task = named('Task', {
   task_id: id,
   ...taskProperties,
-  entry: nullable(
-    Type.String({ description: 'Path of the program in the archive. Null if the task is not an archive.' }),
-  ),
+  entry: nullable(text('Path of the program in the archive. Null if the task is not an archive.')),
   environment: VariablesField,
   secrets: SecretNames,
   secret_environment: Type.Optional({
     ...SecretNames,
     description: 'Names of its secret variables. Absent if it has none.',
   }),
-  warm: Type.Integer({ description: 'Pre-warmed processes on each node that recently ran the task.' }),
+  warm: integer('Pre-warmed processes on each node that recently ran the task.'),
   max_running: MostRunning,
   ...NeedsShown,
   cpus_configured: Type.Optional(
-    Type.Boolean({
-      description:
-        "True if the function sets `cpus`. Otherwise it is absent, `cpus` is 1, and a handler's CPU is measured.",
-    }),
+    flag(
+      "True if the function sets `cpus`. Otherwise it is absent, `cpus` is 1, and a handler's CPU is measured.",
+    ),
   ),
   ...FunctionFields.properties,
-  version: Type.Integer({
-    description: 'Version of the function, as used in NAME@VERSION.',
-  }),
+  version: integer('Version of the function, as used in NAME@VERSION.'),
 });
 export type TaskJson = Static<typeof Task>;
 
@@ -228,7 +229,7 @@ export const TaskList = documented('TaskList', {
 
 const ConfiguredUrl = Type.Object(
   {
-    address: nullable(Type.String({ description: 'Null if the answering node serves no function URLs.' })),
+    address: nullable(text('Null if the answering node serves no function URLs.')),
     access: Type.Enum(['public', 'token', 'denied']),
   },
   {
@@ -244,10 +245,9 @@ export const TaskDetail = documented('TaskDetail', {
     profiles: Type.Array(ProfileBody),
     drift: Drift,
     function_url: Type.Optional(
-      Type.String({
-        description:
-          "The function's URL, if this version has the `url` setting and the answering node serves function URLs.",
-      }),
+      text(
+        "The function's URL, if this version has the `url` setting and the answering node serves function URLs.",
+      ),
     ),
     configured_url: Type.Optional(ConfiguredUrl),
   },
@@ -331,9 +331,7 @@ export const DeletedTask = documented('DeletedTask', {
   properties: {
     task_id: Type.String(),
     name: Type.String(),
-    cancelled_runs: Type.Array(Type.String(), {
-      description: 'Ids of the runs that the deletion cancelled.',
-    }),
+    cancelled_runs: textList('Ids of the runs that the deletion cancelled.'),
   },
   examples: [{ task_id: 'task123', name: 'quick_sort', cancelled_runs: ['run123'] }],
 });

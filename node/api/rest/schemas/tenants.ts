@@ -9,7 +9,7 @@ import {
 } from '../../../../protocols/schema/tenant.ts';
 import type { TenantView } from '../../../master/access/tenant-service.ts';
 import { jsonProperties, toJson } from '../json.ts';
-import { documented, named } from './fields.ts';
+import { decimal, documented, integer, named } from './fields.ts';
 
 export const TenantParams = Type.Object({ name: TenantName });
 
@@ -40,19 +40,15 @@ const TenantJson = named('Tenant', {
   weight: Tenant.properties.weight,
   limits,
   retention: Type.Optional(TenantRetention),
-  running: Type.Integer({
-    description: 'Runs placed on a node. All usage figures include sub-tenants.',
-  }),
-  ways: Type.Integer({ description: 'Ways currently allocated to the tenant.' }),
+  running: integer('Runs placed on a node. All usage figures include sub-tenants.'),
+  ways: integer('Ways currently allocated to the tenant.'),
   queued: Type.Integer(),
-  stored_bytes: Type.Integer({ description: "Bytes of the tenant's stored files." }),
-  ended_runs: Type.Integer({ description: 'Total number of finished runs.' }),
-  calls: Type.Optional(Type.Integer({ description: 'Direct invocations. Absent before the first.' })),
-  call_seconds: Type.Optional(Type.Number({ description: 'Handler time of direct invocations.' })),
-  way_seconds: Type.Number({ description: 'Total cache usage, in ways times seconds.' }),
-  way_seconds_today: Type.Number({
-    description: 'Way-seconds used today (UTC), including current allocations.',
-  }),
+  stored_bytes: integer("Bytes of the tenant's stored files."),
+  ended_runs: integer('Total number of finished runs.'),
+  calls: Type.Optional(integer('Direct invocations. Absent before the first.')),
+  call_seconds: Type.Optional(decimal('Handler time of direct invocations.')),
+  way_seconds: decimal('Total cache usage, in ways times seconds.'),
+  way_seconds_today: decimal('Way-seconds used today (UTC), including current allocations.'),
 });
 export type TenantJson = Static<typeof TenantJson>;
 

@@ -13,7 +13,7 @@ import {
 } from '../../../../protocols/schema/token.ts';
 import type { IssuedToken, TokenView } from '../../../master/access/token-service.ts';
 import { jsonOf, jsonProperties, toJson } from '../json.ts';
-import { documented, named, TIMESTAMP_PATTERN } from './fields.ts';
+import { documented, flag, named, TIMESTAMP_PATTERN, text } from './fields.ts';
 import { PageQuery, pageOf, pageProperties } from './pages.ts';
 
 const MINUTE = 60;
@@ -39,10 +39,9 @@ export const TokenBody = documented('TokenRequest', {
       description: 'The tenant that an API token is restricted to. Default: all tenants.',
     }),
     aws: Type.Optional(
-      Type.Boolean({
-        description:
-          'For an API token: also issue an access key for AWS Lambda clients. With the scope operate or admin, the key can also manage functions.',
-      }),
+      flag(
+        'For an API token: also issue an access key for AWS Lambda clients. With the scope operate or admin, the key can also manage functions.',
+      ),
     ),
     role: Type.Optional({
       ...MemberRole,
@@ -93,15 +92,9 @@ export type TokenJson = Static<typeof Token>;
 
 const Made = named('NewToken', {
   ...Token.properties,
-  token: Type.String({
-    description: "The token's secret value. It is returned only once and cannot be recovered.",
-  }),
-  aws_access_key_id: Type.Optional(
-    Type.String({ description: 'Present if the token was created with `aws`.' }),
-  ),
-  aws_secret_access_key: Type.Optional(
-    Type.String({ description: 'The secret of the access key. Shown only once.' }),
-  ),
+  token: text("The token's secret value. It is returned only once and cannot be recovered."),
+  aws_access_key_id: Type.Optional(text('Present if the token was created with `aws`.')),
+  aws_secret_access_key: Type.Optional(text('The secret of the access key. Shown only once.')),
 });
 export type MadeTokenJson = Static<typeof Made>;
 

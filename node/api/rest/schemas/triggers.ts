@@ -11,7 +11,7 @@ import { ApiError } from '../../../calls/http/errors.ts';
 import type { TriggerRequest, TriggerView } from '../../../master/triggers/queue/service.ts';
 import { jsonProperties, timestamp, toJson } from '../json.ts';
 import { SubmitBody } from './execution.ts';
-import { documented, named, Timestamp, toMs } from './fields.ts';
+import { decimal, documented, integer, named, Timestamp, text, toMs } from './fields.ts';
 import { RecurringOptionsJson, recurringOptionFields, toRecurringOptions } from './run-options.ts';
 
 const { timeLimitMs: _limit, options: _options, ...fields } = TriggerSettings.properties;
@@ -39,18 +39,18 @@ export const TriggerParams = Type.Object({ name: fields.name });
 const Status = Type.Object(
   {
     state: Type.Enum(['connecting', 'consuming', 'stalled', 'disconnected']),
-    error: nullable(Type.String({ description: 'Why the trigger is stalled or disconnected.' })),
-    in_progress: Type.Integer({ description: 'Messages received and not yet acknowledged.' }),
+    error: nullable(text('Why the trigger is stalled or disconnected.')),
+    in_progress: integer('Messages received and not yet acknowledged.'),
     succeeded: Type.Integer(),
     dead_lettered: Type.Integer(),
-    last_failure: nullable(Type.String({ description: 'The reason for the latest dead letter.' })),
+    last_failure: nullable(text('The reason for the latest dead letter.')),
   },
   { description: 'Counts restart with each master. Null in a stale read from another node.' },
 );
 
 const TriggerObject = named('Trigger', {
   ...jsonProperties(fields),
-  time_limit_seconds: nullable(Type.Number({ description: "Null: the function's limit." })),
+  time_limit_seconds: nullable(decimal("Null: the function's limit.")),
   options: RecurringOptionsJson,
   created_at: Timestamp,
   created_by: Type.String(),

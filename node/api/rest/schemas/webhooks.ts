@@ -8,7 +8,7 @@ import { Webhook, WebhookName } from '../../../../protocols/schema/webhook.ts';
 import type { WebhookRequest } from '../../../master/requests.ts';
 import type { WebhookView } from '../../../master/triggers/webhook-service.ts';
 import { jsonProperties, timestamp, toJson } from '../json.ts';
-import { documented, named, Timestamp } from './fields.ts';
+import { documented, integer, named, Timestamp, text } from './fields.ts';
 import { presentRun } from './runs.ts';
 
 const { name, url, functionName } = Webhook.properties;
@@ -38,7 +38,7 @@ const WebhookObject = named('Webhook', {
     ...TenantName,
     description: 'The tenant whose runs the webhook receives. Null for all tenants.',
   }),
-  pending: Type.Integer({ description: 'Finished runs that await delivery.' }),
+  pending: integer('Finished runs that await delivery.'),
   last_sent_at: nullable({ ...Timestamp, description: 'Time of the last successful delivery.' }),
   last_given_up: nullable(
     Type.Object(
@@ -46,7 +46,7 @@ const WebhookObject = named('Webhook', {
       { description: 'The last run whose delivery was abandoned.' },
     ),
   ),
-  trouble: nullable(Type.String({ description: 'Why the latest delivery failed. It will be retried.' })),
+  trouble: nullable(text('Why the latest delivery failed. It will be retried.')),
 });
 export type WebhookJson = Static<typeof WebhookObject>;
 
