@@ -1,31 +1,27 @@
 /** Prometheus metrics of failed events and destinations. Only the master has them, and reads them at scrape time. */
-import { Counter, Gauge, type Registry } from 'prom-client';
+import type { Registry } from 'prom-client';
 import { DESTINATION_KEYS } from '../../../protocols/schema/async-event.ts';
 import type { RestBackend } from './backend.ts';
+import { MASTER_ONLY, metricFactory } from './metric-factory.ts';
 
 /** Returns the function that updates the metrics before a scrape. */
 export function asyncEventMetrics(
   registers: Registry[],
   backend: Pick<RestBackend, 'asyncEvents'>,
 ): () => void {
-  const failed = new Gauge({
-    name: 'fsched_failed_events',
-    help: 'Failed asynchronous events that await a replay. Only on the master.',
-    labelNames: ['tenant', 'function'],
-    registers,
-  });
-  const pending = new Gauge({
-    name: 'fsched_destination_pending_deliveries',
-    help: 'Finished events that a destination has yet to get. Only on the master.',
-    labelNames: ['tenant', 'function', 'destination'],
-    registers,
-  });
-  const deliveries = new Counter({
-    name: 'fsched_destination_deliveries_total',
-    help: 'Deliveries to a destination, by outcome. Only on the master.',
-    labelNames: ['tenant', 'function', 'destination', 'outcome'],
-    registers,
-  });
+  const { gauge, counter } = metricFactory(registers, MASTER_ONLY);
+  const ofFunction = ['tenant', 'function'];
+  const ofDestination = [...ofFunction, 'destination'];
+  const failed = gauge('failed_events', 'Failed asynchronous events that await a replay.', ofFunction);
+  const pending = gauge(
+    'destination_pending_deliveries',
+    'Finished events that a destination has yet to get.',
+    ofDestination,
+  );
+  const deliveries = counter('destination_deliveries_total', 'Deliveries to a destination, by outcome.', [
+    ...ofDestination,
+    'outcome',
+  ]);
   return () => {
     for (const metric of [failed, pending, deliveries]) metric.reset();
     const events = backend.asyncEvents();

@@ -1,22 +1,20 @@
 /** Prometheus metrics of event sources. Only the master has them, and reads them at scrape time. */
-import { Counter, Gauge, type Registry } from 'prom-client';
+import type { Registry } from 'prom-client';
 import type { RestBackend } from './backend.ts';
+import { MASTER_ONLY, metricFactory } from './metric-factory.ts';
 
 /** Returns the function that updates the metrics before a scrape. */
 export function sourceMetrics(registers: Registry[], backend: Pick<RestBackend, 'eventSources'>): () => void {
-  const labelNames = ['tenant', 'trigger'];
-  const gauge = (name: string, help: string): Gauge =>
-    new Gauge({ name: `fsched_trigger_${name}`, help: `${help} Only on the master.`, labelNames, registers });
-  const backlog = gauge('backlog_messages', 'Messages that wait in the broker.');
-  const failing = gauge('failing', '1 if the event source is stalled or disconnected.');
-  const blocked = gauge('blocked_partitions', 'Kafka partitions whose first record fails.');
-  const consumers = gauge('consumers', 'Nodes that consume the event source.');
-  const messages = new Counter({
-    name: 'fsched_trigger_messages_total',
-    help: 'Messages of an event source, by outcome. Only on the master.',
-    labelNames: [...labelNames, 'outcome'],
-    registers,
-  });
+  const { gauge, counter } = metricFactory(registers, MASTER_ONLY);
+  const ofSource = ['tenant', 'trigger'];
+  const backlog = gauge('trigger_backlog_messages', 'Messages that wait in the broker.', ofSource);
+  const failing = gauge('trigger_failing', '1 if the event source is stalled or disconnected.', ofSource);
+  const blocked = gauge('trigger_blocked_partitions', 'Kafka partitions whose first record fails.', ofSource);
+  const consumers = gauge('trigger_consumers', 'Nodes that consume the event source.', ofSource);
+  const messages = counter('trigger_messages_total', 'Messages of an event source, by outcome.', [
+    ...ofSource,
+    'outcome',
+  ]);
   return () => {
     for (const metric of [backlog, failing, blocked, consumers, messages]) metric.reset();
     for (const { source, status } of backend.eventSources()) {
