@@ -3,9 +3,9 @@
  * gets all other requests from them, and the requests that other members forward over the mesh.
  */
 
-import type { IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
+import type { FastifyRequest } from 'fastify';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { hostPrefixOf } from '../../../protocols/schema/function-url.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -51,33 +51,8 @@ export interface RestDependencies {
   readonly random: Random;
 }
 
-export interface RestServer extends AsyncDisposable {
-  readonly gateways: GatewayPool;
-  /** Starts listening. Throws a `RestServerError` with the code TLS, LISTEN_FAILED or STOPPED. */
-  start(): Promise<{ readonly host: string; readonly port: number }>;
-  /** Waits up to `stopTimeoutMs` for requests in progress, then aborts them. */
-  stop(): Promise<void>;
-  /** Serves the HTTP requests that a member sends on this stream. The server takes ownership of the stream. */
-  acceptForwarded(stream: Duplex, from: NodeId): void;
-  /**
-   * Reloads the certificate and key for new connections, if TLS is configured. If the new files are invalid, the
-   * server logs an error and keeps the old certificate and key.
-   */
-  reloadTls(): Promise<void>;
-  /** Resolves when no gateway and no response in progress acts on a state older than this node's. */
-  sync(): Promise<void>;
-  /** Changes the rate limit for subsequent requests. Null removes it. */
-  limitRate(perSecond: number | null): void;
-  /** Returns a health warning about the certificate, or null if the certificate is fine or TLS is not configured. */
-  certificateWarning(): string | null;
-  /** `http://HOST:PORT` or `https://HOST:PORT`; empty before `start()`. */
-  readonly url: string;
-  /** The pattern of this node's function URLs, such as `http://*.localhost:8400`. Null if the node serves none. */
-  readonly functionUrls: string | null;
-}
-
 export const createRestServer = (options: Partial<RestOptions>, dependencies: RestDependencies): RestServer =>
-  new FastifyRestServer({ ...restDefaults, ...options }, dependencies);
+  new RestServer({ ...restDefaults, ...options }, dependencies);
 
 const REST = { name: 'api', subject: 'REST', flag: '--rest', code: 'LISTEN_FAILED' } as const;
 const FUNCTION_URLS = {
@@ -103,7 +78,10 @@ async function listen(
   }
 }
 
-class FastifyRestServer implements RestServer {
+export class RestServer implements AsyncDisposable {
+  /** `http://HOST:PORT` or `https://HOST:PORT`; empty before `start()`. */
+  url = '';
+  /** The pattern of this node's function URLs, such as `http://*.localhost:8400`. Null if the node serves none. */
   functionUrls: string | null = null;
   readonly #options: Omit<RestOptions, 'rateLimit'> & { rateLimit: number | null };
   readonly #deps: RestDependencies;
@@ -116,7 +94,6 @@ class FastifyRestServer implements RestServer {
   #state: 'new' | 'serving' | 'stopping' = 'new';
   readonly #stopping = new AbortController();
   #stopped: Promise<void> | null = null;
-  #url = '';
   readonly #unwatch: Cancel;
 
   constructor(options: RestOptions, dependencies: RestDependencies) {
@@ -163,7 +140,10 @@ class FastifyRestServer implements RestServer {
     });
     metrics.watchGateways(this.gateways);
     const onAttempt = (outcome: string) => metrics.countForward(outcome);
-    const clientOfRequest = ({ raw }: { readonly raw: IncomingMessage }): Client => this.#clientOf(raw);
+    // For a forwarded request, `raw.socket` is the mesh stream.
+    const senderOf = ({ raw }: FastifyRequest): NodeId | null => this.#senders.get(raw.socket) ?? null;
+    const clientOfRequest = (request: FastifyRequest): Client =>
+      clientOf(request.raw.socket, request.raw.headers, options, senderOf(request));
 
     this.#app = buildApp({
       ...common,
@@ -176,10 +156,9 @@ class FastifyRestServer implements RestServer {
       stopping: this.#stopping.signal,
       newKey: () => random.id(),
       forwarder: new Forwarder(options, { ...common, nextMaster, onAttempt, clientOf: clientOfRequest }),
-      // For a forwarded request, `raw.socket` is the mesh stream.
-      senderOf: ({ raw }) => this.#senders.get(raw.socket) ?? null,
+      senderOf,
       clientOf: clientOfRequest,
-      mustClose: (request) => this.#mustClose(request),
+      mustClose: (request) => this.#state === 'stopping' || this.#server.isContinueWithheld(request),
       functionUrlOf: (task) =>
         (options.functionPublicUrl?.replace('://', '://*.') ?? this.functionUrls)?.replace(
           '*',
@@ -189,10 +168,7 @@ class FastifyRestServer implements RestServer {
     });
   }
 
-  get url(): string {
-    return this.#url;
-  }
-
+  /** Starts listening. Throws a `RestServerError` with the code TLS, LISTEN_FAILED or STOPPED. */
   async start(): Promise<{ readonly host: string; readonly port: number }> {
     const { tls, functionUrls } = this.#options;
     if (this.#state !== 'new') throw new RestServerError('STOPPED', 'the REST server was already started');
@@ -209,10 +185,11 @@ class FastifyRestServer implements RestServer {
       this.functionUrls = `${scheme}://*.${functionUrls.domain}:${port}`;
     }
     const shown = address.family === 'IPv6' ? `[${address.address}]` : address.address;
-    this.#url = `${scheme}://${shown}:${address.port}`;
+    this.url = `${scheme}://${shown}:${address.port}`;
     return { host: address.address, port: address.port };
   }
 
+  /** Waits up to `stopTimeoutMs` for requests in progress, then aborts them. */
   stop(): Promise<void> {
     this.#stopped ??= this.#close();
     return this.#stopped;
@@ -222,22 +199,30 @@ class FastifyRestServer implements RestServer {
     return this.stop();
   }
 
+  /**
+   * Reloads the certificate and key for new connections, if TLS is configured. If the new files are invalid, the
+   * server logs an error and keeps the old certificate and key.
+   */
   async reloadTls(): Promise<void> {
     if (this.#state === 'serving') await this.#certificate?.reload();
   }
 
+  /** Resolves when no gateway and no response in progress acts on a state older than this node's. */
   async sync(): Promise<void> {
     await Promise.all([this.#responses.check(), this.gateways.sync('access')]);
   }
 
+  /** Changes the rate limit for subsequent requests. Null removes it. */
   limitRate(perSecond: number | null): void {
     this.#options.rateLimit = perSecond;
   }
 
+  /** Returns a health warning about the certificate, or null if the certificate is fine or TLS is not configured. */
   certificateWarning(): string | null {
     return this.#certificate?.warning?.message ?? null;
   }
 
+  /** Serves the HTTP requests that a member sends on this stream. The server takes ownership of the stream. */
   acceptForwarded(stream: Duplex, from: NodeId): void {
     if (this.#state !== 'serving' || stream.destroyed) {
       stream.destroy();
@@ -247,14 +232,6 @@ class FastifyRestServer implements RestServer {
     this.#senders.set(stream, from);
     stream.on('error', (error) => this.#deps.logger.debug({ err: error }, 'forwarded stream failed'));
     this.#server.accept(stream);
-  }
-
-  #clientOf({ socket, headers }: IncomingMessage): Client {
-    return clientOf(socket, headers, this.#options, this.#senders.get(socket) ?? null);
-  }
-
-  #mustClose(request: IncomingMessage): boolean {
-    return this.#state === 'stopping' || this.#server.isContinueWithheld(request);
   }
 
   async #close(): Promise<void> {
