@@ -33,12 +33,10 @@ import { checkTenant } from '../../calls/http/tenancy.ts';
 import { serializerCompiler, validatorCompiler } from '../../calls/http/validation.ts';
 import { addAuditHook, checkConfig } from './audit.ts';
 import { jsonTooLarge, oversized } from './body-limits.ts';
-import type { Forwarder } from './forward.ts';
 import { addJsonBodies } from './json-bodies.ts';
 import { addKeyHooks } from './key-hooks.ts';
-import { isLambdaRequest, LambdaApi } from './lambda/api.ts';
+import { identifyLambdaCaller, isLambdaRequest, lambdaRoutes } from './lambda/api.ts';
 import { routeSts } from './lambda/caller-identity.ts';
-import type { RawBodies } from './lambda/raw-body.ts';
 import { drainRest } from './linger.ts';
 import { holdConnection, watchCaller } from './long-requests.ts';
 import { registerOpenApi } from './openapi.ts';
@@ -81,14 +79,10 @@ import { beginWait } from './wait-limit.ts';
 
 export interface AppContext extends RouteContext {
   readonly logger: Logger;
-  readonly forwarder: Forwarder;
   /** The rate limits of the HTTP listener that this application serves. */
   readonly rates: RateLimits;
   /** Absent if tracing is disabled. */
   readonly tracing?: Tracing | undefined;
-  readonly newKey: () => string;
-  readonly bodies: RawBodies;
-
   /** Returns the HTTP server, which passes its requests to `routing`. */
   readonly serverFactory: () => Server;
   /** Whether the connection must be closed after the response. */
@@ -100,7 +94,7 @@ export const ROUTER_OPTIONS = { maxParamLength: 512, ignoreTrailingSlash: true }
 
 export function buildApp(context: AppContext): App {
   const { options } = context;
-  let admit: Admission;
+  const admit = admission(context);
   const app: App = fastify<Server>({
     serverFactory: context.serverFactory,
     bodyLimit: options.maxBodyBytes,
@@ -110,16 +104,10 @@ export function buildApp(context: AppContext): App {
     schemaController: NO_SCHEMAS,
     clientErrorHandler: answerBrokenRequest,
     // No hook runs for a path that the router rejects, so authenticate and rate-limit such requests here.
-    frameworkErrors: async (error, request, reply) =>
-      refuse(
-        context,
-        request,
-        reply,
-        await admit(request, reply).then(
-          () => error,
-          (refusal) => refusal,
-        ),
-      ),
+    frameworkErrors: async (error, request, reply) => {
+      const refusal = await admit(request, reply).catch((thrown: unknown) => thrown);
+      return refuse(context, request, reply, refusal ?? error);
+    },
   }).withTypeProvider<TypeBoxTypeProvider>();
   app.setValidatorCompiler(validatorCompiler);
   app.setSerializerCompiler(serializerCompiler);
@@ -133,8 +121,6 @@ export function buildApp(context: AppContext): App {
     const message = `no route for ${request.method} ${path(request)}; GET /openapi.json describes this API`;
     return refuse(context, request, reply, new ApiError('NOT_FOUND', message));
   });
-  const lambda = new LambdaApi(context);
-  admit = admission(context, lambda);
   addHooks(app, context, admit);
   addJsonBodies(app, context.clock);
   registerOpenApi(app, VERSION);
@@ -178,9 +164,9 @@ export function buildApp(context: AppContext): App {
       predictorRoutes,
       tenantRoutes,
       tokenRoutes,
+      lambdaRoutes,
     ])
       add(app, context);
-    lambda.register(app);
     app.after(() => refuseOtherMethods(app, methods));
   });
   return app;
@@ -200,7 +186,7 @@ const MONITORING_ROUTES: ReadonlySet<string> = new Set(['/healthz', '/metrics'])
 type Admission = (request: FastifyRequest, reply: FastifyReply) => Promise<void>;
 
 /** Returns the hook that authenticates a request, checks its scope and applies the rate limits. */
-function admission(context: AppContext, lambda: LambdaApi): Admission {
+function admission(context: AppContext): Admission {
   const { options, rates } = context;
   return async (request, reply) => {
     const startedAtMs = context.clock.monotonicMs();
@@ -234,7 +220,7 @@ function admission(context: AppContext, lambda: LambdaApi): Admission {
     if (request.routeOptions.config.isPublic) return countUnauthenticated();
     const identified = async (): Promise<Principal | null> =>
       isLambdaRequest(request)
-        ? lambda.identify(reply, countUnauthenticated)
+        ? identifyLambdaCaller(context, reply, countUnauthenticated)
         : identify(request.headers, client, context, countUnauthenticated);
     request.principal = await identified().catch(async (error: unknown) => {
       await countUnauthenticated();

@@ -22,12 +22,11 @@ import { LambdaError, STS_PATH } from '../../../calls/http/lambda/errors.ts';
 import { includes, type Principal } from '../../../calls/http/principal.ts';
 import { traceOf } from '../../../calls/http/request-trace.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
-import type { Forwarder } from '../forward.ts';
 import { type App, idempotencyKey, type RouteContext } from '../routes/context.ts';
 import { callerIdentityRoute } from './caller-identity.ts';
 import { queryWith } from './management/operation.ts';
 import { managementRoutes } from './management/routes.ts';
-import { type BodyLimit, EVENT_LIMIT, type RawBodies } from './raw-body.ts';
+import { type BodyLimit, EVENT_LIMIT } from './raw-body.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
@@ -39,113 +38,100 @@ declare module 'fastify' {
   }
 }
 
-interface LambdaContext extends RouteContext {
-  readonly bodies: RawBodies;
-  readonly forwarder: Forwarder;
-  readonly newKey: () => string;
-}
-
 /** The path of every Lambda operation starts with the date of its API version. */
 export const isLambdaRequest = (request: FastifyRequest): boolean => /^\/\d{4}-\d\d-\d\d\//.test(request.url);
 
-export class LambdaApi {
-  readonly #context: LambdaContext;
-  readonly #bodies: RawBodies;
-
-  constructor(context: LambdaContext) {
-    this.#context = context;
-    this.#bodies = context.bodies;
-  }
-
-  /** Replaces bearer authentication for Lambda requests. @throws ApiError */
-  async identify(reply: FastifyReply, mayWait: () => Promise<void>): Promise<Principal> {
-    const { request } = reply;
-    reply.header('x-amzn-requestid', this.#context.newKey());
-    const { signedBody, scope } = request.routeOptions.config;
-    if (signedBody === undefined)
-      throw new LambdaError(
-        'BAD_REQUEST',
-        'UnknownOperationException',
-        `fsched does not support the Lambda operation ${request.method} ${printable(request.url.replace(/\?.*/s, '')).slice(0, 200)}; docs/reference/lambda-api.md lists those that it has`,
-      );
-    const { method, originalUrl: url, raw } = request;
-    const head: HttpHead = {
-      method,
-      url,
-      httpVersion: raw.httpVersion,
-      headers: raw.headers,
-      rawHeaders: raw.rawHeaders,
-    };
-    const readBody = (): Promise<Buffer> => this.#bodies.read(reply, signedBody);
-    const signed = {
-      head,
-      client: this.#context.clientOf(request),
-      pace: unaccounted(this.#context.clock),
-      readBody,
-    };
-    const service = request.url === STS_PATH ? 'sts' : 'lambda';
-    const principal = await identifySigner(signed, this.#context, mayWait, service);
-    if (scope === 'operate' && !includes(principal.scope, scope))
-      throw new ApiError(
-        'FORBIDDEN',
-        'this access key cannot manage functions; create one with "fsched token create --aws --scope operate"',
-      );
-    return principal;
-  }
-
-  register(app: App): void {
-    app.register(async (scope) => {
-      // Authentication has already read the body.
-      scope.removeAllContentTypeParsers();
-      scope.addContentTypeParser('*', (_request, _payload, done) => done(null));
-      managementRoutes(scope as App, this.#context, this.#bodies);
-      callerIdentityRoute(scope as App, this.#bodies);
-      // Gateways serve all other requests for these routes.
-      for (const url of [LAMBDA_INVOKE, LAMBDA_STREAM])
-        scope.route<{ Params: { name: string }; Querystring: { Qualifier?: string | string[] } }>({
-          method: 'POST',
-          url,
-          config: { local: true, repeatable: true, scope: 'submit', signedBody: EVENT_LIMIT },
-          schema: { hide: true, querystring: queryWith('Qualifier') },
-          handler: async ({ params, query, headers }, reply) => {
-            const body = await this.#bodies.read(reply);
-            const parsing = parseInvoke(params.name, query.Qualifier?.toString(), headers, body);
-            return this.#submit(await inTurns(parsing, unaccounted(this.#context.clock)), reply);
-          },
-        });
-    });
-  }
-
-  async #submit({ reference, event, type }: InvokeRequest, reply: FastifyReply): Promise<FastifyReply> {
-    if (type !== 'Event')
-      throw new ApiError('BAD_REQUEST', 'the path of a synchronous call must be in its plain form');
-    const { backend, nextMaster, forwarder, senderOf } = this.#context;
-    const { request } = reply;
-    if (event.length > MAX_RUN_EVENT_BYTES)
-      throw new ApiError(
-        'TOO_LARGE',
-        `the payload has ${event.length} bytes, over the limit of ${MAX_RUN_EVENT_BYTES} for the invocation type Event; use RequestResponse`,
-      );
-    if ((await nextMaster.known(reply)).kind !== 'self') {
-      if (senderOf(request) !== null) throw noMaster('this node is no longer the master; try again');
-      const isAnswered = (await forwarder.forward(request, reply, Readable.from([event]))) === undefined;
-      if (isAnswered) return reply;
-    }
-    const named = backend.functionNamed({ name: reference, tenant: tenantAccessOf(request).own });
-    if (named.ok) refuseUnpublished(named.value.task, /@(\d+)$/.exec(reference)?.[1]);
-    const run = unwrap(
-      await backend.submit({
-        tenant: tenantAccessOf(request).own,
-        functionName: reference,
-        requiresHandler: true,
-        parameters: event.toString(),
-        secrets: [],
-        maxSlowdown: null,
-        asyncEvent: { defaultRetries: 2 },
-        idempotencyKey: retryKeyOf(request, request.principal) ?? idempotencyKey(request),
-        ...traceOf(request),
-      }),
+/** Replaces bearer authentication for Lambda requests. @throws ApiError */
+export async function identifyLambdaCaller(
+  context: RouteContext,
+  reply: FastifyReply,
+  mayWait: () => Promise<void>,
+): Promise<Principal> {
+  const { request } = reply;
+  reply.header('x-amzn-requestid', context.newKey());
+  const { signedBody, scope } = request.routeOptions.config;
+  if (signedBody === undefined)
+    throw new LambdaError(
+      'BAD_REQUEST',
+      'UnknownOperationException',
+      `fsched does not support the Lambda operation ${request.method} ${printable(request.url.replace(/\?.*/s, '')).slice(0, 200)}; docs/reference/lambda-api.md lists those that it has`,
     );
-    return reply.code(202).header('x-amzn-requestid', run.spec.id).send();
+  const { method, originalUrl: url, raw } = request;
+  const head: HttpHead = {
+    method,
+    url,
+    httpVersion: raw.httpVersion,
+    headers: raw.headers,
+    rawHeaders: raw.rawHeaders,
+  };
+  const readBody = (): Promise<Buffer> => context.bodies.read(reply, signedBody);
+  const signed = { head, client: context.clientOf(request), pace: unaccounted(context.clock), readBody };
+  const service = request.url === STS_PATH ? 'sts' : 'lambda';
+  const principal = await identifySigner(signed, context, mayWait, service);
+  if (scope === 'operate' && !includes(principal.scope, scope))
+    throw new ApiError(
+      'FORBIDDEN',
+      'this access key cannot manage functions; create one with "fsched token create --aws --scope operate"',
+    );
+  return principal;
+}
+
+export function lambdaRoutes(app: App, context: RouteContext): void {
+  app.register(async (scope) => {
+    // Authentication has already read the body.
+    scope.removeAllContentTypeParsers();
+    scope.addContentTypeParser('*', (_request, _payload, done) => done(null));
+    managementRoutes(scope as App, context);
+    callerIdentityRoute(scope as App, context);
+    // Gateways serve all other requests for these routes.
+    for (const url of [LAMBDA_INVOKE, LAMBDA_STREAM])
+      scope.route<{ Params: { name: string }; Querystring: { Qualifier?: string | string[] } }>({
+        method: 'POST',
+        url,
+        config: { local: true, repeatable: true, scope: 'submit', signedBody: EVENT_LIMIT },
+        schema: { hide: true, querystring: queryWith('Qualifier') },
+        handler: async ({ params, query, headers }, reply) => {
+          const body = await context.bodies.read(reply);
+          const parsing = parseInvoke(params.name, query.Qualifier?.toString(), headers, body);
+          return submitEvent(context, await inTurns(parsing, unaccounted(context.clock)), reply);
+        },
+      });
+  });
+}
+
+async function submitEvent(
+  context: RouteContext,
+  { reference, event, type }: InvokeRequest,
+  reply: FastifyReply,
+): Promise<FastifyReply> {
+  if (type !== 'Event')
+    throw new ApiError('BAD_REQUEST', 'the path of a synchronous call must be in its plain form');
+  const { backend, nextMaster, forwarder, senderOf } = context;
+  const { request } = reply;
+  if (event.length > MAX_RUN_EVENT_BYTES)
+    throw new ApiError(
+      'TOO_LARGE',
+      `the payload has ${event.length} bytes, over the limit of ${MAX_RUN_EVENT_BYTES} for the invocation type Event; use RequestResponse`,
+    );
+  if ((await nextMaster.known(reply)).kind !== 'self') {
+    if (senderOf(request) !== null) throw noMaster('this node is no longer the master; try again');
+    const isAnswered = (await forwarder.forward(request, reply, Readable.from([event]))) === undefined;
+    if (isAnswered) return reply;
   }
+  const named = backend.functionNamed({ name: reference, tenant: tenantAccessOf(request).own });
+  if (named.ok) refuseUnpublished(named.value.task, /@(\d+)$/.exec(reference)?.[1]);
+  const run = unwrap(
+    await backend.submit({
+      tenant: tenantAccessOf(request).own,
+      functionName: reference,
+      requiresHandler: true,
+      parameters: event.toString(),
+      secrets: [],
+      maxSlowdown: null,
+      asyncEvent: { defaultRetries: 2 },
+      idempotencyKey: retryKeyOf(request, request.principal) ?? idempotencyKey(request),
+      ...traceOf(request),
+    }),
+  );
+  return reply.code(202).header('x-amzn-requestid', run.spec.id).send();
 }

@@ -1,18 +1,17 @@
 /** STS's GetCallerIdentity, with which Terraform's provider validates credentials and learns the account id. */
 import type { IncomingMessage } from 'node:http';
 import { LambdaError, STS_PATH } from '../../../calls/http/lambda/errors.ts';
-import type { App } from '../routes/context.ts';
+import type { App, RouteContext } from '../routes/context.ts';
 import { ACCOUNT } from './management/operation.ts';
-import { MAX_JSON_BYTES, requestTooLarge } from './management/request-body.ts';
-import type { BodyLimit, RawBodies } from './raw-body.ts';
+import { bodyLimitOf, MAX_JSON_BYTES } from './management/request-body.ts';
 
-const signedBody: BodyLimit = { maxBytes: MAX_JSON_BYTES, tooLarge: () => requestTooLarge(MAX_JSON_BYTES) };
+const signedBody = bodyLimitOf(MAX_JSON_BYTES);
 
 /** STS clients post to the root path. Only their signature distinguishes them from other requests. */
 export const routeSts = ({ method, url = '/', headers }: IncomingMessage): string =>
   url === '/' && method === 'POST' && headers.authorization?.includes('/sts/aws4_request') ? STS_PATH : url;
 
-export function callerIdentityRoute(app: App, bodies: RawBodies): void {
+export function callerIdentityRoute(app: App, { bodies }: RouteContext): void {
   app.route({
     method: 'POST',
     url: STS_PATH,

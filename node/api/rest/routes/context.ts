@@ -15,6 +15,8 @@ import type { OpenResponses } from '../../../calls/http/open-responses.ts';
 import type { RestOptions } from '../../../calls/http/options.ts';
 import type { Principal, RouteScope } from '../../../calls/http/principal.ts';
 import type { RestBackend } from '../backend.ts';
+import type { Forwarder } from '../forward.ts';
+import type { RawBodies } from '../lambda/raw-body.ts';
 import type { RestMetrics } from '../metrics.ts';
 import type { NextMaster } from '../next-master.ts';
 
@@ -75,6 +77,10 @@ export interface RouteContext {
   readonly backend: RestBackend;
   readonly metrics: RestMetrics;
   readonly nextMaster: NextMaster;
+  readonly forwarder: Forwarder;
+  /** The bodies of the requests that AWS clients sign. */
+  readonly bodies: RawBodies;
+  readonly newKey: () => string;
   /** The connection shares of the listener that serves these routes. */
   readonly shares: ConnectionShares;
   readonly clock: Clock;

@@ -8,6 +8,7 @@ import type { Steps } from '../../../../base/lib/steps.ts';
 import { ApiError } from '../../../../calls/http/errors.ts';
 import { LambdaError } from '../../../../calls/http/lambda/errors.ts';
 import { checkJson } from '../../../../code/runtimes/json-syntax.ts';
+import type { BodyLimit } from '../raw-body.ts';
 
 /** Lambda's limit, which allows a ZipFile of 50 MiB. */
 export const MAX_CODE_REQUEST_BYTES = 70_167_211;
@@ -28,12 +29,17 @@ export interface ParsedBody {
   readonly zipText: Buffer | null;
 }
 
-export const requestTooLarge = (limit: number): ApiError =>
+const requestTooLarge = (limit: number): ApiError =>
   new LambdaError(
     'TOO_LARGE',
     'RequestEntityTooLargeException',
     `the request is larger than ${limit} bytes; send less, or deploy large code with "fsched deploy"`,
   );
+
+export const bodyLimitOf = (maxBytes: number): BodyLimit => ({
+  maxBytes,
+  tooLarge: () => requestTooLarge(maxBytes),
+});
 
 /** @throws ApiError */
 export function* parseBody(bytes: Buffer): Steps<ParsedBody> {

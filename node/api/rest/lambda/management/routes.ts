@@ -6,9 +6,7 @@ import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { noMaster, unwrap } from '../../../../calls/http/errors.ts';
 import { isRead } from '../../../../calls/http/http-headers.ts';
 import { tenantAccessOf } from '../../../../calls/http/tenancy.ts';
-import type { Forwarder } from '../../forward.ts';
 import type { App, RouteContext } from '../../routes/context.ts';
-import type { BodyLimit, RawBodies } from '../raw-body.ts';
 import { ALIAS_OPERATIONS } from './aliases.ts';
 import { EVENT_CONFIG_OPERATIONS } from './event-configs.ts';
 import { FUNCTION_OPERATIONS } from './functions.ts';
@@ -16,11 +14,11 @@ import { MAPPING_OPERATIONS } from './mappings.ts';
 import { type Call, type Operation, queryWith } from './operation.ts';
 import { PERMISSION_OPERATIONS } from './permissions.ts';
 import {
+  bodyLimitOf,
   MAX_CODE_REQUEST_BYTES,
   MAX_JSON_BYTES,
   type ParsedBody,
   parseBody,
-  requestTooLarge,
 } from './request-body.ts';
 import { SETTING_OPERATIONS } from './settings.ts';
 import { URL_OPERATIONS } from './urls.ts';
@@ -35,14 +33,11 @@ export const OPERATIONS = [
   ...EVENT_CONFIG_OPERATIONS,
 ];
 
-type Context = RouteContext & { readonly forwarder: Forwarder };
-
 /** @param app a Fastify scope whose content type parsers do not read the body */
-export function managementRoutes(app: App, context: Context, bodies: RawBodies): void {
+export function managementRoutes(app: App, context: RouteContext): void {
   for (const operation of OPERATIONS) {
     const { method, url, status = 200, query = [] } = operation;
-    const maxBytes = operation.takesCode ? MAX_CODE_REQUEST_BYTES : MAX_JSON_BYTES;
-    const signedBody: BodyLimit = { maxBytes, tooLarge: () => requestTooLarge(maxBytes) };
+    const signedBody = bodyLimitOf(operation.takesCode ? MAX_CODE_REQUEST_BYTES : MAX_JSON_BYTES);
     app.route({
       method,
       url,
@@ -60,7 +55,7 @@ export function managementRoutes(app: App, context: Context, bodies: RawBodies):
       },
       // Forward in `preValidation`, because it runs before the audit hook, which only the master can run.
       preValidation: async (request, reply) => {
-        const bytes = await bodies.read(reply, signedBody);
+        const bytes = await context.bodies.read(reply, signedBody);
         if (await isAnsweredElsewhere(context, reply, bytes)) return reply;
         request.body = await request.paced(parseBody(bytes));
       },
@@ -80,7 +75,11 @@ export function managementRoutes(app: App, context: Context, bodies: RawBodies):
 }
 
 /** Forwards the request unless this node is the master. Returns true if the master's response was relayed. */
-async function isAnsweredElsewhere(context: Context, reply: FastifyReply, body: Buffer): Promise<boolean> {
+async function isAnsweredElsewhere(
+  context: RouteContext,
+  reply: FastifyReply,
+  body: Buffer,
+): Promise<boolean> {
   const { backend, nextMaster, forwarder, senderOf } = context;
   const { request } = reply;
   const isMaster = (await nextMaster.known(reply)).kind === 'self';
@@ -92,7 +91,7 @@ async function isAnsweredElsewhere(context: Context, reply: FastifyReply, body: 
   return (await forwarder.forward(request, reply, Readable.from([body]))) === undefined;
 }
 
-function callOf({ functionUrlOf }: Context, request: FastifyRequest): Omit<Call, 'service'> {
+function callOf({ functionUrlOf }: RouteContext, request: FastifyRequest): Omit<Call, 'service'> {
   const tenant = tenantAccessOf(request).own;
   const [, region = 'us-east-1'] = /\/\d{8}\/([\w-]{1,64})\//.exec(request.headers.authorization ?? '') ?? [];
   return {
