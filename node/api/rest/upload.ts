@@ -2,15 +2,15 @@
 
 import { once } from 'node:events';
 import { PassThrough, type Readable } from 'node:stream';
+import type { MultipartValue } from '@fastify/multipart';
 import type { FastifyRequest } from 'fastify';
 import type { TSchema } from 'typebox';
 import { expected, explain, isValid } from '../../../protocols/schema/check.ts';
-import { MAX_COMMAND_BYTES, MAX_NAME_BYTES, type Needs } from '../../../protocols/schema/fields.ts';
+import { MAX_COMMAND_BYTES, MAX_NAME_BYTES } from '../../../protocols/schema/fields.ts';
 import { SettingsFields, toSettings } from '../../../protocols/schema/function-config.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
-import type { Secret } from '../../../protocols/schema/secret.ts';
 import { MAX_SECRETS_JSON_BYTES } from '../../../protocols/schema/secret.ts';
-import { ArchivePath, MaxRunning, type Task, type Variable, Warm } from '../../../protocols/schema/task.ts';
+import { ArchivePath, MaxRunning, type Task, Warm } from '../../../protocols/schema/task.ts';
 import { hasControlCharacters } from '../../../protocols/schema/text.ts';
 import { orNull } from '../../base/lib/or-null.ts';
 import { ApiError, toApiError, unwrap } from '../../calls/http/errors.ts';
@@ -25,8 +25,18 @@ import { parseVariables } from './schemas/variables.ts';
 const FORM_FIELDS =
   'file name command entry environment secrets settings warm max_running memory_bytes cpus'.split(' ');
 
+const DEFAULT_FIELDS: UploadFields = {
+  name: null,
+  command: null,
+  secrets: [],
+  entry: null,
+  environment: [],
+  warm: 0,
+};
+
 const NO_FILE =
   'no file specified: send the task as multipart form data in the field "file", for example curl -F file=@task.py';
+const SEVERAL_FILES = 'send one file at a time: the form has more than one';
 
 /** The backend refused the upload before the whole file was read. */
 class Refused extends Error {}
@@ -39,7 +49,7 @@ export async function receiveUpload(
 ): Promise<Task> {
   if (!request.isMultipart()) throw new ApiError('BAD_REQUEST', NO_FILE);
   const { own: tenant } = tenantAccessOf(request);
-  const fields = new FormFields();
+  let fields = DEFAULT_FIELDS;
   let file: PassThrough | null = null;
   let creating: Promise<Answer<Task>> | null = null;
   try {
@@ -47,11 +57,10 @@ export async function receiveUpload(
       if (part.type === 'field') {
         if (!FORM_FIELDS.includes(part.fieldname))
           onWarning(`ignored unknown key ${JSON.stringify(part.fieldname.slice(0, 64))} in the form`);
-        fields.take(part.fieldname, part.value, part.valueTruncated);
+        fields = withField(fields, part);
         continue;
       }
-      if (file !== null)
-        throw new ApiError('BAD_REQUEST', 'send one file at a time: the form has more than one');
+      if (file !== null) throw new ApiError('BAD_REQUEST', SEVERAL_FILES);
       if (part.fieldname !== 'file') throw new ApiError('BAD_REQUEST', NO_FILE);
       const fileName = checkFileName(part.filename);
       const content = new PassThrough();
@@ -63,7 +72,10 @@ export async function receiveUpload(
         tenant,
         content,
         onWarning,
-        fields: () => fields.final(content),
+        fields() {
+          if (content.readableEnded) return fields;
+          throw new Error('the fields of an upload are known only once its content has ended');
+        },
       });
       const refused = creating.then(() => Promise.reject(new Refused()));
       await Promise.race([refused, pump(part.file, content, maxUploadBytes)]);
@@ -119,49 +131,25 @@ async function pump(
   if (file.truncated) throw uploadTooLarge('file', limit);
 }
 
-class FormFields {
-  #name: string | null = null;
-  #command: string | null = null;
-  #secrets: readonly Secret[] = [];
-  #entry: string | null = null;
-  #environment: readonly Variable[] = [];
-  #warm = 0;
-  #maxRunning: number | null = null;
-  #needs: Needs = {};
-  #settings: SettingsFields | null = null;
-
-  take(field: string, value: unknown, truncated: boolean): void {
-    if (field === 'file') throw new ApiError('BAD_REQUEST', NO_FILE);
-    if (field === 'name') this.#name = checkText(field, value, truncated, MAX_NAME_BYTES);
-    if (field === 'command') this.#command = checkText(field, value, truncated, MAX_COMMAND_BYTES);
-    if (field === 'entry') this.#entry = checkEntry(value);
-    if (field === 'environment') this.#environment = parseVariables(truncated ? '' : String(value));
-    if (field === 'warm') this.#warm = checkNumber(field, value, Warm);
-    if (field === 'max_running') this.#maxRunning = checkNumber(field, value, MaxRunning);
-    if (field === 'memory_bytes' || field === 'cpus')
-      this.#needs = {
-        ...this.#needs,
-        ...toNeeds({ [field]: checkNumber(field, value, needsFields[field]) }),
-      };
-    if (field === 'settings') this.#settings = checkSettings(String(value));
-    if (field === 'secrets') this.#secrets = parseSecrets(truncated ? '' : String(value));
+/** Returns `fields` with one more field of the form. An unknown field changes nothing. */
+function withField(fields: UploadFields, part: MultipartValue): UploadFields {
+  const { fieldname: field, value, valueTruncated: truncated } = part;
+  if (field === 'file') throw new ApiError('BAD_REQUEST', NO_FILE);
+  if (field === 'name') return { ...fields, name: checkText(field, value, truncated, MAX_NAME_BYTES) };
+  if (field === 'command')
+    return { ...fields, command: checkText(field, value, truncated, MAX_COMMAND_BYTES) };
+  if (field === 'entry') return { ...fields, entry: checkEntry(value) };
+  if (field === 'environment')
+    return { ...fields, environment: parseVariables(truncated ? '' : String(value)) };
+  if (field === 'secrets') return { ...fields, secrets: parseSecrets(truncated ? '' : String(value)) };
+  if (field === 'settings') return { ...fields, settings: toSettings(checkSettings(String(value))) };
+  if (field === 'warm') return { ...fields, warm: checkNumber(field, value, Warm) };
+  if (field === 'max_running') return { ...fields, maxRunning: checkNumber(field, value, MaxRunning) };
+  if (field === 'memory_bytes' || field === 'cpus') {
+    const need = toNeeds({ [field]: checkNumber(field, value, needsFields[field]) });
+    return { ...fields, needs: { ...fields.needs, ...need } };
   }
-
-  final(content: Readable): UploadFields {
-    if (!content.readableEnded)
-      throw new Error('the fields of an upload are known only once its content has ended');
-    return {
-      name: this.#name,
-      command: this.#command,
-      secrets: this.#secrets,
-      entry: this.#entry,
-      environment: this.#environment,
-      warm: this.#warm,
-      ...(this.#settings !== null && { settings: toSettings(this.#settings) }),
-      ...(Object.keys(this.#needs).length > 0 && { needs: this.#needs }),
-      ...(this.#maxRunning !== null && { maxRunning: this.#maxRunning }),
-    };
-  }
+  return fields;
 }
 
 function checkSettings(text: string): SettingsFields {
@@ -221,11 +209,10 @@ function checkFileName(given: string | undefined): string {
 }
 
 function toFormError(error: unknown): unknown {
-  if (error instanceof ApiError) return error;
-  if (!(error instanceof Error)) return error;
+  if (error instanceof ApiError || !(error instanceof Error)) return error;
   const code = (error as Error & { code?: unknown }).code;
   if (code === 'FST_FILES_LIMIT') {
-    return new ApiError('BAD_REQUEST', 'send one file at a time: the form has more than one');
+    return new ApiError('BAD_REQUEST', SEVERAL_FILES);
   }
   if (code === 'FST_PARTS_LIMIT' || code === 'FST_FIELDS_LIMIT') {
     return new ApiError(

@@ -7,6 +7,7 @@ import {
   type Variable,
   Variables,
 } from '../../../../protocols/schema/task.ts';
+import { orNull } from '../../../base/lib/or-null.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
 
 export const VariablesField = Type.Unsafe<Readonly<Record<string, string>>>({
@@ -31,12 +32,8 @@ export function parseVariables(text: string): readonly Variable[] {
 }
 
 function readObject(text: string): [string, unknown][] | undefined {
-  try {
-    const value: unknown = JSON.parse(text.trim());
-    return typeof value === 'object' && value !== null && !Array.isArray(value)
-      ? Object.entries(value)
-      : undefined;
-  } catch {
-    return undefined;
-  }
+  const value: unknown = orNull(() => JSON.parse(text.trim()));
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+    ? Object.entries(value)
+    : undefined;
 }
