@@ -7,7 +7,7 @@ import type { Static } from 'typebox';
 import { type AliasKey, hostLabelOf, referenceOf, urlAccessOf } from '../../../../protocols/schema/alias.ts';
 import { isHostLabel } from '../../../../protocols/schema/function-url.ts';
 import { unwrap } from '../../../calls/http/errors.ts';
-import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { type AliasView, unknownAlias } from '../../../master/functions/alias-service.ts';
 import { missingUrlAlias } from '../../../master/functions/url-alias.ts';
 import {
@@ -22,9 +22,9 @@ import {
   toAliasChange,
 } from '../schemas/aliases.ts';
 import { masterErrors } from '../schemas/fields.ts';
+import { auditSubject, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
-import { auditSubject } from './webhooks.ts';
 
 const url = '/functions/:name/aliases/:alias';
 
@@ -58,9 +58,8 @@ export function aliasRoutes(app: App, { backend, functionUrlOf }: RouteContext):
     handler: async (request) => {
       const { function_name: name } = request.query;
       const of = name === undefined ? undefined : unwrap(backend.functionNamed(qualify(request, name))).task;
-      const reach = tenantAccessOf(request);
       const aliases = backend.aliases(of && qualify(request, of.name));
-      return { aliases: aliases.filter(({ alias }) => sees(reach, alias)).map(present) };
+      return { aliases: visibleTo(request, aliases, ({ alias }) => alias).map(present) };
     },
   });
 

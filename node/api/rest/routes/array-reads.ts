@@ -26,6 +26,7 @@ import {
 import { masterErrors } from '../schemas/fields.ts';
 import { pageOf } from '../schemas/pages.ts';
 import { limitWait } from '../wait-limit.ts';
+import { visibleTo } from './caller.ts';
 import { type App, clientSignal, type RouteContext, waitsWith } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -70,8 +71,7 @@ export function arrayReadRoutes(app: App, { backend, clock, stopping }: RouteCon
     querystring: ArrayListQuery,
     response: { 200: ArrayList, ...masterErrors() },
     handler: async (request) => {
-      const reach = tenantAccessOf(request);
-      const visible = backend.arrays.all().filter(({ header }) => sees(reach, header.spec));
+      const visible = visibleTo(request, backend.arrays.all(), ({ header }) => header.spec);
       const { items, ...page } = pageOf(visible.reverse(), request.query, ({ header }) => header.spec);
       return { arrays: items.map(presentArray), ...page };
     },

@@ -20,6 +20,7 @@ import {
   WithdrawQuery,
 } from '../schemas/domains.ts';
 import { masterErrors } from '../schemas/fields.ts';
+import { visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -44,13 +45,12 @@ export function domainRoutes(app: App, context: RouteContext): void {
     config: { scope: 'read' },
     response: { 200: DomainList, ...masterErrors() },
     handler: async (request) => {
-      const reach = tenantAccessOf(request);
       const { domains, grants } = backend.domains();
       return {
-        domains: domains
-          .filter(({ domain }) => sees(reach, domain))
-          .map((view) => presentDomain(view, context)),
-        grants: grants.filter((grant) => sees(reach, grant)).map(presentGrant),
+        domains: visibleTo(request, domains, ({ domain }) => domain).map((view) =>
+          presentDomain(view, context),
+        ),
+        grants: visibleTo(request, grants, (grant) => grant).map(presentGrant),
       };
     },
   });

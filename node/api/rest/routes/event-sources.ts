@@ -2,7 +2,7 @@
 import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import { unwrap } from '../../../calls/http/errors.ts';
-import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { qualify } from '../../../calls/http/tenancy.ts';
 import { unknownName } from '../../../master/names.ts';
 import {
   presentSource,
@@ -13,9 +13,9 @@ import {
   settingsOf,
 } from '../schemas/event-sources.ts';
 import { documented, masterErrors } from '../schemas/fields.ts';
+import { auditSubject, callerName, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
-import { auditSubject } from './webhooks.ts';
 
 const change = {
   scope: 'operate',
@@ -32,8 +32,7 @@ export function eventSourceRoutes(app: App, { backend }: RouteContext): void {
     config: { scope: 'read' },
     response: { 200: SourceList, ...masterErrors() },
     handler: async (request) => {
-      const reach = tenantAccessOf(request);
-      const visible = backend.eventSources().filter(({ source }) => sees(reach, source.settings));
+      const visible = visibleTo(request, backend.eventSources(), ({ source }) => source.settings);
       return { event_sources: visible.map(presentSource) };
     },
   });
@@ -65,7 +64,7 @@ export function eventSourceRoutes(app: App, { backend }: RouteContext): void {
     handler: async (request) => {
       const { function_name: functionName, credentials, paused } = request.body;
       const settings = settingsOf({ ...qualify(request, request.params.name), functionName }, request.body);
-      const wanted = { settings, credentials, paused, by: request.principal?.who ?? 'nobody' };
+      const wanted = { settings, credentials, paused, by: callerName(request) };
       return presentSource(unwrap(await backend.changeSources((service) => service.put(wanted))));
     },
   });

@@ -8,9 +8,9 @@ import { qualify } from '../../../calls/http/tenancy.ts';
 import { DEFAULT_EXEC_TIME_LIMIT_MS, describeCommand } from '../../../master/functions/command-service.ts';
 import { documented, masterErrors } from '../schemas/fields.ts';
 import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
+import { auditSubject } from './caller.ts';
 import { type App, idempotencyKey, type RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
-import { auditSubject } from './webhooks.ts';
 
 const ExecBody = documented('ExecRequest', {
   properties: {

@@ -4,7 +4,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { BlobRef } from '../../../../protocols/schema/files.ts';
 import { isTerminal, outputFiles, type Run } from '../../../../protocols/schema/run.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
-import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { InvokeAnswer } from '../schemas/deployments.ts';
 import { MessageBody, masterErrors, RawBody } from '../schemas/fields.ts';
 import {
@@ -16,6 +16,7 @@ import {
   presentUpload,
 } from '../schemas/files.ts';
 import { RunParams } from '../schemas/runs.ts';
+import { visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 import { visibleRun } from './runs.ts';
@@ -55,15 +56,9 @@ export function uploadRoutes(app: App, { backend }: RouteContext): void {
     summary: 'List uploaded files',
     config: { scope: 'read' },
     response: { 200: FileList, ...masterErrors() },
-    handler: async (request) => {
-      const reach = tenantAccessOf(request);
-      return {
-        files: backend
-          .files()
-          .filter((file) => sees(reach, file))
-          .map(presentUpload),
-      };
-    },
+    handler: async (request) => ({
+      files: visibleTo(request, backend.files(), (file) => file).map(presentUpload),
+    }),
   });
 
   route('DELETE', '/files/:sha256', {

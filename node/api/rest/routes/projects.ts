@@ -8,7 +8,7 @@ import { providerWarnings } from '../../../calls/entries/authorizers/provider-wa
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
 import { includes } from '../../../calls/http/principal.ts';
-import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { qualify } from '../../../calls/http/tenancy.ts';
 import { unknownName } from '../../../master/names.ts';
 import type { ProjectView } from '../../../master/projects/types.ts';
 import { auditEventOf } from '../audit.ts';
@@ -24,6 +24,7 @@ import {
   toProjectRequest,
 } from '../schemas/projects.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
+import { visibleTo } from './caller.ts';
 import { type App, idempotencyKey, type RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -52,15 +53,9 @@ export function projectRoutes(app: App, context: RouteContext): void {
     summary: 'List projects',
     config: { scope: 'read' },
     response: { 200: ProjectList, ...masterErrors() },
-    handler: async (request) => {
-      const reach = tenantAccessOf(request);
-      return {
-        projects: backend
-          .projects()
-          .filter(({ project }) => sees(reach, project))
-          .map(present),
-      };
-    },
+    handler: async (request) => ({
+      projects: visibleTo(request, backend.projects(), ({ project }) => project).map(present),
+    }),
   });
 
   route('GET', '/projects/:name', {

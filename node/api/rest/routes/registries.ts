@@ -7,9 +7,10 @@ import type { Static } from 'typebox';
 import { canonicalRegistry } from '../../../../protocols/schema/oci-image.ts';
 import type { LoginKey } from '../../../../protocols/schema/registry-login.ts';
 import { unwrap } from '../../../calls/http/errors.ts';
-import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { LoginAnswer, LoginBody, LoginList, presentLogin, RegistryParams } from '../schemas/registries.ts';
+import { visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -31,15 +32,9 @@ export function registryRoutes(app: App, { backend }: RouteContext): void {
     summary: 'List the image registries with stored credentials',
     config: { scope: 'read' },
     response: { 200: LoginList, ...masterErrors() },
-    handler: async (request) => {
-      const reach = tenantAccessOf(request);
-      return {
-        registries: backend
-          .registryLogins()
-          .filter((login) => sees(reach, login))
-          .map(presentLogin),
-      };
-    },
+    handler: async (request) => ({
+      registries: visibleTo(request, backend.registryLogins(), (login) => login).map(presentLogin),
+    }),
   });
 
   route('PUT', '/registries/:registry', {

@@ -5,7 +5,7 @@
 import type { RouteSet } from '../../../../protocols/schema/route-set.ts';
 import { providerWarnings } from '../../../calls/entries/authorizers/provider-warnings.ts';
 import { unwrap } from '../../../calls/http/errors.ts';
-import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { qualify } from '../../../calls/http/tenancy.ts';
 import { unknownName } from '../../../master/names.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
@@ -16,6 +16,7 @@ import {
   RouteSetParams,
   toRouteSet,
 } from '../schemas/route-sets.ts';
+import { visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -28,11 +29,9 @@ export function routeSetRoutes(app: App, { backend, functionUrlOf, signingKeys }
     summary: 'List HTTP route sets',
     config: { scope: 'read' },
     response: { 200: RouteSetList, ...masterErrors() },
-    handler: async (request) => {
-      const reach = tenantAccessOf(request);
-      const visible = backend.routeSets().filter((set) => sees(reach, set));
-      return { route_sets: visible.map(present) };
-    },
+    handler: async (request) => ({
+      route_sets: visibleTo(request, backend.routeSets(), (set) => set).map(present),
+    }),
   });
 
   route('GET', '/routes/:name', {

@@ -1,8 +1,6 @@
 /** Routes for cron schedules. */
-import type { FastifyRequest } from 'fastify';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
-import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
-import type { ScheduleView } from '../../../master/triggers/schedule-service.ts';
+import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
   PauseBody,
@@ -13,6 +11,7 @@ import {
   ScheduleParams,
   toScheduleRequest,
 } from '../schemas/schedules.ts';
+import { callerName, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -28,18 +27,14 @@ function checkShowable(parameters: unknown): void {
 export function scheduleRoutes(app: App, { backend }: RouteContext): void {
   const route = routeGroup(app, 'schedules');
 
-  /** The schedules that the caller may see. */
-  const seenBy = (request: FastifyRequest): readonly ScheduleView[] => {
-    const reach = tenantAccessOf(request);
-    return backend.schedules().filter(({ schedule }) => sees(reach, schedule));
-  };
-
   route('GET', '/schedules', {
     operationId: 'listSchedules',
     summary: 'List the schedules',
     config: { scope: 'read' },
     response: { 200: ScheduleList, ...masterErrors() },
-    handler: async (request) => ({ schedules: seenBy(request).map(presentSchedule) }),
+    handler: async (request) => ({
+      schedules: visibleTo(request, backend.schedules(), ({ schedule }) => schedule).map(presentSchedule),
+    }),
   });
 
   route('GET', '/schedules/:name', {
@@ -61,10 +56,10 @@ export function scheduleRoutes(app: App, { backend }: RouteContext): void {
     body: ScheduleBody,
     response: { 201: ScheduleAnswer, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
-      const { body, bodyText, principal } = request;
+      const { body, bodyText } = request;
       checkShowable(body.parameters);
       const wanted = toScheduleRequest(body, bodyText ?? '', tenantAccessOf(request).own);
-      const made = await backend.createSchedule(wanted, principal?.who ?? 'nobody');
+      const made = await backend.createSchedule(wanted, callerName(request));
       return reply.code(201).send(presentSchedule(unwrap(made)));
     },
   });

@@ -20,6 +20,7 @@ import {
   UploadForm,
 } from '../schemas/tasks.ts';
 import { receiveUpload } from '../upload.ts';
+import { visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -63,8 +64,7 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
     querystring: TaskQuery,
     response: { 200: TaskList, ...masterErrors() },
     handler: async (request) => {
-      const reach = tenantAccessOf(request);
-      const seen = backend.tasks().filter((task) => sees(reach, task));
+      const seen = visibleTo(request, backend.tasks(), (task) => task);
       const newestFirst = seen.sort((a, b) => b.createdAtMs - a.createdAtMs);
       const query = { limit: Number.POSITIVE_INFINITY, ...request.query };
       const { items, ...page } = pageOf(newestFirst, query, (task) => task);

@@ -2,9 +2,9 @@
 import type { Static } from 'typebox';
 import type { TenantLimits } from '../../../../protocols/schema/tenant.ts';
 import { unwrap } from '../../../calls/http/errors.ts';
-import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { MessageBody, masterErrors } from '../schemas/fields.ts';
 import { presentTenant, TenantAnswer, TenantBody, TenantList, TenantParams } from '../schemas/tenants.ts';
+import { visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -28,8 +28,7 @@ export function tenantRoutes(app: App, { backend }: RouteContext): void {
     config: { scope: 'read' },
     response: { 200: TenantList, ...masterErrors() },
     handler: async (request) => {
-      const reach = tenantAccessOf(request);
-      const seen = backend.tenants().filter(({ tenant }) => sees(reach, { tenant: tenant.name }));
+      const seen = visibleTo(request, backend.tenants(), ({ tenant }) => ({ tenant: tenant.name }));
       return { tenants: seen.map(presentTenant) };
     },
   });

@@ -16,6 +16,7 @@ import {
   TokenList,
   TokenParams,
 } from '../schemas/tokens.ts';
+import { callerName } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -49,8 +50,8 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     },
     body: TokenBody,
     response: { 201: MadeAnswer, ...masterErrors(404, 409) },
-    handler: async ({ body, principal }, reply) => {
-      const made = unwrap(await backend.createToken(toRequest(body), principal?.who ?? 'nobody'));
+    handler: async (request, reply) => {
+      const made = unwrap(await backend.createToken(toRequest(request.body), callerName(request)));
       return reply.code(201).headers(NO_STORE).send(presentMade(made));
     },
   });
@@ -63,8 +64,8 @@ export function tokenRoutes(app: App, { backend }: RouteContext): void {
     config: { scope, subject: ({ params }) => params.id },
     params: TokenParams,
     response: { 201: MadeAnswer, ...masterErrors(404, 409) },
-    handler: async ({ params, principal }, reply) => {
-      const made = unwrap(await backend.rotateToken(params.id, principal?.who ?? 'nobody'));
+    handler: async (request, reply) => {
+      const made = unwrap(await backend.rotateToken(request.params.id, callerName(request)));
       return reply.code(201).headers(NO_STORE).send(presentMade(made));
     },
   });

@@ -3,7 +3,7 @@
  * to another host.
  */
 import { unwrap } from '../../../calls/http/errors.ts';
-import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { unknownName } from '../../../master/names.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
@@ -14,9 +14,9 @@ import {
   TriggerParams,
   toTriggerRequest,
 } from '../schemas/triggers.ts';
+import { auditSubject, callerName, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
-import { auditSubject } from './webhooks.ts';
 
 export function triggerRoutes(app: App, { backend }: RouteContext): void {
   const route = routeGroup(app, 'triggers');
@@ -26,11 +26,9 @@ export function triggerRoutes(app: App, { backend }: RouteContext): void {
     summary: 'List queue triggers',
     config: { scope: 'read' },
     response: { 200: TriggerList, ...masterErrors() },
-    handler: async (request) => {
-      const reach = tenantAccessOf(request);
-      const visible = backend.triggers().filter(({ trigger }) => sees(reach, trigger.settings));
-      return { triggers: visible.map(presentTrigger) };
-    },
+    handler: async (request) => ({
+      triggers: visibleTo(request, backend.triggers(), ({ trigger }) => trigger.settings).map(presentTrigger),
+    }),
   });
 
   route('GET', '/triggers/:name', {
@@ -57,11 +55,7 @@ export function triggerRoutes(app: App, { backend }: RouteContext): void {
     body: TriggerBody,
     response: { 201: TriggerAnswer, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
-      const wanted = toTriggerRequest(
-        request.body,
-        tenantAccessOf(request).own,
-        request.principal?.who ?? 'nobody',
-      );
+      const wanted = toTriggerRequest(request.body, tenantAccessOf(request).own, callerName(request));
       return reply.code(201).send(presentTrigger(unwrap(await backend.createTrigger(wanted))));
     },
   });

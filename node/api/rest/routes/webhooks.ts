@@ -1,8 +1,6 @@
 /** Routes for webhooks, which are notified of finished runs. */
-import type { FastifyRequest } from 'fastify';
-import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
-import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
   presentWebhook,
@@ -12,6 +10,7 @@ import {
   WebhookList,
   WebhookParams,
 } from '../schemas/webhooks.ts';
+import { auditSubject, callerName, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -21,11 +20,6 @@ import { routeGroup } from './declare.ts';
  */
 const scope = 'operate';
 
-export function auditSubject(request: FastifyRequest, { name }: { readonly name: string }): string {
-  const { own } = tenantAccessOf(request);
-  return own === DEFAULT_TENANT ? name : `${own}/${name}`;
-}
-
 export function webhookRoutes(app: App, { backend }: RouteContext): void {
   const route = routeGroup(app, 'webhooks');
 
@@ -34,11 +28,9 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
     summary: 'List the webhooks',
     config: { scope },
     response: { 200: WebhookList, ...masterErrors() },
-    handler: async (request) => {
-      const reach = tenantAccessOf(request);
-      const visible = backend.webhooks().filter(({ webhook }) => sees(reach, webhook));
-      return { webhooks: visible.map(presentWebhook) };
-    },
+    handler: async (request) => ({
+      webhooks: visibleTo(request, backend.webhooks(), ({ webhook }) => webhook).map(presentWebhook),
+    }),
   });
 
   route('POST', '/webhooks', {
@@ -50,12 +42,9 @@ export function webhookRoutes(app: App, { backend }: RouteContext): void {
     body: WebhookBody,
     response: { 201: WebhookAnswer, ...masterErrors(404, 409) },
     handler: async (request, reply) => {
-      const { body, principal } = request;
-      checkUrl(body.url);
-      const made = await backend.createWebhook(
-        toWebhookRequest(body, tenantAccessOf(request).within),
-        principal?.who ?? 'nobody',
-      );
+      checkUrl(request.body.url);
+      const wanted = toWebhookRequest(request.body, tenantAccessOf(request).within);
+      const made = await backend.createWebhook(wanted, callerName(request));
       return reply.code(201).send(presentWebhook(unwrap(made)));
     },
   });

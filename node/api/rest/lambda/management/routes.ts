@@ -6,6 +6,7 @@ import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { noMaster, unwrap } from '../../../../calls/http/errors.ts';
 import { isRead } from '../../../../calls/http/http-headers.ts';
 import { tenantAccessOf } from '../../../../calls/http/tenancy.ts';
+import { callerName } from '../../routes/caller.ts';
 import type { App, RouteContext } from '../../routes/context.ts';
 import { ALIAS_OPERATIONS } from './aliases.ts';
 import { EVENT_CONFIG_OPERATIONS } from './event-configs.ts';
@@ -98,7 +99,7 @@ function callOf({ functionUrlOf }: RouteContext, request: FastifyRequest): Omit<
     ...(request.body as ParsedBody),
     tenant,
     region,
-    by: request.principal?.who ?? 'nobody',
+    by: callerName(request),
     params: request.params as Call['params'],
     query: queryOf(request),
     urlAt: (label) => functionUrlOf({ name: label, tenant }),
