@@ -3,7 +3,7 @@ import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
 import { includes } from '../../../calls/http/principal.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
-import type { VersionRequest } from '../../../master/functions/deploy-types.ts';
+import type { DeployProgress as Progress, VersionRequest } from '../../../master/functions/deploy-types.ts';
 import {
   DeployBody,
   PlainNameParams,
@@ -27,24 +27,26 @@ import { routeGroup } from './declare.ts';
 const mayReadSecrets = ({ principal }: FastifyRequest): boolean =>
   principal !== null && includes(principal.scope, 'operate');
 
+/** The responses of a deployment that has not succeeded, or not yet. */
+export const UNFINISHED = { 202: DeployProgress, 307: StillWaiting, ...masterErrors(404, 409, 422, 507) };
+
+/** Reports the progress to a client that polls, and redirects any other client so that it keeps waiting. */
+export function stillDeploying(progress: Progress, reply: FastifyReply) {
+  if (preferredWaitMs(reply.request) === null) return redirectToWait(reply, progress.runId);
+  reply.code(202);
+  return presentProgress(progress);
+}
+
 export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: RouteContext): void {
   const route = routeGroup(app, 'tasks');
   const config = { repeatable: true, scope: 'submit', waitsFor: () => 'POST /functions' } as const;
-  const response = {
-    200: DeployAnswer,
-    202: DeployProgress,
-    307: StillWaiting,
-    ...masterErrors(404, 409, 422, 507),
-  };
+  const response = { 200: DeployAnswer, ...UNFINISHED };
 
   async function deploy(version: VersionRequest, request: FastifyRequest, reply: FastifyReply) {
     const key = idempotencyKey(request) ?? request.id;
-    const preferredMs = preferredWaitMs(request);
-    const outcome = unwrap(await backend.deploy(version, key, limitWait(request, preferredMs, clock)));
-    if (!('stage' in outcome)) return presentDeployment(outcome, functionUrlOf);
-    if (preferredMs === null) return redirectToWait(reply, outcome.runId);
-    reply.code(202);
-    return presentProgress(outcome);
+    const waitMs = limitWait(request, preferredWaitMs(request), clock);
+    const outcome = unwrap(await backend.deploy(version, key, waitMs));
+    return 'stage' in outcome ? stillDeploying(outcome, reply) : presentDeployment(outcome, functionUrlOf);
   }
 
   route('POST', '/functions', {
@@ -93,12 +95,8 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
     body: UpdateBody,
     response,
     handler: (request, reply) => {
-      const mayKeepSecrets = mayReadSecrets(request);
-      return deploy(
-        { ...toUpdateRequest(qualify(request, request.params.name), request.body), mayKeepSecrets },
-        request,
-        reply,
-      );
+      const update = toUpdateRequest(qualify(request, request.params.name), request.body);
+      return deploy({ ...update, mayKeepSecrets: mayReadSecrets(request) }, request, reply);
     },
   });
 
@@ -120,20 +118,8 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
           'NOT_FOUND',
           `${name} has no version ${version}; "fsched task list" shows the versions`,
         );
-      const { task } = found.value;
-      return deploy(
-        {
-          tenant,
-          name,
-          from: task.id,
-          changes: {},
-          verify,
-          mayKeepSecrets: true,
-          ...(skipsRelease && { skipsRelease }),
-        },
-        request,
-        reply,
-      );
+      const copy = { tenant, name, from: found.value.task.id, changes: {}, verify, mayKeepSecrets: true };
+      return deploy({ ...copy, ...(skipsRelease && { skipsRelease }) }, request, reply);
     },
   });
 }

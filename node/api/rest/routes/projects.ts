@@ -12,7 +12,7 @@ import { qualify } from '../../../calls/http/tenancy.ts';
 import { unknownName } from '../../../master/names.ts';
 import type { ProjectView } from '../../../master/projects/types.ts';
 import { auditEventOf } from '../audit.ts';
-import { DeployProgress, presentDeployment, presentProgress } from '../schemas/deployments.ts';
+import { presentDeployment } from '../schemas/deployments.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
   ProjectAnswer,
@@ -23,10 +23,11 @@ import {
   presentProject,
   toProjectRequest,
 } from '../schemas/projects.ts';
-import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
+import { limitWait } from '../wait-limit.ts';
 import { visibleTo } from './caller.ts';
 import { type App, idempotencyKey, type RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
+import { stillDeploying, UNFINISHED } from './deployments.ts';
 
 export function projectRoutes(app: App, context: RouteContext): void {
   const route = routeGroup(app, 'projects');
@@ -90,12 +91,7 @@ export function projectRoutes(app: App, context: RouteContext): void {
     },
     params: ProjectParams,
     body: ProjectBody,
-    response: {
-      200: ProjectDeployment,
-      202: DeployProgress,
-      307: StillWaiting,
-      ...masterErrors(404, 409, 422, 507),
-    },
+    response: { 200: ProjectDeployment, ...UNFINISHED },
     handler: async (request, reply) => {
       const owner = qualify(request, request.params.name);
       const wanted = toProjectRequest(owner, request.body, request.principal?.who ?? 'unknown');
@@ -105,13 +101,11 @@ export function projectRoutes(app: App, context: RouteContext): void {
       ];
       const audit = parts.length > 0 && authorize(request, owner.name, parts.join(' and '));
       const key = idempotencyKey(request) ?? request.id;
-      const preferredMs = preferredWaitMs(request);
-      const waitMs = limitWait(request, preferredMs, clock);
+      const waitMs = limitWait(request, preferredWaitMs(request), clock);
       const outcome = unwrap(
         await backend.deployProject({ ...wanted, ...(audit && { audit }) }, key, waitMs),
       );
-      if ('stage' in outcome && preferredMs === null) return redirectToWait(reply, outcome.runId);
-      if ('stage' in outcome) return reply.code(202).send(presentProgress(outcome));
+      if ('stage' in outcome) return stillDeploying(outcome, reply);
       return {
         name: owner.name,
         url: urlOf(outcome.project),
