@@ -3,8 +3,8 @@ import { Readable } from 'node:stream';
 import Type from 'typebox';
 import { isPlaced, type Run, type RunResult } from '../../../../protocols/schema/run.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
-import { masterErrors, RawBody } from '../schemas/fields.ts';
-import { OutputQuery, RunParams } from '../schemas/runs.ts';
+import { masterErrors } from '../schemas/fields.ts';
+import { OutputAnswer, OutputQuery, RunParams } from '../schemas/runs.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 import { visibleRun } from './runs.ts';
@@ -40,13 +40,10 @@ export function attemptRoutes(app: App, { backend }: RouteContext): void {
       }),
     }),
     querystring: Type.Object({ stream: OutputQuery.properties.stream }),
-    response: {
-      200: RawBody('application/octet-stream', 'The bytes as the program wrote them.', 'sorted\n'),
-      ...masterErrors(404, 409),
-    },
+    response: { 200: OutputAnswer, ...masterErrors(404, 409) },
     handler: async (request, reply) => {
       const { params, query } = request;
-      const run = await visibleRun(backend, request, params.run_id);
+      const run = await visibleRun(backend, request);
       const output = outputsOf(run, Number(params.attempt))[query.stream ?? 'stdout'];
       const content =
         output.kind === 'inline'

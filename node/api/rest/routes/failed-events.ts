@@ -75,7 +75,7 @@ export function failedEventRoutes(app: App, context: RouteContext): void {
       ...masterErrors(404),
     },
     handler: async (request, reply) => {
-      const run = await visibleRun(backend, request, request.params.run_id);
+      const run = await visibleRun(backend, request);
       const event = unwrap(await backend.withFailedEvents((service) => service.eventOf(run)));
       return reply
         .type(JSON_TYPE)

@@ -1,6 +1,6 @@
 /** Uploads input files, and downloads the output files and return values of runs. Content is always streamed. */
 import type { Readable } from 'node:stream';
-import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { FastifyReply } from 'fastify';
 import type { BlobRef } from '../../../../protocols/schema/files.ts';
 import { isTerminal, outputFiles, type Run } from '../../../../protocols/schema/run.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
@@ -19,7 +19,7 @@ import { RunParams } from '../schemas/runs.ts';
 import { visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
-import { visibleRun } from './runs.ts';
+import { type RunRequest, visibleRun } from './runs.ts';
 
 export function uploadRoutes(app: App, { backend }: RouteContext): void {
   const route = routeGroup(app, 'files');
@@ -78,10 +78,10 @@ export function uploadRoutes(app: App, { backend }: RouteContext): void {
 export function outputRoutes(app: App, { backend }: RouteContext): void {
   const route = routeGroup(app, 'files');
 
-  async function finishedRun(request: FastifyRequest, id: string): Promise<Run> {
-    const run = await visibleRun(backend, request, id);
+  async function finishedRun(request: RunRequest): Promise<Run> {
+    const run = await visibleRun(backend, request);
     if (!isTerminal(run))
-      throw new ApiError('CONFLICT', `run ${id} is still ${run.state}: wait until it finishes`);
+      throw new ApiError('CONFLICT', `run ${run.spec.id} is still ${run.state}: wait until it finishes`);
     return run;
   }
 
@@ -99,7 +99,7 @@ export function outputRoutes(app: App, { backend }: RouteContext): void {
     params: RunParams,
     response: { 200: InvokeAnswer, ...masterErrors(404, 409) },
     handler: async (request, reply) => {
-      const { spec, state, result } = await finishedRun(request, request.params.run_id);
+      const { spec, state, result } = await finishedRun(request);
       const value = result?.value;
       if (value === undefined)
         throw new ApiError('NOT_FOUND', `run ${spec.id} (${state}) has no return value`);
@@ -123,7 +123,7 @@ export function outputRoutes(app: App, { backend }: RouteContext): void {
     },
     handler: async (request, reply) => {
       const { run_id: id, name } = request.params;
-      const run = await finishedRun(request, id);
+      const run = await finishedRun(request);
       const file = outputFiles(run).find((each) => each.name === name);
       if (file === undefined)
         throw new ApiError(
@@ -151,7 +151,7 @@ export function outputRoutes(app: App, { backend }: RouteContext): void {
       ...masterErrors(404, 409),
     },
     handler: async (request) => {
-      const { spec } = await finishedRun(request, request.params.run_id);
+      const { spec } = await finishedRun(request);
       unwrap(await backend.deleteOutputs(spec.id));
       return { message: 'output files deleted' };
     },

@@ -2,6 +2,7 @@
 
 import { pipeline } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
+import type { Static } from 'typebox';
 import type { Run } from '../../../../protocols/schema/run.ts';
 import { ApiError, failureToError, unwrap } from '../../../calls/http/errors.ts';
 import { qualify, sees, type TenantAccess, tenantAccessOf } from '../../../calls/http/tenancy.ts';
@@ -10,10 +11,10 @@ import type { RestBackend } from '../backend.ts';
 import { HEARTBEAT_MS } from '../event-streams.ts';
 import { frameOutput } from '../output-framer.ts';
 import { FRAMES_TYPE } from '../output-frames.ts';
-import { masterErrors, RawBody } from '../schemas/fields.ts';
+import { masterErrors } from '../schemas/fields.ts';
 import { readPage } from '../schemas/pages.ts';
 import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
-import { OutputQuery, presentRuns, RunList, RunParams, RunQuery } from '../schemas/runs.ts';
+import { OutputAnswer, OutputQuery, presentRuns, RunList, RunParams, RunQuery } from '../schemas/runs.ts';
 import { limitWait } from '../wait-limit.ts';
 import { type App, clientSignal, type RouteContext, waitsWith } from './context.ts';
 import { routeGroup } from './declare.ts';
@@ -31,7 +32,11 @@ export function missingRun(backend: RestBackend, reach: TenantAccess, id: string
   return tenant !== null && sees(reach, { tenant }) ? failureToError(expiredRun(id)) : unknownRun(id);
 }
 
-export async function visibleRun(backend: RestBackend, request: FastifyRequest, id: string): Promise<Run> {
+export type RunRequest = FastifyRequest<{ Params: Static<typeof RunParams> }>;
+
+/** Returns the run that the path names. Another tenant's run gives the same error as an unknown run. */
+export async function visibleRun(backend: RestBackend, request: RunRequest): Promise<Run> {
+  const id = request.params.run_id;
   const run = await backend.knownRun(id);
   if (run === null || !sees(tenantAccessOf(request), run.spec))
     throw missingRun(backend, tenantAccessOf(request), id);
@@ -87,7 +92,7 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
     response: { 200: RunDetail, ...masterErrors(404, 409) },
     handler: async (request) => {
       const { params } = request;
-      await visibleRun(backend, request, params.run_id);
+      await visibleRun(backend, request);
       const run = unwrap(await backend.cancelRun(params.run_id));
       return presentRunDetail((await backend.runView(params.run_id)) ?? { run, stdout: null, stderr: null });
     },
@@ -101,13 +106,10 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
     config: { scope: 'read', waitsFor: waitsWith('follow', 'followed output') },
     params: RunParams,
     querystring: OutputQuery,
-    response: {
-      200: RawBody('application/octet-stream', 'The bytes as the program wrote them.', 'sorted\n'),
-      ...masterErrors(404),
-    },
+    response: { 200: OutputAnswer, ...masterErrors(404) },
     handler: async (request, reply) => {
       const { params, query } = request;
-      await visibleRun(backend, request, params.run_id);
+      await visibleRun(backend, request);
       const { stream = 'stdout' } = query;
       // A HEAD request has no body, so it must not wait for the run to finish.
       const follow = query.follow === true && request.method !== 'HEAD';

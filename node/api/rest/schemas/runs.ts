@@ -9,7 +9,7 @@ import { isBestEffort } from '../../../master/scheduler/demand.ts';
 import type { RunPage } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { reportedChoice } from '../why-ways.ts';
-import { documented, flag, integer, named, Timestamp, text } from './fields.ts';
+import { documented, flag, integer, named, RawBody, Timestamp, text } from './fields.ts';
 import { formatCursor, PageQuery, pageProperties } from './pages.ts';
 import { presentRunOptions, shownOptionFields } from './run-options.ts';
 import { choice, choiceExample, timestampOrNull } from './run-result.ts';
@@ -126,6 +126,12 @@ export const OutputQuery = Type.Object({
     Type.Boolean({ description: 'Stream the output until the run finishes.', 'x-expected': 'true or false' }),
   ),
 });
+
+export const OutputAnswer = RawBody(
+  'application/octet-stream',
+  'The bytes as the program wrote them.',
+  'sorted\n',
+);
 
 export const presentRuns = ({ runs, total, next, unsearched }: RunPage): RunListJson => ({
   runs: deferredList(runs, presentRun),
