@@ -222,6 +222,34 @@ export interface BlobStatistics {
   };
 }
 
+export interface LocalHealth {
+  readonly id: NodeId;
+  readonly name: string;
+  readonly version: string;
+  readonly consensus: ConsensusView;
+  /** Counts of Raft frames that this node dropped, by sender and reason. */
+  readonly objections: readonly {
+    readonly peer: NodeId;
+    readonly objection: string;
+    readonly count: number;
+  }[];
+  readonly enforcement: string;
+  readonly uptimeSeconds: number;
+  /** The version of the model weights in use, or null if there are none. */
+  readonly modelVersion: number | null;
+  /** Instructions for the operator if this node was removed from its cluster, otherwise null. */
+  readonly removed: string | null;
+  /** Why the node should get no more traffic: it is draining or stopping. Null in normal operation. */
+  readonly leaving: string | null;
+  /** Health warnings for the operator, one clause each. */
+  readonly troubles: readonly string[];
+  readonly limits?: LimitStatus | null;
+  /** Disk space status. Null until it has been measured. */
+  readonly room: DiskStatus | null;
+  /** The number of programs that this node has started, counted separately for cold starts and warm starts. */
+  readonly starts: Readonly<Record<'cold' | 'warm', number>>;
+}
+
 export interface RestBackend extends Principals {
   authority(): Authority;
   /** Calls `listener` whenever `authority()` may have changed. */
@@ -240,33 +268,7 @@ export interface RestBackend extends Principals {
   /** The queue time of the oldest run that is eligible to start, or 0 if there is none. */
   longestWaitSeconds(): number;
   /** This node's own state for /healthz; needs no master. */
-  localHealth(): {
-    readonly id: NodeId;
-    readonly name: string;
-    readonly version: string;
-    readonly consensus: ConsensusView;
-    /** Counts of Raft frames that this node dropped, by sender and reason. */
-    readonly objections: readonly {
-      readonly peer: NodeId;
-      readonly objection: string;
-      readonly count: number;
-    }[];
-    readonly enforcement: string;
-    readonly uptimeSeconds: number;
-    /** The version of the model weights in use, or null if there are none. */
-    readonly modelVersion: number | null;
-    /** Instructions for the operator if this node was removed from its cluster, otherwise null. */
-    readonly removed: string | null;
-    /** Why the node should get no more traffic: it is draining or stopping. Null in normal operation. */
-    readonly leaving: string | null;
-    /** Health warnings for the operator, one clause each. */
-    readonly troubles: readonly string[];
-    readonly limits?: LimitStatus | null;
-    /** Disk space status. Null until it has been measured. */
-    readonly room: DiskStatus | null;
-    /** The number of programs that this node has started, counted separately for cold starts and warm starts. */
-    readonly starts: Readonly<Record<'cold' | 'warm', number>>;
-  };
+  localHealth(): LocalHealth;
   createTask(upload: Upload): Promise<Answer<Task>>;
   deploy: Functions['deploy'];
   deployProject: Functions['deployProject'];

@@ -5,6 +5,7 @@ import Type, { type Static } from 'typebox';
 import { addressOf, QUORUM, settingOf } from '../../../../protocols/schema/blob-storage.ts';
 import { nullable, whole } from '../../../../protocols/schema/fields.ts';
 import type { BlobStorageView } from '../backend.ts';
+import { toJson } from '../json.ts';
 import { documented, masterErrors, text } from '../schemas/fields.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
@@ -57,14 +58,7 @@ function present({ storage, migration, obstacle, members }: BlobStorageView): St
     folder: current === QUORUM ? null : addressOf(current),
     endpoint: current === QUORUM ? null : current.endpoint,
     sources: sources.map(addressOf),
-    migration: migration && {
-      files: migration.files,
-      bytes: migration.bytes,
-      copied_files: migration.copiedFiles,
-      copied_bytes: migration.copiedBytes,
-      lost_files: migration.lostFiles,
-      problem: migration.problem,
-    },
+    migration: toJson(migration),
     obstacle,
     retired: retired.map(addressOf),
     members: [...members],

@@ -1,12 +1,11 @@
-import type { FastifyRequest } from 'fastify';
-import Type, { type Static } from 'typebox';
+import Type from 'typebox';
 import { TimeLimitField } from '../../../../protocols/schema/fields.ts';
 import { ArgumentVector } from '../../../../protocols/schema/function.ts';
 import { InvokeParams } from '../../../calls/entries/invoke/schema.ts';
 import { unwrap } from '../../../calls/http/errors.ts';
 import { qualify } from '../../../calls/http/tenancy.ts';
 import { DEFAULT_EXEC_TIME_LIMIT_MS, describeCommand } from '../../../master/functions/command-service.ts';
-import { documented, masterErrors } from '../schemas/fields.ts';
+import { documented, masterErrors, toMs } from '../schemas/fields.ts';
 import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
 import { auditSubject } from './caller.ts';
 import { type App, idempotencyKey, type RouteContext } from './context.ts';
@@ -23,11 +22,6 @@ const ExecBody = documented('ExecRequest', {
   examples: [{ command: ['python', 'manage.py', 'clearsessions'] }],
 });
 
-function subject(request: FastifyRequest): string {
-  const { command } = request.body as Static<typeof ExecBody>;
-  return `${auditSubject(request, request.params as Static<typeof InvokeParams>)}: ${describeCommand(command)}`;
-}
-
 export function execRoutes(app: App, { backend }: RouteContext): void {
   const route = routeGroup(app, 'tasks');
 
@@ -36,14 +30,20 @@ export function execRoutes(app: App, { backend }: RouteContext): void {
     summary: 'Run a one-off command',
     description:
       "Submits a run that executes the command with the version's code, dependencies, variables, secrets and network. The run is never started twice. Follow it with GET /runs/{run_id}/output, and stop it with DELETE /runs/{run_id}.",
-    config: { repeatable: true, scope: 'operate', isTenantScoped: true, subject },
+    config: {
+      repeatable: true,
+      scope: 'operate',
+      isTenantScoped: true,
+      subject: (request) =>
+        `${auditSubject(request, request.params)}: ${describeCommand(request.body.command)}`,
+    },
     params: InvokeParams,
     body: ExecBody,
     response: { 202: RunDetail, ...masterErrors(404, 409, 422) },
     handler: async (request, reply) => {
       const { command: argv, time_limit_seconds: seconds } = request.body;
       const { task } = unwrap(backend.functionNamed(qualify(request, request.params.name)));
-      const timeLimitMs = seconds == null ? null : Math.ceil(seconds * 1000);
+      const timeLimitMs = toMs(seconds);
       const key = idempotencyKey(request) ?? request.id;
       const run = unwrap(await backend.execCommand({ task, argv, timeLimitMs, idempotencyKey: key }));
       reply.code(202);

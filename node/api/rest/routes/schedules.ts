@@ -1,4 +1,5 @@
 /** Routes for cron schedules. */
+import { orNull } from '../../../base/lib/or-null.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { masterErrors } from '../schemas/fields.ts';
@@ -17,11 +18,8 @@ import { routeGroup } from './declare.ts';
 
 /** Rejects parameters that cannot be serialized again, because responses include them with the schedule. */
 function checkShowable(parameters: unknown): void {
-  try {
-    JSON.stringify(parameters);
-  } catch {
+  if (orNull(() => JSON.stringify(parameters)) === null)
     throw new ApiError('BAD_REQUEST', '"parameters" is nested too deeply');
-  }
 }
 
 export function scheduleRoutes(app: App, { backend }: RouteContext): void {

@@ -1,12 +1,17 @@
 /** Requests for arrays, and their status. */
 import Type, { type Static } from 'typebox';
-import { ArrayId, MAX_ARRAY_ITEMS, MAX_CHUNK_ITEMS } from '../../../../protocols/schema/array.ts';
+import {
+  ArrayId,
+  ITEM_STATES,
+  MAX_ARRAY_ITEMS,
+  MAX_CHUNK_ITEMS,
+} from '../../../../protocols/schema/array.ts';
 import { nullable, whole } from '../../../../protocols/schema/fields.ts';
 import { ARRAY_STATES, type ArrayView, isFinished, stateOf } from '../../../cluster/state/array-view.ts';
 import { expiresAtMs } from '../../../master/arrays/limits.ts';
 import { timestamp } from '../json.ts';
 import { SubmitBody } from './execution.ts';
-import { documented, flag, integer, Timestamp, text, Verbatim } from './fields.ts';
+import { documented, flag, integer, Timestamp, text, timestampOrNull, Verbatim } from './fields.ts';
 import { PageQuery, pageProperties } from './pages.ts';
 
 export const ArrayParams = Type.Object({ array_id: ArrayId });
@@ -106,19 +111,9 @@ export const ArrayStatus = documented('ArrayStatus', {
     state: Type.Enum([...ARRAY_STATES]),
     size: count,
     uploaded: integer('Items received. Nothing runs until this equals `size`.'),
-    counts: Type.Object(
-      {
-        pending: count,
-        queued: count,
-        running: count,
-        succeeded: count,
-        failed: count,
-        timed_out: count,
-        cancelled: count,
-        lost: count,
-      },
-      { description: 'Items by state; they add up to `size`. A pending item has no run yet.' },
-    ),
+    counts: Type.Record(Type.Enum([...ITEM_STATES]), count, {
+      description: 'Items by state; they add up to `size`. A pending item has no run yet.',
+    }),
     retries: integer('How often failed items were retried.'),
     error: nullable(text('The latest reason why an item got no run.')),
     created_at: Timestamp,
@@ -142,7 +137,6 @@ export const RetryAnswer = documented('ArrayRetry', {
 
 export function presentArray(array: ArrayView): Static<typeof ArrayStatus> {
   const { spec, uploaded, retries, error, updatedAtMs } = array.header;
-  const expiry = expiresAtMs(array);
   return {
     array_id: spec.id,
     tenant: spec.tenant,
@@ -156,6 +150,6 @@ export function presentArray(array: ArrayView): Static<typeof ArrayStatus> {
     error,
     created_at: timestamp(spec.createdAtMs),
     finished_at: isFinished(array) ? timestamp(updatedAtMs) : null,
-    expires_at: expiry === null ? null : timestamp(expiry),
+    expires_at: timestampOrNull(expiresAtMs(array)),
   };
 }

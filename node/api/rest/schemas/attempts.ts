@@ -4,7 +4,7 @@ import { nullable } from '../../../../protocols/schema/fields.ts';
 import { HandlerException } from '../../../../protocols/schema/function.ts';
 import { EarlierAttempt } from '../../../../protocols/schema/run.ts';
 import { jsonOf, timestamp } from '../json.ts';
-import { integer, Timestamp } from './fields.ts';
+import { integer, Timestamp, timestampOrNull } from './fields.ts';
 
 export const AttemptJson = Type.Object({
   attempt: integer('Its output is at /runs/{run_id}/attempts/{attempt}/output.'),
@@ -28,7 +28,7 @@ export const presentAttempt = ({
   ...outcome
 }: EarlierAttempt): Static<typeof AttemptJson> => ({
   ...outcome,
-  started_at: startedAtMs === null ? null : timestamp(startedAtMs),
+  started_at: timestampOrNull(startedAtMs),
   finished_at: timestamp(finishedAtMs),
   exit_status: result?.exitStatus ?? null,
   signal: result?.signal ?? null,

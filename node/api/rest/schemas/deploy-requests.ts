@@ -9,7 +9,7 @@ import { VARIABLE_RULE, Variable } from '../../../../protocols/schema/task.ts';
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
 import type { DeployRequest, UpdateRequest } from '../../../master/functions/deploy-types.ts';
-import { documented, flag } from './fields.ts';
+import { documented, flag, textMap } from './fields.ts';
 import { SecretsField, toSecrets } from './secrets.ts';
 import { TaskAnswer } from './tasks.ts';
 
@@ -23,9 +23,7 @@ const SkipRelease = Type.Optional(
   flag('Let the version go live without running its release command. Default: false.'),
 );
 
-const SecretVariables = Type.Unsafe<Readonly<Record<string, string>>>({
-  type: 'object',
-  additionalProperties: { type: 'string' },
+const SecretVariables = textMap({
   description:
     'Environment variables whose values are stored encrypted and never returned. The values are plain text.',
   'x-expected': 'an object whose values are strings',

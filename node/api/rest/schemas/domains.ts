@@ -5,7 +5,7 @@ import { name, nullable, oneOf } from '../../../../protocols/schema/fields.ts';
 import { TenantName } from '../../../../protocols/schema/tenant.ts';
 import { cookieDomainsAt, reservedBy } from '../../../base/net/domain-names.ts';
 import type { DomainView } from '../../../master/functions/domain-targets.ts';
-import { timestamp } from '../json.ts';
+import { timestamp, toJson } from '../json.ts';
 import type { RouteContext } from '../routes/context.ts';
 import { documented, flag, named, Timestamp, text, textList } from './fields.ts';
 
@@ -94,8 +94,5 @@ export function presentDomain(
   };
 }
 
-export const presentGrant = ({ pattern, tenant, createdAtMs }: DomainGrant): Static<typeof GrantObject> => ({
-  pattern,
-  tenant,
-  created_at: timestamp(createdAtMs),
-});
+export const presentGrant = ({ pattern, tenant, createdAtMs }: DomainGrant): Static<typeof GrantObject> =>
+  toJson({ pattern, tenant, createdAtMs });

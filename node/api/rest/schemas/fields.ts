@@ -1,10 +1,11 @@
 /** Shared request fields, and the error responses that any route can return. */
 import type { Readable } from 'node:stream';
 import Type, { type TProperties, type TSchema, type TSchemaOptions } from 'typebox';
-import { InputSize, MAX_INPUT_SIZE } from '../../../../protocols/schema/fields.ts';
+import { type Annotations, InputSize, MAX_INPUT_SIZE } from '../../../../protocols/schema/fields.ts';
 import { RUN_OPTIONS } from '../../../../protocols/schema/run-options.ts';
 import { VERBATIM } from '../../../base/lib/json-reader.ts';
 import { type ApiErrorCode, STATUS_OF } from '../../../calls/http/errors.ts';
+import { timestamp } from '../json.ts';
 
 export { TIMESTAMP_PATTERN, Timestamp } from '../../../../protocols/schema/option-kinds.ts';
 export { toNeeds } from '../../../../protocols/schema/run-options.ts';
@@ -15,6 +16,14 @@ export const textList = (description: string) => Type.Array(Type.String(), { des
 export const integer = (description: string) => Type.Integer({ description });
 export const decimal = (description: string) => Type.Number({ description });
 export const flag = (description: string) => Type.Boolean({ description });
+
+/** An object that maps any keys to strings. */
+export const textMap = (annotations: Annotations) =>
+  Type.Unsafe<Readonly<Record<string, string>>>({
+    type: 'object',
+    additionalProperties: { type: 'string' },
+    ...annotations,
+  });
 
 /** An object schema with a title, which makes it a named component of the OpenAPI document. */
 export const named = <P extends TProperties>(title: string, properties: P) =>
@@ -33,6 +42,9 @@ export const InputSizeField = Type.Union([InputSize, Type.String({ pattern: '^[0
   'x-expected': `a whole number from 0 to ${MAX_INPUT_SIZE}`,
   examples: [1024],
 });
+
+export const timestampOrNull = (epochMs: number | null): string | null =>
+  epochMs === null ? null : timestamp(epochMs);
 
 export const toMs = (seconds: number | undefined): number | null =>
   seconds === undefined ? null : Math.ceil(seconds * 1000);

@@ -3,6 +3,7 @@ import Type, { type Static } from 'typebox';
 import { RegistryName } from '../../../../protocols/schema/oci-image.ts';
 import { RegistryCredentials, type RegistryLogin } from '../../../../protocols/schema/registry-login.ts';
 import { TenantName } from '../../../../protocols/schema/tenant.ts';
+import { toJson } from '../json.ts';
 import { documented } from './fields.ts';
 
 export const RegistryParams = Type.Object({ registry: RegistryName });
@@ -36,14 +37,7 @@ export const LoginList = documented('RegistryLoginList', {
   examples: [{ registries: [example] }],
 });
 
-export const presentLogin = ({
-  registry,
-  tenant,
-  username,
-  updatedAtMs,
-}: RegistryLogin): Static<typeof LoginAnswer> => ({
-  registry,
-  tenant,
-  username,
-  updated_at: new Date(updatedAtMs).toISOString(),
-});
+export function presentLogin(login: RegistryLogin): Static<typeof LoginAnswer> {
+  const { registry, tenant, username, updatedAtMs } = login;
+  return toJson({ registry, tenant, username, updatedAtMs });
+}

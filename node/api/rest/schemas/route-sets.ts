@@ -22,6 +22,16 @@ const preflight = Type.Optional({
   description:
     'Answers preflight requests for this route. The function adds the CORS headers of its responses.',
 });
+const routeFields = {
+  method,
+  path,
+  function_name: functionName,
+  payload,
+  access,
+  authorizer,
+  scopes,
+  preflight,
+};
 const settings = {
   cors: Type.Optional({
     ...CorsFields,
@@ -40,14 +50,9 @@ export const RouteSetBody = documented('RouteSetRequest', {
   properties: {
     routes: Type.Array(
       Type.Object({
-        method,
-        path,
-        function_name: functionName,
+        ...routeFields,
         payload: Type.Optional({ ...payload, default: '2.0' }),
         access: Type.Optional({ ...access, default: 'token' }),
-        authorizer,
-        scopes,
-        preflight,
       }),
       { minItems: 1, maxItems: MAX_ROUTES, 'x-expected': `a list of 1 to ${MAX_ROUTES} routes` },
     ),
@@ -62,18 +67,7 @@ const RouteSetObject = named('RouteSet', {
   name,
   tenant,
   url: nullable(text('Null if the node that answered serves no function URLs.')),
-  routes: Type.Array(
-    Type.Object({
-      method,
-      path,
-      function_name: functionName,
-      payload,
-      access,
-      authorizer,
-      scopes,
-      preflight,
-    }),
-  ),
+  routes: Type.Array(Type.Object(routeFields)),
   ...settings,
   updated_at: Timestamp,
   warnings: Type.Optional(textList('After a change: the authorizers that cannot verify tokens.')),

@@ -16,9 +16,9 @@ import {
 import { deferredText } from '../../../base/lib/json-writer.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 import type { RunView } from '../backend.ts';
-import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
+import { jsonOf, jsonProperties, toJson } from '../json.ts';
 import { reportedChoice } from '../why-ways.ts';
-import { flag, integer, named, Timestamp, text } from './fields.ts';
+import { flag, integer, named, Timestamp, text, timestampOrNull } from './fields.ts';
 import { Products, presentProducts } from './products.ts';
 
 const guaranteed = Type.Optional(
@@ -239,6 +239,3 @@ const endedAtMs = ({ result, finishedAtMs }: Run): number | null =>
   result === null || result.pid === null || finishedAtMs === null
     ? null
     : Math.min(finishedAtMs, result.startedAtMs + Math.round(result.executionTimeNs / 1e6));
-
-export const timestampOrNull = (epochMs: number | null): string | null =>
-  epochMs === null ? null : timestamp(epochMs);

@@ -9,10 +9,10 @@ import { isBestEffort } from '../../../master/scheduler/demand.ts';
 import type { RunPage } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { reportedChoice } from '../why-ways.ts';
-import { documented, flag, integer, named, RawBody, Timestamp, text } from './fields.ts';
+import { documented, flag, integer, named, RawBody, Timestamp, text, timestampOrNull } from './fields.ts';
 import { formatCursor, PageQuery, pageProperties } from './pages.ts';
 import { presentRunOptions, shownOptionFields } from './run-options.ts';
-import { choice, choiceExample, timestampOrNull } from './run-result.ts';
+import { choice, choiceExample } from './run-result.ts';
 import { namesOf, SecretNames } from './secrets.ts';
 
 const { taskId, purpose, mode, command, inputSize, measure, createdAtMs } = RunSpec.properties;

@@ -7,9 +7,9 @@ import { DEFAULT_TENANT, tenantOf } from '../../../../protocols/schema/tenant.ts
 import { memberSource } from '../../../base/lib/json-source.ts';
 import type { ScheduleRequest } from '../../../master/requests.ts';
 import type { ScheduleView } from '../../../master/triggers/schedule-service.ts';
-import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
+import { jsonOf, jsonProperties, toJson } from '../json.ts';
 import { PARAMETERS_DESCRIPTION, SubmitBody } from './execution.ts';
-import { documented, flag, named, Timestamp, text } from './fields.ts';
+import { documented, flag, named, Timestamp, text, timestampOrNull } from './fields.ts';
 import { RecurringOptionsJson, recurringOptionFields, toRecurringOptions } from './run-options.ts';
 
 const { name, cron, timezone, missed, overlap } = Schedule.properties;
@@ -125,7 +125,7 @@ export function presentSchedule(view: ScheduleView): ScheduleJson {
     ...(eventBridge && { event_bridge: true }),
     ...(timeLimitMs !== undefined && { time_limit_seconds: timeLimitMs / 1000 }),
     paused,
-    next_at: nextAtMs === null ? null : timestamp(nextAtMs),
+    next_at: timestampOrNull(nextAtMs),
     last_run: lastRun && { ...toJson(lastRun), state: lastRunState },
     last_skipped: toJson(lastSkipped),
     trouble,

@@ -1,5 +1,4 @@
 /** Parses secrets, which are submitted as `{"NAME": "base64"}` in a JSON body or in a field of the upload form. */
-import Type from 'typebox';
 import { isValid } from '../../../../protocols/schema/check.ts';
 import {
   MAX_SECRET_BYTES,
@@ -12,11 +11,9 @@ import {
 } from '../../../../protocols/schema/secret.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
-import { textList } from './fields.ts';
+import { textList, textMap } from './fields.ts';
 
-export const SecretsField = Type.Unsafe<Readonly<Record<string, string>>>({
-  type: 'object',
-  additionalProperties: { type: 'string' },
+export const SecretsField = textMap({
   description: `Base64 secret values by name. Each becomes a file in $FSCHED_SECRETS_DIR that only the program can read. They are stored encrypted and never returned. Limits: ${MAX_SECRETS} secrets, ${MAX_SECRET_BYTES / 1024} KiB each, ${MAX_SECRETS_BYTES / 1024} KiB in total.`,
   'x-expected': 'an object that maps names to base64 strings',
   examples: [{ DB_PASSWORD: 'aHVudGVyMg==' }],

@@ -5,7 +5,7 @@ import { LimitStatus } from '../../../../protocols/schema/limits.ts';
 import { TenantName } from '../../../../protocols/schema/tenant.ts';
 import { Scope } from '../../../../protocols/schema/token.ts';
 import type { Principal } from '../../../calls/http/principal.ts';
-import type { RestBackend } from '../backend.ts';
+import type { LocalHealth } from '../backend.ts';
 import { decimal, documented, named, text, textList } from './fields.ts';
 
 const Health = named('Health', {
@@ -96,11 +96,11 @@ export const Index = documented('Index', {
 const NO_MASTER_YET =
   'there is no master now: an election is in progress, or a majority of the voters is down';
 
-export function presentBriefly(health: ReturnType<RestBackend['localHealth']>): Static<typeof BriefHealth> {
-  return { status: presentHealth(health).status };
-}
+export const presentBriefly = (health: LocalHealth): Static<typeof BriefHealth> => ({
+  status: judge(health).status,
+});
 
-export function presentHealth(health: ReturnType<RestBackend['localHealth']>): HealthJson {
+export function presentHealth(health: LocalHealth): HealthJson {
   const { consensus, room, troubles } = health;
   const votes = consensus.configuration.voters.includes(health.id);
   return {
@@ -119,12 +119,7 @@ export function presentHealth(health: ReturnType<RestBackend['localHealth']>): H
   };
 }
 
-function judge({
-  removed,
-  room,
-  troubles,
-  consensus,
-}: ReturnType<RestBackend['localHealth']>): Pick<HealthJson, 'status' | 'message'> {
+function judge({ removed, room, troubles, consensus }: LocalHealth): Pick<HealthJson, 'status' | 'message'> {
   if (removed !== null) return { status: 'removed', message: removed };
   // Report a full disk first, because it may be the reason why there is no master.
   if (room?.isLow === true) return { status: 'disk_full', message: troubles[0] ?? null };

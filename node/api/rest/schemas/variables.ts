@@ -1,5 +1,4 @@
 /** A task's environment variables in REST: `{"NAME": "value"}`. */
-import Type from 'typebox';
 import { isValid } from '../../../../protocols/schema/check.ts';
 import {
   MAX_VARIABLES_BYTES,
@@ -9,10 +8,9 @@ import {
 } from '../../../../protocols/schema/task.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
+import { textMap } from './fields.ts';
 
-export const VariablesField = Type.Unsafe<Readonly<Record<string, string>>>({
-  type: 'object',
-  additionalProperties: { type: 'string' },
+export const VariablesField = textMap({
   description: `Environment variables of each run, visible to anyone who can read the task. A name has ${VARIABLE_RULE}. Limit: ${MAX_VARIABLES_BYTES / 1024} KiB in total.`,
   examples: [{ TZ: 'Europe/Berlin' }],
 });

@@ -9,6 +9,7 @@ import { Variable } from '../../../../../protocols/schema/task.ts';
 import { PLAIN_TEXT, printable } from '../../../../../protocols/schema/text.ts';
 import { ApiError } from '../../../../calls/http/errors.ts';
 import type { Configuration } from '../../../../master/lambda/versions.ts';
+import { textMap } from '../../schemas/fields.ts';
 import { unsupported } from './operation.ts';
 
 const { Optional } = Type;
@@ -16,10 +17,8 @@ export const ARCHITECTURE = process.arch === 'arm64' ? 'arm64' : 'x86_64';
 export const EPHEMERAL_MIB = 512;
 export const logGroupOf = (functionName: string): string => `/aws/lambda/${functionName}`;
 
-const strings = (schema: object) =>
-  Type.Unsafe<Readonly<Record<string, string>>>({ type: 'object', ...schema });
-
-export const Tags = strings({
+export const Tags = Type.Unsafe<Readonly<Record<string, string>>>({
+  type: 'object',
   maxProperties: MAX_TAGS,
   propertyNames: name(128),
   additionalProperties: Type.String({ maxLength: 256 }),
@@ -76,14 +75,7 @@ const configuration = {
   Timeout: Optional(whole({ minimum: 1, maximum: 900 })),
   MemorySize: Optional(whole({ minimum: 128, maximum: 32_768 })),
   Environment: Optional(
-    Type.Object({
-      Variables: Optional(
-        strings({
-          additionalProperties: { type: 'string' },
-          'x-expected': 'an object whose values are strings',
-        }),
-      ),
-    }),
+    Type.Object({ Variables: Optional(textMap({ 'x-expected': 'an object whose values are strings' })) }),
   ),
   TracingConfig: Optional(Type.Object({ Mode: Optional(oneOf(['Active', 'PassThrough'])) })),
   EphemeralStorage: Optional(Type.Object({ Size: whole({ minimum: EPHEMERAL_MIB, maximum: 10_240 }) })),
