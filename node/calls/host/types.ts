@@ -1,3 +1,5 @@
+/** The types through which direct calls reach the handler processes of a node. */
+
 import type { SiteCondition } from '../../../protocols/schema/budget.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { LogEntry } from '../../../protocols/schema/function-activity.ts';

@@ -1,3 +1,4 @@
+/** The types for invoking functions directly, and for querying their logs and statistics. */
 import type {
   LogSelection,
   NodeLog,

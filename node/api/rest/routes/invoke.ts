@@ -4,10 +4,10 @@ import type { Static } from 'typebox';
 import { MAX_RUN_EVENT_BYTES } from '../../../../protocols/schema/async-event.ts';
 import { MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
 import { isTerminal } from '../../../../protocols/schema/run.ts';
-import { INVOKE_ROUTE, JSON_TYPE } from '../../../calls/entries/invoke/entry.ts';
+import { INVOKE_ROUTE, JSON_TYPE, needsRun, type Query } from '../../../calls/entries/invoke/entry.ts';
 import { InvokeParams, InvokeQuery } from '../../../calls/entries/invoke/schema.ts';
 import { functionSubject } from '../../../calls/http/connection-shares.ts';
-import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import { ApiError, eventTooLarge, unwrap } from '../../../calls/http/errors.ts';
 import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
 import { traceOf } from '../../../calls/http/request-trace.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
@@ -32,7 +32,9 @@ export function invokeRoutes(app: App, context: RouteContext): void {
     const { name } = request.params as Static<typeof InvokeParams>;
     return functionSubject(name.replace(/@[\w-]+$/, ''));
   };
-  const tooLarge = (): ApiError => new ApiError('TOO_LARGE', DURABLE_TOO_LARGE);
+  // A direct call comes here only if its declared length exceeds the limit of every request.
+  const tooLarge = ({ headers, query }: FastifyRequest): ApiError =>
+    needsRun(headers, query as Query) ? new ApiError('TOO_LARGE', DURABLE_TOO_LARGE) : eventTooLarge();
   route('POST', INVOKE_ROUTE, {
     operationId: 'invokeFunction',
     summary: 'Invoke a handler',

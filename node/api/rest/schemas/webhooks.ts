@@ -64,7 +64,7 @@ const example: WebhookJson = {
 
 export const WebhookAnswer = { ...WebhookObject, description: 'The webhook.', examples: [example] };
 export const WebhookList = documented('WebhookList', {
-  description: 'Schedules, oldest first.',
+  description: 'Webhooks, oldest first.',
   properties: { webhooks: Type.Array(WebhookObject) },
   examples: [{ webhooks: [example] }],
 });
