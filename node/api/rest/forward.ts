@@ -4,7 +4,7 @@
  * client sees a single response.
  */
 
-import { type Duplex, type Readable, Readable as ReadableStream } from 'node:stream';
+import { type Duplex, Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
 import { type Client, proxiedAddress } from '../../calls/http/client.ts';
@@ -44,6 +44,8 @@ interface ForwardedRequest {
   readonly key: string | null;
 }
 
+type AttemptResult = 'finished' | 'resendable' | 'failed';
+
 export class Forwarder {
   readonly #options: RestOptions;
   readonly #deps: ForwarderDependencies;
@@ -74,14 +76,14 @@ export class Forwarder {
       if (authority.kind === 'none' && this.#isPast(deadline))
         throw noMaster(authority.reason, authority.retryAfterSeconds);
       if (authority.kind === 'other') {
-        const failure = await this.#attempt(authority, forwarded, hungUp);
-        if (failure === null) return undefined;
+        const result = await this.#attempt(authority, forwarded, hungUp);
+        if (result === 'finished') return undefined;
         // Restart the deadline for finding a master, because the forwarded request may have waited a long time for a
         // run before the master was lost.
         const lastedMs = clock.monotonicMs() - begunAtMs;
         if (lastedMs > this.#options.masterWaitMs / 10)
           deadline = begunAtMs + lastedMs + this.#options.masterWaitMs;
-        if (!failure.repeatable || this.#isPast(deadline)) throw unreachable(authority);
+        if (result === 'failed' || this.#isPast(deadline)) throw unreachable(authority);
       }
       await this.#deps.nextMaster.untilOther(authority, this.#options.masterRetryMs, hungUp);
       if (reply.raw.destroyed) return this.#giveUp(forwarded);
@@ -101,7 +103,7 @@ export class Forwarder {
     if (authority.kind === 'self')
       await nextMaster.untilOther(authority, this.#options.electionGraceMs, clientSignal(reply));
     if (backend.authority().kind === 'self') return false;
-    const body = ReadableStream.from([Buffer.from(request.bodyText)], { objectMode: false });
+    const body = Readable.from([Buffer.from(request.bodyText)], { objectMode: false });
     return this.forward(request, reply, body).then(
       (isOurs) => isOurs === undefined,
       () => false,
@@ -110,30 +112,17 @@ export class Forwarder {
 
   async #prepare(request: FastifyRequest, reply: FastifyReply, payload: Readable): Promise<ForwardedRequest> {
     const config = request.routeOptions.config;
-    const base = { request, reply };
-    if (!hasBody(request.raw)) {
-      return { ...base, body: null, repeatable: isRead(request.method), key: null };
-    }
-    if (config.repeatable !== true) return { ...base, body: payload, repeatable: false, key: null };
+    if (!hasBody(request.raw))
+      return { request, reply, body: null, repeatable: isRead(request.method), key: null };
+    if (config.repeatable !== true) return { request, reply, body: payload, repeatable: false, key: null };
     const given = request.headers['idempotency-key'];
     const key = typeof given === 'string' ? given : this.#deps.random.id();
-    return {
-      ...base,
-      body: await collect(request, payload, this.#options.maxBodyBytes),
-      repeatable: true,
-      key,
-    };
+    const body = await collect(request, payload, this.#options.maxBodyBytes);
+    return { request, reply, body, repeatable: true, key };
   }
 
-  /**
-   * Forwards the request once. Returns null if the request is finished, and otherwise reports whether the request may
-   * be resent.
-   */
-  async #attempt(
-    master: Other,
-    forwarded: ForwardedRequest,
-    hungUp: AbortSignal,
-  ): Promise<{ readonly repeatable: boolean } | null> {
+  /** Forwards the request once, and reports whether it is finished or may be resent. */
+  async #attempt(master: Other, forwarded: ForwardedRequest, hungUp: AbortSignal): Promise<AttemptResult> {
     const { request, reply } = forwarded;
     const { stream: opening, unwatch } = this.#open(master, forwarded.repeatable, hungUp);
     const address = proxiedAddress(this.#deps.clientOf(request));
@@ -143,7 +132,7 @@ export class Forwarder {
       if (stream === null) {
         this.#deps.onAttempt('unreachable');
         // Nothing has been sent yet, so any request is safe to retry.
-        return { repeatable: true };
+        return 'resendable';
       }
       const outcome = await relay(stream, {
         request: request.raw,
@@ -174,22 +163,18 @@ export class Forwarder {
     }
   }
 
-  #conclude(
-    outcome: RelayOutcome,
-    master: Other,
-    forwarded: ForwardedRequest,
-  ): { readonly repeatable: boolean } | null {
+  #conclude(outcome: RelayOutcome, master: Other, forwarded: ForwardedRequest): AttemptResult {
+    const { request, repeatable } = forwarded;
     if (outcome === 'answered') {
-      drainRest(forwarded.request.raw, this.#deps.clock, this.#options.lingerMs);
-      return null;
+      drainRest(request.raw, this.#deps.clock, this.#options.lingerMs);
+      return 'finished';
     }
     if (outcome === 'gone') {
       this.#giveUp(forwarded);
-      return null;
+      return 'finished';
     }
-    const url = loggable(forwarded.request.url);
-    this.#deps.logger.debug({ master: master.master, url, outcome }, 'forward failed');
-    return { repeatable: forwarded.repeatable };
+    this.#deps.logger.debug({ master: master.master, url: loggable(request.url), outcome }, 'forward failed');
+    return repeatable ? 'resendable' : 'failed';
   }
 
   /**
@@ -203,14 +188,12 @@ export class Forwarder {
     hungUp: AbortSignal,
   ): { readonly stream: Promise<Duplex | null>; readonly unwatch: Cancel } {
     const opening = master.open().catch(() => null);
-    let giveUp = () => {};
-    const lost = new Promise<null>((resolve) => {
-      giveUp = () => {
-        resolve(null);
-        // The stream may be open already, or may open after the attempt was abandoned.
-        void opening.then((stream) => stream?.on('error', () => {}).destroy());
-      };
-    });
+    const lost = Promise.withResolvers<null>();
+    const giveUp = (): void => {
+      lost.resolve(null);
+      // The stream may be open already, or may open after the attempt was abandoned.
+      void opening.then((stream) => stream?.on('error', () => {}).destroy());
+    };
     let isOpen = false;
     let cancelGrace: Cancel | null = null;
     void opening.then(() => {
@@ -222,7 +205,7 @@ export class Forwarder {
     });
     hungUp.addEventListener('abort', giveUp);
     return {
-      stream: Promise.race([opening, lost]),
+      stream: Promise.race([opening, lost.promise]),
       unwatch: () => {
         unwatch();
         cancelGrace?.();
@@ -234,7 +217,7 @@ export class Forwarder {
   #serveHere(forwarded: ForwardedRequest, payload: Readable): Readable {
     if (!Buffer.isBuffer(forwarded.body)) return payload;
     if (forwarded.key !== null) forwarded.request.raw.headers['idempotency-key'] = forwarded.key;
-    return ReadableStream.from([forwarded.body], { objectMode: false });
+    return Readable.from([forwarded.body], { objectMode: false });
   }
 
   #giveUp({ reply }: ForwardedRequest): undefined {
