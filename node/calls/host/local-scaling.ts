@@ -5,6 +5,8 @@ import { LOADING_PER_CPU } from '../../worker/handlers/load-gate.ts';
 import type { Estimate } from '../../worker/handlers/use-meter.ts';
 
 const MIN_START_SHARE = 0.05;
+/** With this many processes for brief calls, a gateway finds several responses at each poll, and serves a third more. */
+const FOR_BRIEF_CALLS = { perCpu: 3, most: 6 };
 /** Waiting this long justifies a process however slowly it starts, because recorded waits decay. */
 const MAX_PATIENCE_MS = 3000;
 
@@ -31,8 +33,13 @@ export interface Situation {
  * Returns how many processes it takes to keep the CPUs busy. A function that has not been measured is assumed to be
  * CPU-bound.
  */
-export const usefulProcesses = (cpus: number, cpuShare: number | null): number =>
-  Math.max(1, Math.round(cpus / Math.min(1, cpuShare ?? 1)));
+export function usefulProcesses(
+  cpus: number,
+  { cpuShare, isBrief }: Pick<Estimate, 'cpuShare' | 'isBrief'>,
+): number {
+  const least = isBrief ? Math.min(FOR_BRIEF_CALLS.most, FOR_BRIEF_CALLS.perCpu * cpus) : 0;
+  return Math.max(1, Math.round(Math.max(least, cpus / Math.min(1, cpuShare ?? 1))));
+}
 
 export function processesToStart(now: Situation): number {
   const { queued, ready, loading, budget, concurrency, cpus, estimate } = now;
@@ -49,6 +56,6 @@ export function processesToStart(now: Situation): number {
   // More processes may load at once if loading uses little CPU. Their number at most doubles, so that the memory
   // estimate can keep up.
   const overlapping = Math.min(ready, Math.floor(atOnce / Math.max(MIN_START_SHARE, estimate.startShare)));
-  const useful = usefulProcesses(now.cpusLeft ?? cpus, estimate.cpuShare);
+  const useful = usefulProcesses(now.cpusLeft ?? cpus, estimate);
   return Math.max(0, Math.min(wanted, useful - ready - loading, Math.max(atOnce, overlapping) - loading));
 }

@@ -45,7 +45,7 @@ export class SiteScaler {
 
   constructor(dependencies: SiteScalerDependencies) {
     this.#deps = dependencies;
-    this.useful = usefulProcesses(dependencies.domains.cpus, null);
+    this.useful = usefulProcesses(dependencies.domains.cpus, UNMEASURED);
   }
 
   get isShortOfMemory(): boolean {
@@ -74,10 +74,12 @@ export class SiteScaler {
     if (latest.cpuShare !== null || this.#estimate.cpuShare === null || ready + loading === 0)
       this.#estimate = latest;
     domains.measured(this.#estimate);
-    const [{ cpus }, { cpuShare }] = [domains, this.#estimate];
     if (this.isShortOfMemory) this.useful = Math.max(1, ready + loading);
     else
-      this.useful = order.cpuLimit === undefined ? usefulProcesses(cpus, cpuShare) : Number.POSITIVE_INFINITY;
+      this.useful =
+        order.cpuLimit === undefined
+          ? usefulProcesses(domains.cpus, this.#estimate)
+          : Number.POSITIVE_INFINITY;
   }
 
   /**
@@ -93,7 +95,7 @@ export class SiteScaler {
     const unserved = Math.ceil(queued / budget.concurrency) - before.loading;
     if (Math.min(unserved, budget.busy - open) <= 0) return;
     const { cpusLeft } = domains;
-    const isCrowded = open < this.useful && open >= usefulProcesses(cpusLeft, this.#estimate.cpuShare);
+    const isCrowded = open < this.useful && open >= usefulProcesses(cpusLeft, this.#estimate);
     const pace = meter?.estimate.cpuShare == null ? 'first' : isCrowded ? 'crowded' : 'later';
     if (nowMs - this.#sampledAtMs >= SAMPLE_MS[pace]) {
       this.#sampledAtMs = nowMs;

@@ -99,7 +99,7 @@ export class Candidates {
         return {
           ...{ node, offers, ...loads.on(node, cpus) },
           held: held.get(node) ?? 0,
-          useful: this.#useful.get(node) ?? usefulProcesses(cpus, this.#cpuShare),
+          useful: this.#useful.get(node) ?? usefulProcesses(cpus, { cpuShare: this.#cpuShare }),
           standingLoad: standing / Math.max(1, cpus),
           isEntry: loads.entersAt(this.#task.id, node),
         };

@@ -21,6 +21,8 @@ const LOOP_DELAYS = 4;
  */
 const GROWTH_CALLS = 4;
 const MIN_SHARE = 0.001;
+/** A gateway takes longer to pass on a call and its response than a call with less CPU time than this computes. */
+const BRIEF_CPU_MS = 0.1;
 /** How many processes are read per round. The number is limited because reading blocks the event loop. */
 const SAMPLED = 4;
 /**
@@ -43,6 +45,8 @@ export interface Estimate {
   readonly startShare: number;
   /** The memory of the function's largest recent process. Null until it is measured. */
   readonly memoryBytes: number | null;
+  /** Present if a process takes one call at a time, and mostly waits for its gateway. */
+  readonly isBrief?: true;
 }
 
 interface Reading {
@@ -75,7 +79,9 @@ export class UseMeter {
     const share = Math.max(MIN_SHARE, runnableMs / busyMs);
     const waits = callMs * (1 - share) >= MIN_WAIT_MS + (LOOP_DELAYS * weightedDelay) / busyMs;
     const cpuShare = busyMs < MIN_BUSY_MS ? null : waits ? share : Math.max(1, share);
-    return { cpuShare, callMs, ...this.#start, memoryBytes: this.#memoryBytes };
+    const isBrief =
+      cpuShare !== null && this.#sums.cpuMs < BRIEF_CPU_MS * calls && callMs * calls < 1.5 * busyMs;
+    return { cpuShare, callMs, ...this.#start, memoryBytes: this.#memoryBytes, ...(isBrief && { isBrief }) };
   }
 
   /**

@@ -105,7 +105,7 @@ export const fschedCalls =
     const usesOf = ({ callee, order, peaks }: Hosted): FunctionUse[] => {
       if (order === null || peaks[0] === 0) return [];
       const cpuShare = shareOf(callee);
-      const processes = usefulProcesses(server.domains * server.cores, cpuShare);
+      const processes = usefulProcesses(server.domains * server.cores, { cpuShare });
       const use = { taskId: callee.name, domain: order.domain, memoryBytes: null, samples: [] };
       return [{ ...use, cpuShare, processes, cpus: 0 }];
     };

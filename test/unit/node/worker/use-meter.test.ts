@@ -60,6 +60,15 @@ test('the usage meter does not count run queue time as waiting, or load time as 
   assert.deepEqual([meter.takeCpuMs(), meter.takeCpuMs()], [100, null]);
 });
 
+test('only calls that compute for microseconds are brief', () => {
+  const isBrief = (calls: number) => {
+    const { meter, work } = metered();
+    work(100, calls, 20);
+    return meter.estimate.isBrief;
+  };
+  assert.deepEqual([isBrief(500), isBrief(100), isBrief(0)], [true, undefined, undefined]);
+});
+
 test('the uncontended CPU share is the same however long calls wait for a CPU', () => {
   const shareOf = (cpuMs: number, queuedMs: number, sleptMs: number) => {
     const { meter, work } = metered();

@@ -38,6 +38,10 @@ test('the scaler limits new processes by queue length, process budget, CPU count
     [{ queued: 3, concurrency: 2, waitedMs: 100 }, {}, 2],
     [{ loading: 1 }, { cpuShare: 0.4 }, 2],
     [{ ready: 1 }, { cpuShare: 3 }, 1],
+    [{}, { cpuShare: 1 }, 0],
+    [{}, { cpuShare: 1, isBrief: true }, 4],
+    [{ cpusLeft: 1 }, { cpuShare: 1, isBrief: true }, 1],
+    [{ cpus: 8, ready: 8 }, { cpuShare: 1, isBrief: true }, 0],
     [{ ready: 20 }, { startShare: 0.3 }, 13],
     [{ ready: 20 }, { startShare: 0 }, 20],
   ] as const)
