@@ -259,7 +259,7 @@ export async function lendingSite({
         if (message.type === 'lent' && message.terms !== null) loans.add(message.loan);
         toGateway.post(message, (copy) => borrower.receive(copy));
       },
-      gatewayCalls: { lend: (_id, to) => site.lend(to), addLentWork() {} },
+      gatewayCalls: { lend: (_id, to) => site.lend(to), isBetterElsewhere: () => false, addLentWork() {} },
     });
     const held = new HeldCalls({
       gateway: user,

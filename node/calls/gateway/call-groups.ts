@@ -5,7 +5,9 @@ import type { CallGroup } from '../routing/types.ts';
 /** Calls whose latencies differ by less than about 4 % form one group. */
 const STEPS_PER_DOUBLING = 16;
 export const REPORT_MS = 50;
-const LONGEST_REPORT_MS = 500;
+export const LONGEST_REPORT_MS = 500;
+/** An exchange with the daemon costs about as much as a call, so it is made early only for this many calls. */
+export const CALLS_PER_REPORT = 4;
 const REPORTS_PER_PERIOD = 4;
 
 /** The time between the reports of each of `count` reporters. It grows, so that many of them cost no more than a few. */

@@ -83,11 +83,12 @@ export class GatewayCalls {
    * better served on another node, which only the daemon's router can weigh against this one.
    */
   async lend(taskId: string, borrower: Borrower, isForPeers: boolean): Promise<Loan | null> {
-    const { stateStore, router, host } = this.#deps;
-    const task = stateStore.task(taskId);
-    return task && (isForPeers || !router.routeOf(task).isBetterElsewhere)
-      ? host.lend(taskId, borrower)
-      : null;
+    return isForPeers || !this.isBetterElsewhere(taskId) ? this.#deps.host.lend(taskId, borrower) : null;
+  }
+
+  isBetterElsewhere(taskId: string): boolean {
+    const task = this.#deps.stateStore.task(taskId);
+    return task === undefined || this.#deps.router.routeOf(task).isBetterElsewhere;
   }
 
   /** @param callMs the time that finished and unfinished calls have spent on lent slots since the last report */

@@ -41,6 +41,7 @@ export function gatewayInvocations(changes: Partial<GatewayInvocations> = {}) {
     describeHosted: unexpected,
     recordRefusal: unexpected,
     lend: unexpected,
+    isBetterElsewhere: unexpected,
     addLentWork: unexpected,
     resolveId: unexpected,
     remotePlacement: unexpected,

@@ -58,6 +58,7 @@ export function openCallPath(settings: GatewaySettings, dependencies: CallPathDe
     onPath: (path) => reports.addPath(path),
     async sendTo(member, task, call, isWanted) {
       const payer = payerOf(task);
+      peers.noteSent(task);
       const opening =
         supports(node().featureLevel, 'callLinks') && links.want(member, linkKindOf(call), payer);
       if (opening instanceof Promise) await within(opening, settings.peerTimeoutMs, clock);

@@ -34,8 +34,8 @@ import type { LoanPorts } from './ports.ts';
 
 /** A process that logs more characters than this between two reports loses its standing loans, which slows it down. */
 export const MAX_LOG_CHARS = 1024 ** 2;
-/** The gateway keeps as many slots as it has needed at once in this many reviews. */
-export const DEMAND_PERIODS = 20;
+/** The gateway keeps as many slots as it has needed at once in this time. */
+export const DEMAND_MS = 1000;
 const MAX_UNSENT_BATCHES = 16;
 const NO_OUTPUT = new Uint8Array();
 
@@ -52,6 +52,8 @@ export interface BorrowedDependencies extends GatewayParts {
   /** Returns a new pace on the account of the function. */
   readonly newPace: () => MeteredPace;
   readonly onReturned: (loan: number) => void;
+  /** Asks for an early review, because the daemon links a failure to recent output. */
+  readonly onFailure: () => void;
   /** Asks the daemon whether the process of a loan has been stopped. */
   readonly check: (loan: number) => Promise<boolean>;
   readonly sampler: CallSampler;
@@ -96,8 +98,9 @@ export abstract class Borrowed {
   readonly #granted = new Set<number>();
   /** The number of calls on standing loans. */
   #pending = 0;
-  /** The most of those in each recent period. The current period is first. */
-  readonly #peaks = [0];
+  /** The most of those since the last review, and between the recent reviews before that. */
+  #peak = 0;
+  #peaks: { readonly calls: number; readonly untilMs: number }[] = [];
   #cache: CachePeriod;
 
   constructor(terms: LoanTerms, dependencies: BorrowedDependencies) {
@@ -166,7 +169,7 @@ export abstract class Borrowed {
     const { clock } = this.deps;
     const { timeLimitMs, sampling } = this.terms;
     this.tally.account(this.#pending++, clock.monotonicMs());
-    this.#peaks[0] = Math.max(this.#peaks[0] ?? 0, this.#pending);
+    this.#peak = Math.max(this.#peak, this.#pending);
     const isWarm = this.tally.totalCallMs > 0;
     const measurement = this.#measure();
     const onHead = measurement ? () => measurement.noteHead() : undefined;
@@ -232,17 +235,21 @@ export abstract class Borrowed {
   }
 
   /**
-   * Reports, and returns what is no longer needed. Call this every REPORT_MS until the process is returned.
+   * Reports, and returns what is no longer needed. Call this regularly until the process is returned.
    * @param periodMs the time between reports
    */
   review(nowMs: number, periodMs: number): void {
     this.tally.account(this.#pending, nowMs);
     if (this.tally.isDue(nowMs, periodMs)) this.report();
     const isIdle = this.#pending === 0 && nowMs - this.usedAtMs >= this.idleMs;
+    this.#peaks = this.#peaks.filter(({ untilMs }) => untilMs > nowMs - DEMAND_MS);
+    this.#peaks.push({ calls: this.#peak, untilMs: nowMs });
+    this.#peak = this.#pending;
     if (this.slots > 0 && this.deps.unsentBatches() > MAX_UNSENT_BATCHES) this.recall();
-    else this.#due.push(...this.#open.splice(isIdle ? 0 : Math.max(1, ...this.#peaks)));
-    this.#peaks.unshift(this.#pending);
-    this.#peaks.splice(DEMAND_PERIODS);
+    else
+      this.#due.push(
+        ...this.#open.splice(isIdle ? 0 : Math.max(1, ...this.#peaks.map(({ calls }) => calls))),
+      );
     this.#settle();
   }
 

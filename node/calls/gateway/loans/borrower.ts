@@ -4,17 +4,18 @@ import { LRUCache } from 'lru-cache';
 import type { Call, ExecutedCall } from '../../../../protocols/schema/invocation.ts';
 import { notStarted } from '../../../../protocols/schema/invocation.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
+import { GRID_MS, onGrid } from '../../../base/lib/grid.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import type { MeteredPace } from '../../../base/lib/turns.ts';
 import { kindOf } from '../../host/granted-call.ts';
 import { CallSampler } from '../../host/sampling/call-sampler.ts';
 import type { HeldResult, LoanKind, LoanTerms } from '../../host/types.ts';
-import { REPORT_MS, reportPeriodMs } from '../call-groups.ts';
+import { CALLS_PER_REPORT, REPORT_MS, reportPeriodMs } from '../call-groups.ts';
 import type { Borrowed, GatewayParts, Granted } from './borrowed.ts';
 import { BorrowedProcess } from './borrowed-process.ts';
 import { BorrowedServer } from './borrowed-server.ts';
-import { LocalRoute } from './local-route.ts';
+import { LocalRoute, type Slot } from './local-route.ts';
 import type { ToBorrower } from './messages.ts';
 
 const MAX_RETIRED = 256;
@@ -25,9 +26,9 @@ export interface BorrowerDependencies extends GatewayParts {
 
 export class Borrower {
   readonly #deps: BorrowerDependencies;
-  /** By task id, for each kind of loan and for the calls of clients and of other nodes. */
-  readonly #routes = [0, 1, 2, 3].map(() => new Map<string, LocalRoute>());
-  readonly #requests = new Map<number, (terms: LoanTerms | null) => void>();
+  /** By task id. */
+  readonly #routes = { pipes: new Map<string, LocalRoute>(), server: new Map<string, LocalRoute>() };
+  readonly #requests = new Map<number, (reply: Extract<ToBorrower, { type: 'lent' }>) => void>();
   readonly #loans = new Map<number, Borrowed>();
   /** By the kind of loan and the process. */
   readonly #processes = new Map<string, Borrowed>();
@@ -37,7 +38,8 @@ export class Borrower {
   readonly #checks: ((isStopped: boolean) => void)[] = [];
   readonly #sampler: CallSampler;
   #nextId = 0;
-  #cancelReviews: Cancel | null = null;
+  #nextReview: { readonly isSoon: boolean; readonly cancel: Cancel } | null = null;
+  #callsSinceReview = 0;
 
   constructor(dependencies: BorrowerDependencies) {
     this.#deps = dependencies;
@@ -60,17 +62,17 @@ export class Borrower {
     isAbandoned?: () => boolean,
   ): Promise<ExecutedCall | null> {
     const kind = kindOf(call);
-    const routes = this.#routes[2 * Number(kind === 'server') + Number(isForPeers)] as Map<
-      string,
-      LocalRoute
-    >;
+    const routes = this.#routes[kind];
     let route = routes.get(task.id);
     if (route === undefined) {
-      route = new LocalRoute({ borrow: () => this.#borrow(task, kind, isForPeers), clock: this.#deps.clock });
+      route = new LocalRoute({
+        borrow: (forPeers) => this.#borrow(task, kind, forPeers),
+        clock: this.#deps.clock,
+      });
       routes.set(task.id, route);
-      this.#startReviews();
     }
-    return route.invoke(call, isAbandoned);
+    this.#expectReview(++this.#callsSinceReview >= 2 * CALLS_PER_REPORT);
+    return route.invoke(call, isForPeers, isAbandoned);
   }
 
   /** @param onHead called when the streamed response of a sampled call begins */
@@ -88,7 +90,7 @@ export class Borrower {
   }
 
   receive(message: ToBorrower): void {
-    if (message.type === 'lent') this.#requests.get(message.loan)?.(message.terms);
+    if (message.type === 'lent') this.#requests.get(message.loan)?.(message);
     else if (message.type === 'checked') this.#checks.shift()?.(message.isStopped);
     else this.#loans.get(message.loan)?.receive(message);
   }
@@ -105,11 +107,16 @@ export class Borrower {
 
   stop(): void {
     this.report();
-    this.#cancelReviews?.();
+    this.#nextReview?.cancel();
   }
 
-  #startReviews(): void {
-    this.#cancelReviews ??= this.#deps.clock.every(REPORT_MS, () => this.#review());
+  /** @param isSoon false for a time at which the gateway wakes anyway */
+  #expectReview(isSoon: boolean): void {
+    const { clock } = this.#deps;
+    if (this.#nextReview !== null && (this.#nextReview.isSoon || !isSoon)) return;
+    this.#nextReview?.cancel();
+    const delayMs = isSoon ? REPORT_MS : onGrid(clock.monotonicMs(), GRID_MS, GRID_MS);
+    this.#nextReview = { isSoon, cancel: clock.after(delayMs, () => this.#review()) };
   }
 
   /** One timer serves all loans, so that their reports reach the daemon together. */
@@ -118,22 +125,24 @@ export class Borrower {
     // Timers are not exact, so a report that is almost due goes now.
     const periodMs = reportPeriodMs(this.#processes.size) - REPORT_MS / 2;
     for (const process of this.#processes.values()) process.review(nowMs, periodMs);
-    for (const routes of this.#routes)
+    for (const routes of Object.values(this.#routes))
       for (const [taskId, route] of routes) if (!route.review(nowMs)) routes.delete(taskId);
-    if (this.#processes.size > 0 || this.#routes.some(({ size }) => size > 0)) return;
-    this.#cancelReviews?.();
-    this.#cancelReviews = null;
+    const isSoon = this.#processes.values().some(({ idleMs }) => idleMs > 0 && idleMs < GRID_MS);
+    this.#nextReview = null;
+    this.#callsSinceReview = 0;
+    if (this.#processes.size + this.#routes.pipes.size + this.#routes.server.size > 0)
+      this.#expectReview(isSoon);
   }
 
-  #borrow(task: Task, kind: LoanKind, isForPeers: boolean): Promise<Borrowed | null> {
+  #borrow(task: Task, kind: LoanKind, isForPeers: boolean): Promise<Slot | null> {
     const loan = this.nextId();
     return new Promise((resolve) => {
       // The process is opened synchronously, because the next message may already recall it.
-      this.#requests.set(loan, (terms) => {
+      this.#requests.set(loan, ({ terms, isOnlyForPeers = false }) => {
         this.#requests.delete(loan);
         const process = terms && this.#open(loan, terms, task);
         if (terms !== null) process?.add(loan, terms);
-        resolve(process);
+        resolve(process && { process, isOnlyForPeers });
       });
       this.#deps.send({ type: 'borrow', loan, taskId: task.id, kind, isForPeers });
     });
@@ -150,7 +159,7 @@ export class Borrower {
     else {
       this.#processes.set(key, process);
       this.#loans.set(loan, process);
-      this.#startReviews();
+      this.#expectReview(terms.idleMs > 0 && terms.idleMs < GRID_MS);
     }
     return process;
   }
@@ -167,6 +176,7 @@ export class Borrower {
       task,
       newPace,
       onReturned,
+      onFailure: () => this.#expectReview(true),
       check: this.#check,
       sampler: this.#sampler,
     };

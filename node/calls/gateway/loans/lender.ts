@@ -9,7 +9,7 @@ import type { LoanEvent, Ticket, ToBorrower, ToLender } from './messages.ts';
 export interface LenderDependencies {
   readonly gateway: PipeUser;
   readonly send: (message: ToBorrower) => void;
-  readonly gatewayCalls: Pick<GatewayCalls, 'lend' | 'addLentWork'>;
+  readonly gatewayCalls: Pick<GatewayCalls, 'lend' | 'isBetterElsewhere' | 'addLentWork'>;
   readonly logger: Logger;
 }
 
@@ -70,7 +70,12 @@ export class Lender {
       return null;
     });
     if (this.#isClosed) return loan?.close('usable');
-    send({ type: 'lent', loan: id, terms: loan?.terms ?? null });
+    send({
+      type: 'lent',
+      loan: id,
+      terms: loan?.terms ?? null,
+      ...(isForPeers && gatewayCalls.isBetterElsewhere(taskId) && { isOnlyForPeers: true }),
+    });
     if (loan === null) return;
     this.#loans.set(id, { taskId, loan });
     sendEvents();

@@ -9,9 +9,15 @@ import type { Borrowed } from './borrowed.ts';
 /** The pause after the daemon has taken a process back. It grows while the daemon refuses to lend one. */
 export const BORROW_BACKOFF: BackOffRange = { firstMs: 250, longestMs: 2000 };
 
+export interface Slot {
+  readonly process: Borrowed;
+  /** Whether the calls of this node's clients are better served on another node. */
+  readonly isOnlyForPeers: boolean;
+}
+
 interface RouteDependencies {
   /** Borrows one more slot. */
-  readonly borrow: () => Promise<Borrowed | null>;
+  readonly borrow: (isForPeers: boolean) => Promise<Slot | null>;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
 }
 
@@ -20,6 +26,9 @@ export class LocalRoute {
   readonly #queue: ShortQueue;
   #processes: Borrowed[] = [];
   #isBorrowing = false;
+  /** Whether the latest call came from another node. */
+  #isForPeers = false;
+  #isOnlyForPeers = false;
   #borrowAtMs = Number.NEGATIVE_INFINITY;
   #refusals = 0;
   /** When a call last had to wait. A loan is worth its cost only if it would last from one call to the next. */
@@ -36,7 +45,9 @@ export class LocalRoute {
   }
 
   /** Executes a call on a borrowed process. Resolves with null if the call has not started and must queue in the daemon. */
-  invoke(call: Call, isAbandoned?: () => boolean): Promise<ExecutedCall | null> {
+  invoke(call: Call, isForPeers: boolean, isAbandoned?: () => boolean): Promise<ExecutedCall | null> {
+    if (this.#isOnlyForPeers && !isForPeers && this.#slots() > 0) return Promise.resolve(null);
+    this.#isForPeers = isForPeers;
     return this.#queue.invoke(call, isAbandoned);
   }
 
@@ -65,7 +76,8 @@ export class LocalRoute {
   }
 
   #expectSlots(): number {
-    const [nowMs, slots] = [this.#deps.clock.monotonicMs(), this.#slots()];
+    const nowMs = this.#deps.clock.monotonicMs();
+    const slots = this.#slots();
     const isFrequent = slots > 0 || nowMs - this.#wantedAtMs < this.#idleMs;
     this.#wantedAtMs = nowMs;
     if (isFrequent && !this.#isBorrowing && nowMs >= this.#borrowAtMs) void this.#borrow();
@@ -75,10 +87,12 @@ export class LocalRoute {
 
   async #borrow(): Promise<void> {
     this.#isBorrowing = true;
-    const process = await this.#deps.borrow();
+    const slot = await this.#deps.borrow(this.#isForPeers);
     this.#isBorrowing = false;
     // Without a process, every call costs the daemon more than a request for one.
-    if (process === null) return this.#pause(backOff(BORROW_BACKOFF, this.#slots() && this.#refusals++));
+    if (slot === null) return this.#pause(backOff(BORROW_BACKOFF, this.#slots() && this.#refusals++));
+    const { process } = slot;
+    this.#isOnlyForPeers = slot.isOnlyForPeers;
     this.#refusals = 0;
     this.#idleMs = process.idleMs;
     process.onChange.add(this.#onRecall);

@@ -58,7 +58,12 @@ export type LoanEvent = { readonly loan: number } & (
 
 /** `lent` is the reply to `borrow`, and the first message of a loan. Null terms are a refusal. */
 export type ToBorrower =
-  | { readonly type: 'lent'; readonly loan: number; readonly terms: LoanTerms | null }
+  | {
+      readonly type: 'lent';
+      readonly loan: number;
+      readonly terms: LoanTerms | null;
+      readonly isOnlyForPeers?: true;
+    }
   | { readonly type: 'checked'; readonly isStopped: boolean }
   | LoanEvent;
 

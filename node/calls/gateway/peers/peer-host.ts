@@ -4,8 +4,9 @@ import type { Socket } from 'node:net';
 import { secureInbound } from '../../../../protocols/call-link/index.ts';
 import type { LinkKind } from '../../../../protocols/schema/call-link.ts';
 import type { NodeId } from '../../../../protocols/schema/fields.ts';
-import type { Call, CallResult } from '../../../../protocols/schema/invocation.ts';
+import type { Call, CallResult, HostLoad } from '../../../../protocols/schema/invocation.ts';
 import { NO_INSTANCE, notStarted } from '../../../../protocols/schema/invocation.ts';
+import { memoized } from '../../../base/lib/memoized.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import type { MeteredPace } from '../../../base/lib/turns.ts';
 import { inTurns } from '../../../base/lib/turns.ts';
@@ -14,7 +15,9 @@ import type { Tracing } from '../../../base/tracing/tracing.ts';
 import { tracedCall } from '../../../base/tracing/tracing.ts';
 import { sampleSizeInSteps } from '../../../code/runtimes/event-size.ts';
 import { payerOf } from '../../entries/control.ts';
+import type { Hosted } from '../../routing/gateway-calls.ts';
 import { PROBE_TASK } from '../../routing/node-links.ts';
+import { CALLS_PER_REPORT } from '../call-groups.ts';
 import { serveLink } from '../call-links.ts';
 import type { Accounts } from '../child/accounts.ts';
 import type { AnswerCache } from '../child/answer-cache.ts';
@@ -27,8 +30,8 @@ import type { IssuedPass } from './link-passes.ts';
 /** The refusal after which the calling side closes the link. The host would lose the calls that are on their way. */
 export const LINK_CLOSING = 'the gateway of its node is stopping';
 export const LINK_KEEP_ALIVE_MS = 5000;
-/** How long the daemon's figures of a function are attached to results. */
-const HOSTED_MS = 100;
+/** The daemon's figures of a function, which results carry, are renewed after `leastMs` and some calls, or `mostMs`. */
+export const LOAD_AGE = { leastMs: 100, mostMs: 1000 };
 
 interface Dependencies {
   readonly channel: Pick<DaemonChannel, 'ask'>;
@@ -48,6 +51,7 @@ export class PeerHost {
   readonly #deps: Dependencies;
   /** The call links, each with its node. */
   readonly #links = new Map<Socket, NodeId>();
+  readonly #loads = memoized(({ load }: Hosted) => ({ load, askedAtMs: Number.NEGATIVE_INFINITY, calls: 0 }));
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
@@ -87,18 +91,34 @@ export class PeerHost {
     const hosted = await answers.get(
       `hosted ${taskId}`,
       () => channel.ask('hosted', { taskId }),
-      (answer) => (answer === null ? 0 : HOSTED_MS),
+      (answer) => (answer === null ? 0 : Number.POSITIVE_INFINITY),
     );
     if (hosted === null) return NO_INSTANCE;
-    const { task, load } = hosted;
+    const { task } = hosted;
     pace.account = accounts.of(payerOf(task));
     reports.addPath('received');
     const result = await tracedCall(this.#deps, task.name, call, (child) =>
       borrower.invoke(task, child, true),
     );
-    if (result !== null) return { ...result, load };
+    if (result !== null) return { ...result, load: this.#loadOf(hosted) };
     const inputSize = await inTurns(sampleSizeInSteps(task, call.event), pace);
     const answer = await waiting.queue(task, call, { isFromClient: false, inputSize }).answer;
     return answer.ok ? answer.value : notStarted(answer.error.message);
+  }
+
+  /** Returns the latest figures, so that no call waits for the daemon. */
+  #loadOf(hosted: Hosted): HostLoad {
+    const { channel, clock } = this.#deps;
+    const known = this.#loads(hosted);
+    const nowMs = clock.monotonicMs();
+    const validMs = ++known.calls < CALLS_PER_REPORT ? LOAD_AGE.mostMs : LOAD_AGE.leastMs;
+    if (nowMs < known.askedAtMs + validMs) return known.load;
+    known.askedAtMs = nowMs;
+    known.calls = 0;
+    channel.ask('hosted', { taskId: hosted.task.id }).then(
+      (answer) => Object.assign(known, answer && { load: answer.load }),
+      () => undefined,
+    );
+    return known.load;
   }
 }

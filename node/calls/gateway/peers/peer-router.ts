@@ -1,15 +1,17 @@
-/** Keeps a `PeerRoute` for each function version whose calls a gateway would otherwise often queue in the daemon. */
+/** Keeps a `PeerRoute` for each function version whose calls the daemon has recently sent to other nodes. */
 
 import type { Call, ExecutedCall } from '../../../../protocols/schema/invocation.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
-import { REPORT_MS, reportPeriodMs } from '../call-groups.ts';
+import { CALLS_PER_REPORT, LONGEST_REPORT_MS, reportPeriodMs } from '../call-groups.ts';
 import { PeerRoute, type PeerRouteDependencies } from './peer-route.ts';
 import type { PeerReport, Placement } from './placements.ts';
 
-/** A version is busy from its second call within this time, and until it has had none for this long. */
-export const BUSY_MS = 1000;
+/** A version is busy until it has had no call on another node for this long. */
+export const BUSY_MS = 10_000;
+/** Each route costs the daemon a review twice a second. The calls of further versions queue there. */
+export const MAX_ROUTES = 512;
 
 interface Dependencies extends PeerRouteDependencies {
   readonly review: (report: PeerReport) => Promise<Placement | null>;
@@ -17,11 +19,11 @@ interface Dependencies extends PeerRouteDependencies {
 }
 
 interface Routed {
-  /** Null until the version is busy. */
-  route: PeerRoute | null;
+  readonly route: PeerRoute;
   readonly tenant: string;
   calledAtMs: number;
   reviewedAtMs: number;
+  callsSinceReview: number;
   isReviewing: boolean;
 }
 
@@ -36,21 +38,23 @@ export class PeerRouter {
 
   /** Whether the version is known to run only on other nodes. */
   isPlaced(taskId: string): boolean {
-    return this.#routes.get(taskId)?.route?.isPlaced === true;
+    return this.#routes.get(taskId)?.route.isPlaced === true;
+  }
+
+  /** Call this when the daemon has sent a ticket of the version to another node. */
+  noteSent(task: Task): void {
+    const routed = this.#routes.get(task.id) ?? this.#add(task);
+    if (routed !== null) routed.calledAtMs = this.#deps.clock.monotonicMs();
   }
 
   /** Returns or resolves with null if the call has not started, and must queue in the daemon. */
   invoke(task: Task, call: Call, isAbandoned?: () => boolean): Promise<ExecutedCall | null> | null {
-    const calledAtMs = this.#deps.clock.monotonicMs();
     const routed = this.#routes.get(task.id);
-    if (routed === undefined) {
-      this.#cancelReports ??= this.#deps.clock.every(REPORT_MS, () => this.report());
-      const first = { route: null, reviewedAtMs: Number.NEGATIVE_INFINITY, isReviewing: false };
-      this.#routes.set(task.id, { ...first, tenant: tenantOf(task), calledAtMs });
-      return null;
-    }
-    routed.calledAtMs = calledAtMs;
-    routed.route ??= new PeerRoute(task, this.#deps);
+    if (routed === undefined) return null;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const isDue = nowMs - routed.reviewedAtMs >= reportPeriodMs(this.#routes.size) && !routed.isReviewing;
+    if (routed.route.isPlaced) routed.calledAtMs = nowMs;
+    if (++routed.callsSinceReview >= CALLS_PER_REPORT && isDue) void this.#review(task.id, routed, true);
     return routed.route.invoke(call, isAbandoned);
   }
 
@@ -60,30 +64,38 @@ export class PeerRouter {
    */
   report(isLast = false): void {
     const nowMs = this.#deps.clock.monotonicMs();
-    const sinceMs = nowMs - reportPeriodMs(this.#routes.size);
     for (const [taskId, routed] of this.#routes) {
-      const { route, calledAtMs, reviewedAtMs, isReviewing } = routed;
-      const isBusy = !isLast && nowMs - calledAtMs < BUSY_MS;
-      if (route === null && !isBusy) this.#routes.delete(taskId);
-      if (route === null || !(isLast || (!isReviewing && reviewedAtMs <= sinceMs))) continue;
-      routed.reviewedAtMs = nowMs;
-      if (!isBusy) route.follow(null);
-      void this.#review(taskId, routed, { calls: route.calls, isBusy });
+      const isBusy = !isLast && nowMs - routed.calledAtMs < BUSY_MS;
+      if (!isBusy) routed.route.follow(null);
+      if (isLast || !routed.isReviewing) void this.#review(taskId, routed, isBusy);
     }
     if (!isLast && this.#routes.size > 0) return;
     this.#cancelReports?.();
     this.#cancelReports = null;
   }
 
-  async #review(
-    taskId: string,
-    routed: Routed,
-    report: Omit<PeerReport, 'taskId' | 'tenant'>,
-  ): Promise<void> {
-    if (report.calls === 0 && !report.isBusy) this.#routes.delete(taskId);
+  #add(task: Task): Routed | null {
+    if (this.#routes.size >= MAX_ROUTES) return null;
+    const routed = {
+      route: new PeerRoute(task, this.#deps),
+      tenant: tenantOf(task),
+      calledAtMs: 0,
+      reviewedAtMs: Number.NEGATIVE_INFINITY,
+      callsSinceReview: 0,
+      isReviewing: false,
+    };
+    this.#cancelReports ??= this.#deps.clock.every(LONGEST_REPORT_MS, () => this.report());
+    this.#routes.set(task.id, routed);
+    return routed;
+  }
+
+  async #review(taskId: string, routed: Routed, isBusy: boolean): Promise<void> {
+    const { route, tenant } = routed;
+    if (route.calls === 0 && !isBusy) this.#routes.delete(taskId);
     routed.isReviewing = true;
-    const placement = await this.#deps.review({ ...report, taskId, tenant: routed.tenant }).catch(() => null);
-    routed.route?.follow(placement);
+    routed.reviewedAtMs = this.#deps.clock.monotonicMs();
+    routed.callsSinceReview = 0;
+    route.follow(await this.#deps.review({ taskId, tenant, calls: route.calls, isBusy }).catch(() => null));
     routed.isReviewing = false;
   }
 }

@@ -47,6 +47,7 @@ export function fakeGateways(
       },
       gatewayCalls: {
         lend: unexpected,
+        isBetterElsewhere: unexpected,
         addLentWork: unexpected,
         record: unexpected,
         remotePlacement: unexpected,

@@ -1,8 +1,8 @@
 /** Calls that wait in a gateway, and run on slots that a real site grants for one call each. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { GRID_MS } from '../../../../../node/base/lib/grid.ts';
 import { PausedTime } from '../../../../../node/base/lib/paused-time.ts';
-import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
 import { LOAN_IDLE_MS } from '../../../../../node/calls/host/types.ts';
 import type { CallResult } from '../../../../../protocols/schema/invocation.ts';
 import { settled } from '../../../../support/fake-clock.ts';
@@ -73,7 +73,7 @@ test('the log of a long granted call reaches the daemon while the call runs', as
   rig.gateway().queue('a');
   await settled();
   rig.print('line\n');
-  await rig.clock.pass(REPORT_MS);
+  await rig.clock.pass(GRID_MS);
   assert.equal(rig.logOf('a'), 'line\n');
 });
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
+import { GRID_MS } from '../../../../../node/base/lib/grid.ts';
+import { CALLS_PER_REPORT, REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
 import { LONG_REPORT } from '../../../../../node/calls/gateway/loans/loan-tally.ts';
 import { LOAN_IDLE_MS } from '../../../../../node/calls/host/types.ts';
 import { settled } from '../../../../support/fake-clock.ts';
@@ -143,7 +144,7 @@ test('a gateway measures the CPU time of warm calls, only for a function with a 
       await rig.clock.pass(20);
       rig.cache.cpuMs += 6;
       rig.resident.write(id, 'value', '1');
-      await rig.clock.pass(REPORT_MS - 20);
+      await rig.clock.pass(GRID_MS - 20);
     }
     assert.deepEqual(rig.site.takeSamples(), samples);
   }
@@ -162,5 +163,23 @@ test('a loan is recalled when the need of its function changes', async () => {
     rig.site.setOrder({ ...rig.dispatch, guaranteedWays });
     await settled();
     assert.equal(loans.size, count);
+  }
+});
+
+test('occasional calls are reported when the gateway wakes anyway, and frequent ones sooner', async () => {
+  for (const [calls, isEarly] of [
+    [2, false],
+    [2 * CALLS_PER_REPORT, true],
+  ] as const) {
+    using rig = await lendingSite({ runtime: 'node', concurrency: 1 });
+    await rig.clock.pass(GRID_MS - (rig.clock.monotonicMs() % GRID_MS));
+    const { call } = rig.gateway();
+    for (let index = 0; index < calls; index++) call(`c${index}`);
+    await settled();
+    rig.resident.write('c0', 'stdout', 'line\n');
+    await rig.clock.pass(REPORT_MS);
+    assert.equal(rig.logOf('c0') !== '', isEarly);
+    await rig.clock.pass(GRID_MS);
+    assert.equal(rig.logOf('c0'), 'line\n');
   }
 });

@@ -58,11 +58,12 @@ function lenderOf() {
         world.borrowers.push(borrower);
         return world.isFailing ? assert.fail() : loan;
       },
+      isBetterElsewhere: () => true,
       addLentWork: note('work'),
     },
   });
-  const borrow = async (id = 1) => {
-    lender.receive({ type: 'borrow', loan: id, taskId: 'f', kind: 'pipes', isForPeers: false });
+  const borrow = async (id = 1, isForPeers = false) => {
+    lender.receive({ type: 'borrow', loan: id, taskId: 'f', kind: 'pipes', isForPeers });
     await settled();
     return sent.splice(0);
   };
@@ -364,4 +365,9 @@ test("the loans of a process count in its domain's load by their reported use, a
   loan?.report({ ...NO_USE, periodMs: 100, callMs: 300 });
   assert.deepEqual(world.weights, [0.25, 0.25, 1, 1]);
   assert.deepEqual(world.outcomes[0], [5, 2, 10]);
+});
+
+test("a slot is lent only for other nodes' calls if this node's clients are better served elsewhere", async () => {
+  const { borrow } = lenderOf();
+  assert.partialDeepStrictEqual(await borrow(1, true), [{ type: 'lent', isOnlyForPeers: true }]);
 });

@@ -4,7 +4,11 @@ import { test } from 'node:test';
 import { CallGroups, reportPeriodMs } from '../../../../../node/calls/gateway/call-groups.ts';
 import type { Borrowed } from '../../../../../node/calls/gateway/loans/borrowed.ts';
 import { LONG_REPORT, LoanTally } from '../../../../../node/calls/gateway/loans/loan-tally.ts';
-import { BORROW_BACKOFF, LocalRoute } from '../../../../../node/calls/gateway/loans/local-route.ts';
+import {
+  BORROW_BACKOFF,
+  LocalRoute,
+  type Slot,
+} from '../../../../../node/calls/gateway/loans/local-route.ts';
 import { WAIT_MS } from '../../../../../node/calls/gateway/short-queue.ts';
 import { LOAN_IDLE_MS } from '../../../../../node/calls/host/types.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
@@ -14,14 +18,14 @@ const CALL = { requestId: 'r', event: Buffer.from('1') };
 
 function routeOf() {
   const clock = new FakeClock();
-  const requests: ((process: Borrowed | null) => void)[] = [];
+  const requests: ((slot: Slot | null) => void)[] = [];
   const seen = { forwarded: 0, ran: [] as string[] };
   const running: ((durationMs: number) => void)[] = [];
   const route = new LocalRoute({
     clock,
     borrow: () => new Promise((resolve) => requests.push(resolve)),
   });
-  void route.invoke(CALL);
+  void route.invoke(CALL, false);
   function processOf(name: string, slots = 1, usedAtMs = 0) {
     const process = {
       slots,
@@ -44,13 +48,15 @@ function routeOf() {
     }
     return process;
   }
-  const lend = (process: object | null) => {
-    (requests.shift() ?? assert.fail('nothing is being borrowed'))(process as Borrowed | null);
+  const lend = (process: object | null, isOnlyForPeers = false) => {
+    (requests.shift() ?? assert.fail('nothing is being borrowed'))(
+      process && { process: process as Borrowed, isOnlyForPeers },
+    );
     return settled();
   };
-  const invoke = (count = 1) => {
+  const invoke = (count = 1, isForPeers = false) => {
     for (let call = 0; call < count; call++)
-      void route.invoke(CALL).then((result) => result ?? seen.forwarded++);
+      void route.invoke(CALL, isForPeers).then((result) => result ?? seen.forwarded++);
     return settled();
   };
   const finish = (durationMs = 0) => {
@@ -239,4 +245,18 @@ test('calls are reported together only if their latency, their cache and their s
     { ...result, cache, latencyMs: 100.5, count: 1 },
     { ...result, coldStartMs: 7, latencyMs: 100.5, count: 1 },
   ]);
+});
+
+test("clients and other nodes share slots, unless the daemon has lent them only for other nodes' calls", async () => {
+  for (const [isOnlyForPeers, ran] of [
+    [false, 3],
+    [true, 2],
+  ] as const) {
+    const { seen, processOf, lend, invoke } = routeOf();
+    await invoke(1, true);
+    await lend(processOf('p', 9), isOnlyForPeers);
+    await invoke(1, false);
+    await invoke(1, true);
+    assert.deepEqual([seen.ran.length, seen.forwarded], [ran, 3 - ran]);
+  }
 });

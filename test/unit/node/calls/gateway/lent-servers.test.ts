@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { GRID_MS } from '../../../../../node/base/lib/grid.ts';
 import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
-import { DEMAND_PERIODS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
+import { DEMAND_MS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
 import { EXIT_WAIT_MS } from '../../../../../node/calls/host/server-call.ts';
 import { HEADINGS, LATE_OUTPUT_MS } from '../../../../../node/calls/host/server-log.ts';
 import { settled } from '../../../../support/fake-clock.ts';
@@ -33,7 +34,7 @@ test('a long request in a gateway keeps only its own slot, and keeps the server 
   await until(() => calls.filter(({ outcome }) => outcome === 'value').length === 2);
   await rig.clock.pass(REPORT_MS);
   assert.equal(loans.size, 3);
-  await rig.clock.pass(DEMAND_PERIODS * REPORT_MS);
+  await rig.clock.pass(DEMAND_MS + GRID_MS);
   assert.equal(loans.size, 1);
   await rig.clock.pass(1200);
   assert.deepEqual([loans.size, rig.resident.state], [1, 'running']);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
-import { DEMAND_PERIODS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
+import { DEMAND_MS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
 import { BorrowedServer } from '../../../../../node/calls/gateway/loans/borrowed-server.ts';
 import type { ToLender } from '../../../../../node/calls/gateway/loans/messages.ts';
 import { CallSampler } from '../../../../../node/calls/host/sampling/call-sampler.ts';
@@ -43,6 +43,7 @@ function borrow(slots: number) {
     task: { ...handlerTask('f'), settings: { sizeFrom: 'n' } },
     newPace: () => aPace(clock),
     onReturned() {},
+    onFailure() {},
     unsentBatches: () => world.backlog,
     check: async (loan: number) => loan === 0,
     sampler: new CallSampler(clock),
@@ -85,11 +86,11 @@ test('a gateway keeps as many slots as it has recently needed at once, and none 
   const { clock, server, seen, begin } = borrow(4);
   const [long, ...short] = [begin(), begin(), begin()];
   for (const respond of short) await respond();
-  const slots = Array.from({ length: DEMAND_PERIODS + 1 }, () => {
+  const slots = Array.from({ length: DEMAND_MS / REPORT_MS + 1 }, () => {
     clock.advance(REPORT_MS);
     return server.slots;
   });
-  assert.deepEqual([slots, seen.idle], [[...Array(DEMAND_PERIODS).fill(3), 1], 0]);
+  assert.deepEqual([slots, seen.idle], [[...Array(DEMAND_MS / REPORT_MS).fill(3), 1], 0]);
   await long();
   clock.advance(REPORT_MS);
   assert.deepEqual(seen.returned, ['4 usable', '2 usable', '3 usable', '1 usable']);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
+import { GRID_MS } from '../../../../../node/base/lib/grid.ts';
 import { Borrower } from '../../../../../node/calls/gateway/loans/borrower.ts';
 import { BORROW_BACKOFF, LocalRoute } from '../../../../../node/calls/gateway/loans/local-route.ts';
 import { WAIT_MS } from '../../../../../node/calls/gateway/short-queue.ts';
@@ -34,7 +34,7 @@ test('a gateway borrows for a version from its second call within a second, and 
   clock.advance(1);
   await call('b', 1);
   assert.deepEqual(asked, ['a']);
-  clock.advance(LOAN_IDLE_MS.bestEffort + REPORT_MS);
+  clock.advance(LOAN_IDLE_MS.bestEffort + GRID_MS);
   assert.deepEqual(clock.pending(), []);
 });
 
@@ -48,15 +48,15 @@ function route() {
       new Promise((resolve) => {
         requests.push((isGranted) => {
           const lent = isGranted ? borrow({ clock }) : null;
-          resolve(lent?.process ?? null);
+          resolve(lent && { process: lent.process, isOnlyForPeers: false });
           return lent;
         });
       }),
   });
-  void local.invoke(callOf('first'));
+  void local.invoke(callOf('first'), false);
   const call = async (...ids: string[]) => {
     for (const id of ids)
-      void local.invoke(callOf(id)).then((result) => outcomes.set(id, result?.type ?? 'forward'));
+      void local.invoke(callOf(id), false).then((result) => outcomes.set(id, result?.type ?? 'forward'));
     await settled();
   };
   const grant = async () => {

@@ -3,17 +3,21 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { test } from 'node:test';
-import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
+import {
+  CALLS_PER_REPORT,
+  LONGEST_REPORT_MS,
+  REPORT_MS,
+} from '../../../../../node/calls/gateway/call-groups.ts';
 import { CallTally } from '../../../../../node/calls/gateway/child/reports.ts';
 import {
   endpointOf,
   LinkPasses,
   MAX_UNUSED_PASSES,
 } from '../../../../../node/calls/gateway/peers/link-passes.ts';
-import { LINK_CLOSING, PeerHost } from '../../../../../node/calls/gateway/peers/peer-host.ts';
+import { LINK_CLOSING, LOAD_AGE, PeerHost } from '../../../../../node/calls/gateway/peers/peer-host.ts';
 import { PeerLinks, RETRY_MS, UNUSED_LINK_MS } from '../../../../../node/calls/gateway/peers/peer-links.ts';
 import { MAX_PEER_CALLS } from '../../../../../node/calls/gateway/peers/peer-route.ts';
-import { BUSY_MS, PeerRouter } from '../../../../../node/calls/gateway/peers/peer-router.ts';
+import { BUSY_MS, MAX_ROUTES, PeerRouter } from '../../../../../node/calls/gateway/peers/peer-router.ts';
 import { Placements } from '../../../../../node/calls/gateway/peers/placements.ts';
 import { WAIT_MS } from '../../../../../node/calls/gateway/short-queue.ts';
 import { MAX_QUEUED_CALLS } from '../../../../../node/calls/queue/call-queue.ts';
@@ -74,7 +78,7 @@ test("a link goes to a member's mesh port at the address from which the member i
 });
 
 /** A mesh port with a hosting gateway behind it, and the links of a calling gateway. */
-async function linked() {
+async function linked(given?: PeerHost) {
   const clock = new FakeClock();
   const passes = new LinkPasses(clock);
   const world = {
@@ -114,7 +118,7 @@ async function linked() {
     sockets.add(socket.once('close', () => sockets.delete(socket)));
     // A gateway gets a new socket object, which reads again.
     (socket as unknown as { _handle: { readStart(): void } })._handle.readStart();
-    void host.accept(socket, pass);
+    void (given ?? host).accept(socket, pass);
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
@@ -333,24 +337,24 @@ function routed(nodes = ['a', 'b']) {
   });
   const invoke = () => router.invoke(TASK, CALL);
   const report = () => {
-    clock.advance(REPORT_MS);
+    clock.advance(LONGEST_REPORT_MS);
     return settled();
   };
-  const warm = (calls = 2) => {
-    for (let call = 0; call < calls; call++) assert.equal(invoke(), null);
+  const warm = () => {
+    router.noteSent(TASK);
     return report();
   };
   return { clock, world, sent, tally, placements, router, invoke, report, warm };
 }
 
-test('a gateway sends calls to other nodes only for a busy function that is placed there, with all links open', async () => {
-  const { world, sent, router, invoke, warm } = routed();
-  await warm(1);
-  assert.equal(router.isPlaced('f'), false);
+test('a gateway sends calls to other nodes only after the daemon has, for a function that is placed there, with all links open', async () => {
+  const { clock, world, sent, router, invoke, warm } = routed();
+  assert.deepEqual([invoke(), clock.pending()], [null, []]);
   world.isPlaced = false;
   await warm();
+  assert.deepEqual([router.isPlaced('f'), invoke()], [false, null]);
   world.isPlaced = true;
-  await warm(1);
+  await warm();
   world.unlinked = 'b';
   assert.equal(invoke(), null);
   world.unlinked = '';
@@ -442,12 +446,56 @@ test('a draining node is held until the calls that its gateway has sent have end
   }
 });
 
-test('a function is busy only if two calls come within a second', async () => {
-  const { clock, world, warm, report } = routed();
-  for (let round = 0; round < 3; round++) {
-    await warm(1);
-    clock.advance(BUSY_MS);
-    await report();
+test('frequent calls renew their placement early, and an unused route leaves no timer', async () => {
+  const { clock, world, router, invoke, report, warm } = routed();
+  await warm();
+  world.isPlaced = false;
+  clock.advance(REPORT_MS);
+  for (let call = 1; call <= CALLS_PER_REPORT; call++) {
+    assert.equal(router.isPlaced('f'), true);
+    world.unlinked = 'a';
+    invoke();
+    await settled();
   }
+  assert.equal(router.isPlaced('f'), false);
+  await clock.pass(BUSY_MS);
+  await report();
   assert.deepEqual([world.senders, clock.pending()], [0, []]);
+});
+
+test('a gateway has a limited number of routes', async () => {
+  const { world, router, report } = routed();
+  for (let index = 0; index <= MAX_ROUTES; index++) router.noteSent({ ...TASK, id: `f${index}` });
+  await report();
+  assert.equal(world.senders, MAX_ROUTES);
+});
+
+test("a result carries its host's latest load, for which no call waits", async () => {
+  const clock = new FakeClock();
+  const hosted = { task: TASK, load: LOAD };
+  let asked = 0;
+  const host = new PeerHost({
+    clock,
+    answers: { get: async <Value>() => hosted as Value, confirm: () => undefined },
+    channel: answeredChannel(() => ({ task: TASK, load: { ...LOAD, work: ++asked } })),
+    waiting: { queue: unexpected },
+    accounts: idleAccounts(clock),
+    reports: { addPath() {} },
+    borrower: { invoke: async () => served() },
+  });
+  using pair = await linked(host);
+  await pair.open();
+  const works = async (count: number) => {
+    const seen = [];
+    for (let call = 0; call < count; call++) {
+      const result = await pair.links.call('n', PAYER, 'f', CALL);
+      seen.push(result.type === 'value' && result.load?.work);
+    }
+    return seen;
+  };
+  assert.deepEqual(await works(2), [LOAD.work, 1]);
+  clock.advance(LOAD_AGE.leastMs);
+  assert.deepEqual(await works(CALLS_PER_REPORT), [1, 1, 1, 2]);
+  clock.advance(LOAD_AGE.mostMs);
+  assert.deepEqual(await works(2), [2, 3]);
 });
