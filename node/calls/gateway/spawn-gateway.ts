@@ -12,12 +12,19 @@ import type { FromGateway } from './messages.ts';
 const PROGRAM = import.meta.url.endsWith('.ts') ? './child/gateway-worker.ts' : './gateway-worker.js';
 /** The variables that configure the export of spans. */
 const INHERITED = /^(OTEL_.*|NODE_EXTRA_CA_CERTS|SSL_CERT_(FILE|DIR))$/;
+const GC_FLAGS = [
+  '--expose-gc',
+  // Large bodies count against the heap's limit. With a small heap, every second one would cause a major collection.
+  '--heap-growing-percent=400',
+  // Only the event loop has a raised priority, and it would wait for helper threads that tenants have preempted.
+  '--single-threaded-gc',
+];
 const STDERR_CHARS = 2000;
 
 export const spawnGateway: SpawnGateway = (onMessage) => {
   const child = fork(fileURLToPath(new URL(PROGRAM, import.meta.url)), [VERSION], {
     serialization: 'advanced',
-    execArgv: ['--expose-gc'],
+    execArgv: GC_FLAGS,
     env: {
       ...Object.fromEntries(Object.entries(process.env).filter(([name]) => INHERITED.test(name))),
       MALLOC_ARENA_MAX: '2',

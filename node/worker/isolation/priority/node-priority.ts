@@ -2,7 +2,7 @@
 
 import { getPriority } from 'node:os';
 import type { LimitStatus } from '../../../../protocols/schema/limits.ts';
-import type { Clock } from '../../../base/lib/ports.ts';
+import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import { readProcFile } from '../../../base/os/procfs.ts';
 import type { CgroupTree } from '../cgroup-tree.ts';
 import { CpuDomain } from './cpu-domain.ts';
@@ -14,6 +14,9 @@ import { ResumeGuard } from './resume-guard.ts';
 import type { Owner } from './share-levels.ts';
 import { canRaisePriority, setAutogroupNice, type ThreadTools } from './thread-priority.ts';
 import { IDLE, NORMAL } from './types.ts';
+
+/** How long the daemon stays urgent after it has passed on a call with a target. */
+export const TARGET_TRAFFIC_MS = 10 * 60_000;
 
 export interface NodePriorityOptions extends Pick<ThreadTools, 'launcher' | 'chrt'> {
   /** Null unless each program has a cgroup with the cpu controller. */
@@ -41,6 +44,8 @@ export class NodePriority {
   readonly #shares: NonNullable<LimitStatus['shares']>;
   /** Keyed by CPU set. */
   readonly #domains = new Map<string, CpuDomain>();
+  /** Set while gateways have recently passed calls with a target, which may run on other nodes. */
+  #passesTargets: Cancel | null = null;
 
   constructor(options: NodePriorityOptions, { clock }: { readonly clock: Clock }) {
     const { launcher, chrt, cgroups, isSandboxed } = options;
@@ -100,6 +105,14 @@ export class NodePriority {
   /** Counts CPU time that the node has spent for an account as the account's own, in equal parts on all domains. */
   charge(owner: Owner, cpuMs: number): void {
     for (const domain of this.#domains.values()) domain.charge(owner, cpuMs / this.#domains.size);
+    if (owner.cpuClass !== 'target') return;
+    const isNews = this.#passesTargets === null;
+    this.#passesTargets?.();
+    this.#passesTargets = this.#clock.after(TARGET_TRAFFIC_MS, () => {
+      this.#passesTargets = null;
+      this.#review();
+    });
+    if (isNews) this.#review();
   }
 
   /** The processes with current or recent work on the CPUs of one LLC domain. */
@@ -110,8 +123,13 @@ export class NodePriority {
   /** Call this only when no program is left. */
   stop(): void {
     for (const domain of this.#domains.values()) domain.stop();
+    this.#passesTargets?.();
     this.#daemon.set(NORMAL);
     this.#guard?.stop();
+  }
+
+  #review(): void {
+    this.#daemon.set(daemonPriorityFor([...this.#domains.values()], this.#passesTargets !== null));
   }
 
   #openDomain(cpus: readonly number[]): CpuDomain {
@@ -123,7 +141,7 @@ export class NodePriority {
     };
     const domain = new CpuDomain(options, {
       readIdleMs: () => idleMsOf(readProcFile('/proc/stat'), cpus),
-      onChange: () => this.#daemon.set(daemonPriorityFor([...this.#domains.values()])),
+      onChange: () => this.#review(),
       clock: this.#clock,
     });
     this.#domains.set(cpus.join(), domain);
