@@ -102,7 +102,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   turns: {
     sources: [
-      'node/base/lib/{buffer-collector,paced-reader,turns}.ts',
+      'node/base/lib/{buffer-collector,deadlines,paced-reader,turns}.ts',
       'node/calls/gateway/child/accounts.ts',
     ],
     moreTests: ['node/calls/gateway/{accounts,reports}'],

@@ -46,6 +46,8 @@ export class Account {
   weight = 1;
   /** An urgent account need not wait for the next turn, unless it has used more than its share. */
   readonly isUrgent: boolean;
+  /** Whether `Turns.pause` stops the account. */
+  isPausable = false;
   readonly parent: Account | null;
   readonly jobs: (() => void)[] = [];
   /** The children that have jobs, or children with jobs. */
@@ -75,6 +77,10 @@ export class Turns {
    * row, which saves about a quarter of the CPU time.
    */
   hasShortTurns = true;
+  /** The total time that pausable accounts have used. */
+  pausableMs = 0;
+  /** The accounts whose jobs wait for the end of a pause. Null while there is none. */
+  #paused: Account[] | null = null;
   readonly #deps: TurnsDependencies;
   readonly #corked: Corkable[] = [];
   readonly #unpolled: { readonly account: Account; readonly job: () => void }[] = [];
@@ -98,18 +104,26 @@ export class Turns {
 
   mayRun(account: Account): boolean {
     const nowMs = this.charge(account);
-    if (account.jobs.length > 0) return false;
+    if (account.jobs.length > 0 || (this.#paused !== null && account.isPausable)) return false;
     if (this.root.waiting.size === 0 && nowMs - this.#startedAtMs < TURN_MS) return true;
     return account.isUrgent && !isOverdrawn(account);
   }
 
   later(account: Account, job: () => void): void {
     if (!this.#isOpen) this.charge(account);
-    if (account.jobs.push(job) > 1) return;
-    for (let each = account; each.parent !== null; each = each.parent) {
-      limitCredit(each, each.parent);
-      each.parent.waiting.add(each);
-    }
+    if (account.jobs.push(job) === 1) enqueue(account);
+  }
+
+  /** Stops the pausable accounts until `resume`. */
+  pause(): void {
+    this.#paused ??= [];
+  }
+
+  resume(): void {
+    const paused = this.#paused ?? [];
+    this.#paused = null;
+    for (const account of paused) enqueue(account);
+    if (paused.length > 0 && !this.#isOpen) this.#open(this.charge(null), this.#deps.idleMs());
   }
 
   /** Like `later`, but the event loop polls for I/O before the job runs. */
@@ -135,6 +149,7 @@ export class Turns {
     const nowMs = this.#deps.clock.monotonicMs();
     const usedMs = nowMs - this.#chargedAtMs;
     if (this.#running !== null) this.#running.usedMs += usedMs;
+    if (this.#running?.isPausable) this.pausableMs += usedMs;
     for (let each = this.#running; each?.parent; each = each.parent) {
       limitCredit(each, each.parent);
       each.virtualMs += usedMs / each.weight;
@@ -165,6 +180,11 @@ export class Turns {
       account = next;
     }
     if (account.jobs.length === 0) return void this.#close();
+    if (this.#paused !== null && account.isPausable) {
+      this.#paused.push(account);
+      dequeue(account);
+      return void this.#goOn();
+    }
     this.charge(account);
     // A tick that a microtask has queued runs after all microtasks.
     void RESOLVED.then(this.#afterMicrotasks);
@@ -200,16 +220,22 @@ export class Turns {
   }
 }
 
+function enqueue(account: Account): void {
+  for (let each = account; each.parent !== null; each = each.parent) {
+    limitCredit(each, each.parent);
+    each.parent.waiting.add(each);
+  }
+}
+
+function dequeue(account: Account): void {
+  for (let each = account; each.parent !== null && each.waiting.size === 0; each = each.parent)
+    each.parent.waiting.delete(each);
+}
+
 /** Precondition: the account has a job. */
 function takeJob(account: Account): () => void {
-  const job = account.jobs.shift() as () => void;
-  for (
-    let each = account;
-    each.parent !== null && each.jobs.length + each.waiting.size === 0;
-    each = each.parent
-  )
-    each.parent.waiting.delete(each);
-  return job;
+  if (account.jobs.length === 1) dequeue(account);
+  return account.jobs.shift() as () => void;
 }
 
 function limitCredit(account: Account, parent: Account): void {

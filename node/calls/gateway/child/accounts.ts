@@ -84,6 +84,7 @@ export class Accounts {
     const accounts = { all, target: new Account(own, true), normal: new Account(own) };
     all.weight = this.#weights.get(tenant) ?? 1;
     accounts.target.weight = TARGET_WEIGHT;
+    accounts.normal.isPausable = true;
     this.#tenants.set(tenant, accounts);
     return accounts;
   }

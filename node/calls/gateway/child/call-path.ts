@@ -24,6 +24,7 @@ import type { DaemonChannel } from './daemon-channel.ts';
 import { Dispatcher } from './dispatcher.ts';
 import type { Reports } from './reports.ts';
 import { SourceCalls } from './source-calls.ts';
+import { TrafficPauses } from './traffic-pauses.ts';
 
 export interface CallPathDependencies extends Omit<GatewayParts, 'send'> {
   readonly channel: DaemonChannel;
@@ -85,7 +86,8 @@ export function openCallPath(settings: GatewaySettings, dependencies: CallPathDe
     nodeLoads: new NodeLoads('', { current: 0, mean: 0, cpus: availableParallelism() }),
     review: (report) => channel.ask('placement', report),
   });
-  const parts = { ...dependencies, borrower, waiting, peers };
+  const pauses = new TrafficPauses(availableParallelism(), { turns: accounts.turns, clock });
+  const parts = { ...dependencies, borrower, waiting, peers, pauses };
   const dispatcher = new Dispatcher(parts);
   const sources = new SourceCalls({ ...parts, dispatcher });
   return { borrower, links, local, waiting, peers, dispatcher, sources, host: new PeerHost(parts) };

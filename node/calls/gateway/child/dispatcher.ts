@@ -20,12 +20,14 @@ import type { WaitingCalls } from '../loans/waiting-calls.ts';
 import type { Lease } from '../messages.ts';
 import type { PeerRouter } from '../peers/peer-router.ts';
 import type { Reports } from './reports.ts';
+import type { TrafficPauses } from './traffic-pauses.ts';
 
 export interface DispatcherDependencies {
   readonly borrower: Pick<Borrower, 'invoke'>;
   readonly peers: Pick<PeerRouter, 'invoke' | 'isPlaced'>;
   readonly waiting: Pick<WaitingCalls, 'queue'>;
   readonly reports: Pick<Reports, 'of' | 'addPath'>;
+  readonly pauses: Pick<TrafficPauses, 'begin'>;
   readonly node: () => Pick<Lease, 'featureLevel'>;
   readonly tracing?: Tracing | undefined;
   readonly clock: Clock;
@@ -47,7 +49,14 @@ export class Dispatcher {
   }
 
   /** See `Invoker.invoke`. A queued call is dropped once its caller has closed. */
-  async invoke(task: ResolvedTask, given: Call, caller: Caller): Promise<Answer<ExecutedCall>> {
+  invoke(task: ResolvedTask, call: Call, caller: Caller): Promise<Answer<ExecutedCall>> {
+    const endPause = caller.pace.account.isUrgent ? this.#deps.pauses.begin() : null;
+    const answer = this.#execute(task, call, caller);
+    if (endPause !== null) void answer.then(endPause, endPause);
+    return answer;
+  }
+
+  async #execute(task: ResolvedTask, given: Call, caller: Caller): Promise<Answer<ExecutedCall>> {
     const { borrower, peers, reports, node, clock } = this.#deps;
     const call = callFor(task, given, node());
     const startedAtMs = clock.monotonicMs();

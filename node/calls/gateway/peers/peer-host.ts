@@ -23,6 +23,7 @@ import type { Accounts } from '../child/accounts.ts';
 import type { AnswerCache } from '../child/answer-cache.ts';
 import type { DaemonChannel } from '../child/daemon-channel.ts';
 import type { Reports } from '../child/reports.ts';
+import type { TrafficPauses } from '../child/traffic-pauses.ts';
 import type { Borrower } from '../loans/borrower.ts';
 import type { WaitingCalls } from '../loans/waiting-calls.ts';
 import type { IssuedPass } from './link-passes.ts';
@@ -39,6 +40,7 @@ interface Dependencies {
   readonly waiting: Pick<WaitingCalls, 'queue'>;
   readonly answers: Pick<AnswerCache, 'get' | 'confirm'>;
   readonly accounts: Pick<Accounts, 'of' | 'other' | 'newPace'>;
+  readonly pauses: Pick<TrafficPauses, 'begin'>;
   readonly reports: Pick<Reports, 'addPath'>;
   readonly tracing?: Tracing | undefined;
   readonly clock: Clock;
@@ -96,6 +98,8 @@ export class PeerHost {
     if (hosted === null) return NO_INSTANCE;
     const { task } = hosted;
     pace.account = accounts.of(payerOf(task));
+    using pause = new DisposableStack();
+    if (pace.account.isUrgent) pause.defer(this.#deps.pauses.begin());
     reports.addPath('received');
     const result = await tracedCall(this.#deps, task.name, call, (child) =>
       borrower.invoke(task, child, true),

@@ -259,3 +259,18 @@ test('a job that needs a poll waits for the next turn, also in a turn with time 
   await run();
   assert.deepEqual(ran, ['plain', 'polled']);
 });
+
+test('a pause stops only pausable accounts, whose jobs then go on in their order', async () => {
+  const { turns, account, queue, run, due } = newLoop();
+  const tenant = account();
+  const heavy = Object.assign(account(tenant), { isPausable: true });
+  queue(heavy, 'a', 1);
+  turns.pause();
+  queue(account(tenant), 'x', 2);
+  assert.equal(await run(5), 'xx');
+  assert.equal(turns.mayRun(Object.assign(account(), { isPausable: true })), false);
+  queue(heavy, 'b', 1);
+  assert.deepEqual([await run(5), due], ['', []]);
+  turns.resume();
+  assert.deepEqual([await run(5), turns.pausableMs], ['ab', 2]);
+});

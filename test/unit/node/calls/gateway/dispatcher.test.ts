@@ -1,6 +1,7 @@
 /** Where a gateway sends a call, and how it measures the call's latency. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Account } from '../../../../../node/base/lib/turns.ts';
 import { Dispatcher } from '../../../../../node/calls/gateway/child/dispatcher.ts';
 import { CallTally } from '../../../../../node/calls/gateway/child/reports.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
@@ -35,6 +36,12 @@ function setUp(...places: (typeof PLACES)[number][]) {
     clock,
     node: () => ({ featureLevel: SUPPORTED_LEVEL }),
     reports: { of: () => tally, addPath: (path) => events.push(path) },
+    pauses: {
+      begin() {
+        events.push('pause');
+        return () => events.push('resume');
+      },
+    },
     borrower: { invoke: async () => executeIn('borrowed') },
     peers: { isPlaced: () => world.isPlaced, invoke: async () => executeIn('remote') },
     waiting: {
@@ -133,4 +140,11 @@ test("only the time outside the daemon's queues is reported as demand", async ()
     clock.advance(100);
     assert.partialDeepStrictEqual(tally.take('f', clock.monotonicMs()), { demandMs, rejected: 1 });
   }
+});
+
+test('only a call with a target may pause other traffic, and only until its result', async () => {
+  const { invoke, events, exchange } = setUp('borrowed');
+  exchange.pace.account = new Account(null, true);
+  await invoke();
+  assert.deepEqual(events, ['pause', 'borrowed', 'resume']);
 });

@@ -103,6 +103,7 @@ async function linked(given?: PeerHost) {
       queue: () => ({ answer: Promise.resolve(succeed(served(7))), abandon: unexpected, record: unexpected }),
     },
     accounts: idleAccounts(clock),
+    pauses: { begin: unexpected },
     reports: { addPath: () => void world.received++ },
     borrower: {
       async invoke(_task, { stream }) {
@@ -480,6 +481,7 @@ test("a result carries its host's latest load, for which no call waits", async (
     channel: answeredChannel(() => ({ task: TASK, load: { ...LOAD, work: ++asked } })),
     waiting: { queue: unexpected },
     accounts: idleAccounts(clock),
+    pauses: { begin: unexpected },
     reports: { addPath() {} },
     borrower: { invoke: async () => served() },
   });
