@@ -13,7 +13,8 @@ export interface Endpoint {
 }
 
 const TABLES = { ipv4: '/proc/net/tcp', ipv6: '/proc/net/tcp6' } as const;
-const ESTABLISHED = '01';
+/** ESTABLISHED, and FIN_WAIT1 and FIN_WAIT2 of a client that has closed only its sending side. */
+const CONNECTED = ['01', '04', '05'];
 const LISTENING = '0A';
 /** Enough for about 400,000 sockets. The owners of sockets beyond that are unknown, so their clients need a token. */
 const MAX_TABLE_BYTES = 64 * 1024 ** 2;
@@ -120,8 +121,8 @@ export class SocketOwners {
  * TIME_WAIT). Such a socket has no owner.
  */
 function ownerIn(row: string): OwnedSocket | null {
-  const [, , state, , , , user, , inode = '0'] = row.split(/\s+/);
-  return state === ESTABLISHED && inode !== '0' ? { uid: Number(user), inode } : null;
+  const [, , state = '', , , , user, , inode = '0'] = row.split(/\s+/);
+  return CONNECTED.includes(state) && inode !== '0' ? { uid: Number(user), inode } : null;
 }
 
 /** @param visit returns true to stop reading */

@@ -42,6 +42,9 @@ const BODY_LIMITS = {
 };
 const HEADER = new RegExp(`^([!-~]+) (${Object.keys(BODY_LIMITS).join('|')}) (\\d{1,15})$`);
 const NEWLINE = 10;
+/** Handling this many bytes takes about a turn: of one frame's JSON, of a few frames, and of frames that are tiny. */
+export const SLICES = { inFrame: 16 * 1024, fewFrames: 4096, tinyFrames: 512 };
+const FEW_FRAMES = 8;
 const EXCEPTION_FIELDS = ['type', 'message', 'stack'] as const;
 const MAX_EXCEPTION_LENGTHS = { type: 256, message: 4096, stack: 16_384 };
 
@@ -115,6 +118,17 @@ export class FrameReader {
   /** Null unless the current frame is a response. */
   #checker: JsonChecker | null = null;
 
+  #recentFrames = 0;
+
+  /** The most bytes that the next `read` should get. */
+  get sliceBytes(): number {
+    const missingBytes = this.#frame === null ? 0 : this.#frame.body.length - this.#filled;
+    return Math.min(
+      SLICES.inFrame,
+      missingBytes + (this.#recentFrames > FEW_FRAMES ? SLICES.tinyFrames : SLICES.fewFrames),
+    );
+  }
+
   /** Whether the stream so far ends inside a frame. */
   get isInsideFrame(): boolean {
     return this.#frame !== null || this.#header !== '';
@@ -150,6 +164,7 @@ export class FrameReader {
       else frames.push({ id, kind, body, response: decodeBody(this.#frame, this.#checker.end()) });
       this.#frame = null;
     }
+    this.#recentFrames = frames.length;
     return succeed(frames);
   }
 }

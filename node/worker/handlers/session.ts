@@ -92,6 +92,10 @@ export class Session implements ProcessListener {
     return this.#reader.isInsideFrame;
   }
 
+  get sliceBytes(): number {
+    return this.#reader.sliceBytes;
+  }
+
   has(id: string): boolean {
     return this.#calls.has(id);
   }

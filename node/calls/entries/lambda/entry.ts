@@ -47,6 +47,9 @@ const UNKNOWN_OUTCOME: ExecutedCall = {
   durationMs: 0,
 };
 
+/** Importing a module again costs more than the rest of a call. */
+let loadedEncoder: typeof encodeEvent | undefined;
+
 interface LambdaRequest {
   readonly route: string;
   readonly name: string;
@@ -81,11 +84,9 @@ export class LambdaEntry implements Entry {
     this.#call = null;
     const exchange = this.#exchange;
     const { head, client, pace } = exchange;
-    // The signature covers the body, so the body is read before the function is known.
+    // The signature covers the body, so both are the tenant's work before the caller is verified.
     const readBody = async (principal: Principal): Promise<Buffer> => {
-      const tenant = exchange.isComplete
-        ? null
-        : orNull(() => tenantAccessOf({ headers: head.headers, principal }).own);
+      const tenant = orNull(() => tenantAccessOf({ headers: head.headers, principal }).own);
       if (tenant !== null) await this.#control.charge(exchange, await this.#payerIn(tenant));
       return exchange.readBody();
     };
@@ -111,7 +112,7 @@ export class LambdaEntry implements Entry {
       this.#exchange.send(204, Object.entries(this.#headers), Buffer.alloc(0));
       return null;
     }
-    if (isStreamed) this.#encode = (await import('./event-encoding.ts')).encodeEvent;
+    if (isStreamed) this.#encode = loadedEncoder ??= (await import('./event-encoding.ts')).encodeEvent;
     const key = retryKeyOf(head, principal);
     if (key === null || this.#claimed !== null) return task;
     const waiter = isStreamed ? null : { ...holderOf(task), address: client.address };

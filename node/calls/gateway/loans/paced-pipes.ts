@@ -13,11 +13,8 @@ import type { MeteredPace, Pace } from '../../../base/lib/turns.ts';
 import type { ResidentPipes } from '../../../worker/exec/resident/pipes.ts';
 import type { ProcessListener } from '../../../worker/handlers/process-port.ts';
 
-/** Checking this much JSON takes about a turn. */
-const FRAME_SLICE_BYTES = 16 * 1024;
-
 export interface PipeReader {
-  readonly session: ProcessListener & { readonly isInsideFrame: boolean };
+  readonly session: ProcessListener & { readonly sliceBytes: number };
   readonly pace: Pace & Pick<MeteredPace, 'afterPoll'>;
   /** Whether responses may wait for the next poll. */
   readonly mayDelay: () => boolean;
@@ -70,7 +67,7 @@ export class PacedPipes implements LentPipes {
         },
       },
       get sliceBytes(): number {
-        return getReader()?.session.isInsideFrame ? FRAME_SLICE_BYTES : FIRST_SLICE_BYTES;
+        return getReader()?.session.sliceBytes ?? FIRST_SLICE_BYTES;
       },
       consume: (bytes) => this.#reader?.session.onResponse(bytes),
     });

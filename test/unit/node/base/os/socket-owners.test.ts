@@ -35,6 +35,10 @@ test('the owner of a connection is the user of the remote socket, not of the loc
   assert.equal(await ownerIn([row(OURS, THEIRS, { uid: 0 })]), null);
 });
 
+test('a client that has closed only its sending side still owns its socket', async () => {
+  for (const state of ['04', '05']) assert.equal(await ownerIn([row(THEIRS, OURS, { state })]), 1234, state);
+});
+
 test('a socket without a process has no owner, although the kernel reports uid 0', async () => {
   // FIN_WAIT1, FIN_WAIT2, TIME_WAIT, LAST_ACK, and then ESTABLISHED without a process.
   for (const state of ['04', '05', '06', '09'])

@@ -47,7 +47,7 @@ function setUp() {
       pipes.drainOutput();
       listener.onResponse(bytes);
     };
-    const session = { ...listener, onResponse, isInsideFrame: false };
+    const session = { ...listener, onResponse, sliceBytes: 4096 };
     const pipes = ports.openPipes(terms, { session, pace, mayDelay: () => mayDelay });
     return pipes;
   }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { encodeCall, FrameReader } from '../../../../../node/code/runtimes/protocol.ts';
+import { encodeCall, FrameReader, SLICES } from '../../../../../node/code/runtimes/protocol.ts';
 import { Session } from '../../../../../node/worker/handlers/session.ts';
 import { replayFrames } from '../../../../../node/worker/workspace/replay-frames.ts';
 import { escapedText, large, nearBorder, seeded } from '../../../../support/steps.ts';
@@ -118,4 +118,16 @@ describe('runtime protocol', () => {
       exception: { type: 'Header', message: 'a\ufffd', stack: '' },
     });
   });
+});
+
+test('the next slice is large inside a large frame, and small after many tiny frames', () => {
+  const sliceAfter = (text: string) => {
+    const reader = new FrameReader();
+    reader.read(Buffer.from(text));
+    return reader.sliceBytes;
+  };
+  assert.deepEqual(
+    ['a value 1\n1', 'a value 99999\n', `${'a data 1\nx'.repeat(50)}a data 1\n`].map(sliceAfter),
+    [SLICES.fewFrames, SLICES.inFrame, SLICES.tinyFrames + 1],
+  );
 });
