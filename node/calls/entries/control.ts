@@ -3,6 +3,7 @@
  * (../gateway/child/).
  */
 
+import { hostNameOf } from '../../../protocols/schema/function-url.ts';
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -50,6 +51,16 @@ export const payerOf = (task: Pick<Task, 'tenant' | 'settings'>): Payer => ({
   tenant: tenantOf(task),
   hasTarget: task.settings?.maxSlowdown !== undefined,
 });
+
+/** Returns null for a name that belongs to no tenant. Never rejects. */
+export async function payerOfHost({ lookUp }: Pick<Control, 'lookUp'>, name: string): Promise<Payer | null> {
+  const found = await lookUp('host', hostNameOf(name)).catch(() => null);
+  if (!found?.ok || found.value.type === 'refused') return null;
+  const host = found.value;
+  return host.type === 'function' && host.task
+    ? payerOf(host.task)
+    : { tenant: host.tenant, hasTarget: false };
+}
 
 export interface Served {
   readonly route: string;

@@ -1,4 +1,4 @@
-/** The accounts in which a gateway's event loop is shared: one for each tenant, and two for work that has none. */
+/** The accounts in which a gateway's event loop is shared: one for each tenant, and three for work that has none. */
 
 import { LRUCache } from 'lru-cache';
 import type { TurnsDependencies } from '../../../base/lib/turns.ts';
@@ -24,6 +24,8 @@ export class Accounts {
   readonly arrivals: Account;
   /** The REST API, refusals, and calls from other nodes whose function is not known yet. */
   readonly other: Account;
+  /** The TLS handshakes that name no tenant's host. */
+  readonly handshakes: Account;
   readonly #clock: TurnsDependencies['clock'];
   readonly #tenants = new LRUCache<string, TenantAccounts>({ max: MAX_ACCOUNTS });
   #weights: ReadonlyMap<string, number> = new Map();
@@ -36,6 +38,8 @@ export class Accounts {
     this.arrivals = new Account(this.turns.root, true);
     this.arrivals.weight = ARRIVALS_WEIGHT;
     this.other = new Account(this.turns.root);
+    this.handshakes = new Account(this.turns.root);
+    this.handshakes.isPausable = true;
   }
 
   of({ tenant, hasTarget }: Payer): Account {

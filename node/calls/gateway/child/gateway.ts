@@ -14,7 +14,7 @@ import type { Logger } from '../../../base/lib/ports.ts';
 import type { TurnsDependencies } from '../../../base/lib/turns.ts';
 import { connectLocally, listenLocally } from '../../../base/net/local-socket.ts';
 import { apiEntry } from '../../entries/api-entries.ts';
-import type { Control, Served } from '../../entries/control.ts';
+import { type Control, payerOfHost, type Served } from '../../entries/control.ts';
 import { serve } from '../../entries/serve.ts';
 import { urlEntry } from '../../entries/urls/entry.ts';
 import { endpointsOf, proxiedAddress } from '../../http/client.ts';
@@ -249,6 +249,10 @@ export class Gateway {
       clock: this.#deps.clock,
       secureContext: () => this.#secureContext,
       newPace: () => accounts.newPace(accounts.arrivals),
+      async paceOfHandshake(serverName) {
+        const payer = name === 'urls' && serverName !== '' ? await payerOfHost(control, serverName) : null;
+        return accounts.newPace(payer === null ? accounts.handshakes : accounts.of(payer));
+      },
       onAccept: () => accounts.turns.hurry(),
       isTrusted: (socket) => this.#channel.ask('isTrusted', endpointsOf(socket)).catch(() => false),
       serve: (exchange, connection) =>

@@ -2,11 +2,12 @@
 
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
-import { type SecureContext, TLSSocket } from 'node:tls';
+import type { SecureContext } from 'node:tls';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import type { Steps } from '../../../base/lib/steps.ts';
-import { inTurns } from '../../../base/lib/turns.ts';
+import { inTurns, type Pace } from '../../../base/lib/turns.ts';
 import { acceptFrom } from '../../../base/net/accept.ts';
+import { secured } from '../../../base/net/paced-tls.ts';
 import type { Endpoints } from '../../http/client.ts';
 import type { ConnectionLimits } from '../../http/connections.ts';
 import { Connections, tooManyConnections } from '../../http/connections.ts';
@@ -27,6 +28,8 @@ export interface ListenerDependencies extends ConnectionDependencies {
   readonly limits: ConnectionLimits;
   /** Null for plain HTTP. */
   readonly secureContext: () => SecureContext | null;
+  /** See `secured`. Never rejects. */
+  readonly paceOfHandshake: (serverName: string) => Promise<Pace>;
   readonly isTrusted: (socket: Endpoints) => Promise<boolean>;
   readonly onAccept: () => void;
   readonly clock: Clock;
@@ -90,7 +93,7 @@ export class Listener {
     const place = this.#limits.admit(remoteAddress, () => connection.evict());
     if (place instanceof ApiError && this.#refusing >= MAX_PENDING_REFUSALS) return void raw.destroy();
     const context = secureContext();
-    const socket = context === null ? raw : secured(raw, context);
+    const socket = context === null ? raw : secured(raw, context, this.#deps.paceOfHandshake);
     const connection = this.#add(socket);
     if (place instanceof ApiError) return void this.#refuse(connection, place);
     connection.place = place;
@@ -142,12 +145,6 @@ export class Listener {
     this.#cancelSweeps = null;
     this.#slowClients.stop();
   }
-}
-
-function secured(raw: Socket, secureContext: SecureContext): TLSSocket {
-  const socket = new TLSSocket(raw, { isServer: true, secureContext, ALPNProtocols: ['http/1.1'] });
-  // Without a tls.Server, only this undocumented event reports a corrupt record or too many renegotiations.
-  return socket.on('_tlsError', () => socket.destroy());
 }
 
 function endSlow(connection: ClientConnection, what: 'body' | 'answer'): void {

@@ -5,7 +5,13 @@ import { finish } from '../../../../../node/base/lib/steps.ts';
 import { apiEntry } from '../../../../../node/calls/entries/api-entries.ts';
 import { Authorizers } from '../../../../../node/calls/entries/authorizers/authorizers.ts';
 import { cacheHeader } from '../../../../../node/calls/entries/cache-header.ts';
-import type { Control, LookUp, Lookups, Served } from '../../../../../node/calls/entries/control.ts';
+import {
+  type Control,
+  type LookUp,
+  type Lookups,
+  payerOfHost,
+  type Served,
+} from '../../../../../node/calls/entries/control.ts';
 import { INVOKE_ROUTE, needsRun } from '../../../../../node/calls/entries/invoke/entry.ts';
 import { watchCredentials } from '../../../../../node/calls/entries/revocation.ts';
 import { type OpenEntry, serve } from '../../../../../node/calls/entries/serve.ts';
@@ -326,4 +332,22 @@ test("a member's requests count against the member, and a token's calls apart fr
   ]);
   assert.deepEqual(callerCounter(member, CALLER, 'call'), anonymousCounter(member));
   assert.equal(callerCounter(CLIENT, { ...CALLER, tokenId: null }, 'call'), null);
+});
+
+test('a TLS handshake is charged to the function or routes of its host name, if there are any', async () => {
+  const named = { tenant: 't', urlId: 'f', access: 'public', cors: undefined } as const;
+  const task = { ...TASK, tenant: 't', settings: { maxSlowdown: 1.1 } };
+  const payerOf = (answer: () => ReturnType<Lookups['host']>) =>
+    payerOfHost({ lookUp: ((_name, host) => (host === 'f.x' ? answer() : unexpected())) as LookUp }, 'F.x.');
+  assert.deepEqual(
+    [
+      await payerOf(async () => succeed({ ...named, type: 'function', task })),
+      await payerOf(async () => succeed({ ...named, type: 'function', task: null })),
+      await payerOf(async () =>
+        succeed({ type: 'refused', cors: undefined, failure: { code: 'NOT_FOUND', message: '' } }),
+      ),
+      await payerOf(() => Promise.reject(new Error('the daemon has failed'))),
+    ],
+    [{ tenant: 't', hasTarget: true }, { tenant: 't', hasTarget: false }, null, null],
+  );
 });

@@ -17,6 +17,7 @@ import {
 import type { SocketExchange } from '../../../../../node/calls/gateway/clients/socket-exchange.ts';
 import { EXTRA_TRUSTED_CONNECTIONS } from '../../../../../node/calls/http/connections.ts';
 import { restDefaults as options } from '../../../../../node/calls/http/options.ts';
+import { UNPACED } from '../../../../support/builders/calls.ts';
 import { Authority, noCertificates } from '../../../../support/certificates.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
@@ -47,6 +48,7 @@ async function listen(
     limits: { ...options, maxConnections },
     acceptsWebSockets: true,
     buffers: new BufferBudget(),
+    paceOfHandshake: async () => UNPACED,
     secureContext: () => tls?.context ?? null,
     newPace: () => accounts.newPace(accounts.arrivals),
     onAccept: () => void seen.accepted++,

@@ -1,0 +1,42 @@
+/**
+ * The server's side of a TLS connection, whose handshake waits for a turn. A handshake takes about a millisecond, and
+ * Node would do all that have arrived in one poll. Node does not document the handle that this uses.
+ */
+import type { Socket } from 'node:net';
+import { type SecureContext, TLSSocket } from 'node:tls';
+import type { Pace } from '../lib/turns.ts';
+
+interface TlsHandle {
+  /** Makes the handshake stop at the ClientHello until `endParser`, and at each new session until `newSessionDone`. */
+  enableSessionCallbacks(): void;
+  onclienthello(hello: { readonly servername: string }): void;
+  endParser(): void;
+  readStart(): void;
+  readStop(): void;
+  onnewsession(): void;
+  newSessionDone(): void;
+}
+
+/** @param paceOf gets the server name that the client has asked for, which is empty if it has named none */
+export function secured(
+  raw: Socket,
+  secureContext: SecureContext,
+  paceOf: (serverName: string) => Promise<Pace>,
+): TLSSocket {
+  const socket = new TLSSocket(raw, { isServer: true, secureContext, ALPNProtocols: ['http/1.1'] });
+  const { _handle: handle } = socket as TLSSocket & { readonly _handle: TlsHandle };
+  const proceed = (): void => {
+    if (socket.destroyed) return;
+    handle.readStart();
+    handle.endParser();
+  };
+  handle.onclienthello = ({ servername }) => {
+    // Node would buffer without limit what the client sends meanwhile.
+    handle.readStop();
+    void paceOf(servername).then((pace) => pace.later(proceed));
+  };
+  handle.onnewsession = () => process.nextTick(() => socket.destroyed || handle.newSessionDone());
+  handle.enableSessionCallbacks();
+  // Without a tls.Server, only this undocumented event reports a corrupt record or too many renegotiations.
+  return socket.on('_tlsError', () => socket.destroy());
+}
