@@ -11,6 +11,10 @@ interface TlsHandle {
   enableSessionCallbacks(): void;
   onclienthello(hello: { readonly servername: string }): void;
   endParser(): void;
+  /** Makes a full handshake stop before its signature, until `certCbDone`. */
+  enableCertCb(): void;
+  oncertcb(hello: { readonly servername?: string }): void;
+  certCbDone(): void;
   readStart(): void;
   readStop(): void;
   onnewsession(): void;
@@ -25,16 +29,23 @@ export function secured(
 ): TLSSocket {
   const socket = new TLSSocket(raw, { isServer: true, secureContext, ALPNProtocols: ['http/1.1'] });
   const { _handle: handle } = socket as TLSSocket & { readonly _handle: TlsHandle };
-  const proceed = (): void => {
-    if (socket.destroyed) return;
-    handle.readStart();
-    handle.endParser();
-  };
-  handle.onclienthello = ({ servername }) => {
+  let hasWaited = false;
+  const wait = (serverName: string, proceed: () => void): void => {
+    hasWaited = true;
     // Node would buffer without limit what the client sends meanwhile.
     handle.readStop();
-    void paceOf(servername).then((pace) => pace.later(proceed));
+    const job = (): void => {
+      if (socket.destroyed) return;
+      handle.readStart();
+      proceed();
+    };
+    void paceOf(serverName).then((pace) => pace.later(job));
   };
+  handle.onclienthello = ({ servername }) => wait(servername, () => handle.endParser());
+  // Node does not report a ClientHello that spans several records.
+  handle.oncertcb = ({ servername }) =>
+    hasWaited ? handle.certCbDone() : wait(servername || '', () => handle.certCbDone());
+  handle.enableCertCb();
   handle.onnewsession = () => process.nextTick(() => socket.destroyed || handle.newSessionDone());
   handle.enableSessionCallbacks();
   // Without a tls.Server, only this undocumented event reports a corrupt record or too many renegotiations.

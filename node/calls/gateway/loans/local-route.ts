@@ -28,7 +28,10 @@ export class LocalRoute {
   #isBorrowing = false;
   /** Whether the latest call came from another node. */
   #isForPeers = false;
-  #isOnlyForPeers = false;
+  /** Until then, clients may not use the slots. If they still should not, the daemon recalls the slots later. */
+  #onlyForPeersUntilMs = Number.NEGATIVE_INFINITY;
+  /** Whether the pause after a refusal applies only to clients. */
+  #mayBorrowForPeers = false;
   #borrowAtMs = Number.NEGATIVE_INFINITY;
   #refusals = 0;
   /** When a call last had to wait. A loan is worth its cost only if it would last from one call to the next. */
@@ -46,7 +49,8 @@ export class LocalRoute {
 
   /** Executes a call on a borrowed process. Resolves with null if the call has not started and must queue in the daemon. */
   invoke(call: Call, isForPeers: boolean, isAbandoned?: () => boolean): Promise<ExecutedCall | null> {
-    if (this.#isOnlyForPeers && !isForPeers && this.#slots() > 0) return Promise.resolve(null);
+    if (!isForPeers && this.#deps.clock.monotonicMs() < this.#onlyForPeersUntilMs)
+      return Promise.resolve(null);
     this.#isForPeers = isForPeers;
     return this.#queue.invoke(call, isAbandoned);
   }
@@ -80,19 +84,23 @@ export class LocalRoute {
     const slots = this.#slots();
     const isFrequent = slots > 0 || nowMs - this.#wantedAtMs < this.#idleMs;
     this.#wantedAtMs = nowMs;
-    if (isFrequent && !this.#isBorrowing && nowMs >= this.#borrowAtMs) void this.#borrow();
+    const mayBorrow = nowMs >= this.#borrowAtMs || (this.#isForPeers && this.#mayBorrowForPeers);
+    if (isFrequent && !this.#isBorrowing && mayBorrow) void this.#borrow();
     // Calls wait for the first slot. If they queued in the daemon, it would take that slot back.
     return slots === 0 && this.#isBorrowing ? Number.POSITIVE_INFINITY : slots;
   }
 
   async #borrow(): Promise<void> {
     this.#isBorrowing = true;
-    const slot = await this.#deps.borrow(this.#isForPeers);
+    const isForPeers = this.#isForPeers;
+    const slot = await this.#deps.borrow(isForPeers);
+    this.#mayBorrowForPeers = slot === null && !isForPeers;
     this.#isBorrowing = false;
     // Without a process, every call costs the daemon more than a request for one.
     if (slot === null) return this.#pause(backOff(BORROW_BACKOFF, this.#slots() && this.#refusals++));
     const { process } = slot;
-    this.#isOnlyForPeers = slot.isOnlyForPeers;
+    if (slot.isOnlyForPeers)
+      this.#onlyForPeersUntilMs = this.#deps.clock.monotonicMs() + BORROW_BACKOFF.longestMs;
     this.#refusals = 0;
     this.#idleMs = process.idleMs;
     process.onChange.add(this.#onRecall);

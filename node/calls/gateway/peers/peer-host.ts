@@ -34,6 +34,13 @@ export const LINK_KEEP_ALIVE_MS = 5000;
 /** The daemon's figures of a function, which results carry, are renewed after `leastMs` and some calls, or `mostMs`. */
 export const LOAD_AGE = { leastMs: 100, mostMs: 1000 };
 
+interface KnownLoad {
+  load: HostLoad;
+  askedAtMs: number;
+  /** The calls since then. */
+  calls: number;
+}
+
 interface Dependencies {
   readonly channel: Pick<DaemonChannel, 'ask'>;
   readonly borrower: Pick<Borrower, 'invoke'>;
@@ -53,7 +60,11 @@ export class PeerHost {
   readonly #deps: Dependencies;
   /** The call links, each with its node. */
   readonly #links = new Map<Socket, NodeId>();
-  readonly #loads = memoized(({ load }: Hosted) => ({ load, askedAtMs: Number.NEGATIVE_INFINITY, calls: 0 }));
+  readonly #loads = memoized(({ load }: Hosted) => ({
+    load,
+    askedAtMs: this.#deps.clock.monotonicMs(),
+    calls: 0,
+  }));
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
@@ -97,6 +108,7 @@ export class PeerHost {
     );
     if (hosted === null) return NO_INSTANCE;
     const { task } = hosted;
+    const known = this.#loads(hosted);
     pace.account = accounts.of(payerOf(task));
     using pause = new DisposableStack();
     if (pace.account.isUrgent) pause.defer(this.#deps.pauses.begin());
@@ -104,25 +116,25 @@ export class PeerHost {
     const result = await tracedCall(this.#deps, task.name, call, (child) =>
       borrower.invoke(task, child, true),
     );
-    if (result !== null) return { ...result, load: this.#loadOf(hosted) };
+    if (result !== null) return { ...result, ...this.#loadOf(task.id, known) };
     const inputSize = await inTurns(sampleSizeInSteps(task, call.event), pace);
     const answer = await waiting.queue(task, call, { isFromClient: false, inputSize }).answer;
     return answer.ok ? answer.value : notStarted(answer.error.message);
   }
 
-  /** Returns the latest figures, so that no call waits for the daemon. */
-  #loadOf(hosted: Hosted): HostLoad {
+  /** Returns the latest figures unless they are outdated, so that no call waits for the daemon. */
+  #loadOf(taskId: string, known: KnownLoad): { readonly load?: HostLoad } {
     const { channel, clock } = this.#deps;
-    const known = this.#loads(hosted);
     const nowMs = clock.monotonicMs();
     const validMs = ++known.calls < CALLS_PER_REPORT ? LOAD_AGE.mostMs : LOAD_AGE.leastMs;
-    if (nowMs < known.askedAtMs + validMs) return known.load;
+    const latest = nowMs < known.askedAtMs + 2 * LOAD_AGE.mostMs ? { load: known.load } : {};
+    if (nowMs < known.askedAtMs + validMs) return latest;
     known.askedAtMs = nowMs;
     known.calls = 0;
-    channel.ask('hosted', { taskId: hosted.task.id }).then(
+    channel.ask('hosted', { taskId }).then(
       (answer) => Object.assign(known, answer && { load: answer.load }),
       () => undefined,
     );
-    return known.load;
+    return latest;
   }
 }

@@ -19,7 +19,8 @@ export function daemonPriorityFor(
   domains: readonly { readonly hasTargets: boolean; readonly load: number }[],
   passesTargets = false,
 ): KernelPriority {
-  if (passesTargets || domains.some(({ hasTargets }) => hasTargets)) return { nice: HIGHEST_NICE, policy: 'urgent' };
+  if (passesTargets || domains.some(({ hasTargets }) => hasTargets))
+    return { nice: HIGHEST_NICE, policy: 'urgent' };
   const load = Math.max(0, ...domains.map((each) => each.load));
   const levels = Math.floor(Math.log(1 + load) / Math.log(WEIGHT_PER_LEVEL));
   return { nice: Math.max(HIGHEST_NICE, 0 - levels), policy: 'normal' };

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { type AddressInfo, connect as connectTcp, createServer, type Socket } from 'node:net';
+import { Duplex } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { type ConnectionOptions, connect, createSecureContext } from 'node:tls';
@@ -24,8 +25,11 @@ async function listen(t: TestContext) {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.after(() => server.close());
   const { port } = server.address() as AddressInfo;
-  return async (options: ConnectionOptions = {}) => {
-    const client = connect({ host: '127.0.0.1', port, ca, ...options });
+  return async (
+    options: ConnectionOptions = {},
+    dial = (to: number): Duplex => connectTcp(to, '127.0.0.1'),
+  ) => {
+    const client = connect({ host: '127.0.0.1', socket: dial(port), ca, ...options });
     const [hello] = await once(server, 'hello');
     return { client, ...(hello as { name: string; proceed: () => void; socket: Socket; raw: Socket }) };
   };
@@ -55,4 +59,25 @@ test('a handshake may name no host, and may end before its turn', { skip: noCert
   await once(socket.destroy(), 'close');
   proceed();
   assert.deepEqual([name, (await failed)[0].code], ['', 'ECONNRESET']);
+});
+
+test('a ClientHello that spans two records waits too', { skip: noCertificates }, async (t) => {
+  const recordOf = (bytes: Buffer) => Buffer.of(22, 3, 1, bytes.length >> 8, bytes.length & 255, ...bytes);
+  const dial = (port: number) => {
+    const raw = connectTcp(port, '127.0.0.1');
+    const split = new Duplex({
+      read() {},
+      write(bytes: Buffer, _encoding, done) {
+        const records = [recordOf(bytes.subarray(5, 100)), recordOf(bytes.subarray(100))];
+        raw.write(raw.bytesWritten === 0 ? Buffer.concat(records) : bytes, done);
+      },
+    });
+    t.after(() => raw.destroy());
+    raw.on('data', (bytes) => split.push(bytes));
+    return split;
+  };
+  const { client, name, proceed, raw } = await (await listen(t))({ servername: 'localhost' }, dial);
+  assert.deepEqual([name, raw.bytesWritten], ['localhost', 0]);
+  proceed();
+  await once(client, 'secureConnect');
 });

@@ -260,3 +260,14 @@ test("clients and other nodes share slots, unless the daemon has lent them only 
     assert.deepEqual([seen.ran.length, seen.forwarded], [ran, 3 - ran]);
   }
 });
+
+test("a refusal for clients does not stop other nodes' calls, and their slots serve clients again later", async () => {
+  const { clock, seen, processOf, lend, invoke } = routeOf();
+  await invoke(1, false);
+  await lend(null);
+  await invoke(1, true);
+  await lend(processOf('p', 9), true);
+  clock.advance(BORROW_BACKOFF.longestMs);
+  await invoke(1, false);
+  assert.deepEqual([seen.ran, seen.forwarded], [['p', 'p'], 1]);
+});

@@ -495,9 +495,11 @@ test("a result carries its host's latest load, for which no call waits", async (
     }
     return seen;
   };
-  assert.deepEqual(await works(2), [LOAD.work, 1]);
+  assert.deepEqual(await works(1), [LOAD.work]);
   clock.advance(LOAD_AGE.leastMs);
-  assert.deepEqual(await works(CALLS_PER_REPORT), [1, 1, 1, 2]);
+  assert.deepEqual(await works(CALLS_PER_REPORT), [LOAD.work, LOAD.work, LOAD.work, 1]);
   clock.advance(LOAD_AGE.mostMs);
-  assert.deepEqual(await works(2), [2, 3]);
+  assert.deepEqual(await works(2), [1, 2]);
+  clock.advance(2 * LOAD_AGE.mostMs);
+  assert.deepEqual(await works(2), [undefined, 3]);
 });
