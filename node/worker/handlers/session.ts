@@ -29,7 +29,10 @@ export interface Exchange extends Call {
   /** Receives a stream frame. Returns false if the call may not send this frame now. */
   onStream?(kind: StreamFrameKind, body: Buffer): boolean;
   onResponse(response: HandlerResponse): void;
-  /** Called when the process has ended. `queued` and `unread` both mean that the handler has not seen the event. */
+  /**
+   * Called when the process has ended, or has declined the call. `queued` and `unread` both mean that the handler has
+   * not seen the event.
+   */
   onLost(progress: 'queued' | 'unread' | 'read'): void;
 }
 
@@ -196,8 +199,11 @@ export class Session implements ProcessListener {
 
   #handle({ id, kind, body, response }: Frame): Outcome<void, string> {
     const call = this.#calls.get(id);
-    if (kind === 'retire') this.#events.onRetire();
-    else if (kind === 'stdout' || kind === 'stderr') {
+    if (kind === 'retire') {
+      this.#events.onRetire();
+      if (this.#offsets.delete(id)) this.#events.onExecuting?.(-1);
+      if (this.#calls.delete(id)) call?.onLost('unread');
+    } else if (kind === 'stdout' || kind === 'stderr') {
       if (call === undefined) this.#events.onOutput(kind, body);
       else call.onOutput(kind, body, true);
     } else if (kind === 'head' || kind === 'data' || kind === 'end') {

@@ -31,6 +31,10 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self):
         event = json.loads(self.rfile.read(int(self.headers["content-length"])))
         if "exit" in event: os._exit(event["exit"])
+        if "deaf" in event:
+            self.server.socket.shutdown(socket.SHUT_RDWR)
+            self.close_connection = True
+            return
         print("got", event)
         devices = [name for _, name in socket.if_nameindex()]
         body = json.dumps({"event": event, "path": self.path, "process": PROCESS, "port": self.server.server_port, "devices": devices})
@@ -102,7 +106,19 @@ test('an error status fails the call, and a server that exits is replaced', asyn
     JSON.stringify((await invoke({ exit: 9 })).json),
     /Runtime\.ExitError|Server\.ConnectionError/,
   );
-  assert.notEqual((await invoke({})).json.process ?? assert.fail(), process);
+  const { json } = await invoke({});
+  assert.notEqual(json.process ?? assert.fail(JSON.stringify(json)), process);
+});
+
+test('a call that finds its server no longer listening goes to a new instance', async () => {
+  for (const isDurable of [false, true]) {
+    const { process } = (await invoke({})).json;
+    assert.match(JSON.stringify((await invoke({ deaf: true })).json), /Server\.ConnectionError/);
+    const json = isDurable
+      ? (await user.json('invoke', '--durable', 'api', '{}')).result.value
+      : (await invoke({})).json;
+    assert.notEqual(json.process ?? assert.fail(JSON.stringify(json)), process);
+  }
 });
 
 test('a benchmark starts its own server process', async () => {

@@ -12,6 +12,8 @@
  * more informative than the broken connection.
  */
 #define EXIT_SECONDS 0.1
+/* The wait for a server that has begun to exit. On a busy node, the kernel may take long to finish that. */
+#define SLOW_EXIT_SECONDS 5
 /* These three limits must match those in ../python/fsched_profile.py. */
 #define MIN_PROFILED_CALLS 2
 #define MAX_PROFILED_CALLS 8
@@ -19,6 +21,8 @@
 
 struct result {
   bool has_failed;
+  /* Whether the server has not seen the call, so that another instance can take it. */
+  bool is_declined;
   /* If `body.bytes` is NULL, the server has exited and no frame is sent. */
   struct text body;
 };
@@ -29,11 +33,12 @@ static atomic_int free_threads, calls_in_progress;
 static atomic_bool last_call_failed;
 
 static struct result failure(const char *type, const char *message) {
-  return (struct result){true, encode_error(type, message)};
+  return (struct result){.has_failed = true, .body = encode_error(type, message)};
 }
 
 static struct result broken(const char *message) {
   for (double end = monotonic_seconds() + EXIT_SECONDS; !has_server_exited() && monotonic_seconds() < end;) usleep(1000);
+  for (double end = monotonic_seconds() + SLOW_EXIT_SECONDS; is_server_exiting() && monotonic_seconds() < end;) usleep(1000);
   return has_server_exited() ? (struct result){.has_failed = true} : failure("Server.ConnectionError", message);
 }
 
@@ -60,7 +65,7 @@ static struct result interpret(const struct message *response) {
   }
   if (response->status < 300)
     return is_utf8(response->body)
-               ? (struct result){false, encode_value(response->body)}
+               ? (struct result){.body = encode_value(response->body)}
                : failure("Server.BinaryResponse", "the response is not UTF-8 text; request it at the function's URL");
   bool is_unrouted = response->status == 404 || response->status == 405;
   snprintf(type, sizeof type, "Server.Status%d", response->status);
@@ -89,10 +94,11 @@ static void send_request(int fd, const struct call *call) {
     }
 }
 
-static struct result post(const struct call *call) {
+static struct result post(const struct call *call, bool may_decline) {
   FILE *connection = take_connection();
   if (connection == NULL) {
     retire();
+    if (may_decline) return (struct result){.is_declined = true};
     return broken("the server no longer listens on its port; see its logs");
   }
   send_request(fileno(connection), call);
@@ -115,7 +121,7 @@ static struct result profile(const struct call *call, const char *path) {
   double total = 0;
   for (int count = 0; count < (total < REPEAT_SECONDS ? MAX_PROFILED_CALLS : MIN_PROFILED_CALLS); count++) {
     double start = monotonic_seconds();
-    struct result next = post(call);
+    struct result next = post(call, false);
     double seconds = monotonic_seconds() - start;
     if (count == 0 || !next.has_failed) last = next;
     if (next.has_failed) break;
@@ -140,8 +146,10 @@ static void *serve_calls(void *unused) {
       start_thread(serve_calls, NULL);
     }
     pthread_mutex_unlock(&reading);
-    struct result result = profile_path ? profile(call, profile_path) : post(call);
+    // A server that never takes a request fails its first call. Otherwise it would be started again and again.
+    struct result result = profile_path ? profile(call, profile_path) : post(call, has_served());
     free_threads++;
+    if (result.is_declined) send_frame(call->id, "retire", (struct text){0});
     if (result.body.bytes != NULL) send_frame(call->id, result.has_failed ? "exception" : "value", result.body);
     last_call_failed = result.has_failed;
     calls_in_progress--;

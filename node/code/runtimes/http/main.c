@@ -15,6 +15,8 @@
 #include <time.h>
 
 #define DRAIN_SECONDS 0.5
+/* From include/linux/sched.h. */
+#define PF_EXITING 0x4
 
 static const char *event_path;
 static char *health_path;
@@ -22,7 +24,7 @@ static bool is_resident, is_worker;
 static pid_t child;
 static double grace_seconds;
 static atomic_int exchanges;
-static atomic_bool is_ready, is_retired, is_stopping, is_terminated, has_exited, last_call_failed;
+static atomic_bool is_ready, is_retired, is_stopping, is_terminated, has_exited, has_exchanged, last_call_failed;
 
 double monotonic_seconds(void) {
   struct timespec now;
@@ -30,9 +32,16 @@ double monotonic_seconds(void) {
   return now.tv_sec + now.tv_nsec / 1e9;
 }
 
-void count_exchange(int change) { exchanges += change; }
+void count_exchange(int change) {
+  exchanges += change;
+  if (change < 0) has_exchanged = true;
+}
+
+bool has_served(void) { return has_exchanged; }
 
 bool has_server_exited(void) { return has_exited; }
+
+bool is_server_exiting(void) { return !has_exited && (read_status(child).flags & PF_EXITING) != 0; }
 
 void retire(void) {
   if (is_resident && !atomic_exchange(&is_retired, true)) send_frame("-", "retire", (struct text){0});

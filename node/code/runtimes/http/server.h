@@ -9,7 +9,11 @@
 double monotonic_seconds(void);
 /* Adjusts the count of requests in progress. Their responses are still delivered when the server exits. */
 void count_exchange(int change);
+/* Whether any request has ended. */
+bool has_served(void);
 bool has_server_exited(void);
+/* Whether the server's process has begun to exit, and has not yet been reaped. */
+bool is_server_exiting(void);
 /* Tells the worker to send no more calls. */
 void retire(void);
 _Noreturn void fail_to_start(const char *type, const char *message);

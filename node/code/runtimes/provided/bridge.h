@@ -86,7 +86,13 @@ struct text encode_error(const char *type, const char *document);
 /* json-syntax.c. `is_json` does not check the encoding. */
 bool is_json(struct text text);
 
-/* peer.c */
+/* peer.c. The fields are from proc_pid_stat(5), and 0 if the process does not exist. */
+struct status {
+  pid_t parent;
+  unsigned flags;
+};
+struct status read_status(pid_t pid);
+
 /*
  * `find_socket` returns whether a descendant of the bridge has the socket open. If so, it sets `link` to the path of
  * that file descriptor in /proc.

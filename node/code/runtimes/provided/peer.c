@@ -26,21 +26,21 @@ static unsigned long find_inode(const char *list, const char *prefix, const stru
   return inode;
 }
 
-static pid_t parent_of(pid_t pid) {
+struct status read_status(pid_t pid) {
+  struct status status = {0};
   char path[32], text[256] = "";
   snprintf(path, sizeof path, "/proc/%d/stat", pid);
   FILE *file = fopen(path, "re");
-  if (file == NULL) return 0;
+  if (file == NULL) return status;
   // Search for the last parenthesis, because a process chooses its own name, which may contain parentheses.
   const char *name_end = memrchr(text, ')', fread(text, 1, sizeof text - 1, file));
   fclose(file);
-  pid_t parent = 0;
-  if (name_end != NULL) sscanf(name_end, ") %*c %d", &parent);
-  return parent;
+  if (name_end != NULL) sscanf(name_end, ") %*c %d %*d %*d %*d %*d %u", &status.parent, &status.flags);
+  return status;
 }
 
 static bool is_descendant(pid_t pid) {
-  while (pid > 0 && pid != getpid()) pid = parent_of(pid);
+  while (pid > 0 && pid != getpid()) pid = read_status(pid).parent;
   return pid > 0;
 }
 

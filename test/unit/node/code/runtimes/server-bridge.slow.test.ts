@@ -84,15 +84,15 @@ function start(source = SERVER, program = process.execPath, env = {}, options = 
       started: started.promise,
       retired: retired.promise,
     },
-    /** Returns the call's value, the type of its exception, or `lost`. */
+    /** Returns the call's value, the type of its exception, `lost` or `unread`. */
     async call(event: object) {
-      const { promise, resolve } = Promise.withResolvers<HandlerResponse | null>();
+      const { promise, resolve } = Promise.withResolvers<HandlerResponse | string>();
       session.submit({
         ...{ id: `c${count++}`, event: Buffer.from(JSON.stringify(event)), traceparent: TRACE },
-        ...{ onSend: () => 1234, onOutput() {}, onLost: () => resolve(null), onResponse: resolve },
+        ...{ onSend: () => 1234, onOutput() {}, onLost: resolve, onResponse: resolve },
       });
       const response = await promise;
-      if (response === null) return 'lost';
+      if (typeof response === 'string') return response === 'read' ? 'lost' : response;
       return 'value' in response
         ? JSON.parse(Buffer.from(response.value).toString())
         : response.exception.type;
@@ -181,10 +181,23 @@ test("the bridge sends no traffic to another process that takes the server's por
     socket.destroy();
   }).listen(port, '127.0.0.1');
   await once(other, 'listening');
-  assert.equal(await server.call({}), 'Server.ConnectionError');
+  assert.equal(await server.call({}), 'unread');
   assert.equal(await text(server.connect().end()), '');
   assert.equal(connections, 0);
   await server.retired;
+});
+
+test('a server that stops listening before its first request fails that call', async () => {
+  await using server = start(`const server = require('node:net').createServer((socket) => socket.destroy());
+server.listen(process.env.PORT, '127.0.0.1');
+process.on('SIGUSR2', () => server.close(() => console.log('closed')));
+console.log(process.pid);
+setInterval(() => {}, 1000);`);
+  const [pid] = await once(server.stdout, 'data');
+  await server.started;
+  process.kill(Number(pid), 'SIGUSR2');
+  await once(server.stdout, 'data');
+  assert.equal(await server.call({}), 'Server.ConnectionError');
 });
 
 test("the bridge repeats a benchmark's call and times each repetition", async () => {
