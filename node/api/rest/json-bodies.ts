@@ -1,4 +1,4 @@
-/** Reads and writes the API's JSON bodies in slices, at a pace that each tenant has for itself. */
+/** Serves each tenant's requests, and reads and writes their JSON bodies, at a pace that the tenant has for itself. */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { decodeUtf8, readJson, type Shape } from '../../base/lib/json-reader.ts';
 import { writeJson } from '../../base/lib/json-writer.ts';
@@ -27,11 +27,14 @@ function* readBody(request: FastifyRequest, body: Buffer): Steps<unknown> {
   return text === null ? undefined : yield* readJson(text, (schema?.body ?? NO_KEYS) as Shape);
 }
 
-/** Call it after adding all other `preSerialization` hooks. */
+/** Call it after adding all other `onRequest` and `preSerialization` hooks. */
 export function addJsonBodies(app: FastifyInstance, clock: Clock): void {
   const pacer = new Pacer(BURST_MS, clock);
   app.decorateRequest('paced', function (steps) {
     return pacer.run(this.principal ? this.principal.tenant : ANONYMOUS, steps);
+  });
+  app.addHook('onRequest', async ({ principal }) => {
+    if (principal?.tenant) await pacer.turn(principal.tenant);
   });
   app.addContentTypeParser('*', { parseAs: 'buffer' }, async (request: FastifyRequest, body: Buffer) => {
     if (request.is404) return undefined;

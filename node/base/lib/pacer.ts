@@ -29,24 +29,32 @@ export class Pacer {
    */
   async run<Result>(tenant: string | null, steps: Steps<Result>): Promise<Result> {
     let step = steps.next();
-    while (!step.done) step = await this.#turns.take(tenant, () => this.#slice(tenant, steps));
+    while (!step.done) {
+      await this.turn(tenant);
+      const startedAtMs = this.#clock.monotonicMs();
+      do step = steps.next();
+      while (!step.done && this.#clock.monotonicMs() - startedAtMs < SLICE_MS);
+    }
     return step.value;
   }
 
-  async #slice<Result>(tenant: string | null, steps: Steps<Result>): Promise<IteratorResult<void, Result>> {
+  /** Resolves in the tenant's next slice. The slice lasts until the caller's promise callbacks wait for an event. */
+  turn(tenant: string | null): Promise<void> {
+    return new Promise((begin) => void this.#turns.take(tenant, () => this.#slice(tenant, begin)));
+  }
+
+  async #slice(tenant: string | null, begin: () => void): Promise<void> {
     const clock = this.#clock;
     const paidAtMs = this.#paidAtMs.get(tenant) ?? Number.NEGATIVE_INFINITY;
     const pauseMs = paidAtMs - clock.monotonicMs() - this.#burstMs / SHARE;
-    await new Promise<void>((resume) => (pauseMs > 0 ? clock.after(pauseMs, resume) : clock.soon(resume)));
-    const startedAtMs = clock.monotonicMs();
-    try {
-      for (;;) {
-        const step = steps.next();
-        if (step.done || clock.monotonicMs() - startedAtMs >= SLICE_MS) return step;
-      }
-    } finally {
-      const costMs = Math.min(MAX_CHARGE_MS, clock.monotonicMs() - startedAtMs);
-      if (tenant !== null) this.#paidAtMs.set(tenant, Math.max(paidAtMs, startedAtMs) + costMs / SHARE);
-    }
+    if (pauseMs > 0) await new Promise<void>((resume) => clock.after(pauseMs, resume));
+    let startedAtMs = 0;
+    clock.soon(() => {
+      startedAtMs = clock.monotonicMs();
+      begin();
+    });
+    await new Promise<void>((end) => clock.soon(end));
+    const costMs = Math.min(MAX_CHARGE_MS, clock.monotonicMs() - startedAtMs);
+    if (tenant !== null) this.#paidAtMs.set(tenant, Math.max(paidAtMs, startedAtMs) + costMs / SHARE);
   }
 }

@@ -11,7 +11,7 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { TraceParent } from '../../../protocols/schema/trace.ts';
 import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
 import type { Tracing } from '../../base/tracing/tracing.ts';
-import type { Authenticator, TrustOptions } from '../http/auth.ts';
+import { type Authenticator, bearerTokenOf, type TrustOptions } from '../http/auth.ts';
 import type { Exchange } from '../http/exchange.ts';
 import type { OpenResponses } from '../http/open-responses.ts';
 import type { RateCounter } from '../http/rate-limits.ts';
@@ -60,6 +60,19 @@ export async function payerOfHost({ lookUp }: Pick<Control, 'lookUp'>, name: str
   return host.type === 'function' && host.task
     ? payerOf(host.task)
     : { tenant: host.tenant, hasTarget: false };
+}
+
+/** Returns null unless the header has a tenant's bearer token that this node knows now. Never rejects. */
+export async function payerOfToken(
+  { authenticator }: Pick<Control, 'authenticator'>,
+  authorization = '',
+): Promise<Payer | null> {
+  const token = bearerTokenOf(authorization);
+  const known =
+    token === undefined
+      ? null
+      : await authenticator.bearer(token, () => Promise.reject(new Error('not known yet'))).catch(() => null);
+  return known?.ok && known.value.tenant !== null ? { tenant: known.value.tenant, hasTarget: false } : null;
 }
 
 export interface Served {

@@ -13,7 +13,6 @@ const PROGRAM = import.meta.url.endsWith('.ts') ? './child/gateway-worker.ts' : 
 /** The variables that configure the export of spans. */
 const INHERITED = /^(OTEL_.*|NODE_EXTRA_CA_CERTS|SSL_CERT_(FILE|DIR))$/;
 const GC_FLAGS = [
-  '--expose-gc',
   // Large bodies count against the heap's limit. With a small heap, every second one would cause a major collection.
   '--heap-growing-percent=400',
   // Only the event loop has a raised priority, and it would wait for helper threads that tenants have preempted.

@@ -22,7 +22,7 @@ interface TenantAccounts {
 export class Accounts {
   readonly turns: Turns;
   readonly arrivals: Account;
-  /** The REST API, refusals, and calls from other nodes whose function is not known yet. */
+  /** REST requests without a tenant's token, refusals, and calls from other nodes whose function is not known yet. */
   readonly other: Account;
   /** The TLS handshakes that name no tenant's host. */
   readonly handshakes: Account;

@@ -14,7 +14,7 @@ import type { Logger } from '../../../base/lib/ports.ts';
 import type { TurnsDependencies } from '../../../base/lib/turns.ts';
 import { connectLocally, listenLocally } from '../../../base/net/local-socket.ts';
 import { apiEntry } from '../../entries/api-entries.ts';
-import { type Control, payerOfHost, type Served } from '../../entries/control.ts';
+import { type Control, payerOfHost, payerOfToken, type Served } from '../../entries/control.ts';
 import { serve } from '../../entries/serve.ts';
 import { urlEntry } from '../../entries/urls/entry.ts';
 import { endpointsOf, proxiedAddress } from '../../http/client.ts';
@@ -284,7 +284,7 @@ export class Gateway {
     // Until all members support instances, the daemon executes each call of its own API as a durable run.
     const isDirect = supports(this.#node.featureLevel, 'instances') || !head.url.startsWith('/functions/');
     if (entry !== null && isDirect) return serve(entry, exchange, control);
-    await exchange.pace.moveTo(this.#accounts.other);
+    await control.charge(exchange, await payerOfToken(control, head.headers.authorization));
     if (!exchange.isClosed) this.#relayOf(connection).relay(exchange);
   }
 

@@ -1,9 +1,8 @@
 /** Runs a gateway on the current thread, with the system's ports. */
 
-import { getHeapStatistics } from 'node:v8';
-import { bufferCollector } from '../../../base/lib/buffer-collector.ts';
 import type { Logger } from '../../../base/lib/ports.ts';
 import { systemClock, systemRandom } from '../../../base/os/adapters.ts';
+import { collectBuffers } from '../../../base/os/collect-buffers.ts';
 import { systemLoanPorts } from '../loans/ports.ts';
 import { MessageBatch } from '../message-batch.ts';
 import type { FromGateway, GatewaySettings, ToGateway } from '../messages.ts';
@@ -43,12 +42,7 @@ export function runGateway(host: GatewayHost): RunningGateway {
   const loop = {
     idleMs: () => performance.nodeTiming.idleTime,
     busyMs: () => performance.eventLoopUtilization().active,
-    onTurnEnd: bufferCollector({
-      externalBytes: () => getHeapStatistics().external_memory,
-      // Only a gateway's own process has this function.
-      collectYoung: () => void globalThis.gc?.({ type: 'minor' }),
-      clock,
-    }),
+    onTurnEnd: collectBuffers,
   };
   let gateway: Gateway | undefined;
 

@@ -1,6 +1,8 @@
-/** Writes a blob to a temporary file, so that a crash never leaves a partial file under the blob's final name. */
+/** Reads and writes a blob's file. It is written under a temporary name, so that a crash never leaves a partial blob. */
 import { createHash } from 'node:crypto';
-import { open } from 'node:fs/promises';
+import { type FileHandle, open } from 'node:fs/promises';
+import type { Readable } from 'node:stream';
+import { collectBuffers } from '../../../base/os/collect-buffers.ts';
 import type { FileHash } from './hash-pool.ts';
 
 /** Content up to this size is hashed on the event loop, which is faster than a round trip to the hashing thread. */
@@ -43,6 +45,7 @@ export async function writeTemporary(
   await using file = await open(path, 'wx', 0o400);
   const see = (chunk: Uint8Array) => {
     checkRoom();
+    collectBuffers();
     size += chunk.length;
     if (size > limitBytes)
       throw new BlobWriteError('TOO_LARGE', `the file is larger than ${limitBytes} bytes`);
@@ -51,6 +54,17 @@ export async function writeTemporary(
   await file.writeFile(gathered(content, see));
   await file.sync();
   return { size, sha256: size > INLINE_HASH_BYTES ? null : hash.digest('hex') };
+}
+
+/** The stream closes the file. */
+export function readContent(file: FileHandle): Readable {
+  const content = file.createReadStream({ highWaterMark: GATHER_BYTES });
+  const read = content._read.bind(content);
+  content._read = (size) => {
+    collectBuffers();
+    read(size);
+  };
+  return content;
 }
 
 export function isErrno(error: unknown, code: string): boolean {

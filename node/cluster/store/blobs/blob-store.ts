@@ -14,7 +14,7 @@ import { KeyedMutex } from '../../../base/lib/mutex.ts';
 import type { Clock, Logger, Random } from '../../../base/lib/ports.ts';
 import { isFull } from '../../../base/os/disk-space.ts';
 import { renameDurably, syncDirectory } from '../../../base/os/durable-file.ts';
-import { BlobWriteError, isErrno, writeTemporary } from './blob-file.ts';
+import { BlobWriteError, isErrno, readContent, writeTemporary } from './blob-file.ts';
 import { HashPool } from './hash-pool.ts';
 import { IntactBlobs, type Marks, marksOf } from './intact-blobs.ts';
 
@@ -121,7 +121,7 @@ export class BlobStore implements BlobTransferStore, WritableBlobStore, AsyncDis
     const file = path === null ? null : await open(path, 'r').catch(() => null);
     if (file === null) return null;
     const { size } = await file.stat();
-    return { size, content: file.createReadStream({ highWaterMark: 256 * 1024 }) };
+    return { size, content: readContent(file) };
   }
 
   /** Stores `content`. An existing copy is hashed, and replaced only if it is corrupt. */

@@ -45,3 +45,16 @@ test('the event loop turns between the groups of a batch, even if all runs are r
   await rest.call('POST', '/runs/batch', { runs: Array(40).fill({ function_name: 'f' }) });
   assert.deepEqual([...seen], [false, true]);
 });
+
+test("a tenant's request waits for the tenant's turn, and the operator's request does not", async (t) => {
+  await using rest = await startRest();
+  const turn = t.mock.method(Pacer.prototype, 'turn').mock;
+  const operator = rest.backend.addToken('o'.repeat(32), 'read');
+  rest.backend.bound = 'acme';
+  for (const token of [operator, rest.backend.addToken('a'.repeat(32), 'read')])
+    assert.equal((await rest.call('GET', '/files', undefined, token)).status, 200);
+  assert.deepEqual(
+    turn.calls.map((call) => call.arguments),
+    [['acme']],
+  );
+});

@@ -86,3 +86,17 @@ test("the operator's work is sliced, but never paused", async () => {
   await pacer.run('t', work('b', 20));
   assert.notDeepEqual(pauses, []);
 });
+
+test("a tenant's requests begin in separate turns, and pay for their promise callbacks", async () => {
+  const { pacer, events, pauses, idle } = setUp(0);
+  const serve = async (name: string) => {
+    await pacer.turn('t');
+    await Promise.resolve();
+    await new Promise((resolve) => process.nextTick(resolve));
+    idle(2);
+    events.push(name);
+  };
+  await countTurns(Promise.all([serve('a'), serve('b')]), events);
+  assert.match(events.join(''), /^\|*a\|+b\|*$/);
+  assert.deepEqual(pauses, [2 / SHARE - 2]);
+});

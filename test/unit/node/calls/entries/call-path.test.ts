@@ -10,6 +10,7 @@ import {
   type LookUp,
   type Lookups,
   payerOfHost,
+  payerOfToken,
   type Served,
 } from '../../../../../node/calls/entries/control.ts';
 import { INVOKE_ROUTE, needsRun } from '../../../../../node/calls/entries/invoke/entry.ts';
@@ -350,4 +351,21 @@ test('a TLS handshake is charged to the function or routes of its host name, if 
     ],
     [{ tenant: 't', hasTarget: true }, { tenant: 't', hasTarget: false }, null, null],
   );
+});
+
+test("a relayed request is charged to its token's tenant, and never waits for an unknown token", async () => {
+  const principal = { scope: 'read', tokenId: null, who: '', trusted: false } as const;
+  const authenticator: Control['authenticator'] = {
+    accessKey: unexpected,
+    vouchFor: unexpected,
+    async bearer(token, mayWait) {
+      if (token === 'new') await mayWait();
+      return token === 'revoked'
+        ? fail('REVOKED')
+        : succeed({ ...principal, tenant: token === 'operator' ? null : 't' });
+    },
+  };
+  assert.deepEqual(await payerOfToken({ authenticator }, 'Bearer own'), { tenant: 't', hasTarget: false });
+  for (const header of [undefined, 'Basic own', 'Bearer operator', 'Bearer revoked', 'Bearer new'])
+    assert.equal(await payerOfToken({ authenticator }, header), null, header);
 });
