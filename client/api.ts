@@ -1600,7 +1600,7 @@ export type FunctionStats = {
     /** Time in the handler that cannot be attributed, as with short-lived or parallel threads. */
     unknown_ms: number;
   } | undefined;
-  /** An estimate that compares each sampled call's latency with that latency less queue, cold start and waiting for a CPU. Delays of up to 1 ms are no miss. It does not see computing that cache contention slowed. Absent without samples of versions with a target. */
+  /** An estimate that compares each sampled call's latency with that latency less queue, cold start and waiting for a CPU. Delays of up to 1 ms per node, plus the round trip between two nodes, are no miss. It does not see computing that cache contention slowed. Absent without samples of versions with a target. */
   target?: {
     /** Calls with a target that were measured. */
     samples: number;

@@ -22,6 +22,8 @@ export const CallTiming = Type.Object({
   overheadMs: time('The latency that the measurement added.'),
   /** The start of the call's process. Absent for a process that a gateway has borrowed. */
   startup: Type.Optional(Type.Object({ tookMs: amount(), endedAgoMs: amount() })),
+  /** The shortest round trip to the executing node. The entry node adds it to a call that it has sent on. */
+  roundTripMs: Type.Optional(amount()),
 });
 export type CallTiming = Value<typeof CallTiming>;
 
@@ -62,7 +64,7 @@ export const TargetOutcome = Type.Object(
   },
   {
     description:
-      "An estimate that compares each sampled call's latency with that latency less queue, cold start and waiting for a CPU. Delays of up to 1 ms are no miss. It does not see computing that cache contention slowed. Absent without samples of versions with a target.",
+      "An estimate that compares each sampled call's latency with that latency less queue, cold start and waiting for a CPU. Delays of up to 1 ms per node, plus the round trip between two nodes, are no miss. It does not see computing that cache contention slowed. Absent without samples of versions with a target.",
   },
 );
 export type TargetOutcome = Value<typeof TargetOutcome>;

@@ -6,19 +6,22 @@ import type { Cancel, Clock } from './ports.ts';
 
 export class Deadlines {
   readonly #clock: Pick<Clock, 'after' | 'monotonicMs'>;
-  readonly #entries = new Set<{ readonly dueMs: number; readonly task: () => void }>();
+  readonly #entries = new Set<{ readonly dueMs: number; readonly task: (nowMs: number) => void }>();
   #timer: { readonly dueMs: number; readonly cancel: Cancel } | null = null;
 
   constructor(clock: Pick<Clock, 'after' | 'monotonicMs'>) {
     this.#clock = clock;
   }
 
-  readonly after = (delayMs: number, task: () => void): Cancel => {
-    const entry = { dueMs: this.#clock.monotonicMs() + delayMs, task };
+  readonly after = (delayMs: number, task: () => void): Cancel =>
+    this.at(this.#clock.monotonicMs() + delayMs, task);
+
+  at(dueMs: number, task: (nowMs: number) => void): Cancel {
+    const entry = { dueMs, task };
     this.#entries.add(entry);
-    this.#wakeBy(entry.dueMs);
+    this.#wakeBy(dueMs);
     return () => void this.#entries.delete(entry);
-  };
+  }
 
   /** Stops the real timer if nothing waits for it. */
   rest(): void {
@@ -30,18 +33,19 @@ export class Deadlines {
   #wakeBy(dueMs: number): void {
     if (this.#timer !== null && this.#timer.dueMs <= dueMs) return;
     this.#timer?.cancel();
-    this.#timer = {
-      dueMs,
-      cancel: this.#clock.after(dueMs - this.#clock.monotonicMs(), () => this.#run(dueMs)),
-    };
+    const delayMs = Math.max(0, Math.ceil(dueMs - this.#clock.monotonicMs()));
+    this.#timer = { dueMs, cancel: this.#clock.after(delayMs, () => this.#run(dueMs)) };
   }
 
   #run(firedMs: number): void {
     // A timer can fire a fraction of a millisecond early.
     const nowMs = Math.max(firedMs, this.#clock.monotonicMs());
     this.#timer = null;
-    for (const entry of this.#entries)
-      if (entry.dueMs > nowMs) this.#wakeBy(entry.dueMs);
-      else if (this.#entries.delete(entry)) entry.task();
+    try {
+      for (const entry of this.#entries)
+        if (entry.dueMs <= nowMs && this.#entries.delete(entry)) entry.task(nowMs);
+    } finally {
+      for (const { dueMs } of this.#entries) this.#wakeBy(dueMs);
+    }
   }
 }

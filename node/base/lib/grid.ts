@@ -1,4 +1,5 @@
 /** Lets timers end together. They then share one wake-up of the process, which costs more than most of their tasks. */
+import { Deadlines } from './deadlines.ts';
 import type { Cancel, Clock } from './ports.ts';
 
 export const GRID_MS = 250;
@@ -16,41 +17,25 @@ const nearest = (atMs: number): number => Math.round(atMs / GRID_MS) * GRID_MS;
  * by half of that. Missed runs are not made up.
  */
 export class TimerGrid {
-  readonly #clock: Pick<Clock, 'after' | 'monotonicMs'>;
-  readonly #entries = new Set<{ readonly periodMs: number; readonly task: () => void; dueMs: number }>();
-  #timer: { readonly dueMs: number; readonly cancel: Cancel } | null = null;
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #deadlines: Deadlines;
 
   constructor(clock: Pick<Clock, 'after' | 'monotonicMs'>) {
     this.#clock = clock;
+    this.#deadlines = new Deadlines(clock);
   }
 
   /** @param periodMs a positive multiple of `GRID_MS` */
   every(periodMs: number, task: () => void): Cancel {
-    const entry = { periodMs, task, dueMs: nearest(this.#clock.monotonicMs() + periodMs) };
-    this.#entries.add(entry);
-    this.#wakeBy(entry.dueMs);
+    const schedule = (fromMs: number): Cancel =>
+      this.#deadlines.at(nearest(fromMs + periodMs), (nowMs) => {
+        cancel = schedule(nowMs);
+        task();
+      });
+    let cancel = schedule(this.#clock.monotonicMs());
     return () => {
-      this.#entries.delete(entry);
-      if (this.#entries.size > 0) return;
-      this.#timer?.cancel();
-      this.#timer = null;
+      cancel();
+      this.#deadlines.rest();
     };
-  }
-
-  #wakeBy(dueMs: number): void {
-    if (this.#timer !== null && this.#timer.dueMs <= dueMs) return;
-    this.#timer?.cancel();
-    const delayMs = Math.max(0, Math.ceil(dueMs - this.#clock.monotonicMs()));
-    this.#timer = { dueMs, cancel: this.#clock.after(delayMs, () => this.#run(dueMs)) };
-  }
-
-  #run(dueMs: number): void {
-    this.#timer = null;
-    // A timer can fire a fraction of a millisecond early.
-    const nowMs = Math.max(dueMs, this.#clock.monotonicMs());
-    const due = [...this.#entries].filter((entry) => entry.dueMs <= nowMs);
-    for (const entry of due) entry.dueMs = nearest(nowMs + entry.periodMs);
-    this.#wakeBy(this.#entries.values().reduce((first, each) => Math.min(first, each.dueMs), Infinity));
-    for (const entry of due) if (this.#entries.has(entry)) entry.task();
   }
 }

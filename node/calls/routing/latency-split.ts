@@ -9,7 +9,7 @@ import {
 } from '../../../protocols/schema/call-timing.ts';
 import type { FunctionStats } from '../../../protocols/schema/function-activity.ts';
 
-/** A call can spend this long outside its handler on an idle cluster too, so that much is no slowdown. */
+/** A call can spend this long outside its handler on each idle node that it passes, so that much is no slowdown. */
 const USUAL_DELAY_MS = 1;
 
 type Phases = Record<(typeof PHASES)[number], number>;
@@ -34,10 +34,12 @@ function phasesOf(timing: CallTiming, latencyMs: number): Phases {
   return { queueMs: outsideMs - coldStartMs, coldStartMs, cpuWaitMs, computeMs, ownWaitMs, unknownMs };
 }
 
-function verdictOf(phases: Phases, mostCpuWaitMs: number, maxSlowdown: number): (typeof VERDICTS)[number] {
+function verdictOf(phases: Phases, timing: CallTiming, maxSlowdown: number): (typeof VERDICTS)[number] {
+  const { mostCpuWaitMs, roundTripMs } = timing;
+  const usualMs = roundTripMs === undefined ? USUAL_DELAY_MS : 2 * USUAL_DELAY_MS + roundTripMs;
   const { queueMs, coldStartMs, cpuWaitMs } = phases;
   const latencyMs = PHASES.reduce((sum, phase) => sum + phases[phase], 0);
-  const allowedMs = latencyMs - latencyMs / maxSlowdown + Math.min(USUAL_DELAY_MS, queueMs);
+  const allowedMs = latencyMs - latencyMs / maxSlowdown + Math.min(usualMs, queueMs);
   const spareMs = Math.max(USUAL_DELAY_MS, allowedMs) - queueMs - coldStartMs;
   if (cpuWaitMs > spareMs) return largest({ queue: queueMs, cold_start: coldStartMs, cpu_wait: cpuWaitMs });
   return mostCpuWaitMs > spareMs ? 'unknown' : 'kept';
@@ -50,13 +52,13 @@ export function addTiming(
   latencyMs: number,
   maxSlowdown: number | undefined,
 ): TimingSums {
-  const { weight, mostCpuWaitMs } = timing;
+  const { weight } = timing;
   const phases = phasesOf(timing, latencyMs);
   const next = { ...sums, samples: sums.samples + 1, calls: sums.calls + weight };
   for (const phase of PHASES) next[phase] += weight * phases[phase];
   if (maxSlowdown === undefined) return next;
   next.judged += 1;
-  next[verdictOf(phases, mostCpuWaitMs, maxSlowdown)] += weight;
+  next[verdictOf(phases, timing, maxSlowdown)] += weight;
   return next;
 }
 

@@ -50,6 +50,8 @@ interface Link {
   readonly node: NodeId;
   heardAtMs: number;
   isSilent: boolean;
+  /** The shortest time in which the node has answered a probe. */
+  roundTripMs: number | null;
   /** The probe that has no result yet. `decided` resolves when the node has answered, or counts as silent. */
   probe: { checks: number; readonly decided: PromiseWithResolvers<void> } | null;
   readonly sent: Set<Sent>;
@@ -92,7 +94,8 @@ export class NodeLinks {
     this.#watch();
     invoke(node, taskId, stream ? { ...call, stream } : call).then((result) => {
       this.#hear(link, result);
-      resolve(result);
+      if (result.type === 'not-started' || result.timing === undefined) resolve(result);
+      else resolve({ ...result, timing: { ...result.timing, roundTripMs: link.roundTripMs ?? 0 } });
     }, reject);
     try {
       return await promise;
@@ -104,7 +107,14 @@ export class NodeLinks {
   #linkTo(node: NodeId): Link {
     let link = this.#links.get(node);
     if (link === undefined) {
-      link = { node, heardAtMs: Number.NEGATIVE_INFINITY, isSilent: false, probe: null, sent: new Set() };
+      link = {
+        node,
+        heardAtMs: Number.NEGATIVE_INFINITY,
+        isSilent: false,
+        roundTripMs: null,
+        probe: null,
+        sent: new Set(),
+      };
       this.#links.set(node, link);
     }
     return link;
@@ -123,8 +133,10 @@ export class NodeLinks {
   #probe(link: Link, like: Call): Promise<void> {
     if (link.probe !== null) return link.probe.decided.promise;
     const probe = { checks: 0, decided: Promise.withResolvers<void>() };
+    const sentAtMs = this.#deps.clock.monotonicMs();
     const end = (result: CallResult): void => {
       if (!this.#hear(link, result)) link.isSilent = true;
+      else link.roundTripMs = Math.min(link.roundTripMs ?? this.#timeoutMs, link.heardAtMs - sentAtMs);
       link.probe = null;
       probe.decided.resolve();
     };

@@ -36,6 +36,8 @@ test('a call misses its target by the sum of its delays, and the longest is the 
     [sampled(127, { cpuWaitMs: 14 }), 'cpu_wait'],
     [sampled(127, { startup: { tookMs: 20, endedAgoMs: 0 } }), 'cold_start'],
     [sampled(120, { mostCpuWaitMs: 6 }), 'unknown'],
+    [sampled(131, { roundTripMs: 3 }), 'kept'],
+    [sampled(132, { roundTripMs: 3 }), 'queue'],
     [sampled(1, tiny), 'kept'],
     [sampled(1.5, tiny), 'queue'],
   ] as const)

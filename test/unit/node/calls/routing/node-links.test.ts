@@ -185,3 +185,20 @@ test('a call for an unreachable node goes through the master or else another nod
 test('a call that may have started is not relayed', async () => {
   assert.equal(await mesh('d', [], NODE_LOST).call(), 'error ab');
 });
+
+test('a sampled call gets the shortest round trip of the probes, whatever the other node reports', async () => {
+  const { clock, node, calls, send, resume } = setUp();
+  const phases = { computeMs: 1, ownWaitMs: 0, unknownMs: 0, cpuWaitMs: 0, mostCpuWaitMs: 0, overheadMs: 0 };
+  const trips = [];
+  for (const probeMs of [7, 3, 5]) {
+    node.state = 'paused';
+    const sent = await send();
+    await clock.pass(probeMs);
+    await resume();
+    calls.pop()?.end({ ...SERVED, timing: { ...phases, weight: 1, roundTripMs: 500 } });
+    await settled();
+    await clock.pass(1000);
+    trips.push(sent.result?.type === 'value' && sent.result.timing?.roundTripMs);
+  }
+  assert.deepEqual(trips, [7, 3, 3]);
+});
