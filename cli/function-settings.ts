@@ -55,7 +55,8 @@ export function refuseEmptySettings(flags: object): void {
 const usage = (flag: string, message: string): CliError => new CliError(EXIT.USAGE, `${flag}: ${message}`);
 
 function readFlag(setting: FunctionSetting, texts: readonly string[]): unknown {
-  const [flag, { kind }] = [flagNameOf(setting), setting.flag];
+  const flag = flagNameOf(setting);
+  const { kind } = setting.flag;
   if (typeof kind === 'function') {
     const parsed = kind(texts);
     if (parsed.ok) return parsed.value;

@@ -115,7 +115,8 @@ export function drawSizes(
   { curve, neededWays }: ProfileSummary,
   { ways, wayBytes }: CacheGeometry,
 ): readonly string[] {
-  const [smallest = 1, largest = 1] = [curve[0]?.bytes, curve.at(-1)?.bytes];
+  const smallest = curve[0]?.bytes ?? 1;
+  const largest = curve.at(-1)?.bytes ?? 1;
   const position = (bytes: number): number =>
     1 + (Math.log(bytes / smallest) / Math.log(largest / smallest)) * (SIZES - 1);
   const sizeAt = (at: number): number => smallest * (largest / smallest) ** ((at - 1) / (SIZES - 1));
@@ -124,7 +125,8 @@ export function drawSizes(
   const canvas = new Canvas(SIZES, 10, [slowdownOf(smallest)]);
   canvas.fill(canvas.column(position(neededWays * wayBytes)), 1, canvas.top, MARK.chosen);
   canvas.across((column, at) => {
-    const [here, next] = [slowdownOf(sizeAt(at)), slowdownOf(sizeAt(at + 1))];
+    const here = slowdownOf(sizeAt(at));
+    const next = slowdownOf(sizeAt(at + 1));
     canvas.fill(column, next, here, MARK.between);
     canvas.mark(column, here, MARK.expected);
   });

@@ -60,7 +60,15 @@ export function stage(folder) {
   }
   const { name, version, description, license, type, engines, bin, directories, dependencies } = manifest;
   const slim = {
-    ...{ name, version, description, license, type, engines, bin, directories, files: manifest.files },
+    name,
+    version,
+    description,
+    license,
+    type,
+    engines,
+    bin,
+    directories,
+    files: manifest.files,
     exports: manifest.exports,
     dependencies: Object.fromEntries(bundled.map((each) => [each, packages[`node_modules/${each}`].version])),
     // Bundling the dependencies lets the package be installed by unpacking it.

@@ -180,7 +180,8 @@ function explain(choice: {
 }): string {
   const { ways, needed, all, maxSlowdown, aimed, price, risk } = choice;
   const riskNote = risk < 0.005 ? '' : ` (${percent(risk)} risk of exceeding it)`;
-  const [allowed, within] = [percent(maxSlowdown - 1), percent(aimed - 1)];
+  const allowed = percent(maxSlowdown - 1);
+  const within = percent(aimed - 1);
   const targetNote =
     within === allowed ? '' : `, rather than ${allowed}, since misses may cost more than was simulated`;
   const least = `${needed} of ${all} ways stay within ${within} of the full cache${riskNote}${targetNote}`;

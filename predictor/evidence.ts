@@ -126,7 +126,8 @@ function usableProfile(profile: EvidenceProfile): EvidenceProfile {
 
 /** A tie-breaker that compares by JSON text, so that the result does not depend on the input order. */
 function compare(left: unknown, right: unknown): number {
-  const [a, b] = [JSON.stringify(left), JSON.stringify(right)];
+  const a = JSON.stringify(left);
+  const b = JSON.stringify(right);
   return a < b ? -1 : Number(a > b);
 }
 

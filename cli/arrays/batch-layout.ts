@@ -86,7 +86,8 @@ function totalsOf({ rows }: CsvTable): readonly CsvRow[] {
   const isLabelled = ({ cells }: CsvRow): boolean =>
     TOTALS_LABEL.test(cells.find((cell) => cell !== '') ?? '') && cells.some(looksNumeric);
   const labelled = rows.filter(isLabelled);
-  const [data, last] = [rows.slice(0, -1), rows.at(-1)];
+  const data = rows.slice(0, -1);
+  const last = rows.at(-1);
   if (last === undefined || data.length < 2 || labelled.includes(last)) return labelled;
   const isGap = (cell: string, at: number): boolean =>
     cell === '' && data.every(({ cells }) => cells[at] !== '');

@@ -71,7 +71,9 @@ function parseDocument(text: string): Outcome<readonly BatchItem[], string> {
     return fail(
       `the file ${json.ok ? 'is a single JSON value' : json.error}; a batch is one JSON array, or one value per line`,
     );
-  let [counted, end, line] = [0, text.indexOf('[') + 1, 1];
+  let counted = 0;
+  let end = text.indexOf('[') + 1;
+  let line = 1;
   return succeed(
     elementSources(json.value.text).map((parameters) => {
       const start = text.indexOf(parameters, end);

@@ -95,7 +95,8 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
   if (project !== null && flags.watch)
     throw new CliError(EXIT.USAGE, `--watch deploys one function, but ${project} is a project`);
   const fields: DeployFields = {
-    ...{ name: flags.name, upgrade: flags.upgrade },
+    name: flags.name,
+    upgrade: flags.upgrade,
     // Send `verify` only when it is false, because a master of an earlier release rejects the field.
     ...(!flags.verify && { verify: false }),
     ...settings,

@@ -141,7 +141,8 @@ async function addSource(
   flags: AddFlags,
 ): Promise<void> {
   const body = await sourceRequestOf(kind, functionName, flags);
-  const [client, path] = [makeClient(flags), { name }];
+  const client = makeClient(flags);
+  const path = { name };
   const stored = flags.reset ? null : await ifFound(client.get('/event-sources/{name}', { path }));
   const target = { name, functionName, tenant: stored?.tenant ?? '' };
   const dropped = stored ? droppedFlags(target, stored as SourceFields, body as SourceFields) : [];
@@ -156,7 +157,9 @@ async function addSource(
 }
 
 const number = (title: string, key: 'backlog' | 'active' | 'done' | 'failed'): Column<TriggerRow> => ({
-  ...{ title, value: (row) => String(row[key] ?? ''), align: 'right' },
+  title,
+  value: (row) => String(row[key] ?? ''),
+  align: 'right',
 });
 
 const COLUMNS: readonly Column<TriggerRow>[] = [
@@ -187,14 +190,16 @@ async function list(flags: ApiFlags): Promise<void> {
 }
 
 async function showOne(name: string, flags: ApiFlags): Promise<void> {
-  const [client, path] = [makeClient(flags), { name }];
+  const client = makeClient(flags);
+  const path = { name };
   const source = await ifFound(client.get('/event-sources/{name}', { path }));
   if (source !== null) show(flags, source, describeSource);
   else show(flags, await client.get('/triggers/{name}', { path }), describe);
 }
 
 async function pause(name: string, paused: boolean, flags: ApiFlags): Promise<void> {
-  const [client, path] = [makeClient(flags), { name }];
+  const client = makeClient(flags);
+  const path = { name };
   if (await ifFound(client.get('/triggers/{name}', { path })))
     throw new CliError(
       EXIT.USAGE,
@@ -230,7 +235,8 @@ function describe({ status, ...trigger }: Trigger): readonly string[] {
 }
 
 async function remove(name: string, flags: ApiFlags): Promise<void> {
-  const [client, path] = [makeClient(flags), { name }];
+  const client = makeClient(flags);
+  const path = { name };
   const isSource = (await ifFound(client.get('/event-sources/{name}', { path }))) !== null;
   const removed = isSource
     ? client.delete('/event-sources/{name}', { path })

@@ -146,7 +146,11 @@ async function topicOf(flags: SourceFlags): Promise<Broker> {
   const pems = await pemsOf(flags);
   return {
     kafka: {
-      ...{ brokers: kafka.split(',').map((broker) => broker.trim()), topic, group, sasl, bisect },
+      brokers: kafka.split(',').map((broker) => broker.trim()),
+      topic,
+      group,
+      sasl,
+      bisect,
       ...startOf(flags.start),
       tls: flags.tls ?? Object.keys(pems).length > 0,
       max_retries: flagOf('--max-retries', flags.maxRetries, wholeNumber),
@@ -193,10 +197,8 @@ function rabbitOf({ amqp = '', queue = '' }: SourceFlags): Broker {
   const rabbitmq = { url: `${url.protocol}//${url.host}${url.pathname}${url.search}`, queue };
   if (url.username === '') return { rabbitmq, credentials: {} };
   try {
-    const [AMQP_USERNAME, AMQP_PASSWORD] = [
-      decodeURIComponent(url.username),
-      decodeURIComponent(url.password),
-    ];
+    const AMQP_USERNAME = decodeURIComponent(url.username);
+    const AMQP_PASSWORD = decodeURIComponent(url.password);
     return { rabbitmq, credentials: { AMQP_USERNAME, AMQP_PASSWORD } };
   } catch {
     throw malformed;

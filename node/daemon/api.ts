@@ -93,7 +93,10 @@ export function createApi(
       maxFileBytes: config.maxFileBytes,
     },
     {
-      ...{ ...ports, ...traces, backend, logger: log('rest') },
+      ...ports,
+      ...traces,
+      backend,
+      logger: log('rest'),
       localUser: (socket) => callers.trusted(socket),
       createGateways: gatewayFactory(context, parts),
     },

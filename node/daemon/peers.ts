@@ -73,7 +73,11 @@ export function createPeerServices(
     },
   );
   const gossiper = new Gossiper({
-    ...{ mesh, statusCache, self, changed, clock },
+    mesh,
+    statusCache,
+    self,
+    changed,
+    clock,
     members: () => stateStore.members().length,
   });
   // A peer's report of a duplicate identity is not trusted. This node checks for itself, and exits only if the other
@@ -87,7 +91,11 @@ export function createPeerServices(
   };
   const control = new RpcRouter({
     ...common,
-    ...{ master, worker, keys: keySync, log: options.logger, onDuplicateReport },
+    master,
+    worker,
+    keys: keySync,
+    log: options.logger,
+    onDuplicateReport,
     invocations: {
       preload: (request) => parts.invocations.preload(request),
       report: (request) => parts.gateways.sync('reports').then(() => parts.invocations.report(request)),

@@ -193,14 +193,22 @@ export class Master {
     const expected: SchedulingLoopDependencies['expected'] = (...run) => this.planner.expected(...run);
     const dispatcher = new Dispatcher({
       ...dependencies,
-      ...{ propose, call, secretService, term, slowdowns },
+      propose,
+      call,
+      secretService,
+      term,
+      slowdowns,
       memoryStallShare: (...run) => expected(...run)?.waiting ?? 0,
       interference: (...run) => this.planner.interference(...run),
       callCurve: (...block) => this.planner.callCurve(...block),
     });
     this.scheduler = new SchedulingLoop(options, {
       ...dependencies,
-      ...{ self: mesh.id, dispatcher, propose, term, expected },
+      self: mesh.id,
+      dispatcher,
+      propose,
+      term,
+      expected,
       backpressure: () => this.archiver.backpressure,
       awaitsBuild: (spec) => this.functions.awaitsBuild(spec),
     });
@@ -262,7 +270,11 @@ export class Master {
     });
     this.lambda = new LambdaService({
       ...dependencies,
-      ...{ propose, files: this.files, tasks: this.tasks, aliases: this.aliases, sources: this.sources },
+      propose,
+      files: this.files,
+      tasks: this.tasks,
+      aliases: this.aliases,
+      sources: this.sources,
       deploys: this.functions.service,
       deleteTask: (taskId, force) => this.deleteTask(taskId, force),
     });
@@ -270,11 +282,16 @@ export class Master {
     const mayMove = this.scheduler.mayMove.bind(this.scheduler);
     this.#reportHandler = new ReportHandler({
       ...dependencies,
-      ...{ propose, replicate, mayMove, outputs },
+      propose,
+      replicate,
+      mayMove,
+      outputs,
     });
     this.budgets = new BudgetService({
       ...dependencies,
-      ...{ propose, dispatcher, term },
+      propose,
+      dispatcher,
+      term,
       demands: this.scheduler.demands,
       planner: this.planner,
       onUses: (from, uses) => this.scheduler.measured.report(from, uses),

@@ -166,7 +166,16 @@ function toResult(
     const { problem: _, ...produced } = ending.end.collected ?? {};
     return {
       ...produced,
-      ...{ ...held, ...seen, pid, cpus, warm, preparedAtMs, startedAtMs, isolation, cacheUse, llc },
+      ...held,
+      ...seen,
+      pid,
+      cpus,
+      warm,
+      preparedAtMs,
+      startedAtMs,
+      isolation,
+      cacheUse,
+      llc,
       ...(bandwidthPercent !== null && { bandwidthPercent }),
       ...(usualWays !== null && { usualWays }),
     };

@@ -174,7 +174,10 @@ export class Attempt {
       ...dispatch,
       parameters,
       ...(traceparent !== undefined && { traceparent }),
-      ...{ filePath, cpus, outputLimitBytes, enter: this.allocation.enter },
+      filePath,
+      cpus,
+      outputLimitBytes,
+      enter: this.allocation.enter,
     };
     const launched = await this.#launch({ ...order, instrument: instrument.value });
     if (!launched.ok) this.#borrowed?.release();

@@ -71,7 +71,8 @@ export function byDistances(
       },
     };
   };
-  const [own, other] = [columnsOf(first), columnsOf(second)];
+  const own = columnsOf(first);
+  const other = columnsOf(second);
   return {
     shared: own.shared.concat(other.shared),
     byWays: (ways) => own.byWays(ways).concat(other.byWays(ways)),

@@ -39,7 +39,8 @@ export function byHierarchy(
 ): (ways: number) => readonly number[] {
   const { ways: all, wayBytes } = geometry;
   const odds = MissOdds.of(geometry);
-  const [near, far] = [edgesOf(first), second && edgesOf(second)];
+  const near = edgesOf(first);
+  const far = second && edgesOf(second);
   const growth =
     near && far && second
       ? near.map((edge, i) =>
@@ -72,7 +73,8 @@ export function byHierarchy(
       );
     };
   };
-  const [own, other] = [columnsOf(first, near), columnsOf(second, far)];
+  const own = columnsOf(first, near);
+  const other = columnsOf(second, far);
   const shared = [
     clamp(privateBytes(geometry) / wayBytes, 0, 3),
     clamp(Math.log2((all * wayBytes) / 2 ** 21) / 4, 0, 2),

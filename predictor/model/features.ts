@@ -252,15 +252,19 @@ function byWays(view: View): ByWays {
 function byWaysOfPair({ first, second, growth, law }: Pair): ByWays {
   const { power } = growth;
   const shifted = shiftedBy(POWERS, second, ({ middle, low, high }) => [middle, low, high]);
-  const [own, other] = [levelBy(power, first), levelBy(power, second)];
-  const [distance, otherDistance] = [Math.abs(Math.log(first.ratio)), Math.abs(Math.log(second.ratio))];
+  const own = levelBy(power, first);
+  const other = levelBy(power, second);
+  const distance = Math.abs(Math.log(first.ratio));
+  const otherDistance = Math.abs(Math.log(second.ratio));
   const share = clamp(otherDistance / (distance + otherDistance), 0, 1);
   const full = law(first.all);
   return (ways) => {
-    const [level, otherLevel] = [own(ways), other(ways)];
+    const level = own(ways);
+    const otherLevel = other(ways);
     const between = share * level + (1 - share) * otherLevel;
     const levels = [level, otherLevel, between, law(ways) - full].map(scaleSlowdown);
-    const [deciding = [], otherDeciding = []] = [first.deciding[ways - 1], second.deciding[ways - 1]];
+    const deciding = first.deciding[ways - 1] ?? [];
+    const otherDeciding = second.deciding[ways - 1] ?? [];
     const spare = [deciding, otherDeciding].map((powers) => (powers[1] ?? 0) - power);
     return shifted(ways).concat(otherDeciding, levels, spare);
   };

@@ -31,9 +31,11 @@ export function pagesAt(known: readonly MeasuredCurve[], size: number): number |
   const sizes = [...runs.keys()].toSorted((left, right) => left - right);
   const above = sizes.findIndex((each) => each > size);
   const right = Math.max(1, above < 0 ? sizes.length - 1 : above);
-  const [from, to] = [sizes[right - 1], sizes[right]];
+  const from = sizes[right - 1];
+  const to = sizes[right];
   if (from === undefined || to === undefined || size > FURTHEST * to || FURTHEST * size < from) return null;
-  const [low, high] = [runs.get(from) ?? 1, runs.get(to) ?? 1];
+  const low = runs.get(from) ?? 1;
+  const high = runs.get(to) ?? 1;
   return low * (high / low) ** (Math.log(size / from) / Math.log(to / from));
 }
 
@@ -47,7 +49,8 @@ export function byFootprints(
   { ways: all, wayBytes }: CacheGeometry,
 ): ((ways: number) => readonly number[]) | null {
   if (pages === null || first.pages === null || first.inputSize === size) return null;
-  const [known, asked] = [Math.log2(first.pages * PAGE_BYTES), Math.log2(pages * PAGE_BYTES)];
+  const known = Math.log2(first.pages * PAGE_BYTES);
+  const asked = Math.log2(pages * PAGE_BYTES);
   const cache = Math.log2(all * wayBytes);
   // The growth of the footprint, in ways. Subtracting the two footprints removes constant parts, such as an
   // interpreter.

@@ -88,8 +88,10 @@ export function levelByLaw(first: KnownCurve, second: KnownCurve, size: number):
   return (ways) => {
     const reached = needed.findIndex((each) => each <= ways);
     if (reached <= 0) return reached === 0 ? 0 : (LEVELS.at(-1) ?? 0);
-    const [above = 0, below = 0] = [LEVELS[reached], LEVELS[reached - 1]];
-    const [fewer = 1, more = 1] = [needed[reached], needed[reached - 1]];
+    const above = LEVELS[reached] ?? 0;
+    const below = LEVELS[reached - 1] ?? 0;
+    const fewer = needed[reached] ?? 1;
+    const more = needed[reached - 1] ?? 1;
     return below + (above - below) * clamp(Math.log(more / ways) / Math.log(more / fewer), 0, 1);
   };
 }

@@ -83,7 +83,8 @@ function drawSizes(
   random: () => number,
 ): number[] {
   const around = ways * (random() < 0.7 ? wayBytes : between(SMALLEST_WAY_BYTES, wayBytes, random));
-  const [least, most] = [between(1 / 32, 1 / 5, random), between(1.2, 8, random)];
+  const least = between(1 / 32, 1 / 5, random);
+  const most = between(1.2, 8, random);
   const sizes = Array.from({ length: SIZES }, (_, step) => {
     const bytes = around * least * (most / least) ** ((step + random() - 0.5) / (SIZES - 1));
     return Math.ceil((bytes / unitBytes) ** (1 / power));
@@ -110,7 +111,8 @@ function drawProgram(cache: number, random: () => number): Program {
   const parts: Part[] = [];
   if (random() < 0.93) parts.push(part({ fixedBytes, bytes: cache, growth: 1, cost: mainCost }));
   while (random() < 0.5) {
-    const [bytes, cost] = [cache * between(0.03, 3, random), mainCost * between(0.05, 1.5, random)];
+    const bytes = cache * between(0.03, 3, random);
+    const cost = mainCost * between(0.05, 1.5, random);
     parts.push(part({ fixedBytes, bytes, cost, growth: pick([0, 0, 0.5, 1, 1, 1, 1, 1], random) }));
   }
   if (isInterpreted) {

@@ -130,11 +130,10 @@ export function growthOf(
   points: readonly { readonly inputSize: number; readonly value: number }[],
 ): number | null {
   const known = points.filter(({ inputSize, value }) => inputSize > 0 && value > 0);
-  const [x, y] = [
-    known.map(({ inputSize }) => Math.log(inputSize)),
-    known.map(({ value }) => Math.log(value)),
-  ];
-  const [middle, height] = [mean(x), mean(y)];
+  const x = known.map(({ inputSize }) => Math.log(inputSize));
+  const y = known.map(({ value }) => Math.log(value));
+  const middle = mean(x);
+  const height = mean(y);
   const spread = x.reduce((sum, each) => sum + (each - middle) ** 2, 0);
   if (!(spread > 0)) return null;
   return x.reduce((sum, each, i) => sum + (each - middle) * ((y[i] ?? 0) - height), 0) / spread;

@@ -27,7 +27,8 @@ const round = (value: number): number => Math.round(value * 10) / 10;
 
 export function profileSvg({ title, cache, summaries }: ProfilePicture): string {
   const sizes = summaries.flatMap(({ curve }) => curve.map(({ bytes }) => bytes));
-  const [smallest, largest] = [Math.min(...sizes), Math.max(...sizes)];
+  const smallest = Math.min(...sizes);
+  const largest = Math.max(...sizes);
   const top = Math.max(MIN_AXIS_TOP, ...summaries.map(({ curve }) => curve[0]?.slowdown ?? 1));
   const below = HEIGHT - PLOT.bottom;
   const x = (bytes: number): number => {
@@ -62,7 +63,8 @@ export function profileSvg({ title, cache, summaries }: ProfilePicture): string 
     }),
     ...summaries.map(({ inputSize }, i) => {
       if (inputSize === null) return '';
-      const [left, line] = [PLOT.left + (i % 4) * 160, below + 44 + Math.floor(i / 4) * 18];
+      const left = PLOT.left + (i % 4) * 160;
+      const line = below + 44 + Math.floor(i / 4) * 18;
       return `<path class="size${i % COLOURS.length}" d="M${left},${line - 4}h20"/><text x="${left + 26}" y="${line}">size ${inputSize}</text>`;
     }),
   ];

@@ -77,7 +77,8 @@ function scaleOf(all: number): Float64Array {
   const found = new Float64Array(Math.ceil(effectiveCapacity(all) * STEPS) + 2);
   for (let step = 0, ways = 1; step < found.length; step += 1) {
     while (ways < all && effectiveCapacity(ways) < step / STEPS) ways += 1;
-    const [from, to] = [effectiveCapacity(ways - 1), effectiveCapacity(ways)];
+    const from = effectiveCapacity(ways - 1);
+    const to = effectiveCapacity(ways);
     found[step] = Math.min(all, ways - 1 + (step / STEPS - from) / (to - from));
   }
   scales[all] = found;
@@ -94,7 +95,8 @@ const scales: Float64Array[] = [];
 export function effectiveCapacity(ways: number): number {
   const known = capacities[ways];
   if (known !== undefined) return known;
-  let [low, high] = [0, ways + 1];
+  let low = 0;
+  let high = ways + 1;
   while (high - low > 1e-6) {
     const middle = (low + high) / 2;
     if (poissonTail(ways, middle) < FULL) low = middle;

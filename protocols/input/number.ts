@@ -48,7 +48,8 @@ const GROUPED = {
 export function decimalMarkOf(cells: readonly string[]): DecimalMark | null {
   const proves = (mark: DecimalMark, other: DecimalMark): boolean =>
     cells.some((cell) => readCellNumber(cell, mark).ok && !readCellNumber(cell, other).ok);
-  const [point, comma] = [proves('.', ','), proves(',', '.')];
+  const point = proves('.', ',');
+  const comma = proves(',', '.');
   return point === comma ? null : point ? '.' : ',';
 }
 

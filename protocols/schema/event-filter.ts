@@ -140,7 +140,8 @@ function compileRange(operand: unknown): Matcher {
   const terms = listIn('numeric', operand);
   const tests: ((value: number) => boolean)[] = [];
   for (let at = 0; at < terms.length; at += 2) {
-    const [compare, bound] = [COMPARISONS.get(terms[at]), terms[at + 1]];
+    const compare = COMPARISONS.get(terms[at]);
+    const bound = terms[at + 1];
     if (compare === undefined || typeof bound !== 'number')
       return refuse('"numeric" needs comparisons and numbers, such as [">", 0, "<=", 5]');
     tests.push((value) => compare(value, bound));

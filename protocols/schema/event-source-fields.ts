@@ -14,7 +14,9 @@ import { amount, type Value } from './fields.ts';
 import { fail, type Outcome, succeed } from './outcome.ts';
 
 const { Optional } = Type;
-const [stored, sqs, kafka] = [SourceSettings.properties, SqsQueue.properties, KafkaTopic.properties];
+const stored = SourceSettings.properties;
+const sqs = SqsQueue.properties;
+const kafka = KafkaTopic.properties;
 
 export const SourceFields = Type.Object({
   sqs: Optional(
@@ -95,7 +97,9 @@ export function toSourceSettings(
     if (!compiled.ok) return fail(`a filter is invalid: ${compiled.error}`);
   }
   const settings: SourceSettings = {
-    ...{ name: target.name, tenant: target.tenant, functionName: target.functionName },
+    name: target.name,
+    tenant: target.tenant,
+    functionName: target.functionName,
     ...(sqs && { sqs: toQueue(sqs) }),
     ...(kafka && { kafka: toTopic(kafka, target) }),
     ...(rabbitmq && { rabbitmq: { url: rabbitmq.url, queue: rabbitmq.queue } }),
@@ -178,7 +182,8 @@ export const hasKafkaOptions = ({ kafka }: SourceSettings): boolean =>
 
 export function parseBroker(text: string): { readonly host: string; readonly port: number } | null {
   const [, ipv6, name, digits] = /^(?:\[([\da-f:.]+)\]|([\w.-]+)):(\d{1,5})$/i.exec(text) ?? [];
-  const [host, port] = [ipv6 ?? name, Number(digits)];
+  const host = ipv6 ?? name;
+  const port = Number(digits);
   return host !== undefined && port >= 1 && port <= 65_535 ? { host, port } : null;
 }
 
@@ -186,7 +191,10 @@ export function parseBroker(text: string): { readonly host: string; readonly por
 export function toSourceFields({ sqs, kafka, rabbitmq, ...settings }: SourceSettings) {
   const topic = ({ maxRetries, deadLetterTopic, brokers, startAtMs, ...rest }: KafkaTopic) => ({
     ...(startAtMs !== undefined && { start_at: new Date(startAtMs).toISOString() }),
-    ...{ ...rest, brokers: [...brokers], max_retries: maxRetries, dead_letter_topic: deadLetterTopic },
+    ...rest,
+    brokers: [...brokers],
+    max_retries: maxRetries,
+    dead_letter_topic: deadLetterTopic,
   });
   return {
     ...(sqs && { sqs: { queue_url: sqs.queueUrl, region: sqs.region, unwrap: sqs.unwrap } }),

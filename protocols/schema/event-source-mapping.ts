@@ -94,7 +94,10 @@ function queueOf(
   if (sqs === null) return fail(`this event source is not supported: ${SUPPORTED_SOURCES}`);
   const { Topics, StartingPosition, MaximumRetryAttempts, SelfManagedKafkaEventSourceConfig } = mapping;
   const foreign = {
-    ...{ Topics, StartingPosition, MaximumRetryAttempts, SelfManagedKafkaEventSourceConfig },
+    Topics,
+    StartingPosition,
+    MaximumRetryAttempts,
+    SelfManagedKafkaEventSourceConfig,
     StartingPositionTimestamp: mapping.StartingPositionTimestamp,
     MaximumRecordAgeInSeconds: mapping.MaximumRecordAgeInSeconds,
     BisectBatchOnFunctionError: mapping.BisectBatchOnFunctionError,
@@ -118,10 +121,8 @@ function topicOf(mapping: Mapping): Outcome<SourceFields, string> {
   const needsTls = (type: string): boolean =>
     type === ROOT_CA || type === CLIENT_CERTIFICATE || Boolean(lookUp(SASL, type));
   const other = types.find((type) => !needsTls(type) && !type.startsWith('VPC_'));
-  const [start, destination] = [
-    lookUp(STARTS, StartingPosition),
-    mapping.DestinationConfig?.OnFailure?.Destination,
-  ];
+  const start = lookUp(STARTS, StartingPosition);
+  const destination = mapping.DestinationConfig?.OnFailure?.Destination;
   if (topic === undefined) return fail('a Kafka event source needs Topics');
   if (other !== undefined)
     return fail(`the access type ${other} is not supported; use SASL or a client certificate`);
@@ -140,7 +141,11 @@ function topicOf(mapping: Mapping): Outcome<SourceFields, string> {
   return succeed({
     kafka: {
       brokers: mapping.SelfManagedEventSource?.Endpoints.KAFKA_BOOTSTRAP_SERVERS ?? [],
-      ...{ topic, start, sasl, tls: types.some(needsTls), ...(group && { group }) },
+      topic,
+      start,
+      sasl,
+      tls: types.some(needsTls),
+      ...(group && { group }),
       ...(startSeconds !== undefined && { start_at: new Date(1000 * startSeconds).toISOString() }),
       ...(mapping.BisectBatchOnFunctionError && { bisect: true }),
       // Lambda also retries ten times if there is a destination but no limit.

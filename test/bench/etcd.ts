@@ -30,11 +30,17 @@ export class Etcd implements AsyncDisposable {
     const names = Array.from({ length: SIZE }, (_, node) => `node${node}`);
     const cluster = names.map((name, node) => `${name}=${url(node)}`).join();
     for (const [node, name] of names.entries()) {
-      const [peer, client] = [url(node), url(SIZE + node)];
+      const peer = url(node);
+      const client = url(SIZE + node);
       const flags = {
-        ...{ name, 'data-dir': join(root, name), 'initial-cluster': cluster, 'log-level': 'error' },
-        ...{ 'listen-peer-urls': peer, 'initial-advertise-peer-urls': peer },
-        ...{ 'listen-client-urls': client, 'advertise-client-urls': client },
+        name,
+        'data-dir': join(root, name),
+        'initial-cluster': cluster,
+        'log-level': 'error',
+        'listen-peer-urls': peer,
+        'initial-advertise-peer-urls': peer,
+        'listen-client-urls': client,
+        'advertise-client-urls': client,
       };
       const given = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value]);
       await startServer(stack, [PROGRAM, ...given]);

@@ -30,7 +30,8 @@ async function timed<T>(work: () => Promise<T>) {
 
 await using cluster = await TestCluster.of(Number(values.nodes), AS_SHIPPED);
 using user = new FunctionUser(await cluster.master());
-const [code, venv] = [join(user.directory, 'matmul'), join(user.directory, 'venv')];
+const code = join(user.directory, 'matmul');
+const venv = join(user.directory, 'venv');
 cpSync(join(EXAMPLES, 'matmul'), code, { recursive: true });
 await run('python3', ['-m', 'venv', venv]);
 await run(join(venv, 'bin/pip'), ['install', '-r', join(code, 'requirements.txt')]);

@@ -71,7 +71,8 @@ for (let round = 0; round < ROUNDS; round++) {
   samples.direct.push(await directMs());
   samples.image.push(await coldMs(`round-${round}`));
 }
-const [direct, cold] = [median(samples.direct), median(samples.image)];
+const direct = median(samples.direct);
+const cold = median(samples.image);
 const figures = {
   'the program itself, median': direct,
   'cold start from the cached image, median': cold,

@@ -15,7 +15,8 @@ const residentMib = (): number => process.memoryUsage().rss / MIB;
 const families = await shippedFamilies();
 const [{ geometry, curves } = { geometry: { ways: 1, wayBytes: 1 }, curves: [] }] = families;
 // A benchmark produces two curves: one for its input size and one for half of it.
-const [known, asked] = [curves.slice(0, 2), curves[2]];
+const known = curves.slice(0, 2);
+const asked = curves[2];
 if (asked === undefined) throw new Error('the shipped curves are missing');
 
 const before = residentMib();

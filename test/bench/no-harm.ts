@@ -43,7 +43,8 @@ const call = async (name: string) => ({
   command: 'env',
   task_id: await node.upload(name, readFileSync(binary)),
 });
-const [plain, profiled] = [await call('plain'), await call('profiled')];
+const plain = await call('plain');
+const profiled = await call('profiled');
 const benchmark = await node.post('/controller/task/benchmark', { ...profiled, profiler: values.profiler });
 assert.equal(benchmark.status, 200, JSON.stringify(benchmark.json));
 
@@ -58,7 +59,8 @@ async function batchSeconds(body: object): Promise<number> {
 
 const ratios: number[] = [];
 for (let round = 0; round < Number(values.rounds); round++) {
-  const [before, after] = [await batchSeconds(plain), await batchSeconds(profiled)];
+  const before = await batchSeconds(plain);
+  const after = await batchSeconds(profiled);
   console.log(`${RUNS} runs: ${before.toFixed(2)} s without a benchmark, ${after.toFixed(2)} s with one`);
   ratios.push(after / before);
 }

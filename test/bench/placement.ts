@@ -91,7 +91,8 @@ class Cluster {
   /** Creates the runs before timing starts, because that work belongs to submission and not to scheduling. */
   make(count: number): void {
     this.#made = Array.from({ length: count }, (_, index) => {
-      const [tenant, ways] = [`t${index % this.#tenants}`, this.#random.between(1, 12)];
+      const tenant = `t${index % this.#tenants}`;
+      const ways = this.#random.between(1, 12);
       const taskId = `f${index % FUNCTIONS}`;
       return createRun(specOf({ id: `r${index}`, taskId, tenant, ways, createdAtMs: Date.now() }), null);
     });
@@ -163,7 +164,8 @@ function measure(
 
 const rows = values.domains.split(',').flatMap((domains) =>
   values.queued.split(',').map((queued) => {
-    const [count, waiting] = [Number(domains), Number(queued)];
+    const count = Number(domains);
+    const waiting = Number(queued);
     return { domains: count, queued: waiting, ...measure(count, waiting) };
   }),
 );

@@ -17,7 +17,8 @@ const { values } = parseArgs({
     nodes: { type: 'string', default: '3' },
   },
 });
-const [runs, limit] = [Number(values.runs), Number(values['queue-limit'])];
+const runs = Number(values.runs);
+const limit = Number(values['queue-limit']);
 
 await using cluster = await TestCluster.of(Number(values.nodes), [
   ...AS_SHIPPED,
@@ -28,7 +29,8 @@ using user = new FunctionUser(await cluster.master());
 const term = async () => (await user.node.get('/healthz')).json.term;
 
 async function step(label: string, work: () => Promise<unknown>) {
-  const [before, startMs] = [await term(), performance.now()];
+  const before = await term();
+  const startMs = performance.now();
   await work();
   console.log(
     `${label.padEnd(10)}${((performance.now() - startMs) / 1000).toFixed(1).padStart(7)} s, ${(await term()) - before} elections`,

@@ -63,8 +63,10 @@ testOnLoopback(
     };
     const echo = async (host: string) => {
       const headers = {
-        ...{ connection: 'Upgrade', upgrade: 'websocket' },
-        ...{ 'sec-websocket-version': '13', 'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==' },
+        connection: 'Upgrade',
+        upgrade: 'websocket',
+        'sec-websocket-version': '13',
+        'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==',
       };
       const sent = open(host, root, headers);
       sent.on('response', ({ statusCode }) => sent.destroy(new Error(`status ${statusCode}`)));

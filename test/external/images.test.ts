@@ -97,8 +97,10 @@ test('a cluster runs images that buildah has built', { skip }, async (t) => {
       http: { addr: host },
       auth: { htpasswd: { realm: 'test', path: join(directory, 'htpasswd') } },
     }),
-    ...{ 'base/Dockerfile': BASE, 'base/busybox': readFileSync('/bin/busybox') },
-    ...{ 'client/Dockerfile': CLIENT, 'client/bootstrap': BOOTSTRAP },
+    'base/Dockerfile': BASE,
+    'base/busybox': readFileSync('/bin/busybox'),
+    'client/Dockerfile': CLIENT,
+    'client/bootstrap': BOOTSTRAP,
   });
   const registry = spawn('docker-registry', ['serve', join(directory, 'registry.yml')], { stdio: 'ignore' });
   stack.defer(() => void registry.kill());
@@ -157,8 +159,11 @@ test('a cluster runs images that buildah has built', { skip }, async (t) => {
       for (const [name, image] of Object.entries(images)) {
         assert.equal(await user.ok('deploy', '--image', image), `${name}@1`);
         assert.deepEqual(await call(cluster.first, name), {
-          ...{ event: { name: 'Ada' }, handler: 'app.handler app.handler', files: '/opt/cache/new' },
-          ...{ cwd: '/var/task', users: 'fsched-run 1000' },
+          event: { name: 'Ada' },
+          handler: 'app.handler app.handler',
+          files: '/opt/cache/new',
+          cwd: '/var/task',
+          users: 'fsched-run 1000',
         });
       }
       await user.ok('update', 'client', '--handler', 'other.handler');

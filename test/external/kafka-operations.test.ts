@@ -108,7 +108,8 @@ test('a Kafka trigger', { skip: NO_MAVEN }, async (t) => {
   );
 
   await t.test('a start time skips the records before it', async () => {
-    const [topic, values] = [await broker.topic('timed'), collect()];
+    const topic = await broker.topic('timed');
+    const values = collect();
     await broker.send(topic, [...texts(0, 'old'), { value: Buffer.from('new') }]);
     const start = new Date(Date.now() - HOUR_MS / 2).toISOString();
     await site.user.ok(
@@ -132,7 +133,8 @@ test('a Kafka trigger', { skip: NO_MAVEN }, async (t) => {
     "it reads what librdkafka reads, and each goes on from the other's offsets",
     { skip: NO_KCAT },
     async () => {
-      const [topic, values] = [await broker.topic('shared'), collect()];
+      const topic = await broker.topic('shared');
+      const values = collect();
       const group = ['-G', topic, '-X', 'auto.offset.reset=earliest'];
       await broker.send(topic, texts(0, 'a'));
       const end = await begin(topic, 'b');
@@ -184,7 +186,8 @@ test('a Kafka trigger', { skip: NO_MAVEN }, async (t) => {
     { skip: NO_KCAT },
     async () => {
       await using second = await broker.addBroker();
-      const [topic, values] = ['split', collect()];
+      const topic = 'split';
+      const values = collect();
       const assignments = [1, 2].map((id, partition) => ({ partition, brokers: [id] }));
       await broker.admin((admin) =>
         admin.createTopics({ topics: [topic], partitions: -1, replicas: -1, assignments }),
@@ -214,7 +217,8 @@ test('a Kafka trigger', { skip: NO_MAVEN }, async (t) => {
   );
 
   await t.test('a client certificate is presented, and is needed', async () => {
-    const [topic, values] = [await broker.topic('mutual'), collect()];
+    const topic = await broker.topic('mutual');
+    const values = collect();
     const { certFile, keyFile } = broker.authority.issue();
     const add = ['trigger', 'add', topic, 'relay', '--kafka', broker.mutualBroker, '--topic', topic];
     add.push('--broker-ca', broker.authority.caFile);
@@ -227,7 +231,8 @@ test('a Kafka trigger', { skip: NO_MAVEN }, async (t) => {
   });
 
   await t.test('a new login takes over without a rebalance or a duplicate', async () => {
-    const [topic, values] = [await broker.topic('open-rotated'), collect()];
+    const topic = await broker.topic('open-rotated');
+    const values = collect();
     const ca = { KAFKA_CA_CERTIFICATE: readFileSync(broker.authority.caFile, 'utf8') };
     const secure = { brokers: [broker.secureBroker], tls: true, sasl: 'SCRAM-SHA-512' };
     const logIn = (login: object) =>
@@ -257,7 +262,9 @@ test('a Kafka trigger', { skip: NO_MAVEN }, async (t) => {
 
 test('a topic loses nothing through seeded operations and a paused node', { skip: NO_MAVEN }, async (t) => {
   await using site = await new SourceSite().start(3);
-  const [topic, total, partitions] = [await broker.topic('operated', 6), 10_000, 6];
+  const topic = await broker.topic('operated', 6);
+  const total = 10_000;
+  const partitions = 6;
   await broker.send(topic, Array.from({ length: total }, (_, at) => texts(at % partitions, `${at}`)).flat());
   const { ledger, plannedDuplicates } = await consumeThroughOperations(
     site,

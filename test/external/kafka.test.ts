@@ -31,10 +31,8 @@ test('a Kafka topic', { skip: NO_MAVEN }, async (t) => {
   };
 
   await t.test('keys, values and headers arrive byte for byte, with every compression', async () => {
-    const [topic, bytes] = [
-      await broker.topic('bytes'),
-      Buffer.from(Array.from({ length: 256 }, (_, at) => at)),
-    ];
+    const topic = await broker.topic('bytes');
+    const bytes = Buffer.from(Array.from({ length: 256 }, (_, at) => at));
     const headers = new Map([bytes, Buffer.alloc(0)].map((value) => [Buffer.from('twice'), value]));
     for (const compression of ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const)
       await broker.send(topic, [{ key: bytes, value: bytes, headers }], { compression });
@@ -58,7 +56,8 @@ test('a Kafka topic', { skip: NO_MAVEN }, async (t) => {
   await t.test(
     '"latest" starts at the creation of the trigger, and aborted transactions are skipped',
     async () => {
-      const [topic, records] = [await broker.topic('latest'), collect()];
+      const topic = await broker.topic('latest');
+      const records = collect();
       await broker.send(topic, texts(0, 'before'));
       await site.add(topic, fields(topic, { start: 'latest' }, { paused: true }));
       const producer = new Producer({ ...broker.client, idempotent: true, transactionalId: 'test' });
@@ -76,7 +75,9 @@ test('a Kafka topic', { skip: NO_MAVEN }, async (t) => {
   );
 
   await t.test('a failing record blocks only its partition, until a retry limit moves it aside', async () => {
-    const [topic, dead, done] = [await broker.topic('poison', 2), await broker.topic('dead'), [] as string[]];
+    const topic = await broker.topic('poison', 2);
+    const dead = await broker.topic('dead');
+    const done: string[] = [];
     await broker.send(topic, [...texts(0, 'a', 'b', 'poison', 'c'), ...texts(1, 'x')]);
     site.handle = (event) => {
       const values = recordsOf(event).map(textOf);
@@ -105,7 +106,9 @@ test('a Kafka topic', { skip: NO_MAVEN }, async (t) => {
   });
 
   await t.test('a dead letter that the broker refuses blocks only its partition', async () => {
-    const [topic, dead, done] = [await broker.topic('unfit', 2), 'small', [] as string[]];
+    const topic = await broker.topic('unfit', 2);
+    const dead = 'small';
+    const done: string[] = [];
     const configs = [{ name: 'max.message.bytes', value: '1000' }];
     await broker.admin((admin) =>
       admin.createTopics({ topics: [dead], partitions: 1, replicas: 1, configs }),
@@ -129,7 +132,8 @@ test('a Kafka topic', { skip: NO_MAVEN }, async (t) => {
   });
 
   await t.test('an oversized record is named, and not skipped', async () => {
-    const [topic, records] = [await broker.topic('large'), collect()];
+    const topic = await broker.topic('large');
+    const records = collect();
     for (const size of [3e6, 3e6, 5e6, 1]) await broker.send(topic, [{ value: randomBytes(size) }]);
     await site.add(topic, fields(topic));
     const { error } = await site.status(topic, ({ state, backlog }) => state === 'stalled' && backlog === 2);
@@ -145,7 +149,9 @@ test('a Kafka topic', { skip: NO_MAVEN }, async (t) => {
   });
 
   await t.test('TLS and SCRAM work, and each refusal names its cause', async () => {
-    const [topic, closed, records] = [await broker.topic('open'), await broker.topic('closed'), collect()];
+    const topic = await broker.topic('open');
+    const closed = await broker.topic('closed');
+    const records = collect();
     const credentials = {
       ...KAFKA_LOGIN,
       KAFKA_CA_CERTIFICATE: readFileSync(broker.authority.caFile, 'utf8'),
@@ -187,7 +193,8 @@ test('a topic loses nothing and keeps its order while nodes and the broker die',
   skip: NO_MAVEN,
 }, async (t) => {
   await using site = await new SourceSite().start(3);
-  const [topic, total] = [await broker.topic('numbers', 6), 10_000];
+  const topic = await broker.topic('numbers', 6);
+  const total = 10_000;
   await broker.send(topic, Array.from({ length: total }, (_, at) => texts(at % 6, `${at}`)).flat());
   await site.add(topic, fields(topic, {}, { batch_size: 20, paused: true }));
   const ledger = await consumeUnderKills(site, { name: topic, total, broker }, (event, each) => {

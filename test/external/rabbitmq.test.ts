@@ -225,7 +225,8 @@ async function testBroker(t: TestContext, prefix?: string): Promise<void> {
         // The broker may reorder the headers, so the reference message passes through a queue too.
         for (const to of [queue, `${queue}.replies`])
           sendRaw(channel, { queue: to, properties: propertiesWith(AWKWARD_HEADERS), body }, () => {});
-        const [copy, reference] = [await next(`${queue}.dead-letter`), await next(`${queue}.replies`)];
+        const copy = await next(`${queue}.dead-letter`);
+        const reference = await next(`${queue}.replies`);
         assert.ok(copy.content.equals(body));
         assert.ok(rawPropertiesOf(reference).equals(propertiesWith(AWKWARD_HEADERS)));
         const added = [

@@ -158,7 +158,8 @@ test('an SQS queue', { skip: NO_MAVEN }, async (t) => {
       url,
       Array.from({ length: 125 }, (_, at) => `${at}`),
     );
-    let [running, most] = [0, 0];
+    let running = 0;
+    let most = 0;
     const sizes: number[] = [];
     site.handle = async ({ Records }) => {
       most = Math.max(most, ++running);
@@ -221,7 +222,8 @@ test('an SQS queue', { skip: NO_MAVEN }, async (t) => {
   await t.test(
     "destinations get Lambda's record and dead letter, and a refused message is dropped",
     async () => {
-      const [records, letters] = [await broker.queue('records'), await broker.queue('letters')];
+      const records = await broker.queue('records');
+      const letters = await broker.queue('letters');
       const variables = Object.entries({ ...AWS_KEYS, AWS_ENDPOINT_URL_SQS: broker.endpoint });
       await site.deploy(
         'failing',
@@ -281,11 +283,9 @@ test('an SQS queue', { skip: NO_MAVEN }, async (t) => {
           Work: {
             Type: 'AWS::Serverless::Function',
             Properties: {
-              ...{
-                Runtime: 'nodejs24.x',
-                Handler: 'index.handler',
-                InlineCode: 'exports.handler = async () => {};',
-              },
+              Runtime: 'nodejs24.x',
+              Handler: 'index.handler',
+              InlineCode: 'exports.handler = async () => {};',
               Events: { Jobs: { Type: 'SQS', Properties: { Queue: { 'Fn::GetAtt': ['Jobs', 'Arn'] } } } },
             },
           },
@@ -318,14 +318,17 @@ test('a FIFO queue loses nothing and keeps its order while nodes and the broker 
   skip: NO_MAVEN,
 }, async (t) => {
   await using site = await new SourceSite().start(3);
-  const [url, total] = [await broker.queue('numbers.fifo', { VisibilityTimeout: '15' }), 10_000];
+  const url = await broker.queue('numbers.fifo', { VisibilityTimeout: '15' });
+  const total = 10_000;
   const all = Array.from({ length: total }, (_, at) => ({
     MessageBody: `${at}`,
     MessageGroupId: `g${at % 200}`,
   }));
   // ElasticMQ sorts the messages that it reloads from disk as those of a standard queue, so their order is not checked.
   // They also disturb the order of new messages in their group. The last fifth is therefore sent once they are gone.
-  let [early, reloaded, seen] = [0.8 * total, 0, 0];
+  const early = 0.8 * total;
+  let reloaded = 0;
+  let seen = 0;
   await broker.send(url, all.slice(0, early));
   const resume = async () => {
     reloaded = early;
@@ -351,7 +354,8 @@ test('a FIFO queue loses nothing through seeded operations and a paused node', {
   skip: NO_MAVEN,
 }, async (t) => {
   await using site = await new SourceSite().start(3);
-  const [url, total] = [await broker.queue('operated.fifo', { VisibilityTimeout: '15' }), 10_000];
+  const url = await broker.queue('operated.fifo', { VisibilityTimeout: '15' });
+  const total = 10_000;
   await broker.send(
     url,
     Array.from({ length: total }, (_, at) => ({ MessageBody: `${at}`, MessageGroupId: `g${at % 200}` })),

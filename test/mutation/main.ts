@@ -27,7 +27,8 @@ const { values, positionals } = parseArgs({
     seconds: { type: 'string', default: 'Infinity' },
   },
 });
-const [size, seconds] = [Number(values.size), Number(values.seconds)];
+const size = Number(values.size);
+const seconds = Number(values.seconds);
 if (positionals.some((name) => !Object.hasOwn(AREAS, name)) || !(size >= 1 && seconds > 0)) {
   console.error(`expected areas among ${Object.keys(AREAS).join(', ')}, and a positive --size and --seconds`);
   process.exit(2);

@@ -69,7 +69,8 @@ function neutralValue({ parent }: ts.Node): string | undefined {
 
 function mutateCall({ expression: callee, arguments: args }: ts.CallExpression): string[] {
   if (!ts.isPropertyAccessExpression(callee)) return [];
-  const [receiver, method] = [callee.expression.getText(), callee.name.text];
+  const receiver = callee.expression.getText();
+  const method = callee.name.text;
   if (REMOVABLE.includes(method)) return [receiver];
   const opposite = OPPOSITES.find((pair) => pair.includes(method))?.find((name) => name !== method);
   if (opposite === undefined) return [];
@@ -87,7 +88,8 @@ function mutateNode(node: ts.Node): string[] {
       ? [node.operand.getText()]
       : [];
   if (!ts.isBinaryExpression(node)) return [];
-  const [left, right] = [node.left.getText(), node.right.getText()];
+  const left = node.left.getText();
+  const right = node.right.getText();
   return (OPERATORS[node.operatorToken.getText()] ?? []).map((operator) =>
     ['+=', '-='].includes(operator) ? `${left} ${operator} ${right}` : `((${left}) ${operator} (${right}))`,
   );
@@ -116,15 +118,21 @@ export function mutantsOf(file: string, source: string): Mutant[] {
     const isDeclaration = node.parent === tree || ts.isClassElement(node);
     const declaration = isDeclaration ? { digest: hash('sha256', kindsOf(node).join()), count: 0 } : outer;
     for (const replacement of replacementsOf(node)) {
-      const [start, end] = [node.getStart(), node.getEnd()];
+      const start = node.getStart();
+      const end = node.getEnd();
       const context =
         ts.findAncestor(
           node,
           (each) => ts.isStatement(each) || ts.isClassElement(each) || isCondition(each),
         ) ?? node;
       mutants.push({
-        ...{ file, line: tree.getLineAndCharacterOfPosition(start).line + 1, start, end },
-        ...{ original: node.getText(), replacement, context: context.getText() },
+        file,
+        line: tree.getLineAndCharacterOfPosition(start).line + 1,
+        start,
+        end,
+        original: node.getText(),
+        replacement,
+        context: context.getText(),
         shape: `${declaration.digest}:${declaration.count++}`,
       });
     }

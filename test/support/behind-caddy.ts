@@ -82,8 +82,12 @@ export async function startBehindCaddy(
   const authority = stack.use(new Authority());
   const { certFile: certificate, keyFile: privateKey } = authority.issue();
   const pebble = {
-    ...{ listenAddress: '127.0.0.1:14000', managementListenAddress: '127.0.0.1:15000' },
-    ...{ certificate, privateKey, httpPort: 80, tlsPort: 443 },
+    listenAddress: '127.0.0.1:14000',
+    managementListenAddress: '127.0.0.1:15000',
+    certificate,
+    privateKey,
+    httpPort: 80,
+    tlsPort: 443,
   };
   user.write({ Caddyfile: CADDYFILE, 'pebble.json': JSON.stringify({ pebble }) });
 

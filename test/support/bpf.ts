@@ -14,7 +14,8 @@ export function judge(program: Uint8Array, call: SystemCall): number {
   let word = 0;
   for (let at = 0; at * 8 < program.length; at++) {
     const code = view.getUint16(at * 8, true);
-    const [ifSo, ifNot] = [view.getUint8(at * 8 + 2), view.getUint8(at * 8 + 3)];
+    const ifSo = view.getUint8(at * 8 + 2);
+    const ifNot = view.getUint8(at * 8 + 3);
     const k = view.getUint32(at * 8 + 4, true);
     const jump = (holds: boolean) => {
       at += holds ? ifSo : ifNot;

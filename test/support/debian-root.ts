@@ -21,7 +21,8 @@ export async function debianRoot(...packages: readonly string[]): Promise<Buffer
   if (existsSync(archive)) return readFile(archive);
   await mkdir(CACHE, { recursive: true });
   await using scratch = await mkdtempDisposable(join(CACHE, 'partial-'));
-  const [root, partial] = [join(scratch.path, 'root'), join(scratch.path, 'root.tar')];
+  const root = join(scratch.path, 'root');
+  const partial = join(scratch.path, 'root.tar');
   // In its own namespace, an interrupted debootstrap leaves no mounts behind.
   const words = ['debootstrap', '--variant=minbase', `--include=${packages.join(',')}`, SUITE, root];
   await run('unshare', ['--mount', ...words]);

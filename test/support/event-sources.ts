@@ -125,13 +125,15 @@ export async function consumeUnderKills(
   { name, total, broker }: { readonly name: string; readonly total: number; readonly broker: Broker },
   record: (event: Json, ledger: Ledger) => void,
 ): Promise<Ledger> {
-  const [ledger, { cluster }] = [new Ledger(), site];
+  const ledger = new Ledger();
+  const { cluster } = site;
   const consumer = async () => {
     const { nodes } = await site.status(name, (status) => status.nodes.length > 0);
     return cluster.nodes.find((node) => node.name === nodes[0]) ?? assert.fail();
   };
   const victims = [consumer, () => cluster.master(), async () => null];
-  let [limit, gate] = [total / 4, Promise.withResolvers<void>()];
+  let limit = total / 4;
+  let gate = Promise.withResolvers<void>();
   site.handle = async (event) => {
     record(event, ledger);
     while (ledger.seen.size >= limit) await gate.promise;

@@ -58,8 +58,17 @@ export class FakeResident implements ResidentProcess {
   exit(end: Partial<ProcessEnd> = {}): void {
     this.state = 'ended';
     this.#end.resolve({
-      ...{ exitStatus: 1, signal: null, killed: false, executionTimeNs: 0, usage: null, isGone: true },
-      ...{ stdout: NO_OUTPUT, stderr: NO_OUTPUT, outOfMemoryAtBytes: null, overDisk: null, ...end },
+      exitStatus: 1,
+      signal: null,
+      killed: false,
+      executionTimeNs: 0,
+      usage: null,
+      isGone: true,
+      stdout: NO_OUTPUT,
+      stderr: NO_OUTPUT,
+      outOfMemoryAtBytes: null,
+      overDisk: null,
+      ...end,
     });
   }
 

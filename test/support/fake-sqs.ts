@@ -11,13 +11,12 @@ export const KEYS = { AWS_ACCESS_KEY_ID: 'right', AWS_SECRET_ACCESS_KEY: 'not-a-
 
 /** A message is delivered until it is deleted. */
 export async function startQueue() {
-  const [messages, keys] = [new Set<string>(), new Set<string>()];
+  const messages = new Set<string>();
+  const keys = new Set<string>();
   const server = createServer(async (request, response) => {
     const { Entries = [], MessageBody }: Json = await json(request).catch(() => ({}));
-    const [action, key = ''] = [
-      request.headers['x-amz-target'],
-      /Credential=(\w+)/.exec(`${request.headers.authorization}`)?.[1],
-    ];
+    const action = request.headers['x-amz-target'];
+    const key = /Credential=(\w+)/.exec(`${request.headers.authorization}`)?.[1] ?? '';
     keys.add(key);
     if (key !== 'right') return void response.writeHead(403).end('{"__type":"InvalidClientTokenId"}');
     if (action === 'AmazonSQS.DeleteMessageBatch')

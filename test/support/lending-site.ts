@@ -199,16 +199,15 @@ export async function lendingSite({
     },
     [0],
     {
-      ...{
-        topology,
-        clock,
-        sampler: new CallSampler(clock),
-        coRunners: new CoRunnerTracker(clock),
-        onClosed() {},
-      },
+      topology,
+      clock,
+      sampler: new CallSampler(clock),
+      coRunners: new CoRunnerTracker(clock),
+      onClosed() {},
       pool: new ProcessPool({
         executor: Object.assign(new FakeExecutor(), { launchResident }),
-        ...{ clock, random: { next: () => 0, id: () => `p${++ids}` } },
+        clock,
+        random: { next: () => 0, id: () => `p${++ids}` },
       }),
       partitions: { joinClass: () => member, sharedWays: () => null },
       loads: new DomainLoads({ runTraffic: () => new Map(), clock }),

@@ -12,10 +12,15 @@ s3, sns, sqs, events, iam = (boto3.client(name, "us-east-1", endpoint_url=sys.ar
 `;
 
 export async function startMoto() {
-  const [PYTHONPATH, port] = [await installPackages(['moto[server]==5.2.7']), await ownPort()];
+  const PYTHONPATH = await installPackages(['moto[server]==5.2.7']);
+  const port = await ownPort();
   const env = {
-    ...{ PATH: process.env.PATH, PYTHONPATH, ...AWS_KEYS, AWS_EC2_METADATA_DISABLED: 'true' },
-    ...{ AWS_CONFIG_FILE: '/dev/null', AWS_SHARED_CREDENTIALS_FILE: '/dev/null' },
+    PATH: process.env.PATH,
+    PYTHONPATH,
+    ...AWS_KEYS,
+    AWS_EC2_METADATA_DISABLED: 'true',
+    AWS_CONFIG_FILE: '/dev/null',
+    AWS_SHARED_CREDENTIALS_FILE: '/dev/null',
   };
   const endpoint = `http://127.0.0.1:${port}`;
   const child = spawn('python3', ['-m', 'moto.server', '-H', '127.0.0.1', '-p', `${port}`], {

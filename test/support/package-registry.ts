@@ -64,7 +64,8 @@ export async function startRegistry(t: TestContext, tls?: ServerOptions, { isPub
     host,
     index: `${tls ? 'https' : 'http'}://${isPublic ? '' : `user:${PASSWORD}@`}${host}/simple`,
     addWheel(name: string, version: string, requires: readonly string[] = []): void {
-      const [file, content] = [wheelName(name, version), wheel(name, version, requires)];
+      const file = wheelName(name, version);
+      const content = wheel(name, version, requires);
       pages.set(`/${file}`, content);
       pages.set(
         `/simple/${name}/`,
@@ -72,7 +73,8 @@ export async function startRegistry(t: TestContext, tls?: ServerOptions, { isPub
       );
     },
     async addTarball(name: string, version: string, fields: object = {}): Promise<void> {
-      const [path, content] = [`/${name}/-/${name}-${version}.tgz`, await tarball(name, version, fields)];
+      const path = `/${name}/-/${name}-${version}.tgz`;
+      const content = await tarball(name, version, fields);
       const dist = {
         tarball: `http://${host}${path}`,
         integrity: `sha512-${hash('sha512', content, 'base64')}`,

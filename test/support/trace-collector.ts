@@ -57,8 +57,12 @@ export class TraceCollector implements AsyncDisposable {
       const node = String(valuesOf(resource.attributes)['fsched.node.name']);
       for (const span of scopeSpans.flatMap(({ spans }: { readonly spans: unknown[] }) => spans))
         this.spans.push({
-          ...{ traceId: span.traceId, spanId: span.spanId, parentSpanId: span.parentSpanId ?? '' },
-          ...{ name: span.name, node, attributes: valuesOf(span.attributes) },
+          traceId: span.traceId,
+          spanId: span.spanId,
+          parentSpanId: span.parentSpanId ?? '',
+          name: span.name,
+          node,
+          attributes: valuesOf(span.attributes),
           fromMs: Number(span.startTimeUnixNano) / 1e6,
           toMs: Number(span.endTimeUnixNano) / 1e6,
           error: span.status?.code === 2 ? span.status.message : null,

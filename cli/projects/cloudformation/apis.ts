@@ -53,7 +53,9 @@ class ApiReader {
   }
 
   read(): string | null {
-    const [resources, properties, isRest] = [this.#resources, this.#properties, this.#isRest];
+    const resources = this.#resources;
+    const properties = this.#properties;
+    const isRest = this.#isRest;
     if (properties.get('ProtocolType').settled() === 'WEBSOCKET')
       return 'a WebSocket API is not served; a web server can accept WebSockets itself';
     const found = readDefinition(
@@ -187,7 +189,8 @@ class ApiReader {
   }
 
   #access(operation: Section): Pick<Operation, 'restrictions' | 'claim'> {
-    const [place, key] = [operation.get('AuthorizationType'), operation.get('ApiKeyRequired')];
+    const place = operation.get('AuthorizationType');
+    const key = operation.get('ApiKeyRequired');
     const type = (place.settled() ?? 'NONE').toUpperCase();
     const read = () => {
       if (type === 'AWS_IAM') return null;

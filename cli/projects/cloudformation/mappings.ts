@@ -13,7 +13,8 @@ const STREAMS = [
 
 export function readMappings(resources: Resources, draft: Draft): void {
   resources.each('AWS::Lambda::EventSourceMapping', (id, properties) => {
-    const [arn, kafka] = [properties.get('EventSourceArn'), properties.get('SelfManagedEventSource')];
+    const arn = properties.get('EventSourceArn');
+    const kafka = properties.get('SelfManagedEventSource');
     if (resources.idIn(arn.raw, ...STREAMS) !== undefined) return EFFECTS.event;
     const target = draft.target(properties.get('FunctionName'));
     if (target === undefined) return EFFECTS.foreign;

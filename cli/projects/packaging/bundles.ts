@@ -104,7 +104,8 @@ export async function bundleCode(
   options: BundleOptions = {},
 ): Promise<string> {
   const { root } = project;
-  const [staged, archive] = [join(scratch, 'code'), join(scratch, 'code.tar.gz')];
+  const staged = join(scratch, 'code');
+  const archive = join(scratch, 'code.tar.gz');
   const steps = stepsOf(code, root, options);
   const isBuilt = needsScript(steps);
   mkdirSync(scratch, { recursive: true });

@@ -31,7 +31,8 @@ export async function copyLayers(
   // On Lambda, a later layer replaces an earlier layer's files. Copying never overwrites, so copy in reverse order.
   for (const [index, layer] of [...layers.entries()].reverse()) {
     const { path, language } = buildOf(layer, root);
-    const [target, unpacked] = [join(scratch, `layer-${index}`), join(scratch, 'archive')];
+    const target = join(scratch, `layer-${index}`);
+    const unpacked = join(scratch, 'archive');
     await stageLayer(layer, { path, subdirectory: language ?? '' }, { root, target, scratch: unpacked });
     rmSync(unpacked, { recursive: true, force: true });
     for (const [pattern, destination] of SEARCHED)

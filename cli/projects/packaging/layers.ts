@@ -65,7 +65,8 @@ export async function stageLayer(
   { root, target, scratch }: Readonly<Record<'root' | 'target' | 'scratch', string>>,
 ): Promise<void> {
   const directory = recipe?.root ?? path;
-  const [source, kept] = [resolve(root, directory), selectedBy(recipe?.patterns ?? [])];
+  const source = resolve(root, directory);
+  const kept = selectedBy(recipe?.patterns ?? []);
   if (statSync(source).isDirectory())
     return copyInto(source, join(target, subdirectory), {
       mountedAt: join('/opt', subdirectory),

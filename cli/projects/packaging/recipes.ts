@@ -60,7 +60,8 @@ const MAKE_HINT =
 
 export function makeRecipe(path: string, request: BuildRequest): Recipe {
   const source = request.sourceDirectory ?? path;
-  const [directory, makefile] = [request.workingDirectory ?? source, makefileOf(path, request)];
+  const directory = request.workingDirectory ?? source;
+  const makefile = makefileOf(path, request);
   const target = `build-${request.logicalId}`;
   return recipeIn(directory, [source, posix.dirname(makefile)], {
     title: `make ${target}`,

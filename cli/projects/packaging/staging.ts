@@ -51,7 +51,8 @@ export function copyInto(source: string, target: string, options: CopyOptions = 
     mkdirSync(join(target, parent), { recursive: true });
     for (const entry of readdirSync(join(source, parent), { withFileTypes: true })) {
       const path = join(parent, entry.name);
-      const [from, to] = [join(source, path), join(target, path)];
+      const from = join(source, path);
+      const to = join(target, path);
       const link = entry.isSymbolicLink() ? linkFor(from, parent, copies, options.mountedAt) : null;
       const stats = link === null ? orNull(() => statSync(from)) : lstatSync(from);
       if (options.excludes?.(path, stats?.isDirectory() ?? false)) continue;

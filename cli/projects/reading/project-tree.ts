@@ -34,7 +34,8 @@ export const projectTree = (root: string): ProjectTree => ({
 
 function magicOf(file: string): string | null {
   if (!statSync(file).isFile()) return null;
-  const [descriptor, magic] = [openSync(file, 'r'), Buffer.alloc(4)];
+  const descriptor = openSync(file, 'r');
+  const magic = Buffer.alloc(4);
   try {
     readSync(descriptor, magic);
     return magic.toString('latin1');

@@ -117,7 +117,8 @@ class Converter {
       this.#count(node, anchor.values, depth + anchor.height);
       return anchor.data;
     }
-    const [valuesBefore, deepestBefore] = [this.#values, this.#deepest];
+    const valuesBefore = this.#values;
+    const deepestBefore = this.#deepest;
     this.#deepest = 0;
     this.#count(node, 1, depth);
     const data = this.#tagged(node, this.#untagged(node, depth));

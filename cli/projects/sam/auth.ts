@@ -46,7 +46,8 @@ export function routeGuards(
   const isExempt =
     route.isExempt ||
     (route.isRest ? skipsPreflight('AddDefaultAuthorizerToCorsPreflight') : route.method === 'OPTIONS');
-  const [stated, fallback] = [own.get('Authorizer'), api.get('DefaultAuthorizer')];
+  const stated = own.get('Authorizer');
+  const fallback = api.get('DefaultAuthorizer');
   const namesOne = (setting: Section): boolean => (setting.settled() ?? 'NONE') !== 'NONE';
   const [place] = guard(stated, isExempt ? null : fallback, namesOne);
   const read = (selection: Section) => {

@@ -22,7 +22,8 @@ export function describeSamAuthorizer(
      JwtConfiguration AuthorizerPayloadFormatVersion EnableSimpleResponses DisableFunctionDefaultPermissions
      EnableFunctionDefaultPermissions`,
   );
-  const [identity, pools] = [settings.get('Identity'), settings.get('UserPoolArn')];
+  const identity = settings.get('Identity');
+  const pools = settings.get('UserPoolArn');
   requireKnownKeys(
     identity,
     `Header ReauthorizeEvery ValidationExpression ${Object.keys(SOURCES).join(' ')}`,

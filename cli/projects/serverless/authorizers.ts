@@ -60,7 +60,8 @@ export const restClaim = (service: Service, place: Section): Claim => ({
 });
 
 function describeInline(service: Service, use: Section): Described {
-  const [arn, ttl] = [use.get('arn'), use.get('resultTtlInSeconds')];
+  const arn = use.get('arn');
+  const ttl = use.get('resultTtlInSeconds');
   const text = arn.text();
   const stated = use.get('type').settled()?.toUpperCase();
   const isPool = text?.includes(':cognito-idp:') || stated === 'COGNITO_USER_POOLS';

@@ -20,7 +20,8 @@ import { logicalNameOf, type Service } from './service.ts';
 const DEFAULT_EXCLUSIONS = ['.gitignore', 'npm-debug.log', 'yarn-*.log', '.serverless_plugins/**'];
 
 export function readCode(service: Service, definition: Section, entry: Entry): Code {
-  const [shared, own] = [service.root.get('package'), definition.get('package')];
+  const shared = service.root.get('package');
+  const own = definition.get('package');
   const isOwn = own.get('individually').flag() === true;
   const isIndividual = shared.get('individually').flag() === true || isOwn;
   const artifact = (isOwn ? own.get('artifact') : own.get('artifact').or(shared.get('artifact'))).settled();

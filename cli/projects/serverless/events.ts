@@ -19,7 +19,8 @@ export function readEvents(
   definition: Section,
   planned: PlannedFunction,
 ): Unit {
-  const [functionName, prefix] = [planned.name, labelOf(service.name, key)];
+  const functionName = planned.name;
+  const prefix = labelOf(service.name, key);
   const sources: PlannedSource[] = [];
   const counts = new Map<string, number>();
   const routes: PlannedRoute[] = [];

@@ -31,7 +31,8 @@ export function isBundled(service: Service, definition: Section, { handler, runt
   if (BUNDLERS.some((plugin) => service.uses(plugin)))
     return !(service.uses('serverless-esbuild') && definition.get('skipEsbuild').flag());
   if (service.variables.version !== 4) return false;
-  const [own, shared] = [definition.get('build').value, service.root.get('build').value];
+  const own = definition.get('build').value;
+  const shared = service.root.get('build').value;
   if (fieldOf(shared, 'esbuild') === false) return false;
   if (own || shared) return (own || shared) === 'esbuild' || (!own && Boolean(fieldOf(shared, 'esbuild')));
   return ['.ts', '.cts', '.mts', '.tsx'].some((extension) => hasSource(service, handler, extension));

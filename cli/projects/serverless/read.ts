@@ -85,10 +85,8 @@ function readFunction(
     }),
     ...readUrl(service, key, definition),
   };
-  const [handler, runtime] = [
-    setting('Handler', definition.get('handler')),
-    setting('Runtime', inherited('runtime')),
-  ];
+  const handler = setting('Handler', definition.get('handler'));
+  const runtime = setting('Runtime', inherited('runtime'));
   const image = readImage(`${key}.image`, definition.get('image'), handler, runtime);
   const readSource = () => {
     const entry = { handler: handler.required().replace(/^\.\//, ''), runtime: runtime.settled() };

@@ -203,7 +203,9 @@ function toBoolean(text: string): boolean {
 /** Splits a variable at its top-level commas, and finds where it ends. The variable's content begins at `start`. */
 function splitVariable(text: string, start: number): { readonly texts: string[]; readonly end: number } {
   const texts: string[] = [];
-  let [from, depth, quote] = [start, 0, ''];
+  let from = start;
+  let depth = 0;
+  let quote = '';
   for (let at = start; at < text.length; at++) {
     const character = text.charAt(at);
     if (quote !== '') quote = character === quote ? '' : quote;

@@ -62,7 +62,8 @@ function InstanceTable({
 }) {
   const last = useRef<CpuReading | null>(null);
   const rates = useMemo(() => {
-    const [before, reading] = [last.current, { atMs: performance.now(), instances }];
+    const before = last.current;
+const reading = { atMs: performance.now(), instances };
     last.current = reading;
     return cpuRates(before, reading);
   }, [instances]);

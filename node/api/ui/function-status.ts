@@ -57,7 +57,8 @@ export function functionRows(
   const withEvents = new Set(events.map(keyOfFailure));
   const rows = new Map<string, FunctionRow>();
   for (const failure of failures.filter(({ superseded }) => !superseded)) {
-    const [key, { tenant, function_name: name }] = [keyOfFailure(failure), failure];
+    const key = keyOfFailure(failure);
+    const { tenant, function_name: name } = failure;
     rows.set(key, { key, tenant, name, taskId: null, status: 'deploy failed', hasProblem: true });
   }
   for (const { tenant, name, task_id: taskId, deployment } of newest) {

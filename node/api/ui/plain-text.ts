@@ -1,7 +1,8 @@
 /** Prepares the output of programs for display. Pure. */
 import { printableLines } from '../../../protocols/schema/text.ts';
 
-const [ESC, BEL] = ['\\u001b', '\\u0007'];
+const ESC = '\\u001b';
+const BEL = '\\u0007';
 /** The sequences of ECMA-48 for colours and the cursor, for titles and links, and for character sets. */
 const SEQUENCES = [
   `${ESC}\\[[0-?]*[ -/]*[@-~]`,

@@ -48,7 +48,8 @@ export class Heap<T extends HeapItem> {
   #siftDown(item: T): void {
     let { place } = item;
     for (;;) {
-      const [left, right] = [this.#items[2 * place + 1], this.#items[2 * place + 2]];
+      const left = this.#items[2 * place + 1];
+      const right = this.#items[2 * place + 2];
       const least = right !== undefined && left !== undefined && this.#isBefore(right, left) ? right : left;
       if (least === undefined || !this.#isBefore(least, item)) break;
       const below = least.place;

@@ -28,7 +28,8 @@ export function fallbackOf<T extends Key>(missing: Key, routes: readonly T[]): T
 /** Whether some request matches both routes, and `route` is the wider one in its method or in a segment. */
 function takesOver(route: Key, missing: Key): boolean {
   if (route.method !== missing.method && ![route.method, missing.method].includes('ANY')) return false;
-  const [own, other] = [segmentsOf(route.path), segmentsOf(missing.path)];
+  const own = segmentsOf(route.path);
+  const other = segmentsOf(missing.path);
   const [shorter, longer] = own.length < other.length ? [own, other] : [other, own];
   if (shorter.length < longer.length && shorter.at(-1)?.type !== 'greedy') return false;
   const pairs = shorter.map((_, index) => [own[index], other[index]] as [Segment, Segment]);

@@ -34,8 +34,20 @@ const LAYOUT = [
  * length.
  */
 const VALUE_BYTES: Readonly<Record<string, number>> = {
-  ...{ V: 0, t: 1, b: 1, B: 1, s: 2, u: 2, I: 4, i: 4, f: 4 },
-  ...{ D: 5, l: 8, L: 8, d: 8, T: 8 },
+  V: 0,
+  t: 1,
+  b: 1,
+  B: 1,
+  s: 2,
+  u: 2,
+  I: 4,
+  i: 4,
+  f: 4,
+  D: 5,
+  l: 8,
+  L: 8,
+  d: 8,
+  T: 8,
 };
 
 /** Message properties by name. Each value is still encoded, including its length prefix. */

@@ -36,7 +36,8 @@ export interface Link {
 export async function openLink(endpoint: Endpoint, prepare: (link: Link) => Promise<void>): Promise<Link> {
   const { signal } = endpoint;
   signal.throwIfAborted();
-  const [ending, socket] = [new AbortController(), new AbortController()];
+  const ending = new AbortController();
+  const socket = new AbortController();
   const opened: (Channel | ChannelModel)[] = [];
   const onAbort = (): void => close();
   function close(reason: Error = new ConnectionError()): void {

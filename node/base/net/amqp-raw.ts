@@ -21,8 +21,12 @@ interface Channel {
 }
 
 // AMQP 0-9-1, sections 4.2.3 to 4.2.6.
-const [METHOD_FRAME, HEADER_FRAME, FRAME_END] = [1, 2, 0xce];
-const [BASIC_CLASS, PUBLISH_METHOD, MANDATORY] = [60, 40, 1];
+const METHOD_FRAME = 1;
+const HEADER_FRAME = 2;
+const FRAME_END = 0xce;
+const BASIC_CLASS = 60;
+const PUBLISH_METHOD = 40;
+const MANDATORY = 1;
 /** A frame starts with its type, channel and size. */
 const FRAME_START_BYTES = 7;
 /** A content header starts with its class, weight and body size. */

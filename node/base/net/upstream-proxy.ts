@@ -19,7 +19,8 @@ export interface UpstreamSettings {
 /** Reads the proxy variables, in lower or upper case. ALL_PROXY is the default for both protocols. */
 export function upstreamOf(env: NodeJS.ProcessEnv): UpstreamSettings {
   const read = (name: string): string => env[name] || env[name.toUpperCase()] || '';
-  const [http, https] = [read('http_proxy') || read('all_proxy'), read('https_proxy') || read('all_proxy')];
+  const http = read('http_proxy') || read('all_proxy');
+  const https = read('https_proxy') || read('all_proxy');
   return { http, https, noProxy: read('no_proxy') };
 }
 

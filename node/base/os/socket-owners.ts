@@ -55,7 +55,8 @@ export class SocketOwners {
 
   /** Like `ownerOf`, with the inode of the remote socket. */
   async socketOf(local: Endpoint, remote: Endpoint): Promise<OwnedSocket | null> {
-    const [ours, theirs] = [toRow(local), toRow(remote)];
+    const ours = toRow(local);
+    const theirs = toRow(remote);
     if (ours === null || theirs === null) return null;
     const { promise, resolve } = Promise.withResolvers<void>();
     const ipv4 = ours.ipv4 && theirs.ipv4 && `${theirs.ipv4} ${ours.ipv4}`;

@@ -54,7 +54,8 @@ function costOf({ cpus, ways, load, sharedWays, room }: DomainOption, call: Call
       (room.isReady ? 0 : GUARANTEED.maskWrite)
     );
   // Programs that share ways occupy them in proportion to their miss rates.
-  const [own, others] = [call.pressure + MIN_PRESSURE, load.pressure + load.runPressure];
+  const own = call.pressure + MIN_PRESSURE;
+  const others = load.pressure + load.runPressure;
   const lost = 1 - (own / (own + others)) * (sharedWays / ways);
   const harm = (call.pressure * load.sensitivity) / (1 + others);
   return cpu + EVICTION_WEIGHT * (call.sensitivity * lost + harm);
@@ -62,7 +63,8 @@ function costOf({ cpus, ways, load, sharedWays, room }: DomainOption, call: Call
 
 /** Returns the first domain with the lowest cost, or null if there is none. */
 export function cheapest<T extends DomainOption>(domains: readonly T[], call: CallProfile): T | null {
-  let [best, least]: [T | null, number] = [null, Number.POSITIVE_INFINITY];
+  let best: T | null = null;
+  let least = Number.POSITIVE_INFINITY;
   for (const domain of domains) {
     const cost = costOf(domain, call);
     if (cost < least) [best, least] = [domain, cost];

@@ -191,7 +191,8 @@ export class FunctionSite {
       if (running === null || (!takesWork && !isWorking)) return [];
       const shown = !takesWork ? 'draining' : state === 'loading' || isWorking ? 'active' : 'idle';
       const { id: domain, member } = running.domains.at(process.order.domain);
-      const [id, sample] = [idOf(process), () => process.resident?.sample() ?? null];
+      const id = idOf(process);
+      const sample = () => process.resident?.sample() ?? null;
       return {
         id,
         domain,
@@ -227,7 +228,8 @@ export class FunctionSite {
   review(): void {
     if (this.#state.running === null || this.#closed !== null) return;
     const { order, processes, scaler } = this.#state.running;
-    const [scaling, { loaded }] = [scalingOf(order), this.#state.budget];
+    const scaling = scalingOf(order);
+    const { loaded } = this.#state.budget;
     const sinceMs = (idleMs: number): number =>
       this.#deps.clock.monotonicMs() - Math.max(MIN_IDLE_MS, idleMs);
     // The last process may stay longer. It ends with the site's budget if its version is not current.

@@ -155,7 +155,8 @@ export class PlacedSite {
 
   async #fetchOrder(): Promise<void> {
     const { callMaster, localOrder, clock } = this.#deps;
-    const [block, revision] = [this.#blocks().at(-1), this.#revision];
+    const block = this.#blocks().at(-1);
+    const revision = this.#revision;
     if (block === undefined || this.#isFetching || this.#hasCurrentOrder()) return;
     const atMs = clock.monotonicMs();
     const isCurrent = this.#hasCurrentRevision();

@@ -149,7 +149,8 @@ export class ServerCall implements StreamProducer, ResponseListener {
   onError(cause: string): void {
     if (this.#state !== 'open') return;
     if (this.#discardedBytes !== null) return void this.#finish(null);
-    const [{ method, input }, { server }] = [this.#request.head, this.#process];
+    const { method, input } = this.#request.head;
+    const { server } = this.#process;
     // The server has closed an idle connection just as the request was sent.
     const isStale =
       this.#connection?.isReused && !this.#response && input !== 'body' && IDEMPOTENT.has(method);

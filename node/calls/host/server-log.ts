@@ -30,9 +30,11 @@ interface Piece {
 /** Returns the output since the request that is nearest in time to its end, in its original order. */
 function nearest(pieces: readonly Piece[], { sentAtMs, endedAtMs }: FailedRequest, chars: number): string {
   let to = pieces.findLastIndex(({ atMs }) => atMs <= endedAtMs) + 1;
-  let [from, text] = [to, ''];
+  let from = to;
+  let text = '';
   while (text.length < chars) {
-    const [before, after] = [pieces[from - 1], pieces[to]];
+    const before = pieces[from - 1];
+    const after = pieces[to];
     const beforeMs = before && before.atMs >= sentAtMs ? endedAtMs - before.atMs : Number.POSITIVE_INFINITY;
     if (after && after.atMs - endedAtMs < beforeMs) {
       text += after.text.slice(0, chars - text.length);
@@ -73,7 +75,8 @@ export class ServerLog {
 
   /** Counts a call or a loan, until the returned function is called with the id of the call if it has failed. */
   begin(): (failedId: string | null) => void {
-    const [uses, sentAtMs] = [this.#uses, this.#clock.nowMs()];
+    const uses = this.#uses;
+    const sentAtMs = this.#clock.nowMs();
     const isFirst = uses.open++ === 0 && sentAtMs - uses.endedAtMs >= LATE_OUTPUT_MS;
     const begun = ++uses.begun;
     return (requestId) => {

@@ -241,7 +241,8 @@ export class SiteDomains {
   }
 
   #count(domain: SiteDomain, weight: CallProfile): Cancel {
-    const [{ loads }, own] = [this.#deps, this.#own];
+    const { loads } = this.#deps;
+    const own = this.#own;
     const leave = loads.enter(domain.id, weight, weight.neededWays > 0);
     own.cpus += weight.cpus;
     if (own.stays++ === 0) loads.busySites.set(this, this.#order);
@@ -277,7 +278,10 @@ export class SiteDomains {
     const hasTarget = guaranteedWays > 0 || maxSlowdown !== undefined;
     const weight = !hasTarget ? 1 : this.latest.room === null ? UNENFORCED_LIMIT_WEIGHT : 0;
     return {
-      ...{ cpus: cpuShare ?? 1, callMs, startMs, neededWays: guaranteedWays },
+      cpus: cpuShare ?? 1,
+      callMs,
+      startMs,
+      neededWays: guaranteedWays,
       sensitivity: weight * (Math.max(slowdown, sensitivity) - 1),
       pressure: Math.min(1, pressure ?? (traffic === undefined ? predicted : pressureOf(traffic))),
     };

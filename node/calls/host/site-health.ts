@@ -38,7 +38,8 @@ export class SiteHealth {
 
   /** Records finished calls, in any order. @param durationMs their mean duration */
   record(calls: number, failures: number, durationMs: number): void {
-    const [usual, streak] = [this.#usual, this.#streak];
+    const usual = this.#usual;
+    const streak = this.#streak;
     if (failures < calls) {
       const kept = Math.min(1, REMEMBERED_CALLS / (usual.calls + 1));
       usual.calls = kept * usual.calls + streak.failures + calls;
@@ -74,7 +75,9 @@ export class SiteHealth {
   }
 
   #extendStreak(failures: number): void {
-    const [usual, streak, nowMs] = [this.#usual, this.#streak, this.#deps.clock.monotonicMs()];
+    const usual = this.#usual;
+    const streak = this.#streak;
+    const nowMs = this.#deps.clock.monotonicMs();
     if (streak.failures === 0) streak.sinceMs = nowMs;
     streak.failures += failures;
     const rate = Math.max(LOWEST_RATE, usual.failures / (usual.calls + 1));

@@ -81,7 +81,8 @@ export class SiteLoans {
     const { processes, runner, clock } = this.#deps;
     for (let first = this.#requests[0]; first !== undefined; first = this.#requests[0]) {
       const nowMs = clock.monotonicMs();
-      const [{ borrower, sinceMs }, { busy, concurrency }] = [first, budget];
+      const { borrower, sinceMs } = first;
+      const { busy, concurrency } = budget;
       const isOccasional = this.slots === 0 && nowMs - this.#demand.sinceMs < STEADY_DEMAND.forMs;
       const ceiling =
         nowMs < this.#ceiling.setAtMs + CEILING_MS ? this.#ceiling.slots : Number.POSITIVE_INFINITY;

@@ -90,7 +90,8 @@ export class SiteProcesses implements Owner {
    * because the backoff is decided only then.
    */
   count(): { readonly ready: number; readonly loading: number } {
-    let [ready, loading] = [0, 0];
+    let ready = 0;
+    let loading = 0;
     for (const [process, { isMoving }] of this.#held)
       if (process.startupMs === null || isMoving) loading += 1;
       else if (process.takesWork) ready += 1;

@@ -93,7 +93,9 @@ export class SiteSet {
       if (site !== undefined) this.#used.add(site);
       const { cpuShare, memoryBytes } = meter.estimate;
       uses.push({
-        ...{ taskId, domain, memoryBytes },
+        taskId,
+        domain,
+        memoryBytes,
         cpuShare: cpuShare && Math.min(MAX_CPUS, cpuShare),
         cpus: Math.min(MAX_CPUS, cpuMs / Math.max(1, elapsedMs)),
         minRunCpus: meter.minRunCpus(Math.max(1, cpus), concurrency),

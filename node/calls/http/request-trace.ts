@@ -45,7 +45,8 @@ export function beginRequestSpan(
 ): RequestSpan | null {
   if (tracing === undefined || (cause === null && isRead(method))) return null;
   const at = tracing.within(cause);
-  const [fromMs, begunMs] = [clock.nowMs(), clock.monotonicMs()];
+  const fromMs = clock.nowMs();
+  const begunMs = clock.monotonicMs();
   const end = (status: number | null): void =>
     tracing.record({
       at,

@@ -38,12 +38,18 @@ export async function readLogs(
   pace: ScanPace,
 ): Promise<NodeLog> {
   const { after, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY, isForward = false } = selection;
-  const [id, search] = [escaped(selection.requestId ?? ''), escaped(selection.search?.toLowerCase() ?? '')];
+  const id = escaped(selection.requestId ?? '');
+  const search = escaped(selection.search?.toLowerCase() ?? '');
   const matches = matcherOf(selection);
   const entries: LogEntry[] = [];
   let characters = 0;
   const { gaps, stop } = await scan(series, {
-    ...{ after, sinceMs, untilMs, isForward, decode, pace },
+    after,
+    sinceMs,
+    untilMs,
+    isForward,
+    decode,
+    pace,
     mayMatch: (line) => line.includes(id) && (search === '' || line.toLowerCase().includes(search)),
     take: (entry) => {
       if (!matches(entry)) return true;

@@ -135,7 +135,8 @@ export class Series {
         ),
     }));
     const lines = [...this.#queue, ...(this.#dropped ? [lineOf(this.#dropped, [this.#dropped.count])] : [])];
-    const [first, last] = [lines[0], lines.at(-1)];
+    const first = lines[0];
+    const last = lines.at(-1);
     const read = async (isForward: boolean) =>
       (isForward ? lines : lines.toReversed()).values().map(({ text }) => text.slice(0, -1));
     if (first && last) blocks.push({ first, last, lines: read });

@@ -88,7 +88,10 @@ export async function scanStats(
   pace: ScanPace,
 ): Promise<LogGap[]> {
   const { gaps } = await scan(series, {
-    ...{ ...range, after: 0, isForward: false, pace },
+    ...range,
+    after: 0,
+    isForward: false,
+    pace,
     decode,
     take: (record) => {
       visit(record);

@@ -19,7 +19,8 @@ export function combineOverviews(
 ): Omit<CallOverview, 'unreachable'> {
   const allCalls = parts.flatMap(({ functions }) => functions);
   const allClasses = parts.flatMap(({ node, classes }) => classes.map((each) => ({ node, ...each })));
-  const [calls, classes] = [Map.groupBy(allCalls, keyOfFunction), Map.groupBy(allClasses, keyOfFunction)];
+  const calls = Map.groupBy(allCalls, keyOfFunction);
+  const classes = Map.groupBy(allClasses, keyOfFunction);
   const named = new Map([...allCalls, ...allClasses].map((each) => [keyOfFunction(each), each]));
   const functions = [...named].map(([key, { tenant, name }]) => ({
     tenant,

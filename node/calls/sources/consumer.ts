@@ -110,7 +110,8 @@ export class Consumer {
   }
 
   report(): Omit<ConsumerReport, 'id'> {
-    const [isStopping, stall] = [this.#stopping.signal.aborted, this.#stall];
+    const isStopping = this.#stopping.signal.aborted;
+    const stall = this.#stall;
     const healthy = this.#source === null ? 'connecting' : 'consuming';
     const state = this.#error !== null ? 'disconnected' : stall !== null ? 'stalled' : healthy;
     return {
@@ -172,7 +173,8 @@ export class Consumer {
 
   async #watchBacklog(source: Source, signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
-    let [idleMs, seen] = [BACKLOG_MS.idle, 0];
+    let idleMs = BACKLOG_MS.idle;
+    let seen = 0;
     while (!signal.aborted) {
       if (idleMs >= BACKLOG_MS.idle || this.#backlog?.messages !== 0 || seen !== this.#tally.received) {
         [idleMs, seen] = [0, this.#tally.received];

@@ -30,7 +30,8 @@ export async function deliver(messages: readonly Message[], options: DeliveryOpt
     failures.set(message, { cause, blame });
     if (message.orderKey !== null) stopped.add(message.orderKey);
   };
-  let [pending, bytes]: [Message[], number] = [[], 0];
+  let pending: Message[] = [];
+  let bytes = 0;
   const flush = async (): Promise<void> => {
     const sent = pending;
     [pending, bytes] = [[], 0];
@@ -83,7 +84,8 @@ const tooLarge = ({ id }: Message, size: number): string =>
 
 /** Returns the ids of the failed messages, and of all later messages with the same order keys. */
 function withFollowers(messages: readonly Message[], hasFailed: (message: Message) => boolean): Set<string> {
-  const [ids, keys] = [new Set<string>(), new Set<string | null>()];
+  const ids = new Set<string>();
+  const keys = new Set<string | null>();
   for (const message of messages) {
     if (!hasFailed(message) && !keys.has(message.orderKey)) continue;
     ids.add(message.id);

@@ -18,7 +18,10 @@ export const hostSpawner =
   (allowed: readonly string[]): SpawnHost =>
   (onMessage, onEnd) => {
     const worker = new Worker(new URL(PROGRAM, import.meta.url), {
-      ...{ name: 'sources', execArgv: [], env: ENVIRONMENT, workerData: allowed },
+      name: 'sources',
+      execArgv: [],
+      env: ENVIRONMENT,
+      workerData: allowed,
       resourceLimits: { maxOldGenerationSizeMb: MAX_HEAP_MB, maxYoungGenerationSizeMb: 32 },
     });
     let cause = 'it exited';

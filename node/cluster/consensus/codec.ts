@@ -104,7 +104,9 @@ export function encodeCheckpoint({ index, term, configuration }: Checkpoint): Ui
 
 export function decodeCheckpoint(bytes: Uint8Array): Outcome<Checkpoint, CodecFailure> {
   return decodeWith(bytes, (reader) => {
-    const [index, term, configuration] = [reader.varint(), reader.varint(), readEntry(reader)];
+    const index = reader.varint();
+    const term = reader.varint();
+    const configuration = readEntry(reader);
     const isWellFormed = configuration.kind === 'configuration' && configuration.index <= index;
     return isWellFormed ? { index, term, configuration } : malformed('a checkpoint has no configuration');
   });
@@ -153,7 +155,8 @@ function readEntry(reader: ByteReader): Entry {
   const head = { term: reader.varint(), index: reader.varint() };
   if (kind === 'noop') return { ...head, kind };
   if (kind === 'command') return { ...head, kind, data: reader.block() };
-  const [voters, learners] = [readIds(reader), readIds(reader)];
+  const voters = readIds(reader);
+  const learners = readIds(reader);
   if (new Set([...voters, ...learners]).size !== voters.length + learners.length)
     malformed('a configuration has a duplicate node');
   return { ...head, kind, configuration: { voters, learners } };

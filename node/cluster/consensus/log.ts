@@ -116,7 +116,8 @@ export class RaftLog {
    */
   lastNotAbove(index: number, term: number): { readonly index: number; readonly term: number } {
     // Terms never decrease, so binary search applies.
-    let [at, above] = [this.#base.index, Math.min(index, this.lastIndex) + 1];
+    let at = this.#base.index;
+    let above = Math.min(index, this.lastIndex) + 1;
     while (above - at > 1) {
       const middle = Math.floor((at + above) / 2);
       if ((this.termAt(middle) ?? 0) > term) above = middle;

@@ -151,7 +151,8 @@ export class Snapshotter {
   ): Promise<Checkpoint | null> {
     const { store, clock, logger } = this.#deps;
     const started = clock.monotonicMs();
-    let [chunks, bytes] = [0, 0];
+    let chunks = 0;
+    let bytes = 0;
     for (const chunk of state) {
       if (signal.aborted) return null;
       await store.writeChunk(at.index, chunks, chunk);

@@ -61,7 +61,8 @@ export function chooseSuccessor(
   { id: self, configuration, progress }: ConsensusStatus,
   mayLead: (id: NodeId) => boolean = () => true,
 ): NodeId | null {
-  let [best, most] = [null as NodeId | null, 0];
+  let best = null as NodeId | null;
+  let most = 0;
   for (const id of configuration.voters) {
     const { active = false, matchIndex = 0 } = progress.get(id) ?? {};
     if (id !== self && active && matchIndex > most && mayLead(id)) [best, most] = [id, matchIndex];

@@ -26,7 +26,8 @@ export const lacksImage = (task: Task, files: Files): boolean =>
   lackedArchitectures(task, files).length === task.deployment?.image?.variants.length;
 
 export function missingImages(tasks: readonly Task[], files: Files): MissingImages {
-  const [withoutImage, withoutVariant]: [string[], string[]] = [[], []];
+  const withoutImage: string[] = [];
+  const withoutVariant: string[] = [];
   for (const task of numbered(tasks.filter(({ staged }) => !staged))) {
     const tenant = tenantOf(task);
     const label = `${task.name}@${task.version}${tenant === DEFAULT_TENANT ? '' : ` of ${tenant}`}`;

@@ -43,7 +43,10 @@ export function outlineOf(stateStore: StateStore): (files: ReadonlySet<string>) 
 
 /** A task whose image is not in the backup names a file that does not exist, so that the CLI reports the task. */
 const outlineTask = (task: Task, files: ReadonlySet<string>): Task => ({
-  ...{ id: task.id, name: task.name, size: task.size, createdAtMs: task.createdAtMs },
+  id: task.id,
+  name: task.name,
+  size: task.size,
+  createdAtMs: task.createdAtMs,
   sha256: lacksImage(task, files) ? '0'.repeat(64) : task.sha256,
   fileName: 'outline',
   command: null,

@@ -43,7 +43,12 @@ export function finishWithSpeculative(
   const { state, startedAtMs, finishedAtMs, result, error } = won;
   return {
     ...original,
-    ...{ state, startedAtMs, finishedAtMs, result, error, attempts },
+    state,
+    startedAtMs,
+    finishedAtMs,
+    result,
+    error,
+    attempts,
     assignment: { ...won.assignment, attempt: attempts },
     rival: { ...original.rival, beaten: original.assignment },
   };

@@ -190,7 +190,8 @@ class LevelLogStore implements LogStore {
     return this.#inTurn(async () => {
       const { base, image } = this.#base;
       const entries: Entry[] = [];
-      let [index, check] = [base.index, this.#base.check];
+      let index = base.index;
+      let check = this.#base.check;
       const range = { gte: entryKey(base.index + 1), lt: LOG_END };
       for await (const [key, record] of this.#database.iterator(range)) {
         if (key !== entryKey(index + 1)) throw this.#damaged(`${key} does not follow entry ${index}`);

@@ -82,7 +82,9 @@ export function encodeHead({ sequence, lastIndex, lastCheck, hardState }: Head):
 /** @throws MalformedError */
 export function decodeHead(record: Uint8Array): Head {
   const reader = new ByteReader(unseal(record));
-  const [sequence, lastIndex, lastCheck] = [reader.varint(), reader.varint(), reader.varint()];
+  const sequence = reader.varint();
+  const lastIndex = reader.varint();
+  const lastCheck = reader.varint();
   const hardState = decodeHardState(reader.block());
   reader.end();
   if (!hardState.ok) throw new MalformedError(hardState.error.message);
@@ -111,8 +113,11 @@ export function encodeBase({ base, check, image }: Base): Uint8Array {
 /** @throws MalformedError */
 export function decodeBase(record: Uint8Array): Base {
   const reader = new ByteReader(unseal(record));
-  const [check, base] = [reader.varint(), checkpointOf(reader.block())];
-  const [chunks, bytes, at] = [reader.varint(), reader.varint(), reader.block()];
+  const check = reader.varint();
+  const base = checkpointOf(reader.block());
+  const chunks = reader.varint();
+  const bytes = reader.varint();
+  const at = reader.block();
   reader.end();
   return { check, base, image: at.length === 0 ? null : { at: checkpointOf(at), chunks, bytes } };
 }

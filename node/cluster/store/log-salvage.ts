@@ -118,7 +118,8 @@ async function cutOff(database: Database): Promise<Rest> {
     await database.del(BASE_KEY);
     return { lastIndex: 0, lastCheck: 0, voters };
   }
-  let [lastIndex, lastCheck] = [begins.base.index, begins.check];
+  let lastIndex = begins.base.index;
+  let lastCheck = begins.check;
   for await (const [key, record] of database.iterator({ gte: entryKey(lastIndex + 1), lt: LOG_END })) {
     if (key !== entryKey(lastIndex + 1)) break;
     try {

@@ -44,7 +44,8 @@ export async function upgradeFormat2(
   convert = (_key: string, bytes: Uint8Array): Uint8Array => bytes,
 ): Promise<void> {
   const operations: Operation[] = [];
-  let [lastIndex, lastCheck] = [0, 0];
+  let lastIndex = 0;
+  let lastCheck = 0;
   let hardState = INITIAL_HARD_STATE;
   for await (const [key, stored] of database.iterator()) {
     if (key === FORMAT_KEY) continue;

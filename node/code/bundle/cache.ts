@@ -153,8 +153,14 @@ export class BundleCache implements Bundles, EntryCache {
     if (this.#root === null) throw new Error('the bundle cache has not been started');
     const directory = newBundleDirectory(this.#root);
     const slot: Slot = {
-      ...{ key, directory, usedAtMs: this.#deps.clock.nowMs(), outlivesBoot: outlivesBoot === true },
-      ...{ bytes: 0, entries: [], parts: [], leases: 0 },
+      key,
+      directory,
+      usedAtMs: this.#deps.clock.nowMs(),
+      outlivesBoot: outlivesBoot === true,
+      bytes: 0,
+      entries: [],
+      parts: [],
+      leases: 0,
       // Mark the slot as loading now. `fill` may evict entries before its first await, and must not evict this slot.
       loading: Promise.resolve(null),
     };
@@ -172,7 +178,8 @@ export class BundleCache implements Bundles, EntryCache {
     const { signal } = this.#stopping;
     const { key, directory } = slot;
     const filled = await fill({
-      ...{ directory, signal },
+      directory,
+      signal,
       reserve: (bytes) => this.#reserve(slot, bytes),
       use: (recipe) => this.#use(slot, recipe),
     });

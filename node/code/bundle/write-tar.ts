@@ -59,7 +59,8 @@ export async function writeTar(
 
   const { readable, controller } = createTarPacker();
   const feed = async (): Promise<void> => {
-    let [files, bytes] = [0, 0];
+    let files = 0;
+    let bytes = 0;
     for (const header of headers) {
       const writer = controller.add(header).getWriter();
       if (header.type === 'file') {

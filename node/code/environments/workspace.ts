@@ -58,7 +58,9 @@ export class Workspace {
 
   constructor(job: BuildJob, settings: InstallerSettings, projectDirectory: string) {
     const scratch = scratchOf(job.workDirectory);
-    const [home, temporary, bin] = [homeOf(job.workDirectory), join(scratch, 'tmp'), join(scratch, 'bin')];
+    const home = homeOf(job.workDirectory);
+    const temporary = join(scratch, 'tmp');
+    const bin = join(scratch, 'bin');
     this.job = job;
     this.programs = bin;
     this.settings = settings;

@@ -83,7 +83,9 @@ async function listMembers(file: FileHandle): Promise<ReadonlyMap<string, Extent
   for (let position = 0, count = 0; position + BLOCK_BYTES <= end; count++) {
     await file.read(header, 0, BLOCK_BYTES, position);
     if (header[0] === 0) break;
-    const [name, type, target] = [posix.normalize(field(0, 100)), field(156, 1), field(157, 100)];
+    const name = posix.normalize(field(0, 100));
+    const type = field(156, 1);
+    const target = field(157, 100);
     const size = /[1-6]/.test(type) ? 0 : Number.parseInt(field(124, 12), 8);
     if (!field(257, 6).startsWith('ustar') || !(size >= 0) || count === MAX_HEADERS)
       throw new ImageError('INVALID', `the file is not an uncompressed image archive; ${REMEDY}`);

@@ -22,7 +22,10 @@ function matches(
   wildcard: string,
   accepts: (part: string, item: string) => boolean,
 ): boolean {
-  let [at, index, star, resume] = [0, 0, -1, 0];
+  let at = 0;
+  let index = 0;
+  let star = -1;
+  let resume = 0;
   while (index < subject.length) {
     const part = pattern[at];
     if (part === wildcard) [star, resume] = [at++, index];

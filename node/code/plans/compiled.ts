@@ -44,7 +44,8 @@ export async function go(project: Project): Promise<readonly Finding[]> {
 export async function rust(project: Project): Promise<readonly Finding[]> {
   if (!project.has('Cargo.toml')) return [];
   const manifest = await project.table('Cargo.toml');
-  const [own, dependencies] = [tableAt(manifest, 'package'), tableAt(manifest, 'dependencies')];
+  const own = tableAt(manifest, 'package');
+  const dependencies = tableAt(manifest, 'dependencies');
   if (dependencies.lambda_runtime ?? dependencies.lambda_http)
     return asLambda('Cargo.toml', 'cargo build --release && cp target/release/NAME bootstrap');
   const listed = listOf(manifest.bin).map((each) => tableAt(each));

@@ -203,7 +203,8 @@ async function findNamed(files: BundleFiles, wanted: string): Promise<Detection>
   if (paths.has(wanted) && isSource(wanted)) return search(files, [wanted], null);
   if (/^[\w$]{1,255}$/.test(wanted)) return search(files, await ownSources(files), wanted);
   const separator = separatorOf(paths, wanted);
-  const [module, name] = [wanted.slice(0, separator), wanted.slice(separator + 1)];
+  const module = wanted.slice(0, separator);
+  const name = wanted.slice(separator + 1);
   if (separator < 1 || !/^[\p{ID_Continue}$.]{1,255}$/u.test(name))
     return refuse(
       'INVALID',

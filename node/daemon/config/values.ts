@@ -171,7 +171,8 @@ const MAX_UIDS = 65_536;
 /** Parses a range such as `60800-61183`. */
 export const parseUidRange: ParseAnywhere<UidRange> = (value) => {
   const match = /^(\d{1,10})-(\d{1,10})$/.exec(textOf(value));
-  const [first, last] = [Number(match?.[1]), Number(match?.[2])];
+  const first = Number(match?.[1]);
+  const last = Number(match?.[2]);
   const isRange = first >= UIDS.first && first <= last && last <= UIDS.last && last - first < MAX_UIDS;
   if (isRange && NOBODY.every((id) => id < first || id > last)) return succeed({ first, last });
   return fail(

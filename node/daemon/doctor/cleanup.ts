@@ -92,7 +92,10 @@ async function stoppedNode(
   const pool = { ...DEFAULT_POOL_LIMITS, bandwidthPercent: poolBandwidth };
   const options: ChoiceOptions = {
     ...partitionFiles(dataDir),
-    ...{ mode: found === null ? 'emulated' : 'resctrl', pool, runBandwidth: false, searchPath },
+    mode: found === null ? 'emulated' : 'resctrl',
+    pool,
+    runBandwidth: false,
+    searchPath,
   };
   const topology = await discoverTopology({ geometry: found === null ? llcGeometry : null });
   const dependencies = { topology, nodeId: bearer.id, clock, logger: SILENT, onChange: () => {} };

@@ -31,7 +31,8 @@ export const regionOf = (domain: DomainState, owned: number): Span =>
 function widthsOf(claims: Claims, room: number, minBits: number) {
   const own = new Map<string, number>();
   const unmet: string[] = [];
-  let [left, rest] = [room, 0];
+  let left = room;
+  let rest = 0;
   for (const [key, { need, ways }] of [...claims].sort(([, a], [, b]) => a.need - b.need)) {
     const least = need === 0 ? 0 : Math.max(need, minBits);
     if (need > ways || least > left) {
@@ -66,7 +67,8 @@ export function divideGuaranteed(domain: DomainState, owned: number, claims: Cla
   const { own, unmet, rest } = widthsOf(claims, region.count, domain.minBits);
   const isFromBelow = domain.reserve.start > region.start;
   const spans = new Map<string, Span>();
-  let [used, taken] = [0, 0];
+  let used = 0;
+  let taken = 0;
   const next = (count: number): Span => {
     const span = {
       start: isFromBelow ? region.start + used : region.start + region.count - used - count,

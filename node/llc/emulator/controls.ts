@@ -109,7 +109,8 @@ export class Controls {
         all
           .filter((group) => group.mode === mode)
           .reduce((mask, group) => unite(mask, this.get(schema, id, group.closid)), 0);
-      const [shared, exclusive] = [maskOf('shareable'), maskOf('exclusive')];
+      const shared = maskOf('shareable');
+      const exclusive = maskOf('exclusive');
       let letters = '';
       for (let way = this.#machine.ways - 1; way >= 0; way--) {
         letters += usageOf(2 ** way, this.#machine.shareableBits, shared, exclusive);
@@ -158,7 +159,8 @@ export class Controls {
 }
 
 function usageOf(bit: number, byDevices: number, shared: number, exclusive: number): string {
-  const [device, software] = [intersect(bit, byDevices) !== 0, intersect(bit, shared) !== 0];
+  const device = intersect(bit, byDevices) !== 0;
+  const software = intersect(bit, shared) !== 0;
   if (device) return software ? 'X' : 'H';
   if (software) return 'S';
   return intersect(bit, exclusive) !== 0 ? 'E' : '0';

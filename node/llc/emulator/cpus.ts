@@ -65,7 +65,8 @@ export function parseCpuListAsKernel(text: string, possible: number): ParsedCpus
   for (const part of text.split(/[\s,]+/).filter((piece) => piece !== '')) {
     const match = /^(\d+)(?:-(\d+))?$/.exec(part);
     if (match === null) return { errno: 'EINVAL' };
-    const [first, last] = [Number(match[1]), Number(match[2] ?? match[1])];
+    const first = Number(match[1]);
+    const last = Number(match[2] ?? match[1]);
     if (last < first) return { errno: 'EINVAL' };
     if (last >= possible) return { errno: 'ERANGE' };
     for (let cpu = first; cpu <= last; cpu++) cpus.add(cpu);

@@ -141,7 +141,9 @@ export class EmulatedResctrl implements ResctrlFs {
     const cdp = options.cdp ?? false;
     if (cdp && !this.machine.cdpCapable) throw new RangeError('this machine has no CDP');
     const { machine } = this;
-    const [rmids, status, online] = [this.#rmids, this.#status, this.#online];
+    const rmids = this.#rmids;
+    const status = this.#status;
+    const online = this.#online;
     this.#kernel = new MountedKernel({ ...this.#dependencies, machine, cdp, rmids, status, online });
   }
 

@@ -149,7 +149,8 @@ export class MountedKernel {
     };
     const group = this.#holderOf(from)?.monitors.get(from.at(-1) ?? '');
     if (group === undefined) return refuse('Source must be a MON group');
-    const [parent, name = ''] = [this.#holderOf(to), to.at(-1)];
+    const parent = this.#holderOf(to);
+    const name = to.at(-1) ?? '';
     if (parent === undefined) return refuse('Destination must be a mon_groups subdirectory');
     if (parent !== group.parent && group.cpus.size > 0)
       return refuse('Cannot move a MON group that monitors CPUs');

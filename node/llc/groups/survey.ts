@@ -147,7 +147,8 @@ export function openState(
   const { topology, reserveWays, limits } = parts;
   const { ways, minWays: minBits, shareableBits: ioMask } = topology;
   const domains = [...masks.keys()].map((id) => {
-    const [foreignMask, rootMask] = [foreignMasks.get(id) ?? 0, root.original(id)];
+    const foreignMask = foreignMasks.get(id) ?? 0;
+    const rootMask = root.original(id);
     return openDomain({ id, ways, minBits, ioMask, foreignMask, rootMask, reserveWays });
   });
   // This node may use all CLOSIDs except those of the root group and of other programs.

@@ -158,7 +158,8 @@ export class OwnGroups {
   #masksOf(group: string | null, domains: readonly DomainState[], spanIn: SpanIn): Masks {
     return new Map(
       domains.map((domain) => {
-        const [own, confined] = [spanIn(domain), this.confined.get(domain.id)];
+        const own = spanIn(domain);
+        const confined = this.confined.get(domain.id);
         const isConfined =
           own && confined && (group === null || this.table.bestEffortIn(domain.id).includes(group));
         return [domain.id, spanMask(isConfined ? confined : (own ?? domain.reserve))];

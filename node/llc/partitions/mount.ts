@@ -55,7 +55,8 @@ export class Mount {
     this.unowned = new UnownedWays(root, parts);
     this.unowned.hasSiblingNode = names.hasSiblingNode(seen.foreign);
     this.ownGroups = new OwnGroups({
-      ...{ ...parts, pool: names.pool },
+      ...parts,
+      pool: names.pool,
       freeGroup: (isForGuarantee) => this.#freeGroup(isForGuarantee ? this.unowned.classes.guaranteed : []),
       guaranteedClasses: () => this.unowned.classes.guaranteed.length,
     });

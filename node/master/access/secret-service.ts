@@ -141,7 +141,9 @@ export class SecretService {
       for (const { tenant, registry, secrets, revision } of stateStore.registryLogins.all())
         await this.#reseal(ownerOfLogin({ tenant, registry }), secrets, (resealed) => ({
           type: 'registry-login-secrets',
-          ...{ tenant, registry, revision },
+          tenant,
+          registry,
+          revision,
           secrets: resealed,
         }));
       for (const { webhook } of stateStore.webhooks.all())

@@ -150,7 +150,8 @@ export class TokenService {
 
   #find(id: TokenId): TokenView | null {
     const { tokens } = this.#deps.stateStore;
-    const [api, join] = [tokens.api(id), tokens.join(id)];
+    const api = tokens.api(id);
+    const join = tokens.join(id);
     if (api) return this.#view({ kind: 'api', token: api });
     return join ? this.#view({ kind: 'join', token: join }) : null;
   }

@@ -91,7 +91,13 @@ export class ArrayIntake {
     const sealed = await secretService.seal(`array ${id}`, secrets);
     if (!sealed.ok) return sealed;
     const array: ArraySpec = {
-      ...{ id, tenant, size, range, template, idempotencyKey, digest },
+      id,
+      tenant,
+      size,
+      range,
+      template,
+      idempotencyKey,
+      digest,
       functionName: task.value.name,
       ...(alias && { alias: alias.name }),
       taskId: task.value.id,

@@ -91,13 +91,16 @@ export class Candidates {
     return Array.from(
       Map.groupBy(preferred, ({ node }) => node),
       ([node, offers]) => {
-        let [cpus, standing] = [0, 0];
+        let cpus = 0;
+        let standing = 0;
         for (const offer of offers) {
           cpus += offer.cpus;
           standing += WEIGHT.runs * (offer.cpus - offer.freeCpus) + WEIGHT.block * ledger.blocksOn(offer);
         }
         return {
-          ...{ node, offers, ...loads.on(node, cpus) },
+          node,
+          offers,
+          ...loads.on(node, cpus),
           held: held.get(node) ?? 0,
           useful: this.#useful.get(node) ?? usefulProcesses(cpus, { cpuShare: this.#cpuShare }),
           standingLoad: standing / Math.max(1, cpus),

@@ -92,7 +92,8 @@ export class FunctionBudget {
 
   get isShort(): boolean {
     if (!this.#deps.loads.hasCalls(this.task.id)) return false;
-    const [need, active] = [this.need(), this.activeBlocks()];
+    const need = this.need();
+    const active = this.activeBlocks();
     if (need.processes === 0) return false;
     const wanted = Math.min(this.policy.maxInstances, budgetFor(need));
     return sumProcesses(active) < wanted || this.candidates.effective(active) < need.processes;
@@ -115,7 +116,8 @@ export class FunctionBudget {
    */
   guaranteedWays(where: Pick<Placement, 'node' | 'domain'>): number | null {
     if (this.task.settings?.maxSlowdown === undefined) return null;
-    const [offer, call] = [this.#offerAt(where), this.typicalCall()];
+    const offer = this.#offerAt(where);
+    const call = this.typicalCall();
     if (offer === undefined || (offer.isPartitioned === false && call.mode === 'INOP')) return null;
     return this.#deps.planner.guaranteedWays(this.task, call, offer);
   }

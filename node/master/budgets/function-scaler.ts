@@ -175,7 +175,9 @@ export class FunctionScaler {
       }
       const idleTimeoutMs = record === last ? lastIdleTimeoutMs(policy) : usualIdleMs;
       const action = scaleDown({
-        ...{ ...nodes.of(assignment.node), state, isAllocated },
+        ...nodes.of(assignment.node),
+        state,
+        isAllocated,
         unusedMs: nowMs - usedAtMs,
         activeMs: Math.abs(clock.nowMs() - assignment.atMs),
         idleTimeoutMs: retained.has(record) ? Number.POSITIVE_INFINITY : idleTimeoutMs,

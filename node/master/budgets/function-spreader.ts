@@ -76,7 +76,8 @@ export class FunctionSpreader {
 
   /** Creates a block on the destination of a move, from budget that the move has freed. Returns whether it did. */
   completeMove(): boolean {
-    const [budget, move] = [this.#budget, this.#recentMove()];
+    const budget = this.#budget;
+    const move = this.#recentMove();
     if (move === null || move.processes === 0) return false;
     const processes = Math.min(move.processes, blockSize(budget.need(), move.processes));
     const to = budget.places([]).find(({ node }) => node === move.node);

@@ -62,7 +62,9 @@ export async function loadVersion(
   const startedAtMs = clock.monotonicMs();
   const elapsedMs = (): number => Math.ceil(clock.monotonicMs() - startedAtMs);
   const nodes = new LoadNodes(scaler);
-  let [untilMs, placedAtMs, hasLoaded] = [LIMIT_MS, 0, false];
+  let untilMs = LIMIT_MS;
+  let placedAtMs = 0;
+  let hasLoaded = false;
   while (!signal.aborted && elapsedMs() < untilMs && autoscaler.scalerOf(taskId) === scaler) {
     autoscaler.updateNodes();
     const targets = nodes.place(replaces === undefined ? undefined : autoscaler.scalerOf(replaces));

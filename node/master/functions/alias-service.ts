@@ -123,7 +123,8 @@ export class AliasService {
   async #preload(before: Alias | undefined, after: Alias): Promise<void> {
     const { stateStore, load, clock } = this.#deps;
     const newest = stateStore.versionsOf(after.functionName, after.tenant).at(-1)?.id;
-    const [replaces, main] = [before && (before.taskId ?? newest), after.taskId ?? newest];
+    const replaces = before && (before.taskId ?? newest);
+    const main = after.taskId ?? newest;
     const canary = after.canary?.taskId;
     const timeout = new AbortController();
     const { signal } = timeout;
@@ -155,7 +156,10 @@ export class AliasService {
     }
     const nowMs = clock.nowMs();
     return succeed({
-      ...{ tenant, functionName, name, description },
+      tenant,
+      functionName,
+      name,
+      description,
       ...target.value,
       ...(url && { url }),
       revision: random.id(),

@@ -148,7 +148,9 @@ export class BuildService {
     if (step === undefined) {
       const admitted = this.#deps.admit({
         ...stageSpec(task, 'build', this.#options.buildTimeLimitMs, this.#deps),
-        ...{ command: `${runtime}-build ${stage}`, build: { stage, runtime, platform }, ...fields },
+        command: `${runtime}-build ${stage}`,
+        build: { stage, runtime, platform },
+        ...fields,
       });
       const product = admitted
         .then((run) => (run.ok ? this.#product(run.value.spec.id, stage) : run))

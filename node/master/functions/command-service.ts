@@ -86,7 +86,9 @@ export class CommandService {
   submit(task: Task, { purpose, timeLimitMs, argv, ...order }: CommandOrder): Promise<Answer<Run>> {
     const memoryBytes = task.needs?.memoryBytes;
     return this.#deps.admit({
-      ...{ ...stageSpec(task, purpose, timeLimitMs, this.#deps), ...order, argv: [...argv] },
+      ...stageSpec(task, purpose, timeLimitMs, this.#deps),
+      ...order,
+      argv: [...argv],
       ...(memoryBytes !== undefined && { needs: { memoryBytes } }),
     });
   }

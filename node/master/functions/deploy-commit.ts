@@ -179,7 +179,9 @@ export class VersionCommitter {
       stateStore.versionsOf(name, tenant).find((each) => each.id === id) ?? stateStore.task(id) ?? draft;
     const { build, commandRuns, verification, dropped } = findings;
     const missing = missingForGuarantee(task, {
-      ...{ profiles: stateStore.profiles(id), nodes: nodes(), neededWays: this.#deps.neededWays(task) },
+      profiles: stateStore.profiles(id),
+      nodes: nodes(),
+      neededWays: this.#deps.neededWays(task),
       wayLimit: Math.min(
         ...lineageOf(tenant).flatMap((each) => stateStore.tenants.get(each)?.limits.ways ?? []),
       ),

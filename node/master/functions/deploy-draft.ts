@@ -146,7 +146,10 @@ function sketchImage(
   const fields = imageFields(found, config);
   if (!fields.ok) return fields;
   const task: Task = {
-    ...{ id: random.id(), ...fields.value, secrets: [], createdAtMs: clock.nowMs() },
+    id: random.id(),
+    ...fields.value,
+    secrets: [],
+    createdAtMs: clock.nowMs(),
     ...(tenant !== DEFAULT_TENANT && { tenant }),
   };
   return succeed({ task, secrets, declared: null, inherited: null, warnings: found.warnings });
@@ -243,7 +246,11 @@ async function fromStored(
   if (!parts.ok) return badRequest(parts.error);
   const { settings: next = {}, ...others } = parts.value;
   const task: Task = {
-    ...{ ...carried, ...others, id: deps.random.id(), secrets: [], createdAtMs: deps.clock.nowMs() },
+    ...carried,
+    ...others,
+    id: deps.random.id(),
+    secrets: [],
+    createdAtMs: deps.clock.nowMs(),
     ...((settings !== undefined || Object.keys(next).length > 0) && { settings: next }),
   };
   const { inherited } = common;

@@ -186,12 +186,10 @@ export function imageFields(
   );
   if (!parts.ok) return badRequest(parts.error);
   return succeed({
-    ...{
-      name: config.name ?? defaultName,
-      command: config.command ?? commandOfImage(image),
-      ...file,
-      ...parts.value,
-    },
+    name: config.name ?? defaultName,
+    command: config.command ?? commandOfImage(image),
+    ...file,
+    ...parts.value,
     deployment: { handler: handlerOf(mode.value, variant, config), dependencies: null, image },
   });
 }
@@ -201,7 +199,9 @@ function handlerOf(mode: ImageMode, variant: ImageVariant, config: FunctionConfi
   const { serve: command, port = choosePort(variant), event_path: eventPath } = config;
   if (mode === 'server')
     return {
-      ...{ runtime: 'http', file: 'image', name: 'server' },
+      runtime: 'http',
+      file: 'image',
+      name: 'server',
       ...(command !== undefined && { command }),
       ...(port !== undefined && { port }),
       ...(eventPath !== undefined && { eventPath }),

@@ -146,7 +146,12 @@ export class DeployService {
     if (!verdict.ok) return fail({ ...verdict.error, message: withAdvice(verdict.error.message, advice) });
     const kept = cleanup.move();
     return succeed({
-      ...{ task, isNew: same === undefined, pending, build, commandRuns, dropped },
+      task,
+      isNew: same === undefined,
+      pending,
+      build,
+      commandRuns,
+      dropped,
       verification: verdict.value.verification,
       warnings: [...warnings, ...verdict.value.warnings],
       [Symbol.asyncDispose]: () => kept.disposeAsync(),

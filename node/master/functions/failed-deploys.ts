@@ -68,7 +68,10 @@ export class FailedDeploys {
     const { tenant } = attempt;
     if (!isTenant(stateStore, tenant)) return;
     const failure = {
-      ...{ ...attempt, id: random.id(), failedAtMs: clock.nowMs(), superseded: false },
+      ...attempt,
+      id: random.id(),
+      failedAtMs: clock.nowMs(),
+      superseded: false,
       summary: shorten(message.split('\n', 1).join(''), FAILURE_LIMITS.summaryCharacters),
       output: shorten(message, FAILURE_LIMITS.outputCharacters),
     };
@@ -140,7 +143,8 @@ export class RecordingDeployService extends DeployService {
   ): Promise<Answer<readonly Deployed[]>> {
     const committed = await super.commit(prepared, write);
     for (const { task } of prepared) {
-      const [tenant, functionName] = [tenantOf(task), task.name];
+      const tenant = tenantOf(task);
+      const functionName = task.name;
       if (committed.ok) this.failures.supersede(tenant, functionName);
       else if (committed.error !== OUTDATED)
         this.failures.add({ tenant, functionName, stage: 'commit', runId: null }, committed.error);

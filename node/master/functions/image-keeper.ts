@@ -88,7 +88,8 @@ export class ImageKeeper {
 
   /** Describes a pull by the master. It takes the layers that the owner has stored from the blob store. */
   pullOf(task: Task, image: Image, variant: ImageVariant): Answer<Pull> {
-    const [tenant, { source }] = [tenantOf(task), image];
+    const tenant = tenantOf(task);
+    const { source } = image;
     const login = source ? openLogin({ tenant, registry: source.registry }, this.#deps) : succeed(null);
     if (!login.ok) return fail({ code: 'UNAVAILABLE', message: login.error.message });
     const owner = ownerOfImage(tenant, image);
@@ -156,7 +157,8 @@ export class ImageKeeper {
     for (const task of stateStore.tasks().toReversed()) {
       const image = task.deployment?.image;
       if (image === undefined || task.staged || this.#lacking(image).length === 0) continue;
-      const [tenant, key] = [tenantOf(task), keyOf(task, image)];
+      const tenant = tenantOf(task);
+      const key = keyOf(task, image);
       pending.add(key);
       if (this.#busyTenants.has(tenant) || (this.#retries.get(key)?.atMs ?? 0) > clock.monotonicMs())
         continue;

@@ -34,7 +34,10 @@ export async function withBuiltCode(
   const { derived = [] } = sketch.value;
   const revision = source.deployment?.revision;
   const task: Task = {
-    ...{ ...source, ...file, fileName: CODE_FILE, command },
+    ...source,
+    ...file,
+    fileName: CODE_FILE,
+    command,
     ...(entry !== undefined && { entry }),
     ...(derived.length > 0 && { settings: { ...source.settings, ...settings } }),
     ...(deployment && { deployment: { ...deployment, ...(revision !== undefined && { revision }) } }),

@@ -42,8 +42,11 @@ export function projectSources(
         createdBy: by,
         ...eventFormat(settings, stateStore),
       }),
-      ...{ settings, paused: isKept ? stored.paused : paused, project: { name, paused } },
-      ...{ revision: (stored?.revision ?? 0) + 1, updatedAtMs: nowMs },
+      settings,
+      paused: isKept ? stored.paused : paused,
+      project: { name, paused },
+      revision: (stored?.revision ?? 0) + 1,
+      updatedAtMs: nowMs,
     };
   });
 }

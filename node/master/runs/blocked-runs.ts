@@ -83,7 +83,8 @@ export class BlockedRuns {
   /** Returns true, and tracks the run, if a queued run must not be placed yet. */
   block(run: Run): boolean {
     const { id } = run.spec;
-    const [nowMs, deadline] = [this.#deps.clock.nowMs(), deadlineOf(run)];
+    const nowMs = this.#deps.clock.nowMs();
+    const deadline = deadlineOf(run);
     const notBeforeMs = retryTimeOf(run, nowMs);
     if (Number.isFinite(deadline)) this.#scheduleCheck(id, deadline);
     if (notBeforeMs > nowMs) this.#scheduleCheck(id, notBeforeMs);

@@ -113,7 +113,8 @@ export class MeasuredUse implements Measurements {
   }
 
   heldOn(node: NodeId): { readonly runs: number; readonly memoryBytes: number } {
-    let [runs, memoryBytes] = [0, 0];
+    let runs = 0;
+    let memoryBytes = 0;
     for (const { demand, count } of this.#groups.get(node)?.values() ?? []) {
       const need = this.needOf(demand);
       runs += need === null ? 0 : count;

@@ -141,7 +141,8 @@ export class Reconciler {
         await this.#deps.dispatcher.send(run);
       else if (isFromEarlierMaster || acknowledged.has(keyOf(run))) gone.push(run);
     }
-    const [lost, missing] = [gone.filter(predatesBoot), gone.filter((run) => !predatesBoot(run))];
+    const lost = gone.filter(predatesBoot);
+    const missing = gone.filter((run) => !predatesBoot(run));
     await this.#requeueAll(node, missing, 'its node no longer has it');
     await this.#requeueAll(node, lost, 'its node was restarted', bootedAtMs);
     if (!this.#stop) return;

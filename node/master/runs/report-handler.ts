@@ -94,7 +94,11 @@ export class ReportHandler {
     const { runId, attempt } = fence;
     const atMs = this.#deps.clock.nowMs();
     return this.#propose({
-      ...{ type: 'run-requeue', runId, attempt, reason: 'its node was stopped', atMs },
+      type: 'run-requeue',
+      runId,
+      attempt,
+      reason: 'its node was stopped',
+      atMs,
       // The node may have started a release command or one-off command, which must not run twice.
       ...(run.spec.argv === undefined && { excused: true }),
     });
@@ -131,8 +135,13 @@ export class ReportHandler {
       const reason = error ?? 'its node could not start it';
       const atMs = this.#deps.clock.nowMs();
       return this.#propose({
-        ...{ type: 'run-requeue', runId, attempt, reason, atMs },
-        ...{ excused: true, unfit: true },
+        type: 'run-requeue',
+        runId,
+        attempt,
+        reason,
+        atMs,
+        excused: true,
+        unfit: true,
       });
     }
     const files = this.#filesOf(from, report);
@@ -162,7 +171,13 @@ export class ReportHandler {
     const ids =
       rivalOf !== undefined && state === 'succeeded' ? { runId: rivalOf.runId, rival: runId } : { runId };
     return this.#propose({
-      ...{ type: 'run-finish', ...ids, attempt, term, state, error, atMs },
+      type: 'run-finish',
+      ...ids,
+      attempt,
+      term,
+      state,
+      error,
+      atMs,
       result: result && { ...result.value, ...alignTimestamps(result.value, placedAtMs, atMs) },
     });
   }

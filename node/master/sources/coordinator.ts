@@ -52,7 +52,8 @@ export class SourceCoordinator {
     { reports, isLeaving }: Extract<ControlRequest, { type: 'source-sync' }>,
   ): ControlResponse {
     const { stateStore, clock } = this.#deps;
-    const [nowMs, previous] = [clock.monotonicMs(), this.#nodes.get(from)];
+    const nowMs = clock.monotonicMs();
+    const previous = this.#nodes.get(from);
     for (const report of reports) {
       const totals = this.#totals.get(report.id) ?? NO_TOTALS;
       this.#totals.set(report.id, addReport(totals, report, previous?.reports.get(report.id)));

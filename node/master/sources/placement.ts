@@ -26,7 +26,10 @@ export interface PlacementView {
 }
 
 export const placedOn = (nodes: readonly NodeId[], nowMs: number): Placement => ({
-  ...{ nodes, changedAtMs: nowMs, busyAtMs: nowMs, connectedAtMs: nowMs },
+  nodes,
+  changedAtMs: nowMs,
+  busyAtMs: nowMs,
+  connectedAtMs: nowMs,
 });
 
 /** A source has one node, gains one at a time while that shortens its backlog, and loses one at a time when quiet. */

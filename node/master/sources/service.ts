@@ -101,7 +101,8 @@ export class SourceService {
     const added = settings.kafka?.brokers.find((each) => !stored?.settings.kafka?.brokers.includes(each));
     if (added !== undefined && credentials === undefined && stored?.secrets.length)
       return conflict(`the stored credentials are not sent to the new broker ${added}; give them again`);
-    const [id, nowMs] = [stored?.id ?? random.id(), clock.nowMs()];
+    const id = stored?.id ?? random.id();
+    const nowMs = clock.nowMs();
     const sealed = credentials && (await secretService.seal(`trigger ${id}`, toSecrets(credentials)));
     if (sealed?.ok === false) return sealed;
     const source: EventSource = {

@@ -39,8 +39,10 @@ export function addReport(
   const isNewer = (report.lastFailure?.atMs ?? -1) >= (totals.lastFailure?.atMs ?? 0);
   return {
     counts: {
-      ...{ succeeded: sum('succeeded'), failed: sum('failed') },
-      ...{ filtered: sum('filtered'), deadLettered: sum('deadLettered') },
+      succeeded: sum('succeeded'),
+      failed: sum('failed'),
+      filtered: sum('filtered'),
+      deadLettered: sum('deadLettered'),
     },
     lastFailure: isNewer ? report.lastFailure : totals.lastFailure,
   };
@@ -72,6 +74,9 @@ export function statusOf(
     backlog: backlogs.length === 0 ? null : Math.min(...backlogs),
     inProgress: reports.reduce((sum, report) => sum + report.inProgress, 0),
     messagesPerSecond: Number(active.reduce((sum, report) => sum + report.messagesPerSecond, 0).toFixed(1)),
-    ...{ ...counts, lastFailure, blockedPartitions, nodes: active.map(({ node }) => node) },
+    ...counts,
+    lastFailure,
+    blockedPartitions,
+    nodes: active.map(({ node }) => node),
   };
 }

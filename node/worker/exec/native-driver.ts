@@ -211,7 +211,13 @@ async function supervise(
     truncated: isTruncated[stream],
   });
   return {
-    ...{ exitStatus, executionTimeNs, usage, killed, terminated, outOfMemoryAtBytes, overDisk },
+    exitStatus,
+    executionTimeNs,
+    usage,
+    killed,
+    terminated,
+    outOfMemoryAtBytes,
+    overDisk,
     isUnexecuted: !begun.ok,
     isNoExec,
     isGone: isContained && isRemoved,

@@ -220,7 +220,11 @@ export class ProcessExecutor implements Executor {
         ? spawnDriver({ ...supervisorDeps, pipes: this.#pipes, shell })
         : nativeDriver(isolator.launcher, supervisorDeps);
     this.#ready = {
-      ...{ isolator, driver, searchPath, clock, logger },
+      isolator,
+      driver,
+      searchPath,
+      clock,
+      logger,
       capabilities: driver.capabilities,
       lang: this.#options.lang ?? 'C.UTF-8',
       accounts: await readAccounts(),

@@ -156,7 +156,11 @@ export class BorrowedRun {
     if (!this.#isNew) submit();
     process.countRun(this.#isWarm);
     return succeed({
-      ...{ pid: process.pid, isolation: process.isolation, isWarm: this.#isWarm, startedAtMs, ended },
+      pid: process.pid,
+      isolation: process.isolation,
+      isWarm: this.#isWarm,
+      startedAtMs,
+      ended,
       ...(process.priority && { priority: process.priority }),
       cpus: process.cpus.length === 0 ? [] : this.#process.cpus,
       preparedAtMs: this.#isNew ? process.preparedAtMs : startedAtMs,

@@ -112,7 +112,8 @@ export class Shares<H extends Holder> {
   #take(candidates: readonly H[], rankOf: (holder: H) => readonly number[]): H | undefined {
     let best: { readonly holder: H; readonly rank: readonly number[] } | undefined;
     for (const holder of candidates) {
-      const [rank, bestRank] = [rankOf(holder), best?.rank];
+      const rank = rankOf(holder);
+      const bestRank = best?.rank;
       const lead = rank.map((each, at) => each - (bestRank?.[at] ?? -1)).find(Boolean) ?? 0;
       if (lead > 0) best = { holder, rank };
     }

@@ -363,7 +363,8 @@ export class HandlerProcess {
   /** A planned end. A running web server or worker gets SIGTERM and its grace period; any other process is killed at once. */
   stop(fault: Fault | null = null): void {
     if (this.isStopped()) return;
-    const [{ order }, resident] = [this, this.#resident];
+    const { order } = this;
+    const resident = this.#resident;
     const { graceMs = DEFAULT_GRACE_MS } = order;
     const isWorker = order.processType !== undefined;
     const hasGrace = isWorker || (isServer(order) && hasBehaviour(order, 'gracefulStop'));

@@ -81,7 +81,8 @@ export class LoadGate {
     return this.#clock.every(CHECK_MS, () => {
       if (this.#clock.monotonicMs() - sinceMs >= MAX_TURN_MS) return this.leave(process);
       if (process.resident === null) return;
-      const [before, sample] = [runnableMs, process.resident.sample()];
+      const before = runnableMs;
+      const sample = process.resident.sample();
       runnableMs =
         sample === null ? 0 : sample.cpuMs + sample.queuedMs + (process.resident.priority?.pausedMs ?? 0);
       if (sample === null || (!sample.isRunnable && runnableMs - before < CHECK_MS / 2)) this.leave(process);

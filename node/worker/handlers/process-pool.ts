@@ -94,7 +94,8 @@ export class ProcessPool {
    * calls is preferred. Ties go to the most recently used process, so that surplus processes expire.
    */
   find(order: Dispatch, accepts: (process: HandlerProcess) => boolean): HandlerProcess | null {
-    const [secrets, settings] = [secretsOf(order), settingsOf(order)];
+    const secrets = secretsOf(order);
+    const settings = settingsOf(order);
     const isBetter = (a: HandlerProcess, b: HandlerProcess): boolean =>
       (Number(b.owner !== null) - Number(a.owner !== null) || a.usedAtMs - b.usedAtMs) > 0;
     let best: HandlerProcess | null = null;
@@ -123,14 +124,19 @@ export class ProcessPool {
     const applicant = this.#applicant(order, placement.forCalls === true);
     const own = { ...order, runId: `resident${random.id().slice(-16)}`, attempt: 1, parameters: null };
     const family = this.#families.get(order) ?? {
-      ...{ taskId, domain, cpus: placement.cpus.length, concurrency: scalingOf(order).concurrency },
+      taskId,
+      domain,
+      cpus: placement.cpus.length,
+      concurrency: scalingOf(order).concurrency,
       path: applicant.path,
       meter: new UseMeter(() => executor.readLoopDelayMs?.() ?? 0),
       processes: new Map(),
     };
     family.path = applicant.path;
     const process: HandlerProcess = new HandlerProcess(own, placement, {
-      ...{ executor, clock, gate: this.#gate },
+      executor,
+      clock,
+      gate: this.#gate,
       admit: (killed) =>
         this.#admission.admit(applicant, {
           allocate: () => executor.allocateUser(own.runId, own.attempt),
@@ -201,7 +207,11 @@ export class ProcessPool {
     const { taskId } = owner;
     const isFirst = !this.#families.processes(taskId).some(({ takesWork }) => takesWork);
     return {
-      ...{ taskId, key: taskId, path: pathOf(owner), isFirst, mayWait: forCalls },
+      taskId,
+      key: taskId,
+      path: pathOf(owner),
+      isFirst,
+      mayWait: forCalls,
       isEssential: isFirst || !forCalls,
       validMs: REQUEST_MS[forCalls ? 'calls' : 'runs'],
     };

@@ -57,7 +57,8 @@ export class ScarceResource {
    */
   reclaim(request: Request, size: number, missing: number): Progress {
     const nowMs = this.#deps.clock.monotonicMs();
-    const [shares, claim] = [this.#shares(), { ...request, size }];
+    const shares = this.#shares();
+    const claim = { ...request, size };
     this.shortAtMs = nowMs;
     let progress: Progress = 'none';
     let left = missing + this.#sumWaiting(request, (order, isOlder) => order === 0 && isOlder);
@@ -113,7 +114,8 @@ export class ScarceResource {
     for (const [key, { untilMs }] of this.#waiting) if (untilMs <= nowMs) this.#waiting.delete(key);
     if (this.#waiting.size === 0) return 0;
     const shares = this.#shares();
-    let [sum, isOlder] = [0, true];
+    let sum = 0;
+    let isOlder = true;
     for (const [key, { path, size }] of this.#waiting)
       if (key === request.key) isOlder = false;
       else if (counts(shares.compare(path, request.path), isOlder)) sum += size;

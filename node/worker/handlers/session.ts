@@ -141,7 +141,8 @@ export class Session implements ProcessListener {
 
   onOutput(stream: OutputStream, bytes: Buffer): void {
     if (stream === 'stderr' && bytes.includes('JavaScript heap out of memory')) this.hasFullHeap = true;
-    const [owner, lineOwner] = [this.#onlyCallId(), this.#lineOwners[stream]];
+    const owner = this.#onlyCallId();
+    const lineOwner = this.#lineOwners[stream];
     const continuesLine = lineOwner !== undefined && (lineOwner === null || this.has(lineOwner));
     if (!continuesLine || lineOwner === owner) return void this.#deliver(owner, stream, bytes);
     const lineEnd = bytes.indexOf(NEWLINE) + 1 || bytes.length;

@@ -148,7 +148,8 @@ export class UseMeter {
 
   /** The CPU time of direct calls since the previous call of this method. Returns null if no process has worked. */
   takeCpuMs(): number | null {
-    let [allMs, directMs] = [0, 0];
+    let allMs = 0;
+    let directMs = 0;
     for (const [process, reading] of this.#readings) {
       const { busyMs } = process.activity;
       allMs += busyMs - reading.reportedMs;
@@ -157,7 +158,8 @@ export class UseMeter {
       this.#weighDelay(reading, busyMs);
     }
     if (allMs === 0) return null;
-    const [{ busyMs, cpuMs }, unread] = [this.#sums, this.#unread];
+    const { busyMs, cpuMs } = this.#sums;
+    const unread = this.#unread;
     unread.busyMs += allMs;
     const hasComputed = unread.busyMs * cpuMs >= READ_AFTER.cpuMs * busyMs;
     const isUncertain = busyMs < MIN_BUSY_MS + this.#stallsMs;
@@ -179,7 +181,8 @@ export class UseMeter {
 
   #update(process: Metered, reading: Reading): void {
     const { activity } = process;
-    const [before, sample] = [reading.sample, this.#read(process)];
+    const before = reading.sample;
+    const sample = this.#read(process);
     if (sample === null) return;
     const cpuMs = Math.max(0, sample.cpuMs - (before?.cpuMs ?? 0));
     const runnableMs = cpuMs + Math.max(0, sample.queuedMs - (before?.queuedMs ?? 0));

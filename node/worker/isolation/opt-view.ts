@@ -33,7 +33,8 @@ export function optMounts(source: string, occupied: readonly string[]): OptMount
 
 function childrenOf(parent: OptMount): OptMount[] {
   return readdirSync(parent.source, { withFileTypes: true }).map((entry) => {
-    const [source, path] = [join(parent.source, entry.name), join(parent.path, entry.name)];
+    const source = join(parent.source, entry.name);
+    const path = join(parent.path, entry.name);
     // A bind mount would follow the link on the node.
     if (entry.isSymbolicLink()) return { kind: 'link', source: readlinkSync(source), path };
     return { kind: entry.isDirectory() ? 'directory' : 'file', source, path };

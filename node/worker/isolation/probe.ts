@@ -117,7 +117,8 @@ export async function probeLacks(isolator: Isolator, context: ProbeContext): Pro
   }
   const owner = isolator.ownerOf(probeUser(context.parts.identity));
   const port = await tryProgram(isolator, context, {
-    ...{ directory: isolator.root, script: [':'] },
+    directory: isolator.root,
+    script: [':'],
     access: { cwd: '/', network: true, privatePort: 1 },
   });
   const layer = await inDirectory(isolator, context, async (directory) => {

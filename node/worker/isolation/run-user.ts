@@ -108,7 +108,8 @@ async function readTable(name: 'passwd' | 'group'): Promise<string> {
 
 /** Returns the daemon's own user. A user without a passwd entry, as is common in containers, is named by its uid. */
 function ownUser(): RunUser {
-  const [uid, gid] = [process.geteuid?.() ?? -1, process.getegid?.() ?? -1];
+  const uid = process.geteuid?.() ?? -1;
+  const gid = process.getegid?.() ?? -1;
   return { name: orNull(() => userInfo().username) ?? String(uid), uid, gid };
 }
 

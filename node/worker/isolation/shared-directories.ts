@@ -138,7 +138,8 @@ async function findIpc(uid: number): Promise<string[]> {
     IPC_TABLES.map(async ([table, column, option]) => {
       const text = await readFile(`/proc/sysvipc/${table}`, 'latin1').catch(() => '');
       const [head = '', ...rows] = text.split('\n').map((line) => line.trim().split(/\s+/));
-      const [idAt, uidAt] = [head.indexOf(column), head.indexOf('uid')];
+      const idAt = head.indexOf(column);
+      const uidAt = head.indexOf('uid');
       return rows.filter((row) => row[uidAt] === String(uid)).flatMap((row) => [option, row[idAt] ?? '']);
     }),
   );

@@ -76,7 +76,8 @@ export class UidSharing {
     if (leftMs < -REQUEST_MS.valid && target !== '') orNull(() => rmSync(path));
     const overlaps = first <= this.#range.last && last >= this.#range.first;
     if (leftMs <= 0 || leftMs > 2 * REQUEST_MS.valid || !overlaps) return [];
-    const [key, step] = [`${name} ${target}`, stepFor(held, otherHeld)];
+    const key = `${name} ${target}`;
+    const step = stepFor(held, otherHeld);
     const allowed = this.#allowed.get(key) ?? (step > 0 ? held - step : otherHeld + 1);
     return [[key, allowed]];
   }

@@ -193,8 +193,11 @@ export class WarmPool {
 }
 
 const newBucket = ({ taskId }: LaunchSpec): Bucket => ({
-  ...{ taskId, ready: [], warming: 0 },
-  ...{ usedAtMs: LONG_AGO, cooldownUntilMs: LONG_AGO },
+  taskId,
+  ready: [],
+  warming: 0,
+  usedAtMs: LONG_AGO,
+  cooldownUntilMs: LONG_AGO,
 });
 
 /** Runs with the same key differ only in their input. The task id suffices, because a task's file never changes. */

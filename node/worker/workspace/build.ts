@@ -94,7 +94,8 @@ export const buildTreeStep: StepFactory = (run, { isolator }) => {
   if (order.build?.stage !== 'build') return null;
   return {
     async prepare(plan) {
-      const [source, tree] = [sourceOf(run), join(directory, 'tree')];
+      const source = sourceOf(run);
+      const tree = join(directory, 'tree');
       const unpacked = plan.access.bundles?.code;
       await makeDirectory(tree, owner);
       if (isolator.sandboxed && unpacked !== undefined) {

@@ -28,7 +28,8 @@ export function withNodeModules(code: BundleSource, entry: string, environment: 
   const parents = ['.', ...ancestorsOf([entry])];
   async function apply(root: string): Promise<void> {
     for (const parent of parents) {
-      const [directory, link] = [join(root, parent), join(root, parent, 'node_modules')];
+      const directory = join(root, parent);
+      const link = join(root, parent, 'node_modules');
       if (!(await find(directory))?.isDirectory() || (await find(link))) return;
       if (await find(join(directory, 'package.json'))) await symlink(join(environment, 'node_modules'), link);
     }

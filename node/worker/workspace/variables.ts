@@ -45,8 +45,12 @@ export const variablesStep: StepFactory = (
       : merge(ofRuntime, { ...('PATH' in ofRuntime && { PATH: searchPath }), ...ofTask });
     const isDirect = capabilities.has('direct-exec');
     plan.environment = {
-      ...{ PATH: searchPath, HOME: homeOf(run, plan), TMPDIR: usesPath ? temporary : '/tmp', LANG: lang },
-      ...{ USER: user, LOGNAME: user },
+      PATH: searchPath,
+      HOME: homeOf(run, plan),
+      TMPDIR: usesPath ? temporary : '/tmp',
+      LANG: lang,
+      USER: user,
+      LOGNAME: user,
       ...(isDirect && untrusted),
       ...plan.environment,
       ...(order.resident ? residentVariables(order) : variablesOf(order)),

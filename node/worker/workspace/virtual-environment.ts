@@ -57,16 +57,14 @@ export const virtualEnvironmentStep: StepFactory = ({ order, directory: runDirec
         !language.programNames.includes(order.command.split(' ', 1)[0] ?? '');
       const directory = join(runDirectory, 'venv');
       const entries = virtualEnvironmentOf({
-        ...{
-          directory,
-          installed,
-          packages,
-          project,
-          layers,
-          hasFallbacks,
-          kept,
-          codeDirectory: plan.codeDirectory,
-        },
+        directory,
+        installed,
+        packages,
+        project,
+        layers,
+        hasFallbacks,
+        kept,
+        codeDirectory: plan.codeDirectory,
         launcher: hasConventions && (isServer(order) || order.build !== undefined) ? LAUNCHER : undefined,
         baseExecutable: await realpath(installed.executable),
         hasNodePackages: isShellProgram || (packages?.entries.includes(NODE_PACKAGES_FILE) ?? true),

@@ -77,7 +77,8 @@ export function modelledCycles(
 /** Quantile loss of the slowdowns, plus the squared log error of the time with all ways. */
 function lossOf(curve: HardwareCurve, costs: CostModel): number {
   const modelled = modelledCycles(curve, costs);
-  const [full, real] = [modelled.at(-1) ?? 1, curve.cycles.at(-1) ?? 1];
+  const full = modelled.at(-1) ?? 1;
+  const real = curve.cycles.at(-1) ?? 1;
   return curve.cycles.reduce(
     (sum, cycles, i) => {
       const allowed = 2 * Math.max(0, (modelled[i] ?? full) / full - 1);

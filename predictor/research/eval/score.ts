@@ -57,7 +57,9 @@ function bandOf({ slowdown, quantiles }: Answer, truth: Truth): Band | null {
   const high = quantileCurve({ slowdown, quantiles }, 0.95);
   const band = { all: 0, allCovered: 0, wide: 0, wideCovered: 0 };
   for (const way of truth.measured) {
-    const [from = 1, to = 1, actual = 1] = [low[way - 1], high[way - 1], truth.slowdown[way - 1]];
+    const from = low[way - 1] ?? 1;
+    const to = high[way - 1] ?? 1;
+    const actual = truth.slowdown[way - 1] ?? 1;
     const covered = from <= actual + POINT && actual <= to + POINT ? 1 : 0;
     band.all += 1;
     band.allCovered += covered;

@@ -43,7 +43,8 @@ export function tradeOffSvg({ lines, chosen }: TradeOffPicture): string {
   );
   const below = HEIGHT - PLOT.bottom;
   const shareOf = (value: number, grid: readonly number[]): number => {
-    const [first = 0, last = 1] = [grid[0], grid.at(-1)];
+    const first = grid[0] ?? 0;
+    const last = grid.at(-1) ?? 1;
     return (value - first) / (last - first);
   };
   const x = (ratio: number): number =>
@@ -71,7 +72,8 @@ export function tradeOffSvg({ lines, chosen }: TradeOffPicture): string {
       ),
     ),
     ...lines.map(({ name }, i) => {
-      const [left, line] = [PLOT.left + i * 215, below + 48];
+      const left = PLOT.left + i * 215;
+      const line = below + 48;
       return `<path class="line${i}" d="M${left},${line - 4}h20"/><text x="${left + 26}" y="${line}">${escapeXml(name)}</text>`;
     }),
   ];

@@ -51,7 +51,8 @@ export function policiesSvg(rows: readonly Row[]): string {
       })),
   }));
   const gains = [0, ...lines.flatMap(({ points }) => points.map(({ gain }) => gain))];
-  const [low, high] = [Math.floor(Math.min(...gains) / STEP), Math.ceil(Math.max(...gains) / STEP)];
+  const low = Math.floor(Math.min(...gains) / STEP);
+  const high = Math.ceil(Math.max(...gains) / STEP);
   const below = HEIGHT - PLOT.bottom;
   const x = (functions: number): number => {
     const place = columns.indexOf(functions) / Math.max(1, columns.length - 1);

@@ -36,9 +36,11 @@ async function measure(system: System, seconds: number): Promise<Sample> {
   const one = await wrk(system, 1, SECONDS.one);
   await wrk(system, CONNECTIONS, SECONDS.rampUp);
   const pathsBefore = await system.gatewayCalls?.();
-  const [before, startMs] = [daemons.map(daemonCpu), performance.now()];
+  const before = daemons.map(daemonCpu);
+  const startMs = performance.now();
   const many = await wrk(system, CONNECTIONS, seconds);
-  const [after, elapsedMs] = [daemons.map(daemonCpu), performance.now() - startMs];
+  const after = daemons.map(daemonCpu);
+  const elapsedMs = performance.now() - startMs;
   const paths = await system.gatewayCalls?.();
   const taken = (path: string): number => (paths?.[path] ?? 0) - (pathsBefore?.[path] ?? 0);
   const allTaken = Object.keys(paths ?? {}).reduce((sum, path) => sum + taken(path), 0);

@@ -26,7 +26,8 @@ export async function hop(): Promise<void> {
   await deploy(user, 'double.py', '--max-instances', '1');
   const { master, host } = await eventually('an instance on a follower', async () => {
     await callOnce(endpointOf(cluster.first));
-    const [master, { node }] = [await cluster.master(), (await instancesOf(cluster.first)).at(-1)];
+    const master = await cluster.master();
+    const { node } = (await instancesOf(cluster.first)).at(-1);
     if (node !== master.name)
       return { master, host: cluster.nodes.find(({ name }) => name === node) ?? assert.fail() };
     for (const verb of ['drain', 'undrain']) await user.ok(verb, node);
@@ -57,7 +58,8 @@ export async function cold(): Promise<void> {
     ['double.mjs', process.execPath, 'double.mjs'],
   ] as const) {
     await deploy(user, file, '--idle-timeout', '0', '--no-verify');
-    const [ours, bare]: [number[], number[]] = [[], []];
+    const ours: number[] = [];
+    const bare: number[] = [];
     for (let round = 0; round < COLD_STARTS; round++) {
       await eventually('zero instances', async () => (await instancesOf(user.node)).length === 0);
       const startMs = performance.now();
@@ -83,7 +85,9 @@ export async function soak(total: number): Promise<void> {
   using user = new FunctionUser(node);
   await deploy(user, 'double.py');
   const rows = [];
-  for (let [calls, failed] = [0, 0]; ; ) {
+  let calls = 0;
+  let failed = 0;
+  for (;;) {
     const { heapUsed, rss } = await readMemory();
     rows.push({
       calls,

@@ -72,7 +72,8 @@ export async function startGraphile(stack: AsyncDisposableStack): Promise<Durabl
   stack.defer(() => utils.release());
 
   const completed = new EventEmitter();
-  let [submitted, succeeded] = [0, 0];
+  let submitted = 0;
+  let succeeded = 0;
   runner.events.on('job:success', () => succeeded++);
   runner.events.on('job:complete', ({ job }) => completed.emit(job.payload.id));
   const runBatch = (count: number): Promise<unknown> => {

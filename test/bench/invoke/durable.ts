@@ -77,7 +77,8 @@ async function closedLoop(system: DurableSystem, seconds: number): Promise<numbe
 }
 
 async function measure(work: () => Promise<number>): Promise<Omit<DurableResult, 'system' | 'load'>> {
-  const [cpuMs, startMs] = [treeCpuMs(), performance.now()];
+  const cpuMs = treeCpuMs();
+  const startMs = performance.now();
   const runs = await work();
   return {
     runs,

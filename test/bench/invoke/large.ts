@@ -23,7 +23,8 @@ export async function large(): Promise<void> {
   const term = async (): Promise<number> => (await cluster.first.get('/cluster')).json.term;
   const rows = [];
   for (let round = 0; round < ROUNDS; round++) {
-    const [before, startMs] = [await term(), performance.now()];
+    const before = await term();
+    const startMs = performance.now();
     const failures = await Promise.all(Array.from({ length: CALLS }, (_, index) => call(index)));
     const ms = Math.round(performance.now() - startMs);
     rows.push({ ms, failed: failures.reduce((a, b) => a + b), elections: (await term()) - before });

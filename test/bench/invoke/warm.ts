@@ -43,11 +43,13 @@ const ROWS: Readonly<Record<string, Row>> = {
   'python-no-gateways': { peer: 'python', setup: 'no gateways', start: python },
   'python-benchmarked': { peer: 'python', goal: 1, start: (setup) => profiled(setup, 'benchmarked') },
   'python-guaranteed': {
-    ...{ peer: 'python', setup: 'emulated cache' },
+    peer: 'python',
+    setup: 'emulated cache',
     start: (setup) => profiled(setup, 'guaranteed', '--max-slowdown', '1.1'),
   },
   'python-local-user': {
-    ...{ peer: 'python', goal: 0.9 },
+    peer: 'python',
+    goal: 0.9,
     start: (setup) => python(setup).then(({ token: _token, ...system }) => system),
   },
   'python-url': { peer: 'python', goal: 0.8, start: pythonUrl },
@@ -87,7 +89,8 @@ export async function warm(
 
 async function measure(names: readonly string[], baseline?: string, durations?: Durations): Promise<void> {
   await using stack = new AsyncDisposableStack();
-  const [ours, theirs] = [new Setups(stack), baseline && new Setups(stack, join(baseline, 'dist/fsched.js'))];
+  const ours = new Setups(stack);
+  const theirs = baseline && new Setups(stack, join(baseline, 'dist/fsched.js'));
   const systems: Record<string, System> = {};
   for (const [name, { setup = 'usual', start, peer, goal }] of Object.entries(ROWS)) {
     if (!names.includes(name)) continue;

@@ -17,13 +17,21 @@ import { AT_ONCE, type System } from './system.ts';
 import { findProgram } from './tools.ts';
 
 async function writeConfig(directory: string, munge: string): Promise<string> {
-  const [controllerPort, nodePort] = [await ownPort(), await ownPort()];
-  const [host, user] = [hostname(), userInfo().username];
+  const controllerPort = await ownPort();
+  const nodePort = await ownPort();
+  const host = hostname();
+  const user = userInfo().username;
   const settings = {
-    ...{ ClusterName: 'bench', SlurmctldHost: `${host}(127.0.0.1)`, AuthInfo: `socket=${munge}` },
-    ...{ SlurmctldPort: controllerPort, SlurmdPort: nodePort, SlurmUser: user, SlurmdUser: user },
+    ClusterName: 'bench',
+    SlurmctldHost: `${host}(127.0.0.1)`,
+    AuthInfo: `socket=${munge}`,
+    SlurmctldPort: controllerPort,
+    SlurmdPort: nodePort,
+    SlurmUser: user,
+    SlurmdUser: user,
     CommunicationParameters: 'NoCtldInAddrAny,NoInAddrAny',
-    ...{ ProctrackType: 'proctrack/linuxproc', TaskPlugin: 'task/none' },
+    ProctrackType: 'proctrack/linuxproc',
+    TaskPlugin: 'task/none',
     StateSaveLocation: join(directory, 'state'),
     SlurmdSpoolDir: join(directory, 'spool'),
     SlurmctldPidFile: join(directory, 'slurmctld.pid'),

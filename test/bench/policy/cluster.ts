@@ -124,8 +124,13 @@ export async function startCluster(
       const task = stateStore.task(program.name) ?? assert.fail();
       const plan = planner.plan(task, { command: null, inputSize: 1, maxSlowdown });
       const spec = specOf({
-        ...{ id, taskId: task.id, inputSize: 1, createdAtMs: clock.nowMs() },
-        ...{ ways: plan.ways, sensitive: plan.sensitive, choice: recordedChoice(plan) },
+        id,
+        taskId: task.id,
+        inputSize: 1,
+        createdAtMs: clock.nowMs(),
+        ways: plan.ways,
+        sensitive: plan.sensitive,
+        choice: recordedChoice(plan),
         ...(plan.yields && { yields: true }),
       });
       assert.ok((await scheduler.admit(spec)).ok);

@@ -30,7 +30,8 @@ function tableOf(program: Program): readonly number[] {
 export function slowdownsIn(programs: readonly Program[], bytes: number, fullBytes: number): number[] {
   const all = programs.map(tableOf);
   const total = (step: number): number => all.reduce((sum, table) => sum + (table[step] ?? 0), 0);
-  let [low, high] = [0, LIFETIMES.length - 1];
+  let low = 0;
+  let high = LIFETIMES.length - 1;
   while (high - low > 1) {
     const middle = (low + high) >> 1;
     if (total(middle) < bytes) low = middle;

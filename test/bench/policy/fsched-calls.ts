@@ -74,8 +74,15 @@ export const fschedCalls =
     const hosted = new Map<string, Hosted>();
     for (const callee of functions)
       hosted.set(callee.name, {
-        ...{ callee, order: null, domains: null, budget: 0, processes: 0, isLoading: false },
-        ...{ idle: new Map(), calls: 0, peaks: [0, 0] },
+        callee,
+        order: null,
+        domains: null,
+        budget: 0,
+        processes: 0,
+        isLoading: false,
+        idle: new Map(),
+        calls: 0,
+        peaks: [0, 0],
       });
     const hostedOf = (name: string): Hosted => hosted.get(name) ?? assert.fail();
 

@@ -31,7 +31,8 @@ export function programOf(
   cycles: readonly number[],
   misses: readonly number[],
 ): Program {
-  const [time, missed] = [interpolated(cycles, stepBytes), interpolated(misses, stepBytes)];
+  const time = interpolated(cycles, stepBytes);
+  const missed = interpolated(misses, stepBytes);
   return { name, time, missRate: (bytes) => Math.max(LEAST_RATE, missed(bytes) / time(bytes)) };
 }
 
@@ -53,7 +54,9 @@ function interpolated(measured: readonly number[], stepBytes: number): (bytes: n
  */
 export async function hardwarePrograms(path: string): Promise<Program[]> {
   return parseHardware(await readFile(path, 'utf8')).map(({ name, cycles, misses, accesses }) => {
-    const [[time = 1], [missed = 0], [accessed = 0]] = [cycles, misses, accesses];
+    const [time = 1] = cycles;
+    const [missed = 0] = misses;
+    const [accessed = 0] = accesses;
     const extra = Math.max(0, accessed - missed);
     return programOf(
       name,

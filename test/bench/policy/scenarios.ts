@@ -55,7 +55,9 @@ export const SCENARIOS: readonly Scenario[] = SERVERS.flatMap((server) =>
   [0.6, 1.2].flatMap((load) =>
     [0, 0.25].map((streaming) => ({
       name: `${server.domains}x${server.cores} ${load > 1 ? 'saturated' : 'moderate'} ${streaming > 0 ? 'noisy' : 'quiet'}`,
-      ...{ server, load, streaming },
+      server,
+      load,
+      streaming,
     })),
   ),
 );

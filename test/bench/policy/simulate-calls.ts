@@ -109,7 +109,8 @@ export async function simulateCalls(
   const clock = new EventClock(1_700_000_000_000);
   const policy = await create(server, clock, traffic);
   const costs = new MemoryCosts(server);
-  const [comingCalls, comingJobs] = [traffic.calls.toReversed(), traffic.batch.toReversed()];
+  const comingCalls = traffic.calls.toReversed();
+  const comingJobs = traffic.batch.toReversed();
   const queued = new Set<Call>();
   const started = new Set<StartedCall>();
   const runs = new Map<Job, Task>();

@@ -16,7 +16,9 @@ export const topologyOf = ({ domains, sockets, cores, ways, wayBytes }: Server):
   source: 'sysfs',
   cpuModel: 'simulated',
   domains: Array.from({ length: domains }, (_, id) => ({
-    ...{ id, ways, wayBytes },
+    id,
+    ways,
+    wayBytes,
     socket: socketOf({ domains, sockets }, id),
     cpus: Array.from({ length: cores }, (_, core) => id * cores + core),
   })),
@@ -40,7 +42,11 @@ export function partitionsOf(
   return new PartitionManager(
     {},
     {
-      ...{ fs, topology, clock, nodeId: 'server', logger: silentLogger },
+      fs,
+      topology,
+      clock,
+      nodeId: 'server',
+      logger: silentLogger,
       note: { load: async () => null, save: async () => {} },
       threadsOf: async () => [],
       listFamilies: async () => () => [],

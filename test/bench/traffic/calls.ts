@@ -139,7 +139,8 @@ export const countProcesses = (outcomes: readonly Outcome[]): number =>
  * calls that were served.
  */
 export function tally(outcomes: readonly Outcome[]): Figure[] {
-  const [served, refused] = [outcomes.filter(isServed).length, outcomes.filter(isRefused).length];
+  const served = outcomes.filter(isServed).length;
+  const refused = outcomes.filter(isRefused).length;
   return [
     figure('served', served, 'calls'),
     figure('refused with 429 or 503', refused, 'calls', NONE),

@@ -27,7 +27,8 @@ export const logging =
         failed += result.failed;
         if (round > 0) rates[name].push(result.perSecond);
       }
-    const [silent, printing] = [quantile(rates.silent, 0.5), quantile(rates.printing, 0.5)];
+    const silent = quantile(rates.silent, 0.5);
+    const printing = quantile(rates.printing, 0.5);
     const metrics = await (await node.fetch('/metrics')).text();
     const counts = [...metrics.matchAll(/^fsched_function_logs_dropped_total\S* (\d+)/gm)];
     const dropped = counts.length === 0 ? null : counts.reduce((sum, [, count]) => sum + Number(count), 0);

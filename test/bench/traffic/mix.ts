@@ -59,7 +59,8 @@ function makeArrivals(
 
 async function watch(cluster: TestCluster, warmUpMs: number, measuredMs: number) {
   await sleep(warmUpMs);
-  const [firstIndex, startMs] = [await readCommitIndex(cluster.first), performance.now()];
+  const firstIndex = await readCommitIndex(cluster.first);
+  const startMs = performance.now();
   const memory: Memory[] = [];
   for (let leftMs = measuredMs; leftMs > 0; leftMs = startMs + measuredMs - performance.now()) {
     await sleep(Math.min(SAMPLE_EVERY_MS, leftMs));
@@ -72,7 +73,8 @@ async function watch(cluster: TestCluster, warmUpMs: number, measuredMs: number)
 export const mix: Scenario = async (settings) => {
   const random = prng(settings.seed);
   const functions = makeFunctions(random, scaled(60, settings));
-  const [warmUpMs, measuredMs] = [scaled(20_000, settings), scaled(45_000, settings)];
+  const warmUpMs = scaled(20_000, settings);
+  const measuredMs = scaled(45_000, settings);
   const arrivals = makeArrivals(random, functions, warmUpMs, warmUpMs + measuredMs);
   await using cluster = await TestCluster.of(3, AS_SHIPPED, settings.bundle);
   for (const { name, file } of functions) await deploy(cluster.first, name, file);

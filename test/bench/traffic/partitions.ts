@@ -78,8 +78,11 @@ export const guarantee: Scenario = async (settings) => {
   const event = { input_size: 40 };
   const taskId = await deploy(node, 'scan', 'scan.py', { max_slowdown: 1.05 });
   const { status, json } = await node.post('/controller/task/benchmark', {
-    ...{ task_id: taskId, command: 'python3', parameters: event },
-    ...{ profiler: 'cachegrind', executions: 2 },
+    task_id: taskId,
+    command: 'python3',
+    parameters: event,
+    profiler: 'cachegrind',
+    executions: 2,
   });
   assert.equal(status, 200, JSON.stringify(json));
   const scan = (): Promise<Outcome> => call(node, 'scan', event);

@@ -35,7 +35,8 @@ export function traceArrivals(
   const arrivals = functions.flatMap((traced, index) =>
     traced.callsByMinute.slice(first, first + minutes).flatMap((calls, minute) =>
       Array.from({ length: calls }, (_, call) => {
-        const [moment, share] = [random.next(), random.next()];
+        const moment = random.next();
+        const share = random.next();
         const atMs = MINUTE_MS * (minute + (traced.isTimer && timers === 'together' ? call / calls : moment));
         const ms = Math.min(durationAt(traced, share), minutes * MINUTE_MS + OVERRUN_MS - atMs);
         return {

@@ -33,7 +33,8 @@ export class TraceClient implements Disposable {
       const timeout = GIVE_UP_MS + (event.wait_ms ?? 0);
       const options = { method: 'POST', agent: this.#agent, headers, timeout };
       const sent = request(`${node.rest}/functions/${name}/invoke`, options, (response) => {
-        const [status, timing] = [response.statusCode ?? 0, String(response.headers['server-timing'])];
+        const status = response.statusCode ?? 0;
+        const timing = String(response.headers['server-timing']);
         let text = '';
         response.setEncoding('utf8').on('data', (chunk: string) => {
           text += chunk;

@@ -32,7 +32,8 @@ export function readTrace(bytes: Uint8Array): Outcome<readonly TracedFunction[],
   if (!table.ok) return table;
   const { columns, rows, headerLine } = table.value;
   const keys = columns.map(columnKey);
-  const [durations, minutes] = [numbered(keys, 'msp'), numbered(keys, 'callsminute')];
+  const durations = numbered(keys, 'msp');
+  const minutes = numbered(keys, 'callsminute');
   if (minutes.length === 0) return fail(`line ${headerLine}: the header lacks calls_minute_N columns`);
   const gap = minutes.find(({ number }, at) => at > 0 && number !== (minutes[at - 1]?.number ?? 0) + 1);
   if (gap) return fail(`line ${headerLine}: ${columns[gap.at]} does not follow the previous minute`);

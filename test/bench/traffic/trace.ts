@@ -84,7 +84,8 @@ const replayTrace =
   async (settings) => {
     const functions = all.slice(0, scaled(all.length, settings));
     const arrivals = traceArrivals(prng(settings.seed), functions, plan);
-    const [warmUpMs, endMs] = [plan.warmUpMinutes * MINUTE_MS, plan.minutes * MINUTE_MS];
+    const warmUpMs = plan.warmUpMinutes * MINUTE_MS;
+    const endMs = plan.minutes * MINUTE_MS;
     const called = Map.groupBy(arrivals, ({ name }) => name);
     await using cluster = await TestCluster.of(plan.nodes, AS_SHIPPED, settings.bundle);
     await pMap(

@@ -19,7 +19,9 @@ const { values, positionals } = parseArgs({
   options: { rounds: { type: 'string', default: '3' } },
 });
 const BODY = 'x'.repeat(100);
-const [QUEUED, RECORDS, PARTITIONS] = [40_000, 1_000_000, 10];
+const QUEUED = 40_000;
+const RECORDS = 1_000_000;
+const PARTITIONS = 10;
 
 type Count = () => Promise<number>;
 
@@ -96,7 +98,8 @@ async function sqs(): Promise<void> {
 async function kafka(): Promise<void> {
   await using broker = await new Kafka().start();
   await using site = await start(1);
-  const [topic, value] = [await broker.topic('bench', PARTITIONS), Buffer.from(BODY)];
+  const topic = await broker.topic('bench', PARTITIONS);
+  const value = Buffer.from(BODY);
   await broker.send(
     topic,
     Array.from({ length: RECORDS }, (_, at) => ({ value, partition: at % PARTITIONS })),

@@ -13,8 +13,11 @@ export async function consumeQueue({ sqs }: ElasticMq, QueueUrl: string, progres
   const loop = async (): Promise<void> => {
     for (;;) {
       const { Messages = [] } = await sqs.receiveMessage({
-        ...{ QueueUrl, MaxNumberOfMessages: 10, WaitTimeSeconds: 1 },
-        ...{ MessageSystemAttributeNames: ['All'], MessageAttributeNames: ['All'] },
+        QueueUrl,
+        MaxNumberOfMessages: 10,
+        WaitTimeSeconds: 1,
+        MessageSystemAttributeNames: ['All'],
+        MessageAttributeNames: ['All'],
       });
       if (Messages.length === 0) return;
       const Entries = Messages.map(({ ReceiptHandle }, at) => ({ Id: `${at}`, ReceiptHandle }));

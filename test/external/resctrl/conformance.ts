@@ -181,7 +181,8 @@ async function keepsOthersOut(fixture: ConformanceFixture, test: TestContext): P
 
 async function movesThreads(fixture: ConformanceFixture): Promise<void> {
   const { fs } = fixture;
-  const [first, second] = [await fixture.group('first'), await fixture.group('second')];
+  const first = await fixture.group('first');
+  const second = await fixture.group('second');
   const parent = await fixture.spawn();
   assert.ok((await fixture.tids('')).includes(parent.pid));
   const before = await parent.fork();

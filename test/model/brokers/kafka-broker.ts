@@ -224,8 +224,13 @@ export class ModelClient implements TopicClient {
       .filter(({ number, state }) => number !== null && state === 'committed')
       .map(
         ({ offset, number, timestamp }): FetchedRecord => ({
-          ...{ offset, key: null, value: Buffer.from(String(number)), headers: [], length: 1 },
-          ...{ timestamp: BigInt(timestamp), timestampType: 'CREATE_TIME' },
+          offset,
+          key: null,
+          value: Buffer.from(String(number)),
+          headers: [],
+          length: 1,
+          timestamp: BigInt(timestamp),
+          timestampType: 'CREATE_TIME',
         }),
       );
     return { partition, records, next: last.offset + 1n };

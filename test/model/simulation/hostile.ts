@@ -303,7 +303,8 @@ export function canHeal(honest: readonly SimNode[]): boolean {
   const end = commitOf(committed);
   const agrees = (node: SimNode): boolean => {
     for (let index = Math.min(end, node.core.log.lastIndex); index > 0; index--) {
-      const [a, b] = [node.core.log.entryAt(index), committed.core.log.entryAt(index)];
+      const a = node.core.log.entryAt(index);
+      const b = committed.core.log.entryAt(index);
       if (a === null || b === null || !sameEntry(a, b)) return false;
     }
     return true;

@@ -82,7 +82,11 @@ function runMany(from: number, count: number): boolean {
 /** Runs the simulations of whole nodes. */
 async function runStorms(from: number, count: number, trace?: (line: string) => void): Promise<boolean> {
   const { lostQuorum, sickNodes, storm, stormWithInstances } = await import('./cluster/storm.ts');
-  let [accepted, raced, overtaken, invoked, moves] = [0, 0, 0, 0, 0];
+  let accepted = 0;
+  let raced = 0;
+  let overtaken = 0;
+  let invoked = 0;
+  let moves = 0;
   for (let seed = from; seed < from + count; seed++) {
     try {
       const special = { 5: lostQuorum, 7: sickNodes }[seed % 10];

@@ -167,14 +167,16 @@ export class Nemesis {
 
   #cutOneWay(): void {
     const { random, nodes, network, log } = this.#world;
-    const [from, to] = [random.pick(nodes), random.pick(nodes)];
+    const from = random.pick(nodes);
+    const to = random.pick(nodes);
     log(`cut ${from.id} to ${to.id}`);
     network.cut(from.id, to.id);
   }
 
   #falseHint(): void {
     const { random, nodes, log } = this.#world;
-    const [node, peer] = [random.pick(nodes), random.pick(nodes)];
+    const node = random.pick(nodes);
+    const peer = random.pick(nodes);
     log(`${node.id} believes that it lost ${peer.id}`);
     node.step({ type: 'peer-unreachable', peer: peer.id });
   }

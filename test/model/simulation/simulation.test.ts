@@ -41,7 +41,8 @@ test(`${SEEDS} seeds of random faults preserve Raft's safety properties and ever
 
 for (const hostility of HOSTILITIES) {
   test(`consensus keeps its guarantees for ${HOSTILE_SEEDS} seeds with a hostile member (${hostility})`, () => {
-    let [acknowledged, broken] = [0, 0];
+    let acknowledged = 0;
+    let broken = 0;
     for (let seed = 1; seed <= HOSTILE_SEEDS; seed++) {
       const result = simulate({ seed, hostility });
       acknowledged += result.acknowledged;

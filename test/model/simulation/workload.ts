@@ -215,7 +215,12 @@ function drawAlias(random: Prng, atMs: number): Command {
 function drawImage(random: Prng, atMs: number): Command {
   const id = `image${random.between(1, 2)}`;
   const variants = ['amd64', 'arm64'].map((architecture, index) => ({
-    ...{ architecture, entrypoint: [], command: ['run'], environment: [], workingDirectory: '/', ports: [] },
+    architecture,
+    entrypoint: [],
+    command: ['run'],
+    environment: [],
+    workingDirectory: '/',
+    ports: [],
     layers: [{ diffId: String(index + 2).repeat(64), size: 1 }],
   }));
   const image = {
@@ -248,7 +253,9 @@ function drawSource(random: Prng, atMs: number): Command {
 
 /** Draws a command for a domain or its grant. Other commands create and delete the targets. */
 function drawDomain(random: Prng, task: Task, atMs: number): Command {
-  const [name, pattern, tenant] = ['shop.example.com', '*.example.com', 'default'];
+  const name = 'shop.example.com';
+  const pattern = '*.example.com';
+  const tenant = 'default';
   const target = random.chance(0.5)
     ? ({ type: 'function', name: task.name, alias: random.chance(0.5) ? 'live' : null } as const)
     : ({ type: 'routes', name: random.pick(['routes', 'project']) } as const);

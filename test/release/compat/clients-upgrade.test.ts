@@ -10,14 +10,12 @@ import { FunctionUser } from '../../support/function-user.ts';
 import { ownPort } from '../../support/own-port.ts';
 import { FROM_EARLY, release } from './releases.ts';
 
-const [oldest, older, previous, v02, v03, v04] = [
-  release('FSCHED_OLDEST'),
-  release('FSCHED_OLDER'),
-  release('FSCHED_PREVIOUS'),
-  release('FSCHED_0_2'),
-  release('FSCHED_0_3'),
-  release('FSCHED_0_4'),
-];
+const oldest = release('FSCHED_OLDEST');
+const older = release('FSCHED_OLDER');
+const previous = release('FSCHED_PREVIOUS');
+const v02 = release('FSCHED_0_2');
+const v03 = release('FSCHED_0_3');
+const v04 = release('FSCHED_0_4');
 const FEATURE_LEVELS = new Map([
   [v02, 4],
   [v03, 5],

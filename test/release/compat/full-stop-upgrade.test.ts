@@ -23,7 +23,8 @@ test(
       cluster.nodes.push(await startAny(oldest, join(dirname(cluster.nextDataDir), name), flags));
     }
     await cluster.untilVoters(3);
-    const [master, lagging] = [await cluster.master(), await cluster.follower()];
+    const master = await cluster.master();
+    const lagging = await cluster.follower();
     const { cluster_id: clusterId } = (await master.get('/cluster')).json;
     await master.upload('nap.sh', 'sleep "$1"; echo "slept $1"', { command: 'sh' });
     const nap = (seconds: number) => ({ function_name: 'nap', parameters: { input_size: seconds } });

@@ -7,7 +7,8 @@ import { FunctionUser } from '../../support/function-user.ts';
 import { REVISION_CASES } from '../../support/revision-cases.ts';
 import { FROM_EARLY, release, restart, resultOf } from './releases.ts';
 
-const [previous, second] = [release('FSCHED_PREVIOUS'), release('FSCHED_0_2')];
+const previous = release('FSCHED_PREVIOUS');
+const second = release('FSCHED_0_2');
 const CASES = Object.entries(REVISION_CASES);
 
 async function deploy(user: FunctionUser, name: string, kind = name): Promise<void> {
@@ -25,7 +26,8 @@ test(
   FROM_EARLY,
   async () => {
     await using cluster = await TestCluster.of(2, [], previous);
-    const [master, host] = [await cluster.master(), await cluster.follower()];
+    const master = await cluster.master();
+    const host = await cluster.follower();
     using user = new FunctionUser(master);
     for (const [name] of CASES) await deploy(user, name);
     await restart(host, BUNDLE, 3, ['--label', 'upgraded']);

@@ -118,7 +118,8 @@ export async function deployServices(node: DaemonProcess, bucket: MockS3): Promi
   user.write({ 'boxed.tar': await content.archive(image) });
   await cli('deploy', '--image', './boxed.tar', '--image-mode', 'program');
 
-  const [results, imageOutput] = [await callServices(node), await callImage(node)];
+  const results = await callServices(node);
+  const imageOutput = await callImage(node);
   assert.equal(imageOutput, 'upper');
   const objects = Object.fromEntries(
     Array.from(bucket.objects, ([key, bytes]) => [key, bytes.toString('base64')]),

@@ -53,7 +53,8 @@ export async function runMainJob(program: readonly string[], project: string): P
     env: USER_ENVIRONMENT,
   });
   const exited = once(daemon, 'exit');
-  let [ready, log] = ['', ''];
+  let ready = '';
+  let log = '';
   daemon.stdout.on('data', (text) => {
     ready += text;
   });

@@ -10,7 +10,8 @@ export function storedZip(files: Readonly<Record<string, string>>, mode = 0): Bu
   const directory: Buffer[] = [];
   let offset = 0;
   for (const [name, text] of Object.entries(files)) {
-    const [path, content] = [Buffer.from(name), Buffer.from(text)];
+    const path = Buffer.from(name);
+    const content = Buffer.from(text);
     // The fields that the local and central headers share, starting with version, flags, method, time and date.
     const common = Buffer.alloc(26);
     common.writeUInt16LE(20, 0);

@@ -193,8 +193,16 @@ export const dispatchOf = (changes: Partial<Dispatch> = {}): Dispatch => ({
 });
 
 export const profileOf = (changes: Partial<Profile> & Pick<Profile, 'taskId'>): Profile => ({
-  ...{ inputSize: 1, command: 'python3', profiler: 'resctrl', note: null, ways: 16, wayBytes: 1 },
-  ...{ cpuModel: 'any', node: peerId('a'), points: [{ ways: 16, seconds: [1] }], measuredAtMs: 1 },
+  inputSize: 1,
+  command: 'python3',
+  profiler: 'resctrl',
+  note: null,
+  ways: 16,
+  wayBytes: 1,
+  cpuModel: 'any',
+  node: peerId('a'),
+  points: [{ ways: 16, seconds: [1] }],
+  measuredAtMs: 1,
   ...changes,
 });
 
@@ -203,7 +211,13 @@ export const aliasOf = (
   taskId: string | null,
   changes: Partial<Alias> = {},
 ): Alias => ({
-  ...{ tenant: 'default', functionName, name: 'live', taskId },
-  ...{ description: '', revision: 'r1', createdAtMs: 1, updatedAtMs: 1 },
+  tenant: 'default',
+  functionName,
+  name: 'live',
+  taskId,
+  description: '',
+  revision: 'r1',
+  createdAtMs: 1,
+  updatedAtMs: 1,
   ...changes,
 });

@@ -14,12 +14,17 @@ export const STALE = '412 PreconditionFailed';
 
 export const zipOf = (edition: string) => ({ $zip: { 'app.py': codeOf(edition) } });
 export const NEW_FUNCTION = {
-  ...{ Role: ROLE, Runtime: RUNTIME, Handler: 'app.handler', Timeout: 120 },
+  Role: ROLE,
+  Runtime: RUNTIME,
+  Handler: 'app.handler',
+  Timeout: 120,
   Code: { ZipFile: zipOf('a') },
 };
 export const PERMISSION = {
-  ...{ StatementId: 'all', Principal: '*' },
-  ...{ Action: 'lambda:InvokeFunctionUrl', FunctionUrlAuthType: 'NONE' },
+  StatementId: 'all',
+  Principal: '*',
+  Action: 'lambda:InvokeFunctionUrl',
+  FunctionUrlAuthType: 'NONE',
 };
 
 /**

@@ -11,7 +11,9 @@ import { promisify } from 'node:util';
 import { lambdaVariables } from '../../../node/code/runtimes/command.ts';
 import { errorAnswer, type HandlerCase, logAnswers, valueAnswer } from './case.ts';
 
-const [PYTHON, NODE_22, NODE_24] = ['4.2.3', '3.3.0', '4.0.2'];
+const PYTHON = '4.2.3';
+const NODE_22 = '3.3.0';
+const NODE_24 = '4.0.2';
 const CACHE = join(
   process.env.XDG_CACHE_HOME || join(homedir(), '.cache'),
   `fsched/runtime-clients-${PYTHON}-${NODE_22}-${NODE_24}`,
@@ -76,7 +78,11 @@ export async function answersOfAws(each: HandlerCase, directory: string, python:
   const child = spawn(program, [...words, handler], {
     cwd: directory,
     env: {
-      ...{ ...variables, ...each.environment, PATH: process.env.PATH, LANG: 'C.UTF-8', _HANDLER: handler },
+      ...variables,
+      ...each.environment,
+      PATH: process.env.PATH,
+      LANG: 'C.UTF-8',
+      _HANDLER: handler,
       PYTHONPATH: join(CACHE, 'python'),
       AWS_LAMBDA_RUNTIME_API: `127.0.0.1:${(api.address() as AddressInfo).port}`,
       AWS_EC2_METADATA_DISABLED: 'true',

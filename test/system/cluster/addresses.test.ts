@@ -28,7 +28,8 @@ async function forward(from: { readonly host: string; readonly port: number }, t
 
 test('members reach one node through its announced port forward, and another over IPv6', async () => {
   await using cluster = await TestCluster.create();
-  const [inside, outside] = [await ownPort(), await ownPort()];
+  const inside = await ownPort();
+  const outside = await ownPort();
   using portForward = await forward({ host: '127.0.0.4', port: outside }, inside);
   const announced = `127.0.0.4:${outside}`;
   const first = await cluster.add(['--listen', `127.0.0.1:${inside}`, '--announce', announced]);

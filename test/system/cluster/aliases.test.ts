@@ -153,7 +153,10 @@ test('no call fails while an alias is moved and its function is updated and roll
     }
   });
   const move = (body: object) => () => api.ok('PUT', LIVE, body);
-  const [v1, v2, v3, v4] = ['v1 code 1 A=null', 'v2 code 2 A=null', 'v3 code 2 A=9', 'v4 code 1 A=null'];
+  const v1 = 'v1 code 1 A=null';
+  const v2 = 'v2 code 2 A=null';
+  const v3 = 'v3 code 2 A=9';
+  const v4 = 'v4 code 1 A=null';
   const deleteVersion = async (version: number) =>
     api.ok('DELETE', `/tasks/${(await api.ok('GET', `/functions/web@${version}`)).task_id}`);
   const steps: [change: () => Promise<unknown>, newest: string, live: string][] = [

@@ -100,7 +100,8 @@ test('--api-token-file sets the location of the token', async () => {
 
 test('a new token works on every node at once, within its scope, and on none after it is revoked', async () => {
   await using cluster = await TestCluster.of(3, ['--log-level', 'debug']);
-  const [master, follower] = [await cluster.master(), await cluster.follower()];
+  const master = await cluster.master();
+  const follower = await cluster.follower();
   const fsched = async (...args: string[]) =>
     (
       await promisify(execFile)(process.execPath, [BUNDLE, ...args], { env: follower.environment })

@@ -154,7 +154,8 @@ test('failed events and their deliveries survive the loss of the master, and eac
   );
   const key = await user.json('token', 'create', '--aws');
   await user.ok('update', 'work', '--event-retries', '0');
-  const [master, follower] = [await cluster.master(), await cluster.follower()];
+  const master = await cluster.master();
+  const follower = await cluster.follower();
   user.node = follower;
   for (const event of large) await invokeEvent(follower.rest, key, 'work', event);
   await eventually('a warning about the queue', async () => {

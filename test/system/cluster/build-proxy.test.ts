@@ -14,7 +14,9 @@ import { FunctionUser } from '../../support/function-user.ts';
 import { NO_NAMESPACE, testOnLoopback } from '../../support/loopback-only.ts';
 import { startRegistry } from '../../support/package-registry.ts';
 
-const [PUBLIC, PRIVATE, LISTED] = ['192.0.2.2', '10.9.0.2', '10.9.0.3'];
+const PUBLIC = '192.0.2.2';
+const PRIVATE = '10.9.0.2';
+const LISTED = '10.9.0.3';
 
 /** An install script that tries to reach several addresses. The path of each URL identifies the attempt. */
 const probe = (api: string): string => `

@@ -87,7 +87,8 @@ test('a function update changes only the given settings, and a secret variable r
     ],
     [{ A: '9', B: '2' }, ['PASSWORD'], [], {}, 2 ** 28],
   );
-  const [one, two] = [await invoke('g'), await invoke('g')];
+  const one = await invoke('g');
+  const two = await invoke('g');
   assert.deepEqual([one.A, one.B, one.PASSWORD, two.process], ['9', '2', password, one.process]);
   const commandLines = readdirSync('/proc').flatMap((pid) => {
     try {

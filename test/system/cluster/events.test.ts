@@ -15,7 +15,8 @@ const ofTasks = (events: readonly Event[]) =>
 
 test('after a failover, a subscriber resumes at any node and gets each event once, with the same id', async () => {
   await using cluster = await TestCluster.of(3);
-  const [master, follower] = [await cluster.master(), await cluster.follower()];
+  const master = await cluster.master();
+  const follower = await cluster.follower();
   const names = Array.from({ length: 12 }, (_, index) => `f${index}`);
   const upload = async (node: DaemonProcess, some: readonly string[]): Promise<void> => {
     for (const name of some) await node.upload('f.sh', name, { name, command: 'sh' });

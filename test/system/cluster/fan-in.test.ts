@@ -8,7 +8,8 @@ import { NODE, SLEEPER, UNTIL_WOKEN, wakeUntil } from './programs.ts';
 
 test('a run waits for a whole array across a failover, and another tenant cannot depend on that run', async () => {
   await using cluster = await TestCluster.of(3);
-  const [master, node] = [await cluster.master(), await cluster.follower()];
+  const master = await cluster.master();
+  const node = await cluster.follower();
   const fsched = async (...args: string[]): Promise<string> =>
     (await promisify(execFile)(process.execPath, [BUNDLE, ...args], { env: node.environment })).stdout.trim();
   const runOf = async (id: string) => (await node.get(`/runs/${id}`)).json;

@@ -63,7 +63,8 @@ const BORROWED = 'fsched_gateway_calls_total{path="borrowed"}';
 
 /** Sends bursts until a gateway has executed some calls itself. Returns all replies. */
 async function untilBorrowed(node: DaemonProcess, client: Client, extra = {}, name = 'f', ca?: string) {
-  const [earlier, replies] = [await metric(node, BORROWED, ca), [] as Awaited<ReturnType<Client['call']>>[]];
+  const earlier = await metric(node, BORROWED, ca);
+  const replies: Awaited<ReturnType<Client['call']>>[] = [];
   while ((await metric(node, BORROWED, ca)) === earlier)
     for (let round = 0; round < 4; round++) replies.push(...(await client.burst(extra, name)));
   return replies;

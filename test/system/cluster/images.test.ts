@@ -66,8 +66,14 @@ test('a private image that exposes a port runs as a server, with the image as it
   const { uid, ...seen } = await invoke();
   assert.notEqual(uid, 0);
   assert.deepEqual(seen, {
-    ...{ cwd: '/app', data: 'one', argument: 'serve', level: 'image', port: '80' },
-    ...{ isReadOnly: NO_SERVER_SANDBOX ? seen.isReadOnly : 0, hasTmp: 1, seesNode: 0 },
+    cwd: '/app',
+    data: 'one',
+    argument: 'serve',
+    level: 'image',
+    port: '80',
+    isReadOnly: NO_SERVER_SANDBOX ? seen.isReadOnly : 0,
+    hasTmp: 1,
+    seesNode: 0,
   });
   assert.equal((await deploy(reference)).json.created, false);
   assert.doesNotMatch(

@@ -215,7 +215,8 @@ test('calls between the surviving nodes continue when the master is killed', asy
 });
 
 test('without a quorum, a public URL is served and tokens are refused, and logs and usage catch up', async () => {
-  const [dead, last = assert.fail()] = [cluster.up, cluster.nodes.find(({ isUp }) => !isUp)];
+  const dead = cluster.up;
+  const last = cluster.nodes.find(({ isUp }) => !isUp) ?? assert.fail();
   using owner = new FunctionUser(dead[0] ?? assert.fail());
   owner.write({
     password: 'hidden',

@@ -124,10 +124,8 @@ test('members keep working after their join token is revoked, and health warns o
   const { first } = cluster;
   const copy = join(first.dataDir, '..', 'copy-of-the-token');
   await cp(first.tokenFile, copy);
-  const [second, third] = [
-    await cluster.add(['--join', first.meshTarget, '--token-file', copy]),
-    await cluster.join(),
-  ];
+  const second = await cluster.add(['--join', first.meshTarget, '--token-file', copy]);
+  const third = await cluster.join();
   await cluster.untilVoters(3);
   const token = tokenId((await readFile(copy, 'utf8')).trim());
   assert.equal((await first.request(`/cluster/workers/${third.peer}`, { method: 'DELETE' })).status, 200);
@@ -173,8 +171,10 @@ test("the cluster's first join token expires, which affects only nodes that have
 
 test('a cluster that predates replicated join tokens keeps its members, and its token still works', async () => {
   await using cluster = await TestCluster.create();
-  const [a, b] = [join(cluster.nextDataDir, '..', 'node-1'), join(cluster.nextDataDir, '..', 'node-2')];
-  const [idA, idB] = [await peerIdIn(a), await peerIdIn(b)];
+  const a = join(cluster.nextDataDir, '..', 'node-1');
+  const b = join(cluster.nextDataDir, '..', 'node-2');
+  const idA = await peerIdIn(a);
+  const idB = await peerIdIn(b);
   const address = `/ip4/127.0.0.1/tcp/${await ownPort()}`;
   const row = (id: string, name: string, at: string) =>
     format1({ type: 'member-put', member: { id, name, addresses: [at], joinedAtMs: 3 } });
@@ -185,7 +185,8 @@ test('a cluster that predates replicated join tokens keeps its members, and its 
   };
   await writeDataDirectory(a, { ...left, founder: true, peers: [] });
   await writeDataDirectory(b, { ...left, founder: false, peers: [{ id: idA, addresses: [address] }] });
-  const [first, second] = [await cluster.add(['--listen', address]), await cluster.add()];
+  const first = await cluster.add(['--listen', address]);
+  const second = await cluster.add();
   assert.deepEqual([first.peer, second.peer], [idA, idB]);
   await eventually('both up', async () => {
     const { members } = (await second.get('/cluster')).json;

@@ -62,7 +62,8 @@ async function borrowed(): Promise<number> {
 
 /** Sends bursts until a gateway has executed some calls itself. Returns all replies. */
 async function untilBorrowed(url: string, event?: object) {
-  const [earlier, replies] = [await borrowed(), [] as Awaited<ReturnType<typeof call>>[]];
+  const earlier = await borrowed();
+  const replies: Awaited<ReturnType<typeof call>>[] = [];
   while ((await borrowed()) === earlier)
     for (let round = 0; round < 4; round++) replies.push(...(await burst(url, event)));
   return replies;

@@ -24,7 +24,9 @@ test("a reused handler process joins each run's partition, gets no secrets, and 
   const { task_id } = await user.json('deploy', 'counter.py', '--no-verify');
   const run = async (...flags: string[]) =>
     (await user.json('submit', 'counter', '{}', '--wait', '5m', '--max-slowdown', '1.01', ...flags)).result;
-  const [first, secret, second] = [await run(), await run('--secret', 'KEY=key'), await run()];
+  const first = await run();
+  const secret = await run('--secret', 'KEY=key');
+  const second = await run();
   assert.deepEqual([first.value, secret.value, second.value], [1, 1, 2]);
   assert.equal(second.pid, first.pid);
   assert.match(second.enforcement_reason, /would be enforced$/);

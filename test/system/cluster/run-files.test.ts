@@ -70,10 +70,8 @@ test('a run fails if its output file is a symbolic link', async () => {
 });
 
 test('files belong to one tenant and count against its quota', async () => {
-  const [red, blue] = [
-    ['--tenant', 'red'],
-    ['--tenant', 'blue'],
-  ];
+  const red = ['--tenant', 'red'];
+  const blue = ['--tenant', 'blue'];
   await user.ok('tenants', 'set', 'red', '--stored', '5KiB');
   await user.ok('tenants', 'set', 'blue');
   for (const tenant of [red, blue]) await user.ok(...TWICE, ...tenant);

@@ -52,10 +52,8 @@ test(
   async () => {
     await using cluster = await TestCluster.of(1, ['--run-uids', formatUidRange(rangeOf(4))]);
     const node = cluster.first;
-    const [big, small] = [
-      new TenantCaller(node, { actsFor: 'big' }),
-      new TenantCaller(node, { actsFor: 'small' }),
-    ];
+    const big = new TenantCaller(node, { actsFor: 'big' });
+    const small = new TenantCaller(node, { actsFor: 'small' });
     for (const name of ['big', 'small'])
       await eventually(
         name,
@@ -80,7 +78,8 @@ test(
     const flags = ['--run-uids', formatUidRange(rangeOf(4))];
     await using one = await TestCluster.of(1, flags);
     await using other = await TestCluster.of(1, flags);
-    const [busy, quiet] = [new TenantCaller(one.first), new TenantCaller(other.first)];
+    const busy = new TenantCaller(one.first);
+    const quiet = new TenantCaller(other.first);
     await deploy(one.first, busy, 'busy');
     await deploy(other.first, quiet, 'quiet');
     await whileBusy(busy, 4, () => invoke(quiet, 'quiet'));

@@ -91,7 +91,8 @@ test("requests to a server's function URL and routes reach the server without fs
     '--url',
     'token',
   );
-  const [path, token] = ['/a/b%2Fc?x=1&x=%20', { authorization: `Bearer ${node.apiToken}` }];
+  const path = '/a/b%2Fc?x=1&x=%20';
+  const token = { authorization: `Bearer ${node.apiToken}` };
   for (const base of [url, url.replace('//api.', '//shop.')]) {
     const { status, json } = await requestUrl(base + path, token, Uint8Array.of(0, 255), 'PUT');
     assert.deepEqual([status, json()], [207, [path, null, '127.0.0.1', '00ff']]);

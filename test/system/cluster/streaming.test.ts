@@ -24,7 +24,8 @@ await user.ok('deploy', 'site', '--serve', 'node server.js', ...ONE);
 const MIB = 1024 ** 2;
 
 for (const node of cluster.nodes) {
-  const [feed, site] = [urlAt(node, 'feed'), urlAt(node, 'site')];
+  const feed = urlAt(node, 'feed');
+  const site = urlAt(node, 'site');
   const untilClosed = () =>
     eventually('no open request', async () => (await text(await getUrl(`${site}/open`))) === '0');
 

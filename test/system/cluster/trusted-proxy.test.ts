@@ -13,7 +13,9 @@ import { FunctionUser } from '../../support/function-user.ts';
 import { NO_NAMESPACE, testOnLoopback } from '../../support/loopback-only.ts';
 import { startNginx, WITHOUT_NGINX } from '../../support/nginx.ts';
 
-const [PROXY, ALICE, BOB] = ['192.0.2.2', '198.51.100.7', '198.51.100.8'];
+const PROXY = '192.0.2.2';
+const ALICE = '198.51.100.7';
+const BOB = '198.51.100.8';
 const CONNECTIONS_PER_ADDRESS = 512;
 const MANUAL = readFileSync(new URL('../../../docs/operate/reverse-proxy.md', import.meta.url), 'utf8');
 /** The manual's configuration, for a proxy that has terminated TLS. */
@@ -57,10 +59,8 @@ testOnLoopback('a node behind a trusted proxy', options, async (t) => {
 
   await t.test('functions get forwarded headers from the proxy, and from nobody else', async () => {
     const seen = async (client: string, url: string) => {
-      const [event, site] = [
-        (await callUrl(client, url, 'event')).json,
-        (await callUrl(client, url, 'site')).json,
-      ];
+      const event = (await callUrl(client, url, 'event')).json;
+      const site = (await callUrl(client, url, 'site')).json;
       return [
         event.source,
         site['x-forwarded-for'].split(/, */),

@@ -116,7 +116,8 @@ test('a member that is rolled back to the old version with its old data director
   skip,
 }, async () => {
   await using cluster = await TestCluster.of(2, [], older);
-  const [master, member] = [await cluster.master(), await cluster.follower()];
+  const master = await cluster.master();
+  const member = await cluster.follower();
   await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')));
   const saved = `${member.dataDir}.saved`;
   await cp(member.dataDir, saved, { recursive: true, filter: (path) => !path.endsWith('/work') });

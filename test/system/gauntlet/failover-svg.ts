@@ -23,7 +23,8 @@ const round = (value: number): number => Math.round(value * 10) / 10;
 const bottom = HEIGHT - PLOT.bottom;
 
 function x(ms: number): number {
-  const [from, to] = [Math.log(TICKS_MS[0]), Math.log(TICKS_MS[TICKS_MS.length - 1] ?? 1)];
+  const from = Math.log(TICKS_MS[0]);
+  const to = Math.log(TICKS_MS[TICKS_MS.length - 1] ?? 1);
   const share = Math.min(1, Math.max(0, (Math.log(ms) - from) / (to - from)));
   return round(PLOT.left + share * (WIDTH - PLOT.left - PLOT.right));
 }

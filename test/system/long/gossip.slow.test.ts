@@ -47,7 +47,8 @@ test('sixteen nodes on one address each receive the gossiped capacity of all oth
       ),
     ),
   );
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   const got = b.recorder.notices.find(({ node }) => node === a.mesh.id);
   assert.deepEqual(got, notice(a.mesh.id, got?.sequence ?? 0));
   const own = a.recorder.notices.filter(({ node }) => node === a.mesh.id);
@@ -57,7 +58,8 @@ test('sixteen nodes on one address each receive the gossiped capacity of all oth
 test('members receive the state digest that the master gossips', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   await heard(a, [b], 1);
   const versions = { members: 1, tasks: 2, profiles: 3, runs: 4, models: 5, observations: 6 };
   const digest: ClusterDigest = {
@@ -76,7 +78,9 @@ test('members receive the state digest that the master gossips', async () => {
 test('gossip messages that impersonate another member or are malformed are ignored', async () => {
   await using fleet = await Fleet.of(3);
   await fleet.form();
-  const [liar, victim, listener] = [fleet.at(0), fleet.at(1), fleet.at(2)];
+  const liar = fleet.at(0);
+  const victim = fleet.at(1);
+  const listener = fleet.at(2);
   await heard(liar, [victim, listener], 1);
   listener.recorder.notices.length = 0;
   liar.mesh.publishCapacity(notice(victim.mesh.id, 2000));
@@ -94,7 +98,9 @@ test('gossip messages that impersonate another member or are malformed are ignor
 test('clusters with different ids do not receive the gossip of each other', async () => {
   await using fleet = await Fleet.of(3);
   await fleet.form();
-  const [a, b, c] = [fleet.at(0), fleet.at(1), fleet.at(2)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
+  const c = fleet.at(2);
   c.mesh.setCluster('another', fleet.known());
   await heard(a, [b], 1);
   assert.deepEqual(c.recorder.notices, []);
@@ -104,7 +110,8 @@ test('clusters with different ids do not receive the gossip of each other', asyn
 
 test('a member that floods gossip is throttled and then ignored, without affecting the other members', async () => {
   await using fleet = await Fleet.of(2);
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   const flooder = await gossiping();
   try {
     const id = flooder.peerId.toString();
@@ -170,7 +177,8 @@ function gossiping(): Promise<Libp2p<{ gossip: GossipSub; identify: unknown }>> 
 test('a non-member neither sends nor receives gossip until it becomes a member', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   await heard(a, [b], 1);
   const stranger = await gossiping();
   try {

@@ -33,7 +33,8 @@ const load = (environment: string, name: string): unknown => createRequire(join(
 
 describe('a Node build', () => {
   test("a Node build installs the locked production packages from any mirror, with the function's Node", async (t) => {
-    const [first, second] = [await setUp(t), await setUp(t)];
+    const first = await setUp(t);
+    const second = await setUp(t);
     const json = {
       dependencies: { top: '^1' },
       devDependencies: { absent: '1' },
@@ -97,7 +98,8 @@ describe('a Node build', () => {
   });
 
   test('a Node build keeps the password in a dependency URL out of the lock file', async (t) => {
-    const [{ build }, { registry }] = [await setUp(t), await setUp(t)];
+    const { build } = await setUp(t);
+    const { registry } = await setUp(t);
     const app = build({
       dependencies: { leaf: `http://user:${PASSWORD}@${registry.host}/leaf/-/leaf-1.0.0.tgz` },
     });

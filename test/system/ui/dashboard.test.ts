@@ -11,7 +11,8 @@ test('the dashboard shows live state, performs actions, and survives the loss of
   skip: WITHOUT_BROWSER,
 }, async (t) => {
   await using cluster = await TestCluster.of(3);
-  const [master, node] = [await cluster.master(), await cluster.follower()];
+  const master = await cluster.master();
+  const node = await cluster.follower();
   await using browser = await launchBrowser();
   const { page, complaints } = await visit(browser, `${node.rest}/`, node.apiToken);
   const view = (name: string) =>

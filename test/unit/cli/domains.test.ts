@@ -20,7 +20,8 @@ test('the list of domains says how to add what is missing', async (t) => {
 });
 
 test('each change of a domain or a grant is one request, and forces nothing unless asked', async (t) => {
-  const [add, withdrawn] = ['PUT /domains/a.test {"target":"shop"}', { grant, removed_domains: ['a.test'] }];
+  const add = 'PUT /domains/a.test {"target":"shop"}';
+  const withdrawn = { grant, removed_domains: ['a.test'] };
   for (const [line, request, answer, printed] of [
     ['add a.test shop', add, domain, /^a.test serves shop\n/],
     ['add a.test shop', add, { ...domain, target_url: 'u' }, /shop, with the access rules of u\n/],

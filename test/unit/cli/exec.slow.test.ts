@@ -4,8 +4,15 @@ import { registerExec } from '../../../cli/commands/exec.ts';
 import { runCommand } from './run-command.ts';
 
 const aRun = (state: string, more = {}) => ({
-  ...{ run_id: 'r', task_id: 't', state, error: 'why', node: 'n', waits: null, finished_at: 'now' },
-  ...{ result: { exit_status: 0 }, ...more },
+  run_id: 'r',
+  task_id: 't',
+  state,
+  error: 'why',
+  node: 'n',
+  waits: null,
+  finished_at: 'now',
+  result: { exit_status: 0 },
+  ...more,
 });
 
 const exec = (t: TestContext, run: () => object, flags = '', answers = {}) =>

@@ -6,7 +6,8 @@ import { type FakeAnswer, FakeNode } from '../../support/fake-node.ts';
 
 /** Replaces the process's variables and output streams until the result is disposed. */
 export function isolate(t: TestContext, variables = {}) {
-  const [{ env }, printed] = [process, { stdout: '', stderr: '' }];
+  const { env } = process;
+  const printed = { stdout: '', stderr: '' };
   process.env = { HOME: directoryWith(t), ...variables };
   const getters = (['stdout', 'stderr'] as const).map((name) => {
     const write = (bytes: string) => {
@@ -32,7 +33,8 @@ export async function runCommand(
 ) {
   await using node = await FakeNode.start(answers);
   using own = isolate(t, { FSCHED_API: node.url });
-  const [program, before] = [new Command().exitOverride(), process.exitCode];
+  const program = new Command().exitOverride();
+  const before = process.exitCode;
   register(program);
   await program.parseAsync(line.split(' '), { from: 'user' });
   const { exitCode } = process;

@@ -8,7 +8,8 @@ import { isolate } from './run-command.ts';
 
 const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'key' };
 const LOGIN = { KAFKA_USERNAME: 'u', KAFKA_PASSWORD: 'p' };
-const [SQS, KAFKA] = [{ sqs: 'http://queue.test/1/jobs' }, { kafka: 'a:1, b:2', topic: 'jobs' }];
+const SQS = { sqs: 'http://queue.test/1/jobs' };
+const KAFKA = { kafka: 'a:1, b:2', topic: 'jobs' };
 
 const fileWith = (t: TestContext, file: string | Buffer) => join(directoryWith(t, { file }), 'file');
 
@@ -59,7 +60,9 @@ test('a CA turns TLS on, and numbers, times and filters are parsed', async (t) =
     filter: ['{"a":[1]}'],
   };
   assert.deepEqual(await requestOf(t, { ...flags, sasl: 'PLAIN' }, LOGIN), {
-    ...{ function_name: 'f', batch_window_seconds: 0.5, filters: [{ a: [1] }] },
+    function_name: 'f',
+    batch_window_seconds: 0.5,
+    filters: [{ a: [1] }],
     kafka: { brokers: ['a:1', 'b:2'], topic: 'jobs', sasl: 'PLAIN', tls: true, max_retries: 0 },
     credentials: { ...LOGIN, KAFKA_CA_CERTIFICATE: ca },
   });

@@ -12,8 +12,17 @@ import type { SourceStatus } from '../../../node/master/sources/status.ts';
 import { aSource, KAFKA, SQS, settingsOf } from '../node/calls/sources/fixtures.ts';
 
 const status: SourceStatus = {
-  ...{ state: 'stalled', error: 'stuck', backlog: 0, inProgress: 5, messagesPerSecond: 6, nodes: ['a', 'b'] },
-  ...{ succeeded: 1, failed: 2, filtered: 3, deadLettered: 4, lastFailure: { message: 'bad', atMs: 0 } },
+  state: 'stalled',
+  error: 'stuck',
+  backlog: 0,
+  inProgress: 5,
+  messagesPerSecond: 6,
+  nodes: ['a', 'b'],
+  succeeded: 1,
+  failed: 2,
+  filtered: 3,
+  deadLettered: 4,
+  lastFailure: { message: 'bad', atMs: 0 },
   blockedPartitions: [{ partition: 7, offset: '8', attempts: 9, error: 'bad' }],
 };
 const kafka = { ...KAFKA, tls: true, sasl: 'PLAIN', max_retries: 0, dead_letter_topic: 'dead' } as const;
@@ -72,7 +81,8 @@ test('a row of the list has null for what is unknown', () => {
 });
 
 test('each scrape has the current figures, and none for what is unknown', async () => {
-  const [registry, views] = [new Registry(), [] as SourceView[]];
+  const registry = new Registry();
+  const views: SourceView[] = [];
   const update = sourceMetrics([registry], { eventSources: () => views });
   const scrape = async (view: SourceView) => {
     views[0] = view;

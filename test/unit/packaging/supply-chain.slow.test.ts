@@ -31,7 +31,8 @@ const manifest: {
 /** Installs a fresh clone with a fake npm. The fake prints errors and fails if its arguments contain `failing`. */
 function install(failing: string) {
   const clone = mkdtempSync(join(folder, 'clone-'));
-  const [tools, log] = [join(clone, 'tools'), join(clone, 'log')];
+  const tools = join(clone, 'tools');
+  const log = join(clone, 'log');
   mkdirSync(tools);
   cpSync(join(root, 'cli/bin'), join(clone, 'cli/bin'), { recursive: true });
   for (const name of ['package.json', 'package-lock.json']) cpSync(join(root, name), join(clone, name));

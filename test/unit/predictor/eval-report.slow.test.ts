@@ -98,7 +98,9 @@ describe('evaluate', () => {
     assert.deepEqual([bold?.method, careful?.method], ['1.01', '9']);
     assert.ok((bold?.waysRatio.value ?? 9) < (careful?.waysRatio.value ?? 0));
     const points = rows.slice(0, 2).map(({ method, within, waysRatio }) => ({
-      ...{ risk: Number(method), within: within.value, waysRatio: waysRatio.value },
+      risk: Number(method),
+      within: within.value,
+      waysRatio: waysRatio.value,
     }));
     const picture = tradeOffSvg({ lines: [{ name: 'one <other>', points }], chosen: 9 });
     assert.ok(!/NaN|undefined/.test(picture));
@@ -251,8 +253,15 @@ function assertFinite(value: unknown): void {
 
 test('onMachine gives each function its own cache miss cost, and prefetched misses a small fixed cost', () => {
   const counted = (name: string, streamed: number, scattered: number): CountedExecution => ({
-    ...{ name, inputSize: 1, format: 1, instructions: 1000, accesses: 1, codeMisses: 0, dataMisses: 0 },
-    ...{ lines: 1, stacks: [] },
+    name,
+    inputSize: 1,
+    format: 1,
+    instructions: 1000,
+    accesses: 1,
+    codeMisses: 0,
+    dataMisses: 0,
+    lines: 1,
+    stacks: [],
     streamed: { hits: [], first: streamed },
     scattered: { hits: [], first: scattered },
   });
@@ -263,7 +272,8 @@ test('onMachine gives each function its own cache miss cost, and prefetched miss
       GEOMETRY,
       seed,
     ).curves.map(({ points }) => (points[0]?.seconds ?? 0) * 1e9 - 1000);
-  const [readOn, others] = [costs(1, 1, 0), costs(1, 0, 1)];
+  const readOn = costs(1, 1, 0);
+  const others = costs(1, 0, 1);
   assert.ok(readOn.every((cost) => Math.abs(cost - 6) < 1e-3));
   assert.ok(others.every((cost) => cost > 39 && cost < 1001));
   assert.equal(new Set(others).size, names.length);

@@ -84,7 +84,14 @@ describe('summary', () => {
     within: boolean,
     errors: number[] = [],
   ): ScoredAnswer => ({
-    ...{ name, ways, oracle, within, errors, regret: within ? 0 : 0.2, band: null, executions: 3 },
+    name,
+    ways,
+    oracle,
+    within,
+    errors,
+    regret: within ? 0 : 0.2,
+    band: null,
+    executions: 3,
     microseconds: ways,
   });
   const given = [

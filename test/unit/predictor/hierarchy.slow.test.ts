@@ -63,7 +63,8 @@ function victimMissRatio(lines: number, { ways, wayBytes, l2Bytes }: typeof ZEN)
     const sets = Array.from({ length: count }, (): number[] => []);
     return Array.from({ length: lines }, () => sets[Math.floor(random() * count)] ?? []);
   };
-  const [l2, llc] = [place(l2Bytes / 8 / 64), place(wayBytes / 64)];
+  const l2 = place(l2Bytes / 8 / 64);
+  const llc = place(wayBytes / 64);
   const take = (set: number[], line: number) => set.includes(line) && set.splice(set.indexOf(line), 1);
   let misses = 0;
   for (let lap = 0; lap < 4; lap++) {
@@ -83,10 +84,8 @@ describe('the cache hierarchy', () => {
     for (const bytes of [256 * KIB, 512 * KIB, MIB, 2 * MIB]) {
       for (const ways of [1, 3]) {
         const cache = { ...ZEN, wayBytes: 704 * KIB, ways };
-        const [expected, actual] = [
-          MissOdds.of(cache).llc(ways)[binOf(bytes)] ?? 9,
-          victimMissRatio(bytes / 64, cache),
-        ];
+        const expected = MissOdds.of(cache).llc(ways)[binOf(bytes)] ?? 9;
+        const actual = victimMissRatio(bytes / 64, cache);
         assert.ok(Math.abs(expected - actual) < 0.06, `${bytes} bytes, ${ways} ways: ${expected}, ${actual}`);
       }
     }

@@ -23,8 +23,14 @@ function sweepOf(kib: number, rounds: number, changes: Partial<ProcessCounts> = 
   const bucket = Array.from({ length: 240 }, (_, i) => i).findLast((i) => distanceOf(i) <= lines) ?? 0;
   const hits = Array.from({ length: bucket + 1 }, (_, i) => (i === bucket ? lines * (rounds - 1) : 0));
   return {
-    ...{ format: 1, pid: 1, command: 'sweep', instructions: lines * rounds * 5, accesses: lines * rounds },
-    ...{ codeMisses: 0, dataMisses: lines * rounds, lines },
+    format: 1,
+    pid: 1,
+    command: 'sweep',
+    instructions: lines * rounds * 5,
+    accesses: lines * rounds,
+    codeMisses: 0,
+    dataMisses: lines * rounds,
+    lines,
     stacks: [{ sets: 2048, depth: 4, hits: [7, 5, 3], misses: 2 }],
     streamed: { hits: [], first: 0 },
     scattered: { hits, first: lines },

@@ -144,7 +144,8 @@ test('calls share a connection, and its end fails them for the caller and cancel
   const soon = (task: () => void) => void setImmediate(task);
   const hosted: { readonly call: Call; readonly finish: (result: CallResult) => void }[] = [];
   const served = serveStreams(streamOf(far), {
-    ...{ soon, budget: new ByteBudget(2 ** 20) },
+    soon,
+    budget: new ByteBudget(2 ** 20),
     onCall: (_taskId, call) => new Promise((finish) => hosted.push({ call, finish })),
   });
   const link = new StreamClient(streamOf(near), soon);

@@ -35,7 +35,8 @@ import { StreamReader } from '../../../protocols/wire/reader.ts';
 import { frame, writeFrame } from '../../../protocols/wire/writer.ts';
 import { newMemberOf, peerId } from '../../support/builders/entities.ts';
 
-const [TOKEN, WRONG] = ['the join token of a cluster', 'another join token'];
+const TOKEN = 'the join token of a cluster';
+const WRONG = 'another join token';
 const BEARER = joinCredential(TOKEN);
 const PARTIES: ProofParties = { dialler: 'D', responder: 'A', purpose: 'join', about: new Uint8Array(32) };
 const judge = async (right: boolean) => (right ? null : ('WRONG_TOKEN' as const));
@@ -266,7 +267,8 @@ test('the signed transcript of a proof depends on every field, and its field bou
     }),
   );
   const key = joinKey(TOKEN);
-  const [bytes, others] = [new Uint8Array([1, 2]), new Uint8Array([1, 3])];
+  const bytes = new Uint8Array([1, 2]);
+  const others = new Uint8Array([1, 3]);
   assert.ok(isMac(key, bytes, macOf(key, bytes)) && !isMac(key, others, macOf(key, bytes)));
   assert.ok(!isMac(key, bytes, new Uint8Array(31)) && !isSignature(key, bytes, new Uint8Array(31)));
 });
@@ -294,7 +296,8 @@ test('the first message of a proof is refused as malformed if its nonce has the 
 });
 
 test('a join request is refused if it differs from the request that the proof signed', async () => {
-  const [self, peer] = [peerId('joiner'), peerId('member')];
+  const self = peerId('joiner');
+  const peer = peerId('member');
   const timers = { after: () => () => {} };
   const proved = { type: 'join', member: newMemberOf(self) } as const;
   const asked = async (sent: JoinRequest) => {

@@ -6,7 +6,8 @@ import { settled } from '../../support/fake-clock.ts';
 
 function setUp() {
   const [near, far] = duplexPair({ highWaterMark: 2 });
-  const [stream, events] = [streamOf(near), [] as string[]];
+  const stream = streamOf(near);
+  const events: string[] = [];
   for (const type of ['message', 'drain', 'remoteCloseWrite', 'close'] as const)
     stream.addEventListener(type, (event) =>
       events.push(String(Object(event).data ?? Object(event).error ?? type)),

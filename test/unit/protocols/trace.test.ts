@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isSampled, readTraceParent, spanIdOf, traceIdOf } from '../../../protocols/schema/trace.ts';
 
-const [TRACE, SPAN] = ['4bf92f3577b34da6a3ce929d0e0e4736', '00f067aa0ba902b7'];
+const TRACE = '4bf92f3577b34da6a3ce929d0e0e4736';
+const SPAN = '00f067aa0ba902b7';
 
 test('readTraceParent parses a W3C traceparent, including later format versions', () => {
   const at = `00-${TRACE}-${SPAN}-01`;

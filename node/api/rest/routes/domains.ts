@@ -90,7 +90,8 @@ export function domainRoutes(app: App, context: RouteContext): void {
     params: DomainParams,
     response: { 200: DomainAnswer, ...masterErrors(404) },
     handler: async (request) => {
-      const [name, reach] = [nameOf(request), tenantAccessOf(request)];
+      const name = nameOf(request);
+      const reach = tenantAccessOf(request);
       const removed = await backend.changeDomains((service) =>
         service.delete(name, (each) => sees(reach, each)),
       );
@@ -110,7 +111,8 @@ export function domainRoutes(app: App, context: RouteContext): void {
     body: GrantBody,
     response: { 200: GrantAnswer, ...masterErrors(404, 409) },
     handler: async (request) => {
-      const [pattern, { tenant }] = [patternOf(request), request.body];
+      const pattern = patternOf(request);
+      const { tenant } = request.body;
       return presentGrant(unwrap(await backend.changeDomains((service) => service.grant(pattern, tenant))));
     },
   });
@@ -124,7 +126,8 @@ export function domainRoutes(app: App, context: RouteContext): void {
     querystring: WithdrawQuery,
     response: { 200: WithdrawalAnswer, ...masterErrors(404, 409) },
     handler: async (request) => {
-      const [pattern, { force = false }] = [patternOf(request), request.query];
+      const pattern = patternOf(request);
+      const { force = false } = request.query;
       const { grant, removed } = unwrap(
         await backend.changeDomains((service) => service.withdraw(pattern, force)),
       );

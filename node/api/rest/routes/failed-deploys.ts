@@ -21,8 +21,14 @@ const Listed = Type.Object({
 });
 
 const example = {
-  ...{ id: 'failure123', tenant: 'default', function_name: 'shop', failed_at: '2025-01-31T12:00:00.000Z' },
-  ...{ stage: 'verify', run_id: null, summary: 'the server of shop did not start', superseded: false },
+  id: 'failure123',
+  tenant: 'default',
+  function_name: 'shop',
+  failed_at: '2025-01-31T12:00:00.000Z',
+  stage: 'verify',
+  run_id: null,
+  summary: 'the server of shop did not start',
+  superseded: false,
 };
 
 const ListAnswer = documented('FailedDeploymentList', {

@@ -138,7 +138,10 @@ export function toUpdateRequest(
   }: Static<typeof UpdateBody>,
 ): Omit<UpdateRequest, 'mayKeepSecrets'> {
   return {
-    ...{ tenant, name, changes, verify },
+    tenant,
+    name,
+    changes,
+    verify,
     ...(skipsRelease && { skipsRelease }),
     secrets: allSecrets(secrets, variables, changes.environment),
     removedSecrets: [...toRemove(secrets), ...toRemove(variables).map(secretNameOf)],

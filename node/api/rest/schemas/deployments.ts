@@ -15,7 +15,11 @@ const [taskExample] = TaskAnswer.examples;
 
 export const deploymentExample = {
   ...taskExample,
-  ...{ created: true, build: 'none', verification: 'loaded', dropped: [], warnings: [] },
+  created: true,
+  build: 'none',
+  verification: 'loaded',
+  dropped: [],
+  warnings: [],
 };
 
 const Dropped = textList(
@@ -76,7 +80,11 @@ export function presentDeployment(
   const url = task.settings?.url && functionUrlOf(task);
   return {
     ...presentTask(task),
-    ...{ created: isNew, build, verification, dropped: [...dropped], warnings: [...warnings] },
+    created: isNew,
+    build,
+    verification,
+    dropped: [...dropped],
+    warnings: [...warnings],
     ...presentCommandRuns(commandRuns),
     ...(carryOver && { carried_profiles: { ...carryOver, changed: [...carryOver.changed] } }),
     ...(url && { function_url: url }),

@@ -71,15 +71,15 @@ const SourceObject = named('EventSource', {
 type SourceJson = Static<typeof SourceObject>;
 
 const example: SourceJson = {
-  ...{
-    name: 'orders',
-    tenant: 'default',
-    function_name: 'process-orders',
-    sqs,
-    credentials: 'own',
-    project: null,
-  },
-  ...{ created_at: '2025-01-31T12:00:00.000Z', created_by: 'root', status: null },
+  name: 'orders',
+  tenant: 'default',
+  function_name: 'process-orders',
+  sqs,
+  credentials: 'own',
+  project: null,
+  created_at: '2025-01-31T12:00:00.000Z',
+  created_by: 'root',
+  status: null,
 };
 
 export const SourceAnswer = { ...SourceObject, description: 'The event source.', examples: [example] };

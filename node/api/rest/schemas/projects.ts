@@ -121,7 +121,11 @@ export function toProjectRequest(
     }),
     schedules: (body.schedules ?? []).map(
       ({ name, function_name, cron, timezone = 'UTC', event, paused = false }) => ({
-        ...{ name, functionName: function_name, cron, timezone, paused },
+        name,
+        functionName: function_name,
+        cron,
+        timezone,
+        paused,
         ...(event === undefined ? { parameters: null, eventBridge: true } : { parameters: eventText(event) }),
       }),
     ),

@@ -147,7 +147,12 @@ export function toTriggerRequest(
     );
   const { url, credentials } = splitUrl(body.url);
   const settings = {
-    ...{ name, tenant, url, queue, deadLetterQueue, prefetch },
+    name,
+    tenant,
+    url,
+    queue,
+    deadLetterQueue,
+    prefetch,
     functionName: body.function_name,
     maxSlowdown: body.max_slowdown ?? null,
     timeLimitMs: toMs(body.time_limit_seconds),

@@ -110,7 +110,8 @@ export class EventLog implements EventFeed {
   }
 
   #firstAfter(id: EventId): number {
-    let [low, high] = [0, this.#events.length];
+    let low = 0;
+    let high = this.#events.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if ((this.#events[middle]?.id ?? 0) > id) high = middle;

@@ -23,18 +23,21 @@ export interface TriggerRow {
 export const triggerRows = (triggers: readonly Trigger[], sources: readonly EventSource[]): TriggerRow[] => [
   ...triggers.map(({ status, ...trigger }) => ({
     ...common(trigger, status),
-    ...{ source: trigger.queue, backlog: null, rate: null, paused: null },
-    ...{ failed: status?.dead_lettered ?? null, lastFailure: status?.last_failure ?? null },
+    source: trigger.queue,
+    backlog: null,
+    rate: null,
+    paused: null,
+    failed: status?.dead_lettered ?? null,
+    lastFailure: status?.last_failure ?? null,
   })),
   ...sources.map(({ status, sqs, kafka, rabbitmq, ...source }) => ({
     ...common(source, status),
     source: sqs?.queue_url.replace(/.*\/(?=.)/, '') ?? kafka?.topic ?? rabbitmq?.queue ?? '',
-    ...{
-      backlog: status?.backlog ?? null,
-      rate: status?.messages_per_second ?? null,
-      paused: source.paused ?? false,
-    },
-    ...{ failed: status?.failed ?? null, lastFailure: status?.last_failure?.message ?? null },
+    backlog: status?.backlog ?? null,
+    rate: status?.messages_per_second ?? null,
+    paused: source.paused ?? false,
+    failed: status?.failed ?? null,
+    lastFailure: status?.last_failure?.message ?? null,
   })),
 ];
 
@@ -42,6 +45,11 @@ const common = (
   { name, tenant, function_name: functionName }: Pick<Trigger, 'name' | 'tenant' | 'function_name'>,
   status: Trigger['status'] | EventSource['status'],
 ) => ({
-  ...{ name, tenant, functionName, state: status?.state ?? 'unknown', error: status?.error ?? null },
-  ...{ active: status?.in_progress ?? null, done: status?.succeeded ?? null },
+  name,
+  tenant,
+  functionName,
+  state: status?.state ?? 'unknown',
+  error: status?.error ?? null,
+  active: status?.in_progress ?? null,
+  done: status?.succeeded ?? null,
 });

@@ -124,7 +124,8 @@ export class LambdaEntry implements Entry {
 
   prepare(task: ResolvedTask): CallInput {
     const { event, wantsLogTail } = this.#asked as InvokeRequest;
-    const [encode, { clock }] = [this.#encode, this.#control];
+    const encode = this.#encode;
+    const { clock } = this.#control;
     const stream = encode
       ? new EventStream(this.#exchange, { encode, facts: this.#factsOf(task), headers: this.#headers, clock })
       : new CollectedStream();

@@ -113,7 +113,9 @@ class UrlEntry implements Entry {
   }
 
   async prepare(task: ResolvedTask): Promise<CallInput> {
-    const [exchange, requestId, { clock }] = [this.#exchange, this.#requestId, this.#control];
+    const exchange = this.#exchange;
+    const requestId = this.#requestId;
+    const { clock } = this.#control;
     const request = isServer(task)
       ? requestHeadOf(
           exchange,
@@ -186,7 +188,8 @@ class UrlEntry implements Entry {
 
   #authorize(endpoint: RouteEndpoint, countAnonymous: () => Promise<void>): Promise<Grant> {
     const { match, target } = endpoint;
-    const [exchange, control] = [this.#exchange, this.#control];
+    const exchange = this.#exchange;
+    const control = this.#control;
     const authorizer = match.set.authorizers?.find(({ name }) => name === match.route.authorizer);
     if (authorizer === undefined) throw new Error('a stored route names an authorizer that its set lacks');
     const http = describeRequest(exchange, null, target);
@@ -256,7 +259,8 @@ class UrlEntry implements Entry {
 
   /** Limits the cookies of a response, and adds the listener's own headers. Every response passes through here. */
   #decorate(headers: readonly Header[]): Header[] {
-    const [destination, { head }] = [this.#destination, this.#exchange];
+    const destination = this.#destination;
+    const { head } = this.#exchange;
     const domain = destination && 'domain' in destination ? destination.domain : undefined;
     const own = withCookieDomains(headers, domain?.cookieDomains ?? []);
     const all =

@@ -30,7 +30,8 @@ export class LinkPasses {
     for (const [ticket, { untilMs }] of this.#issued) if (nowMs >= untilMs) this.#issued.delete(ticket);
     if ([...this.#issued.values()].filter((each) => each.member === member).length >= MAX_UNUSED_PASSES)
       return null;
-    const [ticket, key] = [randomBytes(16).toString('hex'), randomBytes(32)];
+    const ticket = randomBytes(16).toString('hex');
+    const key = randomBytes(32);
     this.#issued.set(ticket, { member, kind, key, untilMs: nowMs + HANDSHAKE_MS });
     return { ticket, key };
   }

@@ -5,7 +5,8 @@ import { lenient } from '../../../../protocols/schema/event-filter.ts';
 import { contentOf, type Message } from '../types.ts';
 
 /** Bits of a record batch's attributes. */
-const [IS_LOG_APPEND_TIME, IS_CONTROL] = [1 << 3, 1 << 5];
+const IS_LOG_APPEND_TIME = 1 << 3;
+const IS_CONTROL = 1 << 5;
 
 export interface FetchedRecord extends Pick<KafkaRecord, 'key' | 'value' | 'headers' | 'length'> {
   readonly offset: bigint;
@@ -44,7 +45,8 @@ interface Place {
 
 export function toMessage(record: FetchedRecord, { topic, partition, hasSignedHeaders }: Place): Message {
   const { key, value, timestampType } = record;
-  const [offset, timestamp] = [Number(record.offset), Number(record.timestamp)];
+  const offset = Number(record.offset);
+  const timestamp = Number(record.timestamp);
   const headers = record.headers.map(([name, bytes]) => ({
     [String(name ?? '')]: [...(hasSignedHeaders ? new Int8Array(bytes ?? []) : (bytes ?? []))],
   }));
@@ -63,7 +65,11 @@ export function toMessage(record: FetchedRecord, { topic, partition, hasSignedHe
       headers,
     }),
     fields: () => ({
-      ...{ topic, partition, offset, timestamp, timestampType },
+      topic,
+      partition,
+      offset,
+      timestamp,
+      timestampType,
       key: key === null ? undefined : contentOf(String(key)),
       value: value === null ? undefined : lenient(isUtf8(value) ? contentOf(String(value)) : undefined),
     }),

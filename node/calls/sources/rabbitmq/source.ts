@@ -67,7 +67,8 @@ export class RabbitSource implements Source {
     await this.#consuming;
     for (const untilMs = clock.monotonicMs() + IDLE_MS; !signal.aborted; ) {
       this.#link.closed.throwIfAborted();
-      const [nowMs, isFull] = [clock.monotonicMs(), this.#waiting.length >= settings.batchSize];
+      const nowMs = clock.monotonicMs();
+      const isFull = this.#waiting.length >= settings.batchSize;
       const dueAtMs = (this.#waiting[0]?.atMs ?? Number.POSITIVE_INFINITY) + settings.batchWindowMs;
       if (isFull || dueAtMs <= nowMs) return this.#take(signal);
       if (nowMs >= untilMs) break;
@@ -108,7 +109,9 @@ export class RabbitSource implements Source {
 
   /** With one call at a time, nothing is fetched beyond its batch, so a requeued message keeps its place. */
   async #consume(): Promise<string> {
-    const [{ channel, close }, { queue }, { clock, settings }] = [this.#link, this.#queue, this.#context];
+    const { channel, close } = this.#link;
+    const { queue } = this.#queue;
+    const { clock, settings } = this.#context;
     const { batchSize, maxConcurrency } = settings;
     await channel.prefetch(Math.min(MAX_PREFETCH, batchSize * (maxConcurrency ?? 1)));
     const { consumerTag } = await channel.consume(queue, (message) => {

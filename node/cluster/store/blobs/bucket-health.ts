@@ -46,7 +46,8 @@ export class BucketHealth {
 
   get warning(): string | null {
     const nowMs = this.#clock.monotonicMs();
-    const [failure, damage] = [this.#failure, this.#damage];
+    const failure = this.#failure;
+    const damage = this.#damage;
     if (this.#outage) return `the blob store ${this.#url} is unavailable: ${this.#outage}`;
     if (failure !== null && nowMs - failure.atMs < FAILURE_WARNING_MS)
       return `a ${failure.operation} in the blob store ${this.#url} failed: ${failure.reason}`;

@@ -40,7 +40,8 @@ export function installPythonPackages(job: BuildJob, command: CommandRequest, sh
   const environment = command.shell.variables.VIRTUAL_ENV;
   if (job.pythonInstaller === undefined || environment === undefined) return () => {};
   const [library = ''] = readdirSync(join(environment, 'lib'));
-  const [site, bin] = [join(environment, 'lib', library, 'site-packages'), join(environment, 'bin')];
+  const site = join(environment, 'lib', library, 'site-packages');
+  const bin = join(environment, 'bin');
   const development = join(scratchOf(job.workDirectory), 'development');
   const target = ['--python', join(bin, 'python3')];
   const { name, words } = job.pythonInstaller;

@@ -37,7 +37,8 @@ function installClient(workspace: Workspace, version: string): void {
   if (!existsSync(javac))
     throw new DependencyError(`this node has no ${javac}: install the JDK, not only the JRE`);
   const scratch = scratchOf(workspace.job.workDirectory);
-  const [pom, repository] = [join(scratch, 'client.xml'), join(scratch, 'client-repository')];
+  const pom = join(scratch, 'client.xml');
+  const repository = join(scratch, 'client-repository');
   writeFileSync(pom, clientProject(version));
   runMaven(workspace, repository, ['--file', pom, 'validate']);
   const target = join(workspace.environment, CLIENT_DIRECTORY);

@@ -14,10 +14,16 @@ export const PROBLEMS_PATH = '/problems';
 const RELAY_URL = `http://${RELAY.host}:${RELAY.port}`;
 
 export const RELAY_VARIABLES: Readonly<Record<string, string>> = {
-  ...{ HTTP_PROXY: RELAY_URL, HTTPS_PROXY: RELAY_URL, NO_PROXY: RELAY.host },
-  ...{ http_proxy: RELAY_URL, https_proxy: RELAY_URL, no_proxy: RELAY.host },
+  HTTP_PROXY: RELAY_URL,
+  HTTPS_PROXY: RELAY_URL,
+  NO_PROXY: RELAY.host,
+  http_proxy: RELAY_URL,
+  https_proxy: RELAY_URL,
+  no_proxy: RELAY.host,
   // These variables override the project's .npmrc.
-  ...{ npm_config_proxy: RELAY_URL, npm_config_https_proxy: RELAY_URL, npm_config_noproxy: RELAY.host },
+  npm_config_proxy: RELAY_URL,
+  npm_config_https_proxy: RELAY_URL,
+  npm_config_noproxy: RELAY.host,
   // This variable makes Node's own HTTP clients use the proxy, for example in install scripts.
   NODE_USE_ENV_PROXY: '1',
 };

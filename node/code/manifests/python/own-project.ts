@@ -85,7 +85,8 @@ export async function readOwnProject(
     ]);
     // A deployment reports a file that does not parse.
     const table = tableAt(bytes && orNull(() => parse(decodeText(bytes))));
-    const [project, poetry] = [tableAt(table, 'project'), tableAt(table, 'tool', 'poetry')];
+    const project = tableAt(table, 'project');
+    const poetry = tableAt(table, 'tool', 'poetry');
     const name = matching(NAME, project.name ?? poetry.name);
     if (name === null && setup.every((each) => each === null)) continue;
     return {

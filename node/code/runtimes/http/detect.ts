@@ -89,7 +89,9 @@ export async function detectServer(
   const candidates = language !== undefined ? [language] : isBinary ? [] : LANGUAGE_IDS;
   return succeed({
     handler: {
-      ...{ runtime: 'http', file, name: 'server' },
+      runtime: 'http',
+      file,
+      name: 'server',
       ...(command !== undefined && { command }),
       ...(language !== undefined && { language }),
       ...(port !== undefined && { port }),

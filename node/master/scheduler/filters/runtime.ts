@@ -78,7 +78,8 @@ export class RuntimeFilter {
   /** Nodes that recently failed to start the demand's program. */
   failing(demand: Demand): ReadonlySet<NodeId> {
     if (this.#found.size === 0) return NONE;
-    const [program, now] = [programOf(demand), this.#clock.monotonicMs()];
+    const program = programOf(demand);
+    const now = this.#clock.monotonicMs();
     const found = [...this.#found.values()].filter((each) => each.program === program && each.untilMs > now);
     return new Set(found.map(({ node }) => node));
   }

@@ -140,7 +140,8 @@ export class FairShare {
     return (one, other) => {
       let level = 0;
       while (level < one.length && one[level] === other[level]) level += 1;
-      const [left, right] = [one[level], other[level]];
+      const left = one[level];
+      const right = other[level];
       return left === undefined || right === undefined
         ? 0
         : this.#rankOf(left, nowMs) - this.#rankOf(right, nowMs);
@@ -151,7 +152,8 @@ export class FairShare {
   obstacle(spec: Pick<Demand, 'tenant' | 'ways'>, path = this.pathOf(tenantOf(spec))): string | null {
     for (const account of path) {
       const { name, processes, processWays } = account;
-      const [runs, ways] = [account.runs + processes, account.ways + processWays];
+      const runs = account.runs + processes;
+      const ways = account.ways + processWays;
       const limits = name === null ? undefined : this.#deps.tenants.get(name)?.limits;
       if (name === null || limits === undefined) continue;
       if (limits.runs !== null && runs >= limits.runs)
@@ -194,7 +196,8 @@ export class FairShare {
    * limits allow. Returns null if none of them has a limit.
    */
   wayHeadroom(tenant: string): { readonly limit: number; readonly free: number } | null {
-    let [limit, free] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
+    let limit = Number.POSITIVE_INFINITY;
+    let free = Number.POSITIVE_INFINITY;
     for (const { name, ways, processWays } of this.pathOf(tenant)) {
       const own = name === null ? null : this.#deps.tenants.get(name)?.limits.ways;
       if (own != null) [limit, free] = [Math.min(limit, own), Math.min(free, own - ways - processWays)];

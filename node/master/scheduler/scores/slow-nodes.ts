@@ -53,7 +53,8 @@ export class SlowNodes {
       .filter(
         ({ inputSize, warm = false }) => inputSize === spec.inputSize && warm === (result.warm ?? false),
       );
-    const [seconds, usual] = [result.executionTimeNs / 1e9, usualSeconds(spec, alike, [])];
+    const seconds = result.executionTimeNs / 1e9;
+    const usual = usualSeconds(spec, alike, []);
     if (usual === null || seconds < LEAST_SECONDS) return;
     if (seconds < MUCH_LONGER * usual) {
       this.#streaks.delete(node);

@@ -59,7 +59,10 @@ export async function startRun(
   for (let repeat = 0; ; repeat++) {
     const submitted = await runs.submit({
       ...options,
-      ...{ tenant, functionName, maxSlowdown, timeLimitMs },
+      tenant,
+      functionName,
+      maxSlowdown,
+      timeLimitMs,
       ...(traceparent !== null && { traceparent }),
       parameters: event.value,
       secrets: [],

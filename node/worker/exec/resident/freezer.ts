@@ -88,7 +88,8 @@ export class Freezer {
     this.memoryBytes = sum(pids.map(readMemoryBytes));
     let usages = pids.map(readCpuUsage);
     const allowedNs = cpuNs(usages) + TOLERANCE_NS;
-    let [known, checks] = [pids, 0];
+    let known = pids;
+    let checks = 0;
     for (let round = 0; ; round++) {
       const delayMs = backOff(CHECK_DELAY, round);
       await pause(

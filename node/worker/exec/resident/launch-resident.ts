@@ -55,7 +55,8 @@ export async function launchResident(
   if (!launched.ok) {
     pipes?.close();
     // On a full disk, a start can fail for a reason that does not name the disk, such as code that was not fetched.
-    const [{ code, message }, shortage] = [launched.error, services.shortage()];
+    const { code, message } = launched.error;
+    const shortage = services.shortage();
     const hidesDisk = code === 'NOT_STARTED' && shortage !== null && !message.includes('the disk of');
     return hidesDisk ? notStarted(`${message}; ${shortage}`) : launched;
   }

@@ -82,7 +82,8 @@ export class Capture {
    * Hands the pipe to `cat`, only once. If `cat` fails or exits before the pipe ends, this process resumes reading.
    */
   #handOver(): void {
-    const [stream, pipeFd] = [this.#stream, this.#pipeFd];
+    const stream = this.#stream;
+    const pipeFd = this.#pipeFd;
     if (stream === null || pipeFd === null) return;
     const drainer = orNull(() => drain(pipeFd));
     if (drainer === null) return;

@@ -94,7 +94,8 @@ export async function openStreams(
       latched && index === 0 ? 'pipe' : (masked[index] ?? 'ignore'),
     );
     if (filterFd !== null) others[FILTER_DESCRIPTOR - 3] = filterFd;
-    const [stdout, stderr] = [pipes[0] ?? null, pipes[1] ?? null];
+    const stdout = pipes[0] ?? null;
+    const stderr = pipes[1] ?? null;
     const stdio: Stdio = [inputFd, stdout?.writeFd ?? 'pipe', stderr?.writeFd ?? 'pipe', ...others];
     if (connect === undefined) return { stdio, stdout, stderr, handOver, discard };
     keep(connectResident(pipes, stdio, connect));

@@ -79,7 +79,8 @@ function waysAt({ b }: Formula, geometry: CacheGeometry): number {
     const root = Math.sqrt(ways - 1);
     return -b / (2 * root * (1 + root) ** 2);
   };
-  let [low, high] = [1, geometry.ways];
+  let low = 1;
+  let high = geometry.ways;
   for (let halvings = 0; halvings < 40; halvings++) {
     const middle = (low + high) / 2;
     if (slope(middle) < GENEROSITY) low = middle;
@@ -106,7 +107,8 @@ function fitAll({ curves, geometry }: CurveSet, wayBytes: number, unit: string):
 function fit(points: Evidence['points']): Formula {
   const meanX = mean(points.map(({ ways }) => shape(ways)));
   const meanY = mean(points.map(({ seconds }) => seconds));
-  let [covariance, variance] = [0, 0];
+  let covariance = 0;
+  let variance = 0;
   for (const { ways, seconds } of points) {
     covariance += (shape(ways) - meanX) * (seconds - meanY);
     variance += (shape(ways) - meanX) ** 2;

@@ -83,10 +83,12 @@ function distanceOf(one: readonly number[], other: readonly number[]): number {
  * misses (Whirlpool, ASPLOS 2016).
  */
 function shared(one: readonly number[], other: readonly number[]): number[] {
-  let [first, second] = [0, 0];
+  let first = 0;
+  let second = 0;
   return one.map((_, ways) => {
     if (ways > 0) {
-      const [own, others] = [at(one, first), at(other, second)];
+      const own = at(one, first);
+      const others = at(other, second);
       const part = own + others === 0 ? 0.5 : own / (own + others);
       first += part;
       second += 1 - part;

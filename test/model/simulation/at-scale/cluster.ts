@@ -111,7 +111,9 @@ export class Cluster {
     this.#options = options;
     this.#deps = dependencies;
     const { clock, random } = dependencies;
-    const [stateStore, logger, term] = [this.#stateStore, silentLogger, () => TERM];
+    const stateStore = this.#stateStore;
+    const logger = silentLogger;
+    const term = () => TERM;
     this.#statusCache = new NodeStatusCache({ clock, logger });
     this.machines = new Map(options.machines.map((each) => [each.id, this.#machine(each)]));
     const [self = ''] = this.machines.keys();
@@ -133,7 +135,9 @@ export class Cluster {
     });
     this.scheduler = new SchedulingLoop(options, {
       ...common,
-      ...{ self, dispatcher, consensus: { status: () => emptyStatus(self) } },
+      self,
+      dispatcher,
+      consensus: { status: () => emptyStatus(self) },
       expected: () => null,
       random: { next: random.next, id: () => '' },
     });
@@ -207,7 +211,12 @@ export class Cluster {
     const sensitive = ways > 1 || gainsFromCache({ mode: 'BENCHMARKED', slowdown, quantiles: [] });
     const why = { needed, ways, expectedSlowdown: expected, atMost, maxSlowdown: DEFAULT_MAX_SLOWDOWN };
     return specOf({
-      ...{ id, taskId, tenant, ways, sensitive, createdAtMs: this.#deps.clock.nowMs() },
+      id,
+      taskId,
+      tenant,
+      ways,
+      sensitive,
+      createdAtMs: this.#deps.clock.nowMs(),
       timeLimitMs: TIME_LIMIT_MS,
       choice: { ...why, model: 'known', modelVersion: null },
     });
@@ -230,12 +239,10 @@ export class Cluster {
   #gossip(machine: Machine): void {
     const { clock } = this.#deps;
     const gossiper = new Gossiper({
-      ...{
-        clock,
-        changed: machine.changed,
-        statusCache: this.#statusCache,
-        members: () => this.machines.size,
-      },
+      clock,
+      changed: machine.changed,
+      statusCache: this.#statusCache,
+      members: () => this.machines.size,
       self: { capacity: () => machine.capacity(), digest: () => null },
       mesh: { publishCapacity: (notice) => this.#countGossip(notice), publishDigest: () => {} },
     });
@@ -270,8 +277,14 @@ export class Cluster {
 }
 
 const taskOf = (id: string): Extract<Command, { type: 'task-create' }>['task'] => ({
-  ...{ id, name: id, fileName: `${id}.js`, sha256: '0'.repeat(64), size: 1, command: 'node' },
-  ...{ secrets: [], createdAtMs: 1 },
+  id,
+  name: id,
+  fileName: `${id}.js`,
+  sha256: '0'.repeat(64),
+  size: 1,
+  command: 'node',
+  secrets: [],
+  createdAtMs: 1,
 });
 
 /** The cluster state records the duration of a run only if its result describes the cache geometry. */
@@ -290,7 +303,11 @@ function reportOf(
     llc: LLC,
   });
   return {
-    ...{ runId, attempt, term, error: null, atMs: startedAtMs + tookMs },
+    runId,
+    attempt,
+    term,
+    error: null,
+    atMs: startedAtMs + tookMs,
     state: tookMs < timeLimitMs ? 'succeeded' : 'timed_out',
     result: { ...result, stdout: NOTHING, stderr: NOTHING },
   };

@@ -120,7 +120,9 @@ class Day {
     this.#trace = traceOf(
       {
         functions: Math.min(FUNCTIONS.most, Math.max(FUNCTIONS.least, nodes * FUNCTIONS_PER_NODE)),
-        ...{ tenants: TENANTS, curves: this.#slowdowns.length, demand: load * nodes },
+        tenants: TENANTS,
+        curves: this.#slowdowns.length,
+        demand: load * nodes,
         weightOf: (curve) => Math.max(1 / CPUS, waysFor(this.#slowdowns[curve] ?? []) / WAYS),
       },
       random.fork(),
@@ -228,7 +230,8 @@ class Day {
   }
 
   #result({ messages, bytes }: { readonly messages: number; readonly bytes: number }): DayResult {
-    const [waits, slower] = [this.#waits, this.#slowdownTally];
+    const waits = this.#waits;
+    const slower = this.#slowdownTally;
     const { nodes } = this.#options;
     const calm = [...this.#tenants.values()].map(({ lengthMs, waitMs }) => lengthMs / (lengthMs + waitMs));
     const seconds = this.#endMs / 1000;
@@ -239,8 +242,10 @@ class Day {
       waysInUse: this.#usage.wayMs / (this.#endMs * nodes * WAYS),
       cpusInUse: this.#usage.cpuMs / (this.#endMs * nodes * CPUS),
       waitMs: {
-        ...{ mean: waits.mean, median: waits.quantile(0.5) },
-        ...{ p99: waits.quantile(0.99), most: waits.quantile(1) },
+        mean: waits.mean,
+        median: waits.quantile(0.5),
+        p99: waits.quantile(0.99),
+        most: waits.quantile(1),
       },
       slowdown: { median: slower.quantile(0.5) / 1000, p99: slower.quantile(0.99) / 1000 },
       longestQueue: this.#longestQueue,

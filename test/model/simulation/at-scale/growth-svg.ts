@@ -41,7 +41,8 @@ const round = (value: number): number => Math.round(value * 10) / 10;
 
 export function growthSvg(results: readonly DayResult[]): string {
   const sorted = results.toSorted((one, other) => one.nodes - other.nodes);
-  const [least, most] = [Math.log(sorted[0]?.nodes ?? 1), Math.log(sorted.at(-1)?.nodes ?? 1)];
+  const least = Math.log(sorted[0]?.nodes ?? 1);
+  const most = Math.log(sorted.at(-1)?.nodes ?? 1);
   const x = ({ nodes }: DayResult): number => {
     const share = most === least ? 0 : (Math.log(nodes) - least) / (most - least);
     return round(PANEL.left + share * (WIDTH - PANEL.left - PANEL.right));

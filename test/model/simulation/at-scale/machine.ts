@@ -131,7 +131,10 @@ export class Machine {
       ...(state?.hasPoolYielded && !dispatch.sensitive && { overcommitted: true }),
     });
     return noticeOf(id, {
-      ...{ name: id, startedAtMs: this.#bootedAtMs, atMs: this.nowMs(), cpus: CPUS },
+      name: id,
+      startedAtMs: this.#bootedAtMs,
+      atMs: this.nowMs(),
+      cpus: CPUS,
       domains: [domainOf({ ...domain, wayBytes: WAY_BYTES })],
       reclaimsAllWays: true,
       runs: lies ? [] : [...this.#attempts.values()].map(({ dispatch }) => share(dispatch)),
@@ -188,7 +191,12 @@ export class Machine {
 const emptyWayState = (): WayState =>
   openWays(CLOSIDS, [
     openDomain({
-      ...{ id: 0, ways: WAYS, minBits: 1, ioMask: 0, foreignMask: 0, rootMask: 2 ** WAYS - 1 },
+      id: 0,
+      ways: WAYS,
+      minBits: 1,
+      ioMask: 0,
+      foreignMask: 0,
+      rootMask: 2 ** WAYS - 1,
       reserveWays: 1,
     }),
   ]);

@@ -128,7 +128,8 @@ export function* arrivals(
 
 /** Returns the index of the first element that is greater than `value`. */
 function indexIn(ascending: readonly number[], value: number): number {
-  let [low, high] = [0, ascending.length - 1];
+  let low = 0;
+  let high = ascending.length - 1;
   while (low < high) {
     const middle = (low + high) >> 1;
     if ((ascending[middle] ?? 0) > value) high = middle;

@@ -80,7 +80,10 @@ export class Clients {
 
   async #submit(node: WholeNode, idempotencyKey: string) {
     return node.master?.runs.submit({
-      ...{ functionName: 'sort', parameters: '{"input_size":1}', secrets: [], maxSlowdown: null },
+      functionName: 'sort',
+      parameters: '{"input_size":1}',
+      secrets: [],
+      maxSlowdown: null,
       idempotencyKey,
       ...(idempotencyKey.startsWith(RACE) && { race: true }),
     });

@@ -154,7 +154,11 @@ export class WholeNode implements Listener {
         ownToken: null,
         ensureBlob: async () => false,
         createBlobService: () => ({
-          ...{ start() {}, stop() {}, progress: null, obstacle: null, healthWarning: null },
+          start() {},
+          stop() {},
+          progress: null,
+          obstacle: null,
+          healthWarning: null,
           persist: async () => fail({ code: 'UNAVAILABLE', message: 'blobs are not simulated' }),
         }),
         post: async () => fail({ message: 'there is nobody outside' }),

@@ -49,7 +49,8 @@ export async function playOutage({ clock, random, callers, nodes, crash, stopCal
     await clock.pass(EXCLUSIVE_MS - 200);
   } else await clock.pass(EXCLUSIVE_MS);
 
-  const [survivors, earlier] = [new Set(nodes()), ended.length];
+  const survivors = new Set(nodes());
+  const earlier = ended.length;
   const usage = (): number => nodes()[0]?.stateStore.tenants.account('default')?.calls ?? 0;
   const committed = usage();
   await clock.pass(WATCHED_MS - 1);

@@ -223,7 +223,10 @@ class Cluster {
     const stop = this.#callers.start(this.#clock);
     const nodes = (): WholeNode[] => [...this.#nodes.values()];
     await playOutage({
-      ...{ clock: this.#clock, random: this.#random, callers: this.#callers, nodes },
+      clock: this.#clock,
+      random: this.#random,
+      callers: this.#callers,
+      nodes,
       crash: (node, awayMs) => this.#crash(node, awayMs, 'crash'),
       stopCalls: stop,
     });
@@ -280,7 +283,9 @@ class Cluster {
     for (const { programs } of this.#nodes.values())
       for (const words of programs.outputs) this.#outputs.add(words);
     const givenUp = new Set<string>();
-    let [repeated, raced, overtaken] = [0, 0, 0];
+    let repeated = 0;
+    let raced = 0;
+    let overtaken = 0;
     for (const runId of new Set(history.accepted.map((acceptance) => acceptance.runId))) {
       const run = node.stateStore.run(runId);
       repeated += (run?.attempts ?? 1) - 1;

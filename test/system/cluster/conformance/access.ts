@@ -137,7 +137,8 @@ export const ACCESS: readonly Behaviour[] = [
     except: hasNoStream,
     async check(cell) {
       const token = await cell.site.newToken();
-      const [bystander, tag] = [await cell.client(), cell.tag()];
+      const bystander = await cell.client();
+      const tag = cell.tag();
       await bystander.flow({ tag });
       const flows = await startFlows(cell, token, cell.entries);
       assert.ok(flows.every(({ head }) => head.status <= 200));

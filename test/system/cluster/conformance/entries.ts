@@ -44,22 +44,35 @@ export const nameOf = (program: Program, variant: Variant): string =>
   ({ main: program, alias: `${program}@live`, solo: `${program}-solo` })[variant];
 
 const post = (url: string, headers: Request['headers'], order: Order): Request => ({
-  ...{ method: 'POST', url, body: JSON.stringify(order) },
+  method: 'POST',
+  url,
+  body: JSON.stringify(order),
   headers: { 'content-type': 'application/json', ...headers },
 });
 const hostOf = (label: string): string => `${label.replace('@', '--')}.${TENANT}.localhost`;
 const API = { host: 'localhost', 'fsched-tenant': TENANT };
 
 const INVOKE: Entry = {
-  ...{ name: 'invoke', listener: 'REST', program: 'handler', credentials: 'bearer', response: 'value' },
-  ...{ route: '/functions/:name/invoke', requestIdHeader: 'fsched-request-id', failedStatus: 422 },
+  name: 'invoke',
+  listener: 'REST',
+  program: 'handler',
+  credentials: 'bearer',
+  response: 'value',
+  route: '/functions/:name/invoke',
+  requestIdHeader: 'fsched-request-id',
+  failedStatus: 422,
   request: (variant, order) => post(`/functions/${nameOf('handler', variant)}/invoke`, API, order),
   output: ({ body }) => body,
 };
 
 const url = (name: string, program: Program): Entry => ({
-  ...{ name, listener: 'URL', program, credentials: 'bearer', route: '/function-url' },
-  ...{ requestIdHeader: 'x-amzn-requestid', failedStatus: program === 'server' ? 500 : 502 },
+  name,
+  listener: 'URL',
+  program,
+  credentials: 'bearer',
+  route: '/function-url',
+  requestIdHeader: 'x-amzn-requestid',
+  failedStatus: program === 'server' ? 500 : 502,
   response: program === 'handler' ? 'value' : 'stream',
   request: (variant, order) => post('/a%2Fb', { host: hostOf(nameOf(program, variant)) }, order),
   output: ({ body }) => body,
@@ -69,10 +82,15 @@ const WEBSOCKET: Entry = {
   ...url('WebSocket', 'server'),
   response: 'websocket',
   request: (variant, order) => ({
-    ...{ method: 'GET', url: '/a%2Fb', body: '' },
+    method: 'GET',
+    url: '/a%2Fb',
+    body: '',
     headers: {
-      ...{ host: hostOf(nameOf('server', variant)), connection: 'Upgrade', upgrade: 'websocket' },
-      ...{ 'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==', 'x-order': JSON.stringify(order) },
+      host: hostOf(nameOf('server', variant)),
+      connection: 'Upgrade',
+      upgrade: 'websocket',
+      'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==',
+      'x-order': JSON.stringify(order),
     },
   }),
   output: ({ body }) => body.subarray(4, 4 + body.readUInt16BE(2)),
@@ -80,8 +98,13 @@ const WEBSOCKET: Entry = {
 
 /** Like an SDK, the entry sends an invocation id with every call. */
 const lambda = (name: string, program: Program, route: string): Omit<Entry, 'response' | 'output'> => ({
-  ...{ name, listener: 'REST', program, credentials: 'signature', route },
-  ...{ requestIdHeader: 'x-amzn-requestid', failedStatus: 200 },
+  name,
+  listener: 'REST',
+  program,
+  credentials: 'signature',
+  route,
+  requestIdHeader: 'x-amzn-requestid',
+  failedStatus: 200,
   request(variant, order) {
     const path = route.replace(':name', nameOf(program, variant).replace('@', '%3A'));
     return post(path, { ...API, 'amz-sdk-invocation-id': order.tag ?? randomUUID() }, order);

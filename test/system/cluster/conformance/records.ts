@@ -34,7 +34,8 @@ export const RECORDS: readonly Behaviour[] = [
     // This behaviour is the first of the table, because it must not see late reports of abandoned calls.
     name: 'each call is counted exactly once, as a success or as an error',
     async check(cell) {
-      const [before, untagged] = [await countsOf(cell), cell.untagged];
+      const before = await countsOf(cell);
+      const untagged = cell.untagged;
       const results = await cell.each((client, index) =>
         client.call({ tag: cell.tag(), ...(index === 0 && { action: 'fail' }) }),
       );
@@ -84,10 +85,8 @@ export const RECORDS: readonly Behaviour[] = [
     // Spans are exported every few seconds.
     groupBy: () => '',
     async check(cell) {
-      const [calls, parent] = [
-        [] as { traceId: string; name: string; requestId: string }[],
-        '00f067aa0ba902b7',
-      ];
+      const calls: { traceId: string; name: string; requestId: string }[] = [];
+      const parent = '00f067aa0ba902b7';
       for (const entry of cell.entries)
         await cell.inPlace(() =>
           cell.each(

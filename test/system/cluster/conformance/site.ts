@@ -104,7 +104,9 @@ export class Site implements AsyncDisposable {
       await api('PUT', `/functions/${program}/aliases/live`, { version: 2 });
     }
     const routes = (['main', 'alias', 'solo'] as const).map((variant) => ({
-      ...{ method: 'POST', path: `/${variant}/{rest+}`, function_name: nameOf('handler', variant) },
+      method: 'POST',
+      path: `/${variant}/{rest+}`,
+      function_name: nameOf('handler', variant),
     }));
     await api('PUT', '/routes/api', { routes });
   }
@@ -132,7 +134,8 @@ export class Site implements AsyncDisposable {
   async api(method: string, url: string, content?: object | string, tenant = TENANT): Promise<any> {
     const isFile = typeof content === 'string';
     const headers = {
-      ...{ host: 'localhost', authorization: `Bearer ${this.node.apiToken}` },
+      host: 'localhost',
+      authorization: `Bearer ${this.node.apiToken}`,
       ...(/^\/(files|functions|routes)/.test(url) && { 'fsched-tenant': tenant }),
       'content-type': isFile ? 'application/octet-stream' : 'application/json',
     };

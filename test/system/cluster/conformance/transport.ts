@@ -39,7 +39,8 @@ export const TRANSPORT: readonly Behaviour[] = [
     check: (cell) =>
       cell.each(async (first) => {
         await first.ok({ tag: cell.tag() });
-        const [client, tag] = [await cell.again(first), cell.tag()];
+        const client = await cell.again(first);
+        const tag = cell.tag();
         client.connection.write(client.bytesOf({ tag }).replace(/^host: .*\r\n/m, '$&$&'));
         assert.deepEqual([(await client.read()).status, cell.runsOf(tag)], [400, 0]);
       }),
@@ -116,7 +117,8 @@ export const TRANSPORT: readonly Behaviour[] = [
     name: 'a queued call whose client disconnects never runs',
     except: (_entry, { slots }) => slots === 'borrowed' && 'queued calls get granted slots',
     async check(cell) {
-      const [holder, held] = [await cell.client(), cell.heldTag()];
+      const holder = await cell.client();
+      const held = cell.heldTag();
       holder.send({ variant: 'solo', tag: held });
       await cell.until('ran', held);
       // The node handles events in order, so after a whole call it has handled those that came before.

@@ -45,7 +45,8 @@ export const VERSIONS: readonly Behaviour[] = [
       };
       const keepCalling = async (first: Client): Promise<void> => {
         for (let client = first; ; client = await cell.again(client)) {
-          const [isLater, tag] = [isDeployed, cell.tag()];
+          const isLater = isDeployed;
+          const tag = cell.tag();
           const { report } = await client.ok({ tag });
           assert.equal(cell.runsOf(tag), 1);
           if (isLater) return assert.equal(report.mark, mark);

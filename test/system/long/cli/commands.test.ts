@@ -83,8 +83,16 @@ describe('other commands', () => {
   test('tenants lists usage against limits, and tenants set changes only the given limits', async () => {
     const limits = { runs: 8, ways: null, way_seconds_per_day: 5000, queued: null, stored_bytes: 2 ** 31 };
     const tenant = {
-      ...{ name: 'acme.web', weight: 3, limits, running: 2, ways: 7, queued: 1, stored_bytes: 2048 },
-      ...{ ended_runs: 9, way_seconds: 70.5, way_seconds_today: 12.4 },
+      name: 'acme.web',
+      weight: 3,
+      limits,
+      running: 2,
+      ways: 7,
+      queued: 1,
+      stored_bytes: 2048,
+      ended_runs: 9,
+      way_seconds: 70.5,
+      way_seconds_today: 12.4,
     };
     const answers = {
       'GET /tenants': [200, { tenants: [tenant] }],

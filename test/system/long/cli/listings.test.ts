@@ -110,7 +110,11 @@ describe('tables', () => {
 
   test('fsched runs shows a speculative attempt, its reason and its outcome', async () => {
     const race = {
-      ...{ run_id: 's1', node: 'beta', after_seconds: 61, expected_seconds: 20, beaten_node: null },
+      run_id: 's1',
+      node: 'beta',
+      after_seconds: 61,
+      expected_seconds: 20,
+      beaten_node: null,
     };
     const describeSpeculation = async (changes: object): Promise<string> => {
       const answer = { ...run, race: { ...race, ...changes } };

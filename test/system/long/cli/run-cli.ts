@@ -17,7 +17,8 @@ export class Bundle implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'fsched-home-'));
 
   constructor() {
-    const [dist, installed] = [dirname(BUNDLE), join(this.#folder, 'installed')];
+    const dist = dirname(BUNDLE);
+    const installed = join(this.#folder, 'installed');
     cpSync(dist, join(installed, 'dist'), { recursive: true });
     mkdirSync(join(installed, 'node_modules'));
     symlinkSync(join(dirname(dist), UNBUNDLED), join(installed, UNBUNDLED));

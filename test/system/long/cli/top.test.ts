@@ -63,12 +63,10 @@ const CALLS: CallOverview = {
   total: counts,
   intervals: [],
   functions: Array.from({ length: 9 }, (_, index) => ({
-    ...{
-      tenant: index === 0 ? 'default' : 'acme',
-      name: 'resize'.repeat(1 + index),
-      task_id: 't',
-      ...counts,
-    },
+    tenant: index === 0 ? 'default' : 'acme',
+    name: 'resize'.repeat(1 + index),
+    task_id: 't',
+    ...counts,
     guarantee: { enforced: 0, emulated: 0, missed: index === 0 ? 63 : 0 },
     cache: index === 0 ? [held] : [held, { ...held, node: 'beta', mask: 0x3f }],
   })),

@@ -18,8 +18,10 @@ const runs = Array.from(
   { length: 4 },
   (_, index): Run => ({
     ...run,
-    ...{ run_id: `r${index}`, created_at: at(0) },
-    ...{ assigned_at: at(index < 2 ? 0 : 1), finished_at: at(index < 2 ? 1 : 2) },
+    run_id: `r${index}`,
+    created_at: at(0),
+    assigned_at: at(index < 2 ? 0 : 1),
+    finished_at: at(index < 2 ? 1 : 2),
   }),
 ).toReversed();
 
@@ -68,7 +70,8 @@ test('what-if estimates the effect of another policy, overall and per tenant', a
 
   const flood = [...runs, ...runs].map((each, index) => ({
     ...each,
-    ...{ run_id: `r${index}`, tenant: index === 0 ? 'modest' : 'flood' },
+    run_id: `r${index}`,
+    tenant: index === 0 ? 'modest' : 'flood',
   }));
   const { stdout } = await whatIf(['--policy', 'first-come'], flood);
   assert.match(stdout, /modest mean wait +1.00 s +1.00 s +3.00 s/);

@@ -90,12 +90,14 @@ describe('all executions', () => {
     const nothing = { hits: [], first: 0 };
     const counts = {
       ...({ format: 1 } as const),
-      ...{ instructions: 1000, accesses: 100, codeMisses: 3, dataMisses: 7, lines: 5 },
-      ...{
-        stacks: [{ sets: 64, depth: 128, hits: [5, 1, 1], misses: 1 }],
-        streamed: nothing,
-        scattered: { hits: [], first: 2 },
-      },
+      instructions: 1000,
+      accesses: 100,
+      codeMisses: 3,
+      dataMisses: 7,
+      lines: 5,
+      stacks: [{ sets: 64, depth: 128, hits: [5, 1, 1], misses: 1 }],
+      streamed: nothing,
+      scattered: { hits: [], first: 2 },
     } as const;
     const execution = { program, inputSize: 7 };
     await cache.write(execution, counts);

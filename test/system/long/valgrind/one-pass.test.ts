@@ -77,7 +77,8 @@ describe('one pass of valgrind', { skip: missingTools() }, () => {
       const { processes, ending } = await execute(words);
       assert.deepEqual([processes.length, ending], [1, 0]);
       for (const ways of [1, 3, 6, 16]) {
-        const [ours, theirs] = [secondsOf(processes, ways), await byCachegrind(words, ways)];
+        const ours = secondsOf(processes, ways);
+        const theirs = await byCachegrind(words, ways);
         assert.ok(
           Math.abs(ours / theirs - 1) < 0.01,
           `${words[0]} with ${ways} ways: ${ours}, not ${theirs}`,
@@ -90,7 +91,8 @@ describe('one pass of valgrind', { skip: missingTools() }, () => {
     const { processes } = await execute([compile(PROGRAMS.sweep, folder), '700']);
     const [counts] = processes;
     assert.ok(counts);
-    const [none, fits] = [missesOfSize(counts, 600 * KIB), missesOfSize(counts, 900 * KIB)];
+    const none = missesOfSize(counts, 600 * KIB);
+    const fits = missesOfSize(counts, 900 * KIB);
     assert.ok(none > 5 * fits, `${none} misses with 600 KiB, ${fits} with 900 KiB`);
     assert.ok(counts.lines * 64 > 700 * KIB && counts.lines * 64 < 1200 * KIB, `${counts.lines} lines`);
   });

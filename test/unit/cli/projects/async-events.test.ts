@@ -86,7 +86,9 @@ test('a setting that cannot be applied is listed with its remedy, and asks nothi
 test("CloudFormation's EventInvokeConfig applies to its function, once", () => {
   const config = (Qualifier: unknown, MaximumRetryAttempts: number, FunctionName: unknown = ref('Work')) =>
     resource('Lambda::EventInvokeConfig', {
-      ...{ FunctionName, Qualifier, MaximumRetryAttempts },
+      FunctionName,
+      Qualifier,
+      MaximumRetryAttempts,
       DestinationConfig: { OnFailure: { Destination: arn('Next') } },
     });
   const { settings, listed } = outcomeOf(

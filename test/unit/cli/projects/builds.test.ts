@@ -155,12 +155,15 @@ test('a Java artifact is built only if it does not exist, by the tool in whose d
 test('a Makefile runs in the directories that Metadata names, and only its artifacts stay', async (t) => {
   const files = {
     'tools/Makefile': 'build-Fn:\n\tcat here ../top > "$(ARTIFACTS_DIR)/.made"',
-    ...{ 'my code/top': 'top', 'my code/src/here': 'here ', 'my code/src/fsched.json': '{}' },
+    'my code/top': 'top',
+    'my code/src/here': 'here ',
+    'my code/src/fsched.json': '{}',
   };
   const metadata = 'ProjectRootDirectory: my code, ContextPath: tools, WorkingDirectory: my code/src';
   const code = planOf(template('provided', metadata, 'my code/src'), { files }).functions[0]?.code;
   assert.ok(code?.type === 'path');
-  const [project, scratch] = [{ root: directoryWith(t, files), file: 'template.yaml' }, directoryWith(t)];
+  const project = { root: directoryWith(t, files), file: 'template.yaml' };
+  const scratch = directoryWith(t);
   const tree = join(scratch, 'tree');
   await unpack(await bundleCode(code, project, scratch), tree);
   const command = buildSettingOf(code, project, {}) ?? '';

@@ -33,26 +33,26 @@ const effectOf = (...given: Parameters<typeof read>) => {
 
 test("SAM's SQS event calls the alias, with all of its settings", () => {
   const properties = {
-    ...{ Queue: arn('Jobs'), BatchSize: 20, MaximumBatchingWindowInSeconds: 2, Enabled: false },
-    ...{ FunctionResponseTypes: ['ReportBatchItemFailures'], ScalingConfig: { MaximumConcurrency: 4 } },
+    Queue: arn('Jobs'),
+    BatchSize: 20,
+    MaximumBatchingWindowInSeconds: 2,
+    Enabled: false,
+    FunctionResponseTypes: ['ReportBatchItemFailures'],
+    ScalingConfig: { MaximumConcurrency: 4 },
     FilterCriteria: { Filters: [{ Pattern: '{"body": ["a"]}' }] },
   };
   const { plan, findings } = read(sam('SQS', properties), { answers: { 'Jobs.Arn': ARN } });
   assert.deepEqual(plan?.sources, [
     {
-      ...{
-        name: 'shop-work-in',
-        function_name: `${plan?.functions[0]?.name}@live`,
-        sqs: QUEUE,
-        batch_size: 20,
-        paused: true,
-      },
-      ...{
-        batch_window_seconds: 2,
-        report_batch_item_failures: true,
-        max_concurrency: 4,
-        filters: [{ body: ['a'] }],
-      },
+      name: 'shop-work-in',
+      function_name: `${plan?.functions[0]?.name}@live`,
+      sqs: QUEUE,
+      batch_size: 20,
+      paused: true,
+      batch_window_seconds: 2,
+      report_batch_item_failures: true,
+      max_concurrency: 4,
+      filters: [{ body: ['a'] }],
     },
   ]);
   assert.deepEqual(
@@ -203,7 +203,10 @@ const kafkaTemplates = (config: object, shared: object = {}) => [
   template({
     Work: lambda(),
     Mapping: resource('Lambda::EventSourceMapping', {
-      ...{ ...TOPIC, ...shared, FunctionName: ref('Work'), SelfManagedKafkaEventSourceConfig: config },
+      ...TOPIC,
+      ...shared,
+      FunctionName: ref('Work'),
+      SelfManagedKafkaEventSourceConfig: config,
       SelfManagedEventSource: { Endpoints: { KafkaBootstrapServers: ['b:9092'] } },
     }),
   }),

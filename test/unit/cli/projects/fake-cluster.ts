@@ -54,7 +54,8 @@ export async function deployed(
   files: Files,
   { fields = {}, flags, level = 5, plan, triggers, stored = [], only, aliases, ...more }: Options = {},
 ) {
-  const [steps, uploads]: [string[], Buffer[]] = [[], []];
+  const steps: string[] = [];
+  const uploads: Buffer[] = [];
   let project: ProjectRequest | undefined;
   const respond = (path: string, body: Buffer): readonly [number, object] => {
     if (path === '/cluster') return [200, { feature_level: level }];

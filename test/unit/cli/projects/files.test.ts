@@ -23,8 +23,10 @@ const namesIn = (path: string) => readdirSync(path, { recursive: true }).sort();
 test('a file is a project by its extension, and a directory by a readable fsched.json of limited size', () => {
   const padded = (bytes: number) => '{"functions":{}}'.padEnd(bytes);
   using directory = scratch({
-    ...{ 'fits/fsched.json': padded(1024 ** 2), 'large/fsched.json': padded(1024 ** 2 + 1) },
-    ...{ 'broken/fsched.json': '{', 'nested/fsched.json/a': '' },
+    'fits/fsched.json': padded(1024 ** 2),
+    'large/fsched.json': padded(1024 ** 2 + 1),
+    'broken/fsched.json': '{',
+    'nested/fsched.json/a': '',
   });
   const names = ['fits', 'large', 'broken', 'nested', 'absent.YML', 'absent.py'];
   assert.deepEqual(
@@ -84,8 +86,15 @@ test('a merge replaces or keeps what exists, and refuses a dangling link unless 
 
 test('patterns above the project copy what they select, without caches, cycles or replaced files', () => {
   using top = scratch({
-    ...{ 'app/a': '', 'lib/a.py': '', 'lib/b.py': 'new', 'lib/skip.py': '', 'lib/__pycache__/a.pyc': '' },
-    ...{ 'lib/deep/c.py': '', 'one/a.txt': '', 'one/deep/b.txt': '', 'other/a': '' },
+    'app/a': '',
+    'lib/a.py': '',
+    'lib/b.py': 'new',
+    'lib/skip.py': '',
+    'lib/__pycache__/a.pyc': '',
+    'lib/deep/c.py': '',
+    'one/a.txt': '',
+    'one/deep/b.txt': '',
+    'other/a': '',
   });
   using target = scratch({ 'lib/b.py': 'old' });
   symlinkSync('..', join(top.path, 'lib/deep/up'));

@@ -17,7 +17,8 @@ import { directoryWith } from '../../../support/builders/directories.ts';
 import { planOf, sam } from './read.ts';
 
 const layer = (path: string, method?: string): Layer => ({
-  ...{ path, origin: 'L' },
+  path,
+  origin: 'L',
   ...(method && { build: { logicalId: 'L', method } }),
 });
 const codeOf = (path: string, layers: Layer[]) => ({ type: 'path', path, layers, patterns: [] }) as const;
@@ -32,7 +33,9 @@ async function bundled(
   layers: Layer[],
   options: BundleOptions = {},
 ) {
-  const [scratch, project, code] = [directoryWith(t), { root, file: 'template.yaml' }, codeOf(path, layers)];
+  const scratch = directoryWith(t);
+  const project = { root, file: 'template.yaml' };
+  const code = codeOf(path, layers);
   const archive = await bundleCode(code, project, join(scratch, 'one'), options);
   assert.deepEqual(
     readFileSync(await bundleCode(code, project, join(scratch, 'two'), options)),
@@ -53,10 +56,18 @@ async function bundled(
 
 test('layers are merged apart from the code, and a later one replaces files and directories', async (t) => {
   const root = directoryWith(t, {
-    ...{ 'src/app.py': 'own', 'src/.env': '', 'shared/linked.py': 'linked' },
-    ...{ 'one/python/app.py': 'one', 'one/python/shared.py': 'one', 'one/data/file': 'one', 'one/.env': '' },
-    ...{ 'one/python/pyvenv.cfg': 'home', 'one/python/__pycache__/app.pyc': '' },
-    ...{ 'two/data': 'two', 'three/shared.py': 'three', 'three/requirements.txt': '# none' },
+    'src/app.py': 'own',
+    'src/.env': '',
+    'shared/linked.py': 'linked',
+    'one/python/app.py': 'one',
+    'one/python/shared.py': 'one',
+    'one/data/file': 'one',
+    'one/.env': '',
+    'one/python/pyvenv.cfg': 'home',
+    'one/python/__pycache__/app.pyc': '',
+    'two/data': 'two',
+    'three/shared.py': 'three',
+    'three/requirements.txt': '# none',
   });
   symlinkSync('../../shared', join(root, 'one/python/outside'));
   symlinkSync('shared.py', join(root, 'one/python/inside.py'));
@@ -77,8 +88,12 @@ test('layers are merged apart from the code, and a later one replaces files and 
 
 test('a link gives the same content as in the sources, also in a linked directory, a cycle or /opt', async (t) => {
   const root = directoryWith(t, {
-    ...{ 'src/app.py': 'own', 'one/lib/conf': 'wrong', 'one/lib/a.so.1': 'library' },
-    ...{ 'shared/conf': 'right', 'shared/a/file': 'a', 'shared/b/file': 'b' },
+    'src/app.py': 'own',
+    'one/lib/conf': 'wrong',
+    'one/lib/a.so.1': 'library',
+    'shared/conf': 'right',
+    'shared/a/file': 'a',
+    'shared/b/file': 'b',
   });
   const links = {
     'one/lib/a': '../../shared/a',
@@ -89,13 +104,13 @@ test('a link gives the same content as in the sources, also in a linked director
   };
   for (const [path, target] of Object.entries(links)) symlinkSync(target, join(root, path));
   assert.deepEqual(await bundled(t, root, 'src', [layer('one')]), {
-    ...{
-      'app.py': 'own',
-      '/opt/lib/conf': 'wrong',
-      '/opt/lib/a.so': 'library',
-      '/opt/lib/a.so.1': 'library',
-    },
-    ...{ '/opt/lib/a/conf': 'right', '/opt/lib/a/file': 'a', '/opt/lib/a/b/file': 'b' },
+    'app.py': 'own',
+    '/opt/lib/conf': 'wrong',
+    '/opt/lib/a.so': 'library',
+    '/opt/lib/a.so.1': 'library',
+    '/opt/lib/a/conf': 'right',
+    '/opt/lib/a/file': 'a',
+    '/opt/lib/a/b/file': 'b',
   });
   symlinkSync('../../none', join(root, 'one/lib/broken'));
   await assert.rejects(bundled(t, root, 'src', [layer('one')]), /broken leads to nothing/);
@@ -103,7 +118,8 @@ test('a link gives the same content as in the sources, also in a linked director
 
 test("a built layer replaces an earlier layer's link, and leaves the link's target alone", async (t) => {
   const root = directoryWith(t, {
-    ...{ 'src/app.py': 'own', 'one/a.1': 'one' },
+    'src/app.py': 'own',
+    'one/a.1': 'one',
     'two/Makefile': 'build-L:\n\techo two > $(ARTIFACTS_DIR)/a',
   });
   symlinkSync('a.1', join(root, 'one/a'));
@@ -137,7 +153,10 @@ test("a layer has its own patterns, and does not take the code's module format",
 
 test("a layer's Makefile is run in its turn, and before the function's own build", async (t) => {
   const files = {
-    ...{ 'src/app.py': 'own', 'one/a': 'one', 'one/b': 'one', 'three/b': 'three' },
+    'src/app.py': 'own',
+    'one/a': 'one',
+    'one/b': 'one',
+    'three/b': 'three',
     'two/Makefile': 'build-L:\n\techo made | tee $(ARTIFACTS_DIR)/a > $(ARTIFACTS_DIR)/b',
   };
   const layers = [layer('one'), layer('two', 'makefile'), layer('three')];
@@ -161,29 +180,29 @@ test("a layer's failed build fails the command, also if the function has its own
 
 test("a Node layer's sources go to nodejs, and its build gets no local node_modules", async (t) => {
   const root = directoryWith(t, {
-    ...{ 'src/app.js': 'own', 'plain/a.js': 'a' },
-    ...{ 'built/nodejs/package.json': '{}', 'built/nodejs/node_modules/stale/index.js': '' },
+    'src/app.js': 'own',
+    'plain/a.js': 'a',
+    'built/nodejs/package.json': '{}',
+    'built/nodejs/node_modules/stale/index.js': '',
   });
   assert.equal((await bundled(t, root, 'src', [layer('plain', 'nodejs22.x')]))['/opt/nodejs/a.js'], 'a');
-  const [built, target] = [layer('built', 'nodejs22.x'), directoryWith(t)];
+  const built = layer('built', 'nodejs22.x');
+  const target = directoryWith(t);
   await stageLayer(built, buildOf(built, root), { root, target, scratch: join(target, 'scratch') });
   assert.deepEqual(readdirSync(target), ['package.json']);
 });
 
 test('below feature level 5, packages are copied into the code and requirements are merged', async (t) => {
   const root = directoryWith(t, {
-    ...{
-      'src/app.py': 'own',
-      'src/requirements.txt': 'own',
-      'src/package.json': '{"dependencies": {"a": "1"}}',
-    },
-    ...{
-      'one/python/app.py': 'one',
-      'one/python/shared.py': 'one',
-      'one/nodejs/node_modules/x/index.js': 'x',
-    },
+    'src/app.py': 'own',
+    'src/requirements.txt': 'own',
+    'src/package.json': '{"dependencies": {"a": "1"}}',
+    'one/python/app.py': 'one',
+    'one/python/shared.py': 'one',
+    'one/nodejs/node_modules/x/index.js': 'x',
     'one/python/lib/python3.13/site-packages/library.py': 'one',
-    ...{ 'two/shared.py': 'two', 'two/requirements.txt': 'two' },
+    'two/shared.py': 'two',
+    'two/requirements.txt': 'two',
     'three/package.json': '{"dependencies": {"a": "2", "b": "2"}}',
   });
   const layers = [layer('one'), layer('two', 'python3.13'), layer('three', 'nodejs22.x')];

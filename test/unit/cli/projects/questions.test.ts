@@ -10,7 +10,8 @@ import { serverless } from './read.ts';
 
 /** Types the lines while `ask` runs. Returns its result, and what the terminal has shown. */
 async function typing<T>(t: TestContext, lines: readonly string[], ask: () => Promise<T>) {
-  const [input, output] = [new PassThrough(), new PassThrough()];
+  const input = new PassThrough();
+  const output = new PassThrough();
   const mocks = [
     t.mock.getter(process, 'stdin', () => input),
     t.mock.getter(process, 'stderr', () => output),

@@ -128,7 +128,8 @@ test("a bundler's option is listed if the sources behave the same without it", (
 test('a plugin that rewrites the service gets a warning only if its settings can change a function', () => {
   const outcome = (plugin: string, custom: object, lines: string[] = []) =>
     outcomeOf(serverless(lines, [], `plugins: [serverless-${plugin}]\ncustom: ${JSON.stringify(custom)}`));
-  const [yes, no] = ['"${sls:stage}" == "dev"', "'${sls:stage}' !== 'dev'"];
+  const yes = '"${sls:stage}" == "dev"';
+  const no = "'${sls:stage}' !== 'dev'";
   for (const [rule, expected] of [
     [{ If: 'any()', Set: { 'provider.profile': 'a' }, ElseExclude: ['functions.fn.vpc.subnetIds'] }, ''],
     [{ If: no, Exclude: ['functions.fn'] }, ''],

@@ -160,8 +160,11 @@ test('two allocations are the same only if every field is', () => {
 });
 
 test('calls wait for the latest write, and a claim outlasts its call by two rounds', async () => {
-  const [calls, later, occupant] = [new DomainCalls(), Promise.withResolvers<void>(), { mostWays: 9 }];
-  const [first, second] = [calls.waitFor(Promise.resolve()), calls.waitFor(later.promise)];
+  const calls = new DomainCalls();
+  const later = Promise.withResolvers<void>();
+  const occupant = { mostWays: 9 };
+  const first = calls.waitFor(Promise.resolve());
+  const second = calls.waitFor(later.promise);
   await first;
   assert.equal(calls.written, second);
   later.resolve();

@@ -96,7 +96,8 @@ test('calls share what best-effort work has borrowed, unless another node uses t
 
 test('a streaming class grows only into ways that a sensitive function does not need', () => {
   const curve = (waiting: number, need: number, step: number) => ({
-    ...{ wanted: need, waiting },
+    wanted: need,
+    waiting,
     slowdowns: Array.from({ length: 12 }, (_, at) => 1 + step * Math.max(0, need - 1 - at)),
   });
   const gaining = curve(0.8, 12, 0.004);

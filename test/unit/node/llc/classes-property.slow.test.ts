@@ -126,8 +126,14 @@ test('cache classes never share exclusive ways or get only reserved ways, and ca
           const yields = kind === 'best-effort' ? { wanted: ways, waiting: 0 } : undefined;
           const exclusive = kind === 'exclusive';
           const allocated = await node.acquire({
-            ...{ runId: `r${index}`, attempt: 1, domain, ways, yields, exclusive },
-            ...{ sensitive: kind !== 'pool', slowdowns: SENSITIVE.slowdowns },
+            runId: `r${index}`,
+            attempt: 1,
+            domain,
+            ways,
+            yields,
+            exclusive,
+            sensitive: kind !== 'pool',
+            slowdowns: SENSITIVE.slowdowns,
           });
           if (allocated.ok) await node.enter(allocated.value, rig.processes.fork());
           if (allocated.ok) runs.push({ lease: allocated.value, isExclusive: exclusive });

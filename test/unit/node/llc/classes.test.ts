@@ -156,7 +156,8 @@ describe('best-effort classes', () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
     const shared = await host(rig, node);
-    const [first, second] = [await take(rig, node, { ways: 2 }), await take(rig, node, { ways: 8 })];
+    const first = await take(rig, node, { ways: 2 });
+    const second = await take(rig, node, { ways: 8 });
     assert.equal((await call(shared)).mask, 0xc00, 'all other ways are owned');
     await node.release(first);
     assert.deepEqual([second.mask, (await call(shared)).mask], [0xff, 0xf00]);
@@ -173,7 +174,8 @@ describe('best-effort classes', () => {
 
   test('a second node on the machine does not narrow the cache classes while it has no partitions', async () => {
     await using rig = new Rig();
-    const [a, b] = [await rig.node('node-a', rig.fs), await rig.node('node-b', rig.fs)];
+    const a = await rig.node('node-a', rig.fs);
+    const b = await rig.node('node-b', rig.fs);
     await take(rig, a, { ways: 2 });
     await take(rig, a, bestEffort(8));
     await call(await host(rig, a));
@@ -183,7 +185,8 @@ describe('best-effort classes', () => {
 
   test('best-effort cache classes do not use the cache ways of another node on the same machine', async () => {
     await using rig = new Rig();
-    const [a, b] = [await rig.node('node-a', rig.fs), await rig.node('node-b', rig.fs)];
+    const a = await rig.node('node-a', rig.fs);
+    const b = await rig.node('node-b', rig.fs);
     const sensitive = await host(rig, a, asking({ curve: SENSITIVE }));
     assert.equal((await take(rig, b, { ways: 4 })).mask, 0xf);
     await a.maintain();

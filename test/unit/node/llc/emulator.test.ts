@@ -214,7 +214,9 @@ describe('the emulated resctrl: persistence', () => {
       },
     };
     const processes = new SimulatedProcesses();
-    const [inside, watched, outside] = [processes.fork(), processes.fork(), processes.fork()];
+    const inside = processes.fork();
+    const watched = processes.fork();
+    const outside = processes.fork();
     const first = emulate(options, { processes, memory });
     await first.mkdir('gone');
     await first.mkdir('a');

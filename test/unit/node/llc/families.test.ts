@@ -10,7 +10,8 @@ import { listFamilies } from '../../../../node/llc/emulator/processes.ts';
 import { spawnProcess } from '../../../external/resctrl/processes.ts';
 
 test('a process family consists of a process and all its descendants', async () => {
-  const [first, second] = [await spawnProcess(), await spawnProcess()];
+  const first = await spawnProcess();
+  const second = await spawnProcess();
   const children = [await first.fork(), await first.fork()];
   const stranger = await second.fork();
   const familyOf = await listFamilies();

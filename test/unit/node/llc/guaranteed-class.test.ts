@@ -21,7 +21,9 @@ import {
 import { freeWaysOf, Rig, take } from './partitions-rig.ts';
 
 const own = (mask: number) => ({
-  ...{ class: 'guaranteed', ways: mask.toString(2).replaceAll('0', '').length, mask },
+  class: 'guaranteed',
+  ways: mask.toString(2).replaceAll('0', '').length,
+  mask,
   enforcement: 'enforced',
 });
 const shared = (mask: number) => ({ ...own(mask), class: 'shared', enforcement: 'shared' });
@@ -29,7 +31,9 @@ const free = () => ({ mostWays: Number.POSITIVE_INFINITY });
 
 describe('a claim', () => {
   test('is the need and one way for one process, half as much again for several, and counts a process once', () => {
-    const [claim, first, second] = [new Claim(), free(), free()];
+    const claim = new Claim();
+    const first = free();
+    const second = free();
     claim.arrive(first, 4);
     claim.arrive(first, 4);
     assert.deepEqual([claim.need, claim.ways, claim.waysWith(2)], [4, 5, 10]);
@@ -43,7 +47,9 @@ describe('a claim', () => {
   });
 
   test('shrinks to the calls in progress after two maintenance rounds', () => {
-    const [claim, first, second] = [new Claim(), free(), free()];
+    const claim = new Claim();
+    const first = free();
+    const second = free();
     for (const each of [first, second]) claim.arrive(each, 2);
     claim.start(second);
     claim.end(second);
@@ -141,7 +147,8 @@ describe('a guaranteed class', () => {
   test('has exclusive ways during its calls, holds none in the allocator, and returns them afterwards', async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
-    const [fn, other] = [await host(rig, node, guaranteed(4)), await host(rig, node)];
+    const fn = await host(rig, node, guaranteed(4));
+    const other = await host(rig, node);
     assert.deepEqual([await call(other), fn.member.cache], [shared(0xfff), shared(0xfff)]);
     const span = await fn.member.beginCall();
     assert.deepEqual([await maskOf(rig, fn.pid), await maskOf(rig, other.pid)], [0x1f, 0xfe0]);
@@ -181,10 +188,8 @@ describe('a guaranteed class', () => {
       'node-a',
       observed(rig, () => onWrite()),
     );
-    const [red, blue] = [
-      await host(rig, node, guaranteed(2, 'red')),
-      await host(rig, node, guaranteed(2, 'blue')),
-    ];
+    const red = await host(rig, node, guaranteed(2, 'red'));
+    const blue = await host(rig, node, guaranteed(2, 'blue'));
     for (const each of [red, blue]) await call(each);
     await node.maintain();
     const spans: ReturnType<typeof blue.member.beginCall>[] = [];
@@ -200,12 +205,15 @@ describe('a guaranteed class', () => {
       'node-a',
       observed(rig, (path) => void (path.endsWith('tasks') && moves.push(path))),
     );
-    const [a, b] = [await host(rig, node, guaranteed(4)), await host(rig, node, guaranteed(3))];
+    const a = await host(rig, node, guaranteed(4));
+    const b = await host(rig, node, guaranteed(3));
     moves.length = 0;
-    const [first, second] = [await a.member.beginCall(), await b.member.beginCall()];
+    const first = await a.member.beginCall();
+    const second = await b.member.beginCall();
     assert.deepEqual([a.member.room, await maskOf(rig, a.pid)], [{ freeWays: 3, isReady: true }, 0x3ff]);
     assert.deepEqual(first.end(), { ...own(0x1f), sharers: 1 });
-    const [third, fourth] = [await a.member.beginCall(), await a.member.beginCall()];
+    const third = await a.member.beginCall();
+    const fourth = await a.member.beginCall();
     assert.equal(a.member.room?.freeWays, -1);
     for (const span of [second, third, fourth]) assert.deepEqual(span.end(), shared(0x3ff));
     assert.deepEqual([await call(a), moves], [own(0x3ff), []]);
@@ -243,10 +251,8 @@ describe('a guaranteed class', () => {
   test("tenants that take turns get their need from each other's recent peak", async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
-    const [red, blue] = [
-      await host(rig, node, guaranteed(6, 'red')),
-      await host(rig, node, guaranteed(6, 'blue')),
-    ];
+    const red = await host(rig, node, guaranteed(6, 'red'));
+    const blue = await host(rig, node, guaranteed(6, 'blue'));
     const classes = [];
     for (const each of [red, blue, red, blue]) classes.push((await call(each)).class);
     assert.deepEqual(classes, Array(4).fill('guaranteed'));
@@ -337,10 +343,8 @@ describe('a guaranteed class', () => {
   test('a class that moves aside for another stays exclusive throughout', async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
-    const [red, blue] = [
-      await host(rig, node, guaranteed(2, 'red')),
-      await host(rig, node, guaranteed(2, 'blue')),
-    ];
+    const red = await host(rig, node, guaranteed(2, 'red'));
+    const blue = await host(rig, node, guaranteed(2, 'blue'));
     const spans = [await red.member.beginCall(), await blue.member.beginCall(), await red.member.beginCall()];
     assert.deepEqual([await maskOf(rig, red.pid), await maskOf(rig, blue.pid)], [0x7f, 0x380]);
     assert.deepEqual(
@@ -389,10 +393,8 @@ describe('a guaranteed class', () => {
     const node = await rig.node('node-a', rig.fs);
     const red = await host(rig, node, guaranteed(2, 'red'));
     const sensitive = await host(rig, node, asking({ curve: SENSITIVE }));
-    const [blue, green] = [
-      await host(rig, node, guaranteed(2, 'blue')),
-      await host(rig, node, guaranteed(2, 'green')),
-    ];
+    const blue = await host(rig, node, guaranteed(2, 'blue'));
+    const green = await host(rig, node, guaranteed(2, 'green'));
     const classes = async (...all: (typeof red)[]) => {
       const found = [];
       for (const each of all) found.push((await call(each)).class);

@@ -26,7 +26,8 @@ describe('CLOSIDs', () => {
     const node = await rig.node();
     const left = await take(rig, node, GUARANTEED);
     const right = await take(rig, node, { domain: 8, ways: 5, exclusive: true });
-    const [idle, busy] = [rig.processes.fork(), rig.processes.fork()];
+    const idle = rig.processes.fork();
+    const busy = rig.processes.fork();
     await node.enter(left, idle);
     await node.enter(right, busy);
     const group = left.group ?? '';

@@ -8,7 +8,8 @@ const DOMAIN_8 = [2, 3];
 test('an LLC domain that goes offline affects only its own runs', async () => {
   await using rig = new Rig();
   const node = await rig.node();
-  const [here, there] = [await take(rig, node), await take(rig, node, { domain: 8 })];
+  const here = await take(rig, node);
+  const there = await take(rig, node, { domain: 8 });
   const shares = await take(rig, node, { domain: 8, sensitive: false });
   for (const lease of [here, there, shares]) await node.enter(lease, rig.processes.fork());
   rig.fs.switchCpus(DOMAIN_8, 'off');
@@ -44,7 +45,8 @@ test('an LLC domain that comes online is allocatable, and existing groups get on
   await using rig = new Rig();
   rig.fs.switchCpus(DOMAIN_8, 'off');
   const node = await rig.node();
-  const [own, shares] = [await take(rig, node), await take(rig, node, { sensitive: false })];
+  const own = await take(rig, node);
+  const shares = await take(rig, node, { sensitive: false });
   await node.enter(own, rig.processes.fork());
   await node.enter(shares, rig.processes.fork());
   rig.fs.switchCpus(DOMAIN_8, 'on');

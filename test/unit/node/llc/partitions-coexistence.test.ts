@@ -77,11 +77,9 @@ describe('other programs', () => {
   test('the removal of a group by another program is detected when a process enters or in maintenance', async () => {
     await using rig = new Rig();
     const node = await rig.node();
-    const [a, b, c] = [
-      await take(rig, node),
-      await take(rig, node),
-      await take(rig, node, { sensitive: false }),
-    ];
+    const a = await take(rig, node);
+    const b = await take(rig, node);
+    const c = await take(rig, node, { sensitive: false });
     await rig.fs.rmdir(a.group ?? '');
     const standing = await node.enter(a, rig.processes.fork());
     assert.equal(standing.enforcement, 'unenforced');
@@ -100,7 +98,8 @@ describe('other programs', () => {
   test('the partition manager detects when another program changes a mask or moves a thread out', async () => {
     await using rig = new Rig();
     const node = await rig.node();
-    const [a, b] = [await take(rig, node), await take(rig, node)];
+    const a = await take(rig, node);
+    const b = await take(rig, node);
     const pid = rig.processes.fork();
     await node.enter(b, pid);
     await rig.fs.write(`${a.group}/schemata`, 'L3:0=fff\n');
@@ -114,7 +113,8 @@ describe('other programs', () => {
   test("one process scan detects that another program moved a sandbox's descendants out of their group", async () => {
     await using rig = new Rig();
     const node = await rig.node();
-    const [own, shared] = [await take(rig, node), await take(rig, node, { sensitive: false })];
+    const own = await take(rig, node);
+    const shared = await take(rig, node, { sensitive: false });
     const programs: number[] = [];
     for (const lease of [own, shared]) {
       const sandbox = rig.processes.fork();
@@ -243,7 +243,8 @@ describe("another program's group with the default mask", () => {
 describe('two nodes on one machine', () => {
   test('two nodes on one machine get partitions that do not overlap', async () => {
     await using rig = new Rig();
-    const [a, b] = [await rig.node('node-a'), await rig.node('node-b')];
+    const a = await rig.node('node-a');
+    const b = await rig.node('node-b');
     const one = await take(rig, a, { ways: 4 });
     const two = await take(rig, b, { ways: 4 });
     await a.enter(one, rig.processes.fork());

@@ -54,8 +54,10 @@ export async function play([machine = '', ...commands]: readonly string[]): Prom
     manager: { runBandwidth: true, maintenanceMs: 1e9 },
     counters: () => traffic,
   });
-  const [sent, faults] = [[] as string[], new Map<string, string[]>()];
-  const [leases, shown] = [new Map<string, Lease>(), new Map<string, string>()];
+  const sent: string[] = [];
+  const faults = new Map<string, string[]>();
+  const leases = new Map<string, Lease>();
+  const shown = new Map<string, string>();
   const node = await rig.node('node-a', recording(rig, sent, faults));
   const leaseOf = (name: string) => leases.get(name) ?? assert.fail(`no lease ${name}`);
   const groupOf = (name: string) => (name === 'root' ? '' : `${leases.get(name)?.group ?? name}/`);
@@ -89,7 +91,8 @@ export async function play([machine = '', ...commands]: readonly string[]): Prom
   };
   const lines = [machine];
   for (const command of commands) {
-    const [[verb = '', name = '', ...rest], looks] = [command.split(' '), rig.looks];
+    const [verb = '', name = '', ...rest] = command.split(' ');
+    const looks = rig.looks;
     await (actions[verb] ?? assert.fail(`unknown command ${verb}`))(name, ...rest);
     if (rig.looks > looks) sent.push('scan processes');
     const output = sent.length > 0 ? [sent.splice(0).join(', ')] : [];

@@ -191,7 +191,8 @@ describe('the pool', () => {
     const other = await take(rig, node, { sensitive: false });
     assert.deepEqual([waits.enforcement, other.enforcement], ['shared', 'shared']);
     assert.match(waits.reason ?? '', /CLOSID/);
-    const [pid, stranger] = [rig.processes.fork(), rig.processes.fork()];
+    const pid = rig.processes.fork();
+    const stranger = rig.processes.fork();
     await node.enter(waits, pid);
     await node.enter(other, stranger);
     const child = rig.processes.fork(pid);

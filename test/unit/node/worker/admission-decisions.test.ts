@@ -19,7 +19,13 @@ const USER = { user: { name: 'a', uid: 1, gid: 1 }, own: true, release: async ()
 const SAMPLE = { cpuMs: 0, queuedMs: 0, memoryBytes: 0, isRunnable: false };
 const path = (name: string) => pathOf({ taskId: name, tenant: { name, weights: [1] } });
 const applicant = (key: string, changes = {}) => ({
-  ...{ key, taskId: key, path: path(key), validMs: 500, isEssential: true, isFirst: true, mayWait: true },
+  key,
+  taskId: key,
+  path: path(key),
+  validMs: 500,
+  isEssential: true,
+  isFirst: true,
+  mayWait: true,
   ...changes,
 });
 
@@ -104,7 +110,9 @@ async function nodeWith(kinds: string, mib = 100) {
 }
 
 test('a request waits only if it may, and if something is being freed for it', async () => {
-  const [users, slots, memory] = [{ hasUsers: false }, { slots: 1 }, { availableMib: 99 }];
+  const users = { hasUsers: false };
+  const slots = { slots: 1 };
+  const memory = { availableMib: 99 };
   for (const [kind, shortage, request, expected] of [
     ['idle', users, { mayWait: false }, 'waits'],
     ['busy', users, { mayWait: false }, NO_USERS],
@@ -125,7 +133,8 @@ test('a request waits only if it may, and if something is being freed for it', a
 
 test('a waiting request goes on as soon as a process is gone, unless it was cancelled', async () => {
   for (const isCancelled of [false, true]) {
-    const [node, cancel] = [await nodeWith('idle'), new AbortController()];
+    const node = await nodeWith('idle');
+    const cancel = new AbortController();
     node.machine.slots = 1;
     const state = node.ask({}, { signal: cancel.signal });
     assert.equal(await state(), 'waits');
@@ -328,7 +337,8 @@ test('a loading process keeps its turn while it computes or waits for a CPU half
 });
 
 test('turns to load go by the total wait of calls, last 2 s, and leave no timer', async () => {
-  const [clock, entered] = [new FakeClock(), [] as number[]];
+  const clock = new FakeClock();
+  const entered: number[] = [];
   const gate = new LoadGate(clock);
   const enter = (queued: number) => {
     const process = { order: dispatchOf(), cpus: [0], resident: null };

@@ -32,7 +32,8 @@ function setUp(changes = {}) {
     isRunnable: true,
     ...changes,
   };
-  const [clock, users] = [new FakeClock(), new FakeExecutor()];
+  const clock = new FakeClock();
+  const users = new FakeExecutor();
   const launched: FakeResident[] = [];
   const alive = (): number => launched.filter(({ state }) => state !== 'ended').length;
   const executor: Pick<Executor, 'allocateUser'> & Partial<Executor> = {
@@ -79,7 +80,8 @@ const statesOf = (processes: readonly HandlerProcess[]): string[] => processes.m
 for (const [resource, limits] of Object.entries(FOUR_PROCESSES))
   test(`when ${resource} run short, a busy tenant gives up a process after its call, and cannot take it back`, async () => {
     await using node = setUp(limits);
-    const [big, small] = [orderOf('big'), orderOf('small')];
+    const big = orderOf('big');
+    const small = orderOf('small');
     const busy = await node.start(big, 4);
     assert.equal(node.pool.healthWarning, null);
     node.machine.memoryBytes -= 40 * MIB;

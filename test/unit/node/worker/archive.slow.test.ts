@@ -32,7 +32,8 @@ describe('an archive', () => {
   /** Returns the error from unpacking an archive, after checking that validation alone gives the same error. */
   const refused = async (content: Uint8Array, fileName = 'a.tar') => {
     const given = await optionsFor(content, fileName);
-    const [done, validated] = [await unpack(given), await unpack({ ...given, directory: null })];
+    const done = await unpack(given);
+    const validated = await unpack({ ...given, directory: null });
     assert.ok(!done.ok && !validated.ok);
     assert.equal(done.error, validated.error);
     return done.error;

@@ -16,19 +16,27 @@ function errorOf(
   const isolation = { user: 'u', limits: 'none', sandbox: 'none', network: false, pinned: false } as const;
   const launched = { pid: 1, cpus: [], preparedAtMs: 0, startedAtMs: 0, isolation };
   const end = {
-    ...{
-      exitStatus: 3,
-      signal: null,
-      executionTimeNs: 1,
-      usage: null,
-      stdout: output(''),
-      stderr: output(''),
-    },
-    ...{ killed: false, outOfMemoryAtBytes: null, overDisk: null, isGone: true, ...ended },
+    exitStatus: 3,
+    signal: null,
+    executionTimeNs: 1,
+    usage: null,
+    stdout: output(''),
+    stderr: output(''),
+    killed: false,
+    outOfMemoryAtBytes: null,
+    overDisk: null,
+    isGone: true,
+    ...ended,
   };
   const context: AttemptContext = {
-    ...{ standing: { enforcement: 'unenforced', reason: null }, bandwidthPercent: null, usualWays: null },
-    ...{ neighbours: 0, cause, cacheUse: null, atMs: 0, llc: { ways: 1, wayBytes: 1, cpuModel: 'c' } },
+    standing: { enforcement: 'unenforced', reason: null },
+    bandwidthPercent: null,
+    usualWays: null,
+    neighbours: 0,
+    cause,
+    cacheUse: null,
+    atMs: 0,
+    llc: { ways: 1, wayBytes: 1, cpuModel: 'c' },
   };
   return attemptReport(dispatchOf(dispatch), { launched, end }, context).error ?? '';
 }

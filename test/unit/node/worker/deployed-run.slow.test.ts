@@ -22,7 +22,10 @@ for (const [mode, isolation, skip] of [
     await using node = await functionBench({ isolation });
     const code = await node.deploy({
       run: '#!/bin/sh\ncat lib/* data/* > out/new; echo X > lib/a; echo X > lib/b; echo "$1" > "$TMPDIR/lib"; cat "$TMPDIR/lib"',
-      ...{ 'lib/a': 'A', 'data/b': 'B', 'data/c': 'shadowed', 'out/old': 'shadowed' },
+      'lib/a': 'A',
+      'data/b': 'B',
+      'data/c': 'shadowed',
+      'out/old': 'shadowed',
     });
     const inputs = [{ name: 'data/c', ...(await node.store('C')) }];
     for (const word of ['first', 'second']) {

@@ -91,7 +91,8 @@ describe('the disk use of a run', {
     withRoot(async (root) => {
       const path = join(root, 'file');
       await writeFile(path, Buffer.alloc(2 * MIB));
-      const [one, other] = [openSync(path, 'r'), openSync(path, 'r')];
+      const one = openSync(path, 'r');
+      const other = openSync(path, 'r');
       const device = statSync(root).dev;
       const measured = async (on: number) =>
         (await measureUnlinked([process.pid], new Set([on]), BOUNDS))?.bytes;

@@ -253,7 +253,8 @@ describe('runs on a disk that keeps filling although none is seen to grow', () =
     const bench = new Bench();
     for (const name of ['idle', 'serving']) {
       bench.setUsage(name, 0);
-      const [isIdle, end] = [() => name === 'idle', () => bench.ended.push(name)];
+      const isIdle = () => name === 'idle';
+      const end = () => bench.ended.push(name);
       bench.watch.watch({ ...RUN_DEFAULTS, directory: `/work/${name}`, isResident: true, isIdle, end });
     }
     bench.free = GIB + 200 * MIB;

@@ -15,7 +15,8 @@ test('a stopped process is rarely searched for children, but is caught at the ne
   const pid = child.pid ?? assert.fail();
   const isIn = (state: string) => () => readProcFile(`/proc/${pid}/stat`).includes(`) ${state} `);
   await eventually('the shell to wait', isIn('S'));
-  const [clock, seen] = [new FakeClock(), { walks: 0, escapes: 0 }];
+  const clock = new FakeClock();
+  const seen = { walks: 0, escapes: 0 };
   const members = async (): Promise<number[]> => (++seen.walks > 0 ? [pid] : []);
   const freezer = new Freezer({ clock, members, setFrozen: () => false, onEscape: () => seen.escapes++ });
   freezer.freeze();

@@ -90,7 +90,10 @@ export async function functionBench(
   }
 
   return {
-    ...{ bench, store, pack, deploy },
+    bench,
+    store,
+    pack,
+    deploy,
     platforms: support.offers.platforms,
     read: ({ sha256 }: BlobRef): Promise<string> => readFile(blobs.path(sha256) ?? '', 'utf8'),
     sh: (script: string, changes: Partial<Dispatch> = {}) => bench.run(script, { command: 'sh', ...changes }),

@@ -146,17 +146,20 @@ test('a run is killed and its directory removed even if the kill helper cannot b
     const user = { user: { name: 'none', uid: 3_000_000_000, gid: 0 }, own: true, release: async () => {} };
     const kill = new AbortController();
     const order = {
-      ...{ runId: 'unkillable', attempt: 1, taskId: 'task', fileName: 'file', filePath, command: 'sh' },
-      ...{
-        inputSize: 1,
-        parameters: null,
-        sha256: '0'.repeat(64),
-        timeLimitMs: 60_000,
-        secrets: [],
-        user,
-        cpus: [0],
-        outputLimitBytes: 100,
-      },
+      runId: 'unkillable',
+      attempt: 1,
+      taskId: 'task',
+      fileName: 'file',
+      filePath,
+      command: 'sh',
+      inputSize: 1,
+      parameters: null,
+      sha256: '0'.repeat(64),
+      timeLimitMs: 60_000,
+      secrets: [],
+      user,
+      cpus: [0],
+      outputLimitBytes: 100,
     };
     const launched = await executor.launch(order, kill.signal);
     assert.ok(launched.ok);

@@ -34,8 +34,14 @@ test('a handler process counts as busy from a call to its response, and not duri
   await clock.pass(500);
   const ignore = (): void => undefined;
   process.session.submit({
-    ...{ id: 'run', event: Buffer.from('{}'), traceparent: undefined, variables: {} },
-    ...{ onSend: () => 1000, onOutput: ignore, onResponse: ignore, onLost: ignore },
+    id: 'run',
+    event: Buffer.from('{}'),
+    traceparent: undefined,
+    variables: {},
+    onSend: () => 1000,
+    onOutput: ignore,
+    onResponse: ignore,
+    onLost: ignore,
   });
   await clock.pass(3);
   resident.write('run', 'value', '1');

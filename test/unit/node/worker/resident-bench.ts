@@ -68,13 +68,11 @@ export async function residentBench(options: LaunchBenchOptions) {
     const file = runtime === 'python' ? 'app.py' : 'app.js';
     return dispatchOf({
       ...(await node.deploy({ [file]: source })),
-      ...{
-        runId: randomUUID(),
-        taskId: randomUUID(),
-        domain: node.bench.domain.id,
-        ways: 1,
-        timeLimitMs: 300_000,
-      },
+      runId: randomUUID(),
+      taskId: randomUUID(),
+      domain: node.bench.domain.id,
+      ways: 1,
+      timeLimitMs: 300_000,
       reuseProcess: true,
       deployment: { handler: { runtime, file, name: 'handler' }, dependencies: null },
       ...changes,

@@ -12,7 +12,10 @@ import { openSite } from './resident-bench.ts';
 import { WorkerBench } from './worker-bench.ts';
 
 const ORDER = dispatchOf({
-  ...{ domain: 0, ways: 2, timeLimitMs: 5000, scaling: { ...DEFAULT_SCALING, concurrency: 2 } },
+  domain: 0,
+  ways: 2,
+  timeLimitMs: 5000,
+  scaling: { ...DEFAULT_SCALING, concurrency: 2 },
   reuseProcess: true,
   deployment: { handler: { runtime: 'python', file: 'app.py', name: 'handler' }, dependencies: null },
 });
@@ -48,7 +51,13 @@ async function setUp(loaded = 0, order = ORDER) {
   const site = openSite(bench.sites, order, undefined, { loaded });
   await settled();
   return {
-    ...{ bench, executor, processes, memory, behaviour, site, moves },
+    bench,
+    executor,
+    processes,
+    memory,
+    behaviour,
+    site,
+    moves,
     states: () => processes.map(({ state }) => state),
     async call(event: string, requestId = event): Promise<string> {
       const result = await site.call({ requestId, event: Buffer.from(`"${event}"`) });

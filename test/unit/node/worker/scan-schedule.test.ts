@@ -3,7 +3,9 @@ import { test } from 'node:test';
 import { chooseScans, type Urgency } from '../../../../node/worker/quota/scan-schedule.ts';
 
 const resident = (name: string, ageMs: number, { hasRun = true, isIdle = false, wrote = false } = {}) => ({
-  ...{ name, ageMs, isIdle },
+  name,
+  ageMs,
+  isIdle,
   resident: { hasRun, hasWritten: () => wrote },
 });
 

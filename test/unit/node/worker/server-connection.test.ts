@@ -17,7 +17,8 @@ const OK = 'HTTP/1.1 200 OK\r\n';
 const EMPTY = `${OK}Content-Length: 0\r\n\r\n`;
 
 function open(head: Partial<RequestHead> = {}, traceparent?: string, body: Buffer | null = null) {
-  const [packets, events]: [string[], string[]] = [[], []];
+  const packets: string[] = [];
+  const events: string[] = [];
   const server = { isReading: true, resume() {} };
   const socket = new Duplex({
     highWaterMark: 100,
@@ -114,8 +115,10 @@ test('an upload is sent in chunks, waits for a slow server, and is let go with i
 });
 
 test('a broken upload, and the end of a WebSocket, close the direction to the server', async () => {
-  const [upload, webSocket] = [open({ input: 'body' }), open({ input: 'websocket' })];
-  const [body, frames] = [new PassThrough(), new PassThrough()];
+  const upload = open({ input: 'body' });
+  const webSocket = open({ input: 'websocket' });
+  const body = new PassThrough();
+  const frames = new PassThrough();
   upload.connection.pipe(body);
   upload.connection.breakOffRequest();
   webSocket.receive('HTTP/1.1 101 Go\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n');

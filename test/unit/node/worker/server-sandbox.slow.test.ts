@@ -41,7 +41,10 @@ async function serverBench(options: LaunchBenchOptions = {}) {
     const handler = { runtime: 'http', file: 'server.py', name: 'server', language: 'python' } as const;
     return dispatchOf({
       ...code,
-      ...{ runId: randomUUID(), taskId: randomUUID(), domain: node.bench.domain.id, timeLimitMs: 300_000 },
+      runId: randomUUID(),
+      taskId: randomUUID(),
+      domain: node.bench.domain.id,
+      timeLimitMs: 300_000,
       deployment: {
         handler: { ...handler, command: 'python server.py; exit 7', ...own },
         dependencies: null,

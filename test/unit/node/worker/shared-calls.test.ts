@@ -12,7 +12,8 @@ test('concurrent callers share one read, but never a read that began before they
 test('a failed shared read does not fail the next read', async () => {
   let reads = 0;
   const read = shareCalls(async () => (++reads === 1 ? Promise.reject(new Error('first')) : reads));
-  const [first, second] = [read(), read()];
+  const first = read();
+  const second = read();
   await assert.rejects(first);
   assert.equal(await second, 2);
 });

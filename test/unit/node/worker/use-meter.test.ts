@@ -22,7 +22,9 @@ function metered(loopDelayMs = 0) {
   const activity = { busyMs: 0, callMs: 0, calls: 0 };
   const priority = { pausedMs: 0 };
   const process = {
-    ...{ launchedAtMs: 0, owner: {}, resident: { priority, sample: () => ({ ...sample }) } },
+    launchedAtMs: 0,
+    owner: {},
+    resident: { priority, sample: () => ({ ...sample }) },
     get activity() {
       return { ...activity };
     },

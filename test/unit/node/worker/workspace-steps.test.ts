@@ -41,14 +41,16 @@ async function prepare(
   mkdirSync(at('run'));
   const hasPackages = Object.keys(files).some((name) => name.startsWith('env/'));
   const plan: Plan = {
-    ...{
-      program: ['unset'],
-      environment: {},
-      runtimeVariables: {},
-      input: () => null,
-      codeDirectory: '/code',
-    },
-    ...{ revision: 3, image: null, file: null, bytes: 0, allowance: { bytes: 0, files: 0 } },
+    program: ['unset'],
+    environment: {},
+    runtimeVariables: {},
+    input: () => null,
+    codeDirectory: '/code',
+    revision: 3,
+    image: null,
+    file: null,
+    bytes: 0,
+    allowance: { bytes: 0, files: 0 },
     environmentDirectory: hasPackages ? '/env' : null,
     access: { bundles: { code: at('code'), ...(hasPackages && { environment: at('env') }) } },
     ...changes,

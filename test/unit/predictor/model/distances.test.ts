@@ -35,10 +35,8 @@ describe('reuse distances estimated from a curve', () => {
 
   test('estimated reuse distances predict the curve of a larger input better than stretching the curve does', () => {
     const small = known(timeOf(2));
-    const [sharp, soft] = [
-      errorOf(distancesOf(small).stretched(2)),
-      errorOf((ways) => small.middleAt(ways / 4) - small.middleAt(4)),
-    ];
+    const sharp = errorOf(distancesOf(small).stretched(2));
+    const soft = errorOf((ways) => small.middleAt(ways / 4) - small.middleAt(4));
     assert.ok(sharp < soft / 2, `${sharp}, ${soft}`);
   });
 

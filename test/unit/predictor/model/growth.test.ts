@@ -19,7 +19,8 @@ describe('how a working set grows', () => {
   for (const power of [0.5, 1, 2]) {
     test(`two curves reveal that the working set grows with the exponent ${power}, and predict a third size`, () => {
       const bytesAt = (size: number): number => MIB * (size / 100) ** power;
-      const [first, second] = [known(100, bytesAt), known(150, bytesAt)];
+      const first = known(100, bytesAt);
+      const second = known(150, bytesAt);
       const growth = growthBetween(first, second, ALL);
       assert.ok(Math.abs(growth.power - power) <= 0.25, JSON.stringify(growth));
       const level = levelByLaw(first, second, 200);

@@ -109,7 +109,8 @@ describe('the neural model', () => {
       }),
       ensemble: shipped.ensemble.map(([first, ...others]) => {
         assert.ok(first);
-        const [weights, all] = [cut(first.weights, first.outputs), first.weights.map(() => 0)];
+        const weights = cut(first.weights, first.outputs);
+        const all = first.weights.map(() => 0);
         all.set(weights, DISTANCE_COLUMNS.shared * first.outputs);
         return [isPadded ? { ...first, weights: all } : { ...first, inputs, weights }, ...others];
       }),

@@ -81,7 +81,8 @@ describe('dividing scarce ways', () => {
 
   test('divideWays breaks a tie for cache ways in favour of the function that would exceed its slowdown target', () => {
     // Nine more ways help both functions equally, but only one function needs the ways to meet its limit.
-    const [kept, broken] = [cliff(10, 1.5), cliff(10, 1.5)];
+    const kept = cliff(10, 1.5);
+    const broken = cliff(10, 1.5);
     const all = [demand(broken, { maxSlowdown: 1.6 }), demand(kept)];
     for (const [order, helped] of [
       [all, 1],

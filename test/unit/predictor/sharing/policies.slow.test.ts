@@ -55,7 +55,8 @@ describe('the baseline policies', () => {
 
   test('the asAsked policy grants the requested cache ways, and overlaps them if the cache is too small', () => {
     const policy = asAsked('CASY');
-    const [few, many] = [tenant(() => 1, 0, 3), tenant(() => 1, 0, 14)];
+    const few = tenant(() => 1, 0, 3);
+    const many = tenant(() => 1, 0, 14);
     assert.deepEqual(
       policy.divide([few, few], CACHE).map(({ ways }) => ways),
       [3, 3],

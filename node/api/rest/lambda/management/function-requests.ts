@@ -58,8 +58,11 @@ const onlyEmpty = Optional(Type.Unknown());
 
 const code = {
   ZipFile: Optional(Type.String()),
-  ...{ S3Bucket: onlyEmpty, S3Key: onlyEmpty, S3ObjectVersion: onlyEmpty },
-  ...{ ImageUri: Optional(Type.String({ maxLength: 512, pattern: PLAIN_TEXT })), SourceKMSKeyArn: onlyEmpty },
+  S3Bucket: onlyEmpty,
+  S3Key: onlyEmpty,
+  S3ObjectVersion: onlyEmpty,
+  ImageUri: Optional(Type.String({ maxLength: 512, pattern: PLAIN_TEXT })),
+  SourceKMSKeyArn: onlyEmpty,
 };
 
 const configuration = {
@@ -84,8 +87,10 @@ const configuration = {
     Type.Object({ LogFormat: Optional(oneOf(['JSON', 'Text'])), LogGroup: Optional(Type.String()) }),
   ),
   DeadLetterConfig: Optional(Type.Object({ TargetArn: OptionalArn })),
-  ...{ VpcConfig: onlyEmpty, KMSKeyArn: onlyEmpty },
-  ...{ Layers: onlyEmpty, FileSystemConfigs: onlyEmpty },
+  VpcConfig: onlyEmpty,
+  KMSKeyArn: onlyEmpty,
+  Layers: onlyEmpty,
+  FileSystemConfigs: onlyEmpty,
   ImageConfig: Optional(
     Type.Object({
       Command: Optional(listOf(name(255), 1500)),

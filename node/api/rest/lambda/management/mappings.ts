@@ -109,7 +109,8 @@ function refuseDuplicate(call: Call, functionName: string, mapping: Mapping): vo
 
 async function create(call: Call): Promise<object> {
   const { FunctionName, Tags: added = {}, ...mapping } = parse(CreateMapping, call.body);
-  const [functionName, { tenant }] = [referenceOf(call, FunctionName), call];
+  const functionName = referenceOf(call, FunctionName);
+  const { tenant } = call;
   const fields = fieldsOf(call, functionName, mapping);
   refuseDuplicate(call, functionName, mapping);
   const tags = unwrap(changedTags([], added, []));
@@ -146,7 +147,8 @@ async function remove(call: Call): Promise<object> {
 }
 
 function list(call: Call): object {
-  const [functionName, arn] = [call.query.get('FunctionName'), call.query.get('EventSourceArn')];
+  const functionName = call.query.get('FunctionName');
+  const arn = call.query.get('EventSourceArn');
   const all = mappingsOf(call).filter(
     ({ source: { settings } }) =>
       (!functionName || settings.functionName === referenceOf(call, functionName)) &&
@@ -167,7 +169,9 @@ export const MAPPING_OPERATIONS: readonly Operation[] = [
   { name: 'UpdateEventSourceMapping', method: 'PUT', url: `${URL}/:item`, status: 202, run: update },
   { name: 'DeleteEventSourceMapping', method: 'DELETE', url: `${URL}/:item`, status: 202, run: remove },
   {
-    ...{ name: 'ListEventSourceMappings', method: 'GET', url: URL },
+    name: 'ListEventSourceMappings',
+    method: 'GET',
+    url: URL,
     query: [...PAGE_KEYS, 'FunctionName', 'EventSourceArn'],
     run: list,
   },

@@ -15,7 +15,9 @@ export function fromPylock(source: string, lock: Table): Translation {
   const options = new Set<string>();
   if (typeof lock['requires-python'] === 'string') result.requiresPython = lock['requires-python'];
   for (const entry of listOf(lock.packages).map((each) => tableAt(each))) {
-    const [name, vcs, files] = [String(entry.name), tableAt(entry, 'vcs'), pylockFiles(entry)];
+    const name = String(entry.name);
+    const vcs = tableAt(entry, 'vcs');
+    const files = pylockFiles(entry);
     const origin =
       'vcs' in entry
         ? { git: vcs.url, rev: vcs['commit-id'], subdirectory: vcs.subdirectory }

@@ -112,7 +112,8 @@ test("a tenant neither sees, takes nor removes another tenant's domain", async (
     [put, 403],
     [remove, 404],
   ] as const) {
-    const [taken, free] = [await send('a.test'), await send('b.test')];
+    const taken = await send('a.test');
+    const free = await send('b.test');
     assert.deepEqual([taken.status, taken.text.replaceAll('a.test', 'b.test')], [status, free.text]);
   }
   rest.grant('b.test', 'acme');

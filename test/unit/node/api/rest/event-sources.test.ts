@@ -11,7 +11,9 @@ const viewOf = (tenant: string, name: string) => ({
 });
 
 test("a tenant's token reads and changes only the event sources of its tenant", async () => {
-  const [backend, own, changes] = [new FakeBackend(), viewOf('acme', 'jobs'), [] as unknown[]];
+  const backend = new FakeBackend();
+  const own = viewOf('acme', 'jobs');
+  const changes: unknown[] = [];
   const record = async (...change: unknown[]) => {
     changes.push(change);
     return succeed(own);
@@ -23,7 +25,8 @@ test("a tenant's token reads and changes only the event sources of its tenant", 
   const token = backend.addToken('a'.repeat(32), 'operate');
   const call = (method: string, path: string, body?: object) =>
     rest.call(method, `/event-sources${path}`, body, token);
-  const [shown, name] = [(await call('GET', '/jobs')).json, { tenant: 'acme', name: 'jobs' }];
+  const shown = (await call('GET', '/jobs')).json;
+  const name = { tenant: 'acme', name: 'jobs' };
   assert.partialDeepStrictEqual(shown, name);
   assert.deepEqual((await call('GET', '')).json, { event_sources: [shown] });
   assert.equal((await call('GET', '/mail')).status, 404);

@@ -65,8 +65,13 @@ describe('the event stream', () => {
     queue(backend, 'r2');
     assert.deepEqual(await first.receives(1), ['r2']);
     assert.deepEqual(first.events[0], {
-      ...{ type: 'run-queued', id: 3, at: '1970-01-01T00:00:01.000Z', purpose: 'run' },
-      ...{ run_id: 'r2', task_id: 'task-1', function_name: 'sort' },
+      type: 'run-queued',
+      id: 3,
+      at: '1970-01-01T00:00:01.000Z',
+      purpose: 'run',
+      run_id: 'r2',
+      task_id: 'task-1',
+      function_name: 'sort',
     });
     first.response.destroy();
     queue(backend, 'r3', 'r4');
@@ -151,7 +156,10 @@ test("an idle event stream gets heartbeats that move the client's resume positio
   const stream = streamEvents(
     { after: null, filter },
     {
-      ...{ feed: backend.events, staleMs: () => 0, endReason: () => null, clock },
+      feed: backend.events,
+      staleMs: () => 0,
+      endReason: () => null,
+      clock,
       signal: controller.signal,
     },
   );

@@ -58,7 +58,8 @@ async function setUp(level?: number) {
       task: { ...handlerTask(name), id: `own${++ids}` },
     }),
     delete: (reference: string): Command => ({
-      ...{ type: 'task-delete', keepsVersions: true },
+      type: 'task-delete',
+      keepsVersions: true,
       taskId: stateStore.taskNamed(reference)?.id ?? assert.fail(),
     }),
     createAlias: (name: string): Command => ({

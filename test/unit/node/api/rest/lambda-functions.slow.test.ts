@@ -18,9 +18,17 @@ test("a function has Lambda's defaults, and an update changes only the fields th
   const created = await rest.create();
   assert.deepEqual([created.status, created.headers['cache-control']], [201, 'no-store']);
   assert.partialDeepStrictEqual(created.json, {
-    ...{ FunctionArn: `${ARN}:f`, Version: '$LATEST', Runtime: 'python3.12', Handler: 'app.handler' },
-    ...{ Role: ROLE, Description: '', Timeout: 3, MemorySize: 128, PackageType: 'Zip' },
-    ...{ CodeSha256: digestOf('PK one'), LastModified: '1970-01-01T00:00:00.000+0000' },
+    FunctionArn: `${ARN}:f`,
+    Version: '$LATEST',
+    Runtime: 'python3.12',
+    Handler: 'app.handler',
+    Role: ROLE,
+    Description: '',
+    Timeout: 3,
+    MemorySize: 128,
+    PackageType: 'Zip',
+    CodeSha256: digestOf('PK one'),
+    LastModified: '1970-01-01T00:00:00.000+0000',
     Architectures: [process.arch === 'arm64' ? 'arm64' : 'x86_64'],
   });
   assert.equal(created.json.Environment, undefined);
@@ -132,7 +140,8 @@ test('a container image function reports its digest, and refuses a ZIP archive',
     assert.equal(await rest.outcome('PUT', `${F}/code`, fields), INVALID);
   await rest.send('PUT', `${F}/code`, { ImageUri: 'app:2' });
   assert.deepEqual((await rest.json('GET', F)).Code, {
-    ...{ RepositoryType: 'fsched', ImageUri: 'app:2' },
+    RepositoryType: 'fsched',
+    ImageUri: 'app:2',
     ResolvedImageUri: `registry.test/app@sha256:${DIGEST}`,
   });
   for (const fields of [{ CodeSha256: DIGEST }, {}])
@@ -152,12 +161,14 @@ test('an overwritten tag counts once against the limit', async () => {
 test('tags and reserved concurrency belong to the function, not to its versions', async () => {
   await using rest = await startManaged();
   await rest.create({ ...ZIP, Tags: { a: '1', b: '2' }, Publish: true });
-  const [tags, concurrency] = ['/2017-03-31/tags/f', '/2017-10-31/functions/f/concurrency'];
+  const tags = '/2017-03-31/tags/f';
+  const concurrency = '/2017-10-31/functions/f/concurrency';
   assert.equal(await rest.outcome('POST', tags, { Tags: { c: '3' } }), '204');
   assert.equal(await rest.outcome('DELETE', tags), '400 Validation');
   assert.equal(await rest.outcome('DELETE', `${tags}?tagKeys=a`), '204');
   assert.equal(await rest.outcome('PUT', concurrency, { ReservedConcurrentExecutions: 0 }), INVALID);
-  const [Tags, Concurrency] = [{ b: '2', c: '3' }, { ReservedConcurrentExecutions: 4 }];
+  const Tags = { b: '2', c: '3' };
+  const Concurrency = { ReservedConcurrentExecutions: 4 };
   assert.deepEqual(await rest.json('PUT', concurrency, Concurrency), Concurrency);
   assert.deepEqual(await rest.json('GET', tags), { Tags });
   assert.partialDeepStrictEqual(await rest.json('GET', F), { Tags, Concurrency });

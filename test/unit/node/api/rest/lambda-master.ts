@@ -40,7 +40,9 @@ export async function startManaged(servesUrls = false, level = SUPPORTED_LEVEL) 
     return apply(command);
   };
   const common = {
-    ...{ stateStore, clock: new FakeClock(), statusCache: { get: () => undefined } },
+    stateStore,
+    clock: new FakeClock(),
+    statusCache: { get: () => undefined },
     propose: async (command: Command) => succeed(commit(command)),
     random: { id: () => `id${++ids}` },
   };
@@ -53,7 +55,10 @@ export async function startManaged(servesUrls = false, level = SUPPORTED_LEVEL) 
     const source = { registry: 'registry.test', repository: 'app' };
     const code = 'changes' in request ? request.code : request;
     const task = {
-      ...{ ...base, id: `task${++ids}`, tenant: request.tenant, version: undefined },
+      ...base,
+      id: `task${++ids}`,
+      tenant: request.tenant,
+      version: undefined,
       sha256: image ? DIGEST : (code?.sha256 ?? base.sha256),
       settings: { ...base.settings, ...(image ? { image } : {}), ...(runtime ? { runtime } : {}) },
       ...(image
@@ -107,7 +112,11 @@ export async function startManaged(servesUrls = false, level = SUPPORTED_LEVEL) 
   const rest = await startLambda(backend, servesUrls);
   return {
     ...rest,
-    ...{ service, stateStore, apply, rivals, duringUpload },
+    service,
+    stateStore,
+    apply,
+    rivals,
+    duringUpload,
     json: async (...request: Parameters<typeof rest.send>) => (await rest.send(...request)).json,
     outcome: async (...request: Parameters<typeof rest.send>) => outcomeOf(await rest.send(...request)),
     create: (fields: object = ZIP) =>

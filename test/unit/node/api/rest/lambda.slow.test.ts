@@ -98,7 +98,8 @@ test('Invoke returns a status that SDKs retry only if the call has certainly not
 });
 
 test('an SDK retry gets the response of the call that is still running, instead of starting another call', async () => {
-  const [turn, ids] = [Promise.withResolvers<void>(), [] as string[]];
+  const turn = Promise.withResolvers<void>();
+  const ids: string[] = [];
   await using rest = await start(async (task, call) => {
     ids.push(call.requestId);
     await turn.promise;
@@ -157,7 +158,11 @@ test('a request to a function URL becomes an event in payload format 2.0', async
   };
   const event = (await requestUrl(url, headers, 'é')).json();
   assert.partialDeepStrictEqual(event, {
-    ...{ version: '2.0', rawPath: '/%zz', cookies: ['a=1', 'b=2'], body: 'é', isBase64Encoded: false },
+    version: '2.0',
+    rawPath: '/%zz',
+    cookies: ['a=1', 'b=2'],
+    body: 'é',
+    isBase64Encoded: false,
     headers: { 'x-two': '1,2', authorization: 'Basic own', 'x-forwarded-proto': 'http' },
     requestContext: {
       domainName: 'open.fn.test',
@@ -312,7 +317,10 @@ test('a function URL that needs a token also accepts an AWS signature, and names
 test("a URL from Lambda's API calls the function or the alias that it belongs to", async () => {
   await using rest = await start(async ({ name }) => returns(Buffer.from(JSON.stringify({ name }))));
   rest.backend.configuredUrl = ({ name: label }) => ({
-    ...{ tenant: 'default', functionName: 'f', alias: label === 'f' ? null : 'live', tags: [] },
+    tenant: 'default',
+    functionName: 'f',
+    alias: label === 'f' ? null : 'live',
+    tags: [],
     url: { label, authType: 'NONE', createdAtMs: 1, updatedAtMs: 1 },
     statements: [{ id: 's', action: 'lambda:InvokeFunctionUrl' }],
   });

@@ -122,8 +122,14 @@ test("a prediction's explanation has the measured points, the curve, the uncerta
     calibration: { price: 0.3, aim: 0.9, runs: 12 },
     interference: { sensitivity: { value: 1.3, basis: 'measurement' }, pressure: null },
     recommendation: {
-      ...{ verdict: 'cache-matters', message: 'Cache matters.', command: 'fsched run sort 1024' },
-      ...{ max_slowdown: 1.05, ways: 2, simulated: true, enforced: true, notes: [] },
+      verdict: 'cache-matters',
+      message: 'Cache matters.',
+      command: 'fsched run sort 1024',
+      max_slowdown: 1.05,
+      ways: 2,
+      simulated: true,
+      enforced: true,
+      notes: [],
     },
     drift: null,
   });

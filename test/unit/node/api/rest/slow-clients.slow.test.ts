@@ -47,7 +47,8 @@ const FORM_HEAD = [
 
 describe('a slow request body', () => {
   test('a stall of the event loop does not count against a client, but its own silence still does', () => {
-    let [nowMs, check] = [0, () => {}];
+    let nowMs = 0;
+    let check = () => {};
     const aborted: number[] = [];
     const every: Clock['every'] = (_periodMs, task) => {
       check = task;

@@ -123,7 +123,8 @@ describe('REST over HTTPS', { skip: noCertificates }, () => {
   });
 
   test('the HTTPS server does not start with a mismatched certificate and key', async () => {
-    const [one, other] = [authority.issue(), authority.issue()];
+    const one = authority.issue();
+    const other = authority.issue();
     await assert.rejects(start({ certFile: one.certFile, keyFile: other.keyFile }), { code: 'TLS' });
     await assert.rejects(start({ certFile: '/nowhere', keyFile: other.keyFile }), { code: 'TLS' });
   });

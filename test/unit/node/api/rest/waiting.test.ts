@@ -9,7 +9,8 @@ import { FakeBackend } from './fake-backend.ts';
 import { sendRaw, startRest } from './harness.ts';
 
 test('by default, a wait is capped only over HTTP/1.0, and not on routes that released clients use', async (t) => {
-  const [invoke, submit] = ['/functions/f/invoke?durable=true', '/submit?wait=300'];
+  const invoke = '/functions/f/invoke?durable=true';
+  const submit = '/submit?wait=300';
   for (const [proxyTimeout, version, path, waitMs] of [
     ['auto', '1.0', invoke, 45_000],
     ['auto', '1.0', submit, 300_000],

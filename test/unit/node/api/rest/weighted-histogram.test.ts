@@ -5,7 +5,8 @@ import { WeightedHistogram } from '../../../../../node/api/rest/weighted-histogr
 
 test('a weighted histogram prints the same text as a prom-client histogram with repeated observations', async () => {
   const options = { name: 'h', help: 'Help.', labelNames: ['name'], buckets: [0.5, 1, 4] };
-  const [ours, theirs] = [new Registry(), new Registry()];
+  const ours = new Registry();
+  const theirs = new Registry();
   const weighted = new WeightedHistogram(options, ours);
   const plain = new Histogram({ ...options, registers: [theirs] });
   for (const [name, value, count] of [

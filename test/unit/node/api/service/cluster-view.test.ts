@@ -11,7 +11,8 @@ import { silentLogger } from '../../../../support/silent-logger.ts';
 import { assignment, spec, stateWithTask } from '../../cluster/state/fixtures.ts';
 
 test('cluster health reports a member that recently violated the Raft protocol, with a remedy', () => {
-  const [self, liar] = [peerId('self'), peerId('liar')];
+  const self = peerId('self');
+  const liar = peerId('liar');
   const clock = new FakeClock(10_000_000);
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'member-put', member: memberOf(liar, { id: liar, name: 'mallory' }) });
@@ -36,7 +37,8 @@ test('cluster health reports a member that recently violated the Raft protocol, 
 });
 
 test('cluster health reports a member that runs as two processes, with both addresses and a remedy', () => {
-  const [self, id] = [peerId('self'), peerId('voter')];
+  const self = peerId('self');
+  const id = peerId('voter');
   const clock = new FakeClock(10_000_000);
   const { stateStore, apply } = stateWithTask();
   apply({ type: 'member-put', member: memberOf(id, { id, name: 'alice' }) });
@@ -126,7 +128,8 @@ test("the cluster view shows each member's drain state, run count and replicatio
 });
 
 test("the cluster view prefers a member's non-loopback address", () => {
-  const [self, id] = [peerId('self'), peerId('voter')];
+  const self = peerId('self');
+  const id = peerId('voter');
   const clock = new FakeClock();
   const { stateStore, apply } = stateWithTask();
   const addresses = ['/ip4/127.0.0.1/tcp/8300', '/ip6/::1/tcp/8300', '/ip4/10.0.0.2/tcp/8300'];

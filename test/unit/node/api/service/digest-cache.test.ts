@@ -7,7 +7,12 @@ import { FakeClock } from '../../../../support/fake-clock.ts';
 const [MASTER, OTHER] = ['master', 'other'].map(peerId) as [string, string];
 const versions = { members: 0, tasks: 0, profiles: 0, runs: 0, models: 0, observations: 0 };
 const digestOf = (commitIndex: number, term = 2, master = MASTER) => ({
-  ...{ term, master, commitIndex, versions, queued: 0, running: 0 },
+  term,
+  master,
+  commitIndex,
+  versions,
+  queued: 0,
+  running: 0,
 });
 
 function setUp() {

@@ -22,7 +22,8 @@ import {
 } from '../../cluster/state/fixtures.ts';
 
 const ALL: EventFilter = { type: null, run: null, task: null, node: null, within: null };
-const [M1, M2] = [peerId('m1'), peerId('m2')];
+const M1 = peerId('m1');
+const M2 = peerId('m2');
 
 function allOf(log: EventLog, after = 0, filter = ALL): ClusterEvent[] {
   const events: ClusterEvent[] = [];
@@ -73,8 +74,15 @@ test('each log entry in the lifecycle of a run produces an event', () => {
     { type: 'run-requeued', id: 7, atMs: 1_600, ...about, ...two, reason: 'its node is gone' },
     { type: 'run-placed', id: 8, atMs: 1_001, ...about, ...one, domain: 0, ways: 4 },
     {
-      ...{ type: 'run-ended', id: 9, atMs: 2_000, ...about, ...one },
-      ...{ state: 'succeeded', exitStatus: 0, seconds: 0.025, error: null },
+      type: 'run-ended',
+      id: 9,
+      atMs: 2_000,
+      ...about,
+      ...one,
+      state: 'succeeded',
+      exitStatus: 0,
+      seconds: 0.025,
+      error: null,
     },
   ]);
 });
@@ -94,8 +102,14 @@ test('a speculative attempt produces an event when it is created and when it fin
   );
   assert.equal(placed?.type, 'run-placed');
   assert.deepEqual(raced, {
-    ...{ type: 'run-raced', id: 5, atMs: 31_001, ...about, node: M2, nodeName: 'two' },
-    ...{ afterSeconds: 30, expectedSeconds: 9.5 },
+    type: 'run-raced',
+    id: 5,
+    atMs: 31_001,
+    ...about,
+    node: M2,
+    nodeName: 'two',
+    afterSeconds: 30,
+    expectedSeconds: 9.5,
   });
   assert.ok(ended?.type === 'run-ended' && ended.nodeName === 'two' && ended.attempt === 2);
   assert.deepEqual(more, []);
@@ -128,8 +142,17 @@ test('member, task, master and model events carry names and are not repeated', (
   const { tell, apply } = setUp();
   apply({ type: 'run-create', spec: spec('r1'), assignment: assignment({ node: M2 }) });
   const profile: Profile = {
-    ...{ taskId: TASK.id, inputSize: 9, command: 'x', note: null, ways: 1, wayBytes: 1, cpuModel: 'c' },
-    ...{ profiler: 'wallclock', node: M1, points: [], measuredAtMs: 5 },
+    taskId: TASK.id,
+    inputSize: 9,
+    command: 'x',
+    note: null,
+    ways: 1,
+    wayBytes: 1,
+    cpuModel: 'c',
+    profiler: 'wallclock',
+    node: M1,
+    points: [],
+    measuredAtMs: 5,
   };
   const events = tell(
     { type: 'member-put', member: memberOf(M2, { name: 'two', addresses: ['/ip4/10.0.0.9/tcp/1'] }) },
@@ -215,7 +238,8 @@ test('a node restored from a snapshot reports the gap, and then the same events 
   const seen = new Set<string>();
   for (let seed = 1; seed <= 4; seed += 1) {
     const workload = stateWorkload(prng(seed));
-    const [whole, late] = [new StateStore(), new StateStore()];
+    const whole = new StateStore();
+    const late = new StateStore();
     const logs = [new EventLog({}, { stateStore: whole }), new EventLog({}, { stateStore: late })] as const;
     const image = 200 * seed;
     for (let index = 1; index <= 1_500; index += 1) {

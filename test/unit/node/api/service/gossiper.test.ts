@@ -21,7 +21,9 @@ function setUp(members: number) {
   const digests: number[] = [];
   const changed = new Signal();
   const gossiper = new Gossiper({
-    ...{ clock, changed, members: () => members },
+    clock,
+    changed,
+    members: () => members,
     statusCache: { receive: () => undefined },
     self: { capacity: () => ({}), digest: () => ({}) },
     mesh: {

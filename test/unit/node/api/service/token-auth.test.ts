@@ -10,7 +10,9 @@ import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { apiTokenOf, joinTokenOf, memberOf, peerId } from '../../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
-const [SELF, PEER, WORKER] = [peerId('self'), peerId('peer'), peerId('worker')];
+const SELF = peerId('self');
+const PEER = peerId('peer');
+const WORKER = peerId('worker');
 const OWN = 'the own token of this node';
 
 function setUp({ mayLag = false } = {}) {

@@ -4,11 +4,16 @@ import { filterRows, functionRows, withRefused } from '../../../../../node/api/u
 
 const handler = { runtime: 'python', file: 'app.py', name: 'handler' } as const;
 const version = (name: string, tenant = 'default') => ({
-  ...{ name, tenant, task_id: `id-${name}` },
+  name,
+  tenant,
+  task_id: `id-${name}`,
   deployment: { handler: name === 'script' ? null : handler, environments: [] },
 });
 const calls = (name: string, errors: number, rejected: number) => ({
-  ...{ name, tenant: 'default', errors, rejected },
+  name,
+  tenant: 'default',
+  errors,
+  rejected,
   cache: [{ instances: 1 }, { instances: 2 }],
 });
 const failure = (name: string, superseded: boolean) => ({

@@ -13,7 +13,8 @@ test('a task waits for all earlier tasks of its key, failed or not, and for no o
       await until;
       return name;
     });
-  const [first, second] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const first = Promise.withResolvers<void>();
+  const second = Promise.withResolvers<void>();
   const failing = take('a', 'first', first.promise);
   const others = [take('a', 'second', second.promise), take('b', 'other')];
   await nextTurn();

@@ -16,7 +16,10 @@ test('a semaphore starts waiting tasks in order, when a task succeeds or fails',
     return { ...end, result };
   };
   const startedSoFar = () => nextTurn().then(() => started.join(''));
-  const [a, b, c, d] = [add('a'), add('b'), add('c'), add('d')];
+  const a = add('a');
+  const b = add('b');
+  const c = add('c');
+  const d = add('d');
   assert.equal(await startedSoFar(), 'ab');
   b.reject(new Error('b failed'));
   await assert.rejects(b.result, /b failed/);

@@ -6,7 +6,8 @@ import { established } from '../../../../../node/base/net/upstream-proxy.ts';
 
 describe('an established connection', () => {
   async function establish() {
-    const [socket, stop] = [new Socket(), new AbortController()];
+    const socket = new Socket();
+    const stop = new AbortController();
     const connecting = established(socket, stop.signal);
     socket.emit('connect');
     await connecting;

@@ -15,7 +15,11 @@ import { FakeClock } from '../../../../support/fake-clock.ts';
 import { aTask } from '../../api/rest/fixtures.ts';
 
 const CHECK: Authorizer = {
-  ...{ name: 'a', type: 'request', functionName: 'check', simpleResponses: true, ttlSeconds: 60 },
+  name: 'a',
+  type: 'request',
+  functionName: 'check',
+  simpleResponses: true,
+  ttlSeconds: 60,
   identitySources: ['$request.header.Authorization', '$request.querystring.org'],
 };
 
@@ -32,7 +36,9 @@ function aRequest({
     ['user-agent', { spelling: 'User-Agent', values: ['curl'] }],
   ]);
   return {
-    ...{ authorizer, urlId: 'shop.acme', requestId: 'r' },
+    authorizer,
+    urlId: 'shop.acme',
+    requestId: 'r',
     readings: ['/a/1'],
     otherMatches: [],
     domain: domain === '' ? undefined : { name: domain, cookieDomains: [] },
@@ -43,21 +49,31 @@ function aRequest({
       set: aRouteSet({ tenant: 'acme', routes: [route] }),
     },
     http: {
-      ...{ method: 'GET', rawPath: '/a/1', rawQuery: `org=${org}`, headers, hostName: 'shop.acme.fn.test' },
-      ...{ protocol: 'HTTP/1.1', sourceIp: '192.0.2.1', principal: null },
+      method: 'GET',
+      rawPath: '/a/1',
+      rawQuery: `org=${org}`,
+      headers,
+      hostName: 'shop.acme.fn.test',
+      protocol: 'HTTP/1.1',
+      sourceIp: '192.0.2.1',
+      principal: null,
     },
   };
 }
 
 /** The authorizer function takes 10 s and admits everyone. */
 function start(keysOf: (issuer: string) => unknown[] = () => []) {
-  const [authorizers, clock] = [new Authorizers(), new FakeClock()];
+  const authorizers = new Authorizers();
+  const clock = new FakeClock();
   const called: string[] = [];
   const lookUp = (async (name: string, first: { issuer: string }, tenant: string) =>
     succeed(name === 'signingKeys' ? keysOf(first.issuer) : aTask(`${first} of ${tenant}`))) as LookUp;
   const admit = (request: GuardedRequest) =>
     authorizers.admit(request, {
-      ...{ lookUp, clock, random: systemRandom, countAnonymous: async () => {} },
+      lookUp,
+      clock,
+      random: systemRandom,
+      countAnonymous: async () => {},
       async invoke({ id }) {
         called.push(id);
         clock.advance(10_000);
@@ -85,9 +101,17 @@ test('a result is not shared with another authorizer, identity or domain', async
 
 test('each context variable has its own value', () => {
   const expected = {
-    ...{ accountId: '000000000000', apiId: 'shop.acme', domainName: 'shop.acme.fn.test', httpMethod: 'GET' },
-    ...{ 'identity.sourceIp': '192.0.2.1', 'identity.userAgent': 'curl', path: '/a/1', stage: '$default' },
-    ...{ resourceId: '/a/{id}', resourcePath: '/a/{id}', routeKey: 'GET /a/{id}' },
+    accountId: '000000000000',
+    apiId: 'shop.acme',
+    domainName: 'shop.acme.fn.test',
+    httpMethod: 'GET',
+    'identity.sourceIp': '192.0.2.1',
+    'identity.userAgent': 'curl',
+    path: '/a/1',
+    stage: '$default',
+    resourceId: '/a/{id}',
+    resourcePath: '/a/{id}',
+    routeKey: 'GET /a/{id}',
   };
   const identitySources = Object.keys(expected).map((name) => `$context.${name}`);
   assert.deepEqual(

@@ -61,7 +61,8 @@ async function start(settings: Partial<Authorizer>, options: Partial<RestOptions
     state.served++;
     return returned({ statusCode: 200, body: String(call.event) });
   };
-  const [backend, clock] = [new FakeBackend(), new FakeClock()];
+  const backend = new FakeBackend();
+  const clock = new FakeClock();
   Object.assign(backend.invoker, { resolve, invoke });
   backend.routeSet = ({ name, tenant }) => (name === 'shop' ? aRouteSet({ ...set, tenant }) : undefined);
   const functionUrls = { host: '127.0.0.1', port: 0, domain: 'fn.test' };
@@ -79,7 +80,11 @@ test("a token authorizer gets one header, and the handler its context in the rou
   const context = { n: 1, ok: true, list: [1], principalId: 'root' };
   rest.state.decide = () => policy({ ...ALLOW, Sid: 's', NotResource: null, Condition: null }, context);
   assert.deepEqual((await rest.ask('/1/a')).json().requestContext.authorizer, {
-    ...{ n: '1', ok: 'true', list: '[1]', principalId: '7', integrationLatency: 0 },
+    n: '1',
+    ok: 'true',
+    list: '[1]',
+    principalId: '7',
+    integrationLatency: 0,
   });
   const { requestContext, headers } = (
     await rest.ask('/2/a', { ...ALICE, x_fsched_authorizer: '{}' })
@@ -114,8 +119,12 @@ test('a request authorizer gets the request without its body, and needs every id
   assert.deepEqual([event.body, event.requestContext.authorizer], [btoa('text'), { lambda: null }]);
   assert.partialDeepStrictEqual(http.events, [
     {
-      ...{ version: '2.0', type: 'REQUEST', routeArn: `${API}/$default/POST/2/a`, cookies: ['c=1'] },
-      ...{ identitySource: ['k', '1', 'x', 'ANY /2/{rest+}'], pathParameters: { rest: 'a' } },
+      version: '2.0',
+      type: 'REQUEST',
+      routeArn: `${API}/$default/POST/2/a`,
+      cookies: ['c=1'],
+      identitySource: ['k', '1', 'x', 'ANY /2/{rest+}'],
+      pathParameters: { rest: 'a' },
     },
   ]);
   assert.ok(!('body' in (http.events[0] ?? {})));
@@ -136,12 +145,10 @@ test('a request authorizer gets the request without its body, and needs every id
       [200, ttlSeconds ? 401 : 200],
     );
     assert.partialDeepStrictEqual(rest.events[0], {
-      ...{
-        type: 'REQUEST',
-        methodArn: `${API}/Prod/GET/1/a`,
-        identitySource: 'alice',
-        queryStringParameters: {},
-      },
+      type: 'REQUEST',
+      methodArn: `${API}/Prod/GET/1/a`,
+      identitySource: 'alice',
+      queryStringParameters: {},
     });
   }
 });

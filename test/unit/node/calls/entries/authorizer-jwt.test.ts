@@ -42,7 +42,9 @@ const sign = (claims: object = {}, header: object = {}, key: KeyObject | Uint8Ar
 
 const verify = async (token: string | Promise<string>, authorizer = JWT, scopes?: string[]) =>
   verifier.verify(await token, {
-    ...{ authorizer, scopes, nowMs: NOW * 1000 },
+    authorizer,
+    scopes,
+    nowMs: NOW * 1000,
     async keysOf(issuer, kid) {
       if (issuer === 'https://down.test') return fail({ code: 'UNAVAILABLE', message: 'no route to host' });
       const keys = signingKeysIn(KEYS).filter((key) => key.kid === kid);
@@ -107,7 +109,8 @@ test("a token needs one of the route's scopes", async () => {
 });
 
 test('a user pool takes ID tokens, or access tokens on a route with scopes', async () => {
-  const [id, access] = [sign({ token_use: 'id', scope: 'a' }), sign({ token_use: 'access', scope: 'a' })];
+  const id = sign({ token_use: 'id', scope: 'a' });
+  const access = sign({ token_use: 'access', scope: 'a' });
   assert.deepEqual([await statusOf(id, COGNITO), await statusOf(access, COGNITO)], [200, 401]);
   assert.deepEqual([await statusOf(id, COGNITO, ['a']), await statusOf(access, COGNITO, ['a'])], [401, 200]);
   assert.equal(await statusOf(access, COGNITO, ['b']), 401);

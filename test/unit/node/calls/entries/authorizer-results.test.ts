@@ -23,7 +23,9 @@ test('a policy may omit its principal, and write absent fields as null', () => {
     [7, '7'],
   ])
     assert.deepEqual(decide(JSON.stringify({ principalId, policyDocument })), {
-      ...{ verdict: [STATEMENT], principalId: expected, context: null },
+      verdict: [STATEMENT],
+      principalId: expected,
+      context: null,
     });
 });
 
@@ -55,7 +57,8 @@ test('a challenge names an error only if a token was sent', () => {
 });
 
 test('each type of authorizer takes its own identity sources and settings', () => {
-  const [query, header] = ['$request.querystring.t', '$request.header.T'];
+  const query = '$request.querystring.t';
+  const header = '$request.header.T';
   const jwt = { type: 'jwt', issuers: ['https://a.test'], audiences: ['a'] };
   const [token, request] = ['token', 'request'].map((type) => ({ type, functionName: 'f' }));
   for (const [fields, expected] of [

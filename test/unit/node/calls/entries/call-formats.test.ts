@@ -72,7 +72,8 @@ test('an event of format 2.0 has only the fields that its request gives', () => 
     ...['version', 'routeKey', 'rawPath', 'rawQueryString', 'headers', 'requestContext', 'isBase64Encoded'],
   ]);
   assert.partialDeepStrictEqual(bare, {
-    ...{ rawQueryString: '', isBase64Encoded: false },
+    rawQueryString: '',
+    isBase64Encoded: false,
     requestContext: { accountId: 'anonymous', domainName: '', domainPrefix: 'f', http: { userAgent: '' } },
   });
   assert.ok(!('authorizer' in bare.requestContext));
@@ -114,16 +115,12 @@ test('a body is in base64 unless it is valid text of a type that its payload for
 
 test('an event of format 1.0 without a route has a catch-all resource, the last of each value, and its caller', () => {
   assert.partialDeepStrictEqual(event('1.0', requestOf('/')), {
-    ...{
-      resource: '/',
-      pathParameters: null,
-      queryStringParameters: null,
-      multiValueQueryStringParameters: null,
-    },
-    ...{
-      stageVariables: null,
-      requestContext: { stage: '$default', identity: { user: null, userAgent: null } },
-    },
+    resource: '/',
+    pathParameters: null,
+    queryStringParameters: null,
+    multiValueQueryStringParameters: null,
+    stageVariables: null,
+    requestContext: { stage: '$default', identity: { user: null, userAgent: null } },
   });
   const request = requestOf(
     '/a//b/?q=1&q=2',
@@ -140,7 +137,9 @@ test('an event of format 1.0 without a route has a catch-all resource, the last 
     userArn: `arn:aws:iam::${accountId}:user/ann`,
   };
   assert.partialDeepStrictEqual(event('1.0', request, { domain: 'www.shop.test' }), {
-    ...{ resource: '/{proxy+}', pathParameters: { proxy: 'a/b' }, queryStringParameters: { q: '2' } },
+    resource: '/{proxy+}',
+    pathParameters: { proxy: 'a/b' },
+    queryStringParameters: { q: '2' },
     headers: { 'User-Agent': 'y' },
     requestContext: {
       domainName: 'www.shop.test',

@@ -143,12 +143,11 @@ test('a response names its request, version and times, and the call is counted a
   const plain = await call({});
   assert.deepEqual([plain.status, plain.body, plain.counted], [200, '7', ['calls t']]);
   assert.deepEqual(plain.headers, {
-    ...{
-      'fsched-request-id': 'r',
-      'fsched-version': String(TASK.version ?? 1),
-      'server-timing': 'handler;dur=1.500',
-    },
-    ...{ 'content-type': 'application/json; charset=utf-8', 'content-length': '1' },
+    'fsched-request-id': 'r',
+    'fsched-version': String(TASK.version ?? 1),
+    'server-timing': 'handler;dur=1.500',
+    'content-type': 'application/json; charset=utf-8',
+    'content-length': '1',
   });
   assert.deepEqual(plain.calls, [
     { requestId: 'r', event: Buffer.from('1'), wantsLogTail: false, stream: undefined },
@@ -216,7 +215,10 @@ test('a stranger is counted once, a bug is logged and refused, and a call withou
   const entryOf =
     (methods: object): OpenEntry =>
     () => ({
-      ...{ route: '/', authenticate: async () => null, select: async () => TASK, respond() {} },
+      route: '/',
+      authenticate: async () => null,
+      select: async () => TASK,
+      respond() {},
       prepare: () => ({ event: Buffer.from('1'), stream: aStream() }),
       refuse: ({ code }) => refused.push(code),
       ...methods,
@@ -252,7 +254,8 @@ test('a stream is aborted if its token is gone or its node is cut off, but not b
     ['Bearer revoked', null, null, ''],
     ['Bearer valid', 200, new Error('bug'), 'logged'],
   ] as const) {
-    const [clock, events] = [new FakeClock(), [] as string[]];
+    const clock = new FakeClock();
+    const events: string[] = [];
     const unknown = fail('UNKNOWN_TOKEN' as const);
     const responses = new OpenResponses({ clock, logger: { error: () => events.push('logged') } });
     watchCredentials(

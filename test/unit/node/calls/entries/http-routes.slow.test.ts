@@ -139,12 +139,10 @@ test('an event of payload format 2.0 contains the route key and the path paramet
   await using rest = await start({ routes: [aRoute('GET /items/{id}')], stage: 'Prod' });
   const event = (await rest.ask('GET shop/items/a%20b', { cookie: 'a=1' })).json();
   assert.partialDeepStrictEqual(event, {
-    ...{
-      routeKey: 'GET /items/{id}',
-      rawPath: '/items/a b',
-      pathParameters: { id: 'a b' },
-      cookies: ['a=1'],
-    },
+    routeKey: 'GET /items/{id}',
+    rawPath: '/items/a b',
+    pathParameters: { id: 'a b' },
+    cookies: ['a=1'],
     requestContext: { routeKey: 'GET /items/{id}', stage: '$default', apiId: 'shop' },
   });
   assert.equal(event.headers.cookie, undefined);
@@ -158,13 +156,17 @@ test("an HTTP request to a route becomes an event in API Gateway's payload forma
   );
   const form = { 'Content-Type': 'application/x-www-form-urlencoded', 'X-Two': ['1', '2'] };
   assert.partialDeepStrictEqual((await rest.ask('POST shop/items/7?a=1&a=x+y', form, 'b=é')).json(), {
-    ...{ resource: '/items/{id}', path: '/items/7', httpMethod: 'POST', pathParameters: { id: '7' } },
+    resource: '/items/{id}',
+    path: '/items/7',
+    httpMethod: 'POST',
+    pathParameters: { id: '7' },
     headers: { 'X-Two': '2', 'X-Forwarded-For': '127.0.0.1' },
     multiValueHeaders: { 'X-Two': ['1', '2'] },
     queryStringParameters: { a: 'x y' },
     multiValueQueryStringParameters: { a: ['1', 'x y'] },
     requestContext: { stage: 'Prod', resourcePath: '/items/{id}', identity: { sourceIp: '127.0.0.1' } },
-    ...{ body: 'b=é', isBase64Encoded: false },
+    body: 'b=é',
+    isBase64Encoded: false,
   });
   for (const [type, body, base64] of [
     ['image/svg+xml; charset=utf-8', 'a', 'YQ=='],
@@ -179,7 +181,10 @@ test("an HTTP request to a route becomes an event in API Gateway's payload forma
   assert.equal(bare.requestContext.identity.accessKey, CALLER.tokenId);
   assert.doesNotMatch(JSON.stringify(bare), /Bearer/);
   assert.partialDeepStrictEqual((await rest.ask('GET url/x/y')).json(), {
-    ...{ httpMethod: 'GET', path: '/x/y', resource: '/{proxy+}', pathParameters: { proxy: 'x/y' } },
+    httpMethod: 'GET',
+    path: '/x/y',
+    resource: '/{proxy+}',
+    pathParameters: { proxy: 'x/y' },
   });
 });
 
@@ -190,7 +195,8 @@ test("a function's return value is interpreted in the payload format of its rout
     headers: { 'Set-Cookie': 'a=1', 'X-One': 1 },
     multiValueHeaders: { 'set-cookie': ['a=1', 'b=2; Domain=fn.test'], 'X-None': null },
   };
-  const [v1, v2] = [await rest.returning('GET shop/1', value), await rest.returning('GET shop/2', value)];
+  const v1 = await rest.returning('GET shop/1', value);
+  const v2 = await rest.returning('GET shop/2', value);
   assert.deepEqual(
     [v1, v2].map(({ status, headers }) => [status, headers['set-cookie'], headers['content-type']]),
     [

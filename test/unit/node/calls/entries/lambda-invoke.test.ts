@@ -115,7 +115,10 @@ test("an Event invocation becomes a run with Lambda's retry policy, even when an
   }
   const [first, second] = master.backend.submissions;
   assert.partialDeepStrictEqual(first, {
-    ...{ tenant: 'acme', functionName: 'f@live', parameters: '[1]', requiresHandler: true },
+    tenant: 'acme',
+    functionName: 'f@live',
+    parameters: '[1]',
+    requiresHandler: true,
     asyncEvent: { defaultRetries: 2 },
   });
   assert.ok(first?.idempotencyKey);

@@ -147,7 +147,8 @@ test('of the retries that wait for a call that never starts, one starts it and t
   const guard = new RetryGuard({ take: () => (++held > 0 ? () => void held-- : null) });
   const claim = () => guard.claim({ key: 'k', waiter });
   await claim();
-  const [second, third] = [claim(), claim()];
+  const second = claim();
+  const third = claim();
   assert.equal(held, 2);
   await assert.rejects(guard.claim({ key: 'k', waiter: null }), { code: 'CONFLICT' });
   guard.settle('k', { type: 'not-started' });

@@ -21,7 +21,8 @@ const aKey = (kid: string) => ({ kty: 'RSA', n: 'n'.repeat(342), e: 'AQAB', kid 
 function setUp() {
   const clock = new FakeClock();
   const provider = { issuer: ISSUER, keys: [aKey('a')] as unknown, isUp: true, gate: Promise.resolve() };
-  const [urls, warnings] = [[] as string[], [] as object[]];
+  const urls: string[] = [];
+  const warnings: object[] = [];
   const getJson = async (url: string) => {
     urls.push(url);
     await provider.gate;

@@ -61,7 +61,12 @@ export function borrow({ clock = new FakeClock(), slots = 1, isUrgent = false } 
   const write = (text: string) => pipes.listener?.onResponse(Buffer.from(text));
   const reports = () => notices.flatMap((notice) => (notice.type === 'report' ? notice.use : []));
   return {
-    ...{ clock, process, pipes, notices, write, reports },
+    clock,
+    process,
+    pipes,
+    notices,
+    write,
+    reports,
     call: (id: string) => process.execute(callOf(id), clock.monotonicMs()),
     respond: (id: string) => write(`${id} value 1\n2`),
     returned: () => notices.flatMap((notice) => (notice.type === 'returned' ? notice.state : [])),

@@ -119,7 +119,9 @@ test('a busy process reports all of its calls, but less often than a quiet one',
     await rig.clock.pass(1);
     return rig.reported.splice(0).reduce((sum, use) => sum + use.calls, 0);
   };
-  const [quiet, busy, reported] = [LONG_REPORT.calls - 1, LONG_REPORT.calls, [] as number[]];
+  const quiet = LONG_REPORT.calls - 1;
+  const busy = LONG_REPORT.calls;
+  const reported: number[] = [];
   for (const calls of [quiet, busy, busy, busy, busy, busy]) reported.push(await period(calls));
   assert.deepEqual(reported, [quiet, 0, 0, 0, 4 * busy, 0]);
   await rig.clock.pass(LONG_REPORT.periodMs);

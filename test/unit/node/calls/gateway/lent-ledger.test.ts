@@ -181,14 +181,19 @@ function siteOf(busy: number, concurrency: number) {
   serverLog.begin = () => note('end log');
   serverLog.link = note('link');
   const runner = {
-    ...{ executing: 0, samplingTerms: () => undefined, addSample: note('sample') },
+    executing: 0,
+    samplingTerms: () => undefined,
+    addSample: note('sample'),
     occupy() {
       runner.executing += 1;
       return () => runner.executing--;
     },
   };
   const loans = new SiteLoans({
-    ...{ clock, runner, onLog: note('log'), onReturn: note('return') },
+    clock,
+    runner,
+    onLog: note('log'),
+    onReturn: note('return'),
     health: { record: (...values) => world.outcomes.push(values) },
     domains: {
       get hasGuaranteedWays() {
@@ -245,7 +250,8 @@ for (const kind of ['pipes', 'server'] as const)
 
 test("a request for a loan waits behind the site's own calls, until its time is up or the site recalls all", async () => {
   const { clock, loans, runner, grant, request } = siteOf(2, 3);
-  const [sinceMs, first] = [clock.monotonicMs(), request('pipes')];
+  const sinceMs = clock.monotonicMs();
+  const first = request('pipes');
   await grant(sinceMs);
   runner.executing = 6;
   clock.advance(LOAN_WAIT_MS - 1);
@@ -360,7 +366,8 @@ test('a site with guaranteed ways begins to lend only under steady demand', asyn
 
 test("the loans of a process count in its domain's load by their reported use, and its failures in its health", async () => {
   const { world, borrow } = siteOf(1, 4);
-  const [loan] = [await borrow('server'), await borrow('server')];
+  const loan = await borrow('server');
+  await borrow('server');
   loan?.report({ ...NO_USE, periodMs: 100, calls: 5, failedCalls: 2, callMs: 50 });
   loan?.report({ ...NO_USE, periodMs: 100, callMs: 300 });
   assert.deepEqual(world.weights, [0.25, 0.25, 1, 1]);

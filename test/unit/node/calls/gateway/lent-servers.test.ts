@@ -10,7 +10,8 @@ import { lendingSite, TIME_LIMIT_MS, until } from '../../../../support/lending-s
 
 test("gateways and the daemon share a server's slots, and never exceed its concurrency", async () => {
   using rig = await lendingSite();
-  const [first, second] = [rig.gateway(), rig.gateway()];
+  const first = rig.gateway();
+  const second = rig.gateway();
   const calls = [first.call('a'), first.call('b'), second.call('c'), rig.call('d')];
   await rig.arrived(3);
   assert.deepEqual([first.loans.size, second.loans.size], [2, 1]);
@@ -43,7 +44,8 @@ test('a long request in a gateway keeps only its own slot, and keeps the server 
 test('a queued call gets a free slot from a gateway at once, and a used slot when its request ends', async () => {
   using rig = await lendingSite({ concurrency: 2 });
   const { call } = rig.gateway();
-  const [long, short] = [call('a', { target: '/long' }), call('b')];
+  const long = call('a', { target: '/long' });
+  const short = call('b');
   await rig.arrived(1);
   const responseTo = (url: string) => rig.requests.find(({ request }) => request.url === url)?.response;
   responseTo('/')?.end();

@@ -84,7 +84,8 @@ function borrow(slots: number) {
 
 test('a gateway keeps as many slots as it has recently needed at once, and none when calls stop', async () => {
   const { clock, server, seen, begin } = borrow(4);
-  const [long, ...short] = [begin(), begin(), begin()];
+  const long = begin();
+  const short = [begin(), begin()];
   for (const respond of short) await respond();
   const slots = Array.from({ length: DEMAND_MS / REPORT_MS + 1 }, () => {
     clock.advance(REPORT_MS);
@@ -102,7 +103,8 @@ test('a gateway keeps as many slots as it has recently needed at once, and none 
 
 test('a recalled slot goes back as soon as any slot is free, and a second recall changes nothing', async () => {
   const { server, seen, begin } = borrow(3);
-  const [first] = [begin(), begin()];
+  const first = begin();
+  void begin();
   for (const loan of [2, 2, 1]) server.receive({ type: 'recalled', loan });
   assert.deepEqual([seen.returned, seen.changes, server.slots, seen.idle], [['2 usable'], 2, 1, 0]);
   await first();

@@ -87,7 +87,9 @@ test('a gateway that has drained has not failed, even if it has printed a warnin
 });
 
 test('the end of a gateway is a failure, with its cause, unless the daemon has stopped it', async () => {
-  const [stopped, crashed, silent] = [setUp(), setUp(), setUp()];
+  const stopped = setUp();
+  const crashed = setUp();
+  const silent = setUp();
   stopped.link.kill();
   for (const { link, say } of [crashed, silent]) {
     say(READY);

@@ -12,7 +12,8 @@ import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { borrow, callOf, EXITED, RECALL } from './borrowed-fixture.ts';
 
 test('a gateway borrows for a version from its second call within a second, and then forgets it', async () => {
-  const [clock, asked] = [new FakeClock(), [] as string[]];
+  const clock = new FakeClock();
+  const asked: string[] = [];
   const borrower: Borrower = new Borrower({
     clock,
     ports: NO_PORTS,

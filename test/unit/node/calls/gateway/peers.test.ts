@@ -54,7 +54,9 @@ test('a pass admits one link, soon after it was issued, while its node is connec
   const clock = new FakeClock();
   const passes = new LinkPasses(clock);
   const issue = (member = 'a') => passes.issue(member, 'streamed') ?? assert.fail();
-  const [used, late, lost] = [issue(), issue(), issue('b')];
+  const used = issue();
+  const late = issue();
+  const lost = issue('b');
   passes.revoke('b');
   assert.partialDeepStrictEqual(passes.redeem(used.ticket), { member: 'a', kind: 'streamed', key: used.key });
   assert.deepEqual([passes.redeem(used.ticket), passes.redeem(lost.ticket)], [null, null]);
@@ -248,7 +250,8 @@ test('a link closes when it is unused or its host drains, and its calls fail onl
   await until(() => sockets.size === 0);
   await pair.open();
   world.hang = true;
-  const [finishing, running] = [links.call('n', PAYER, 'f', CALL), links.call('n', PAYER, 'f', CALL)];
+  const finishing = links.call('n', PAYER, 'f', CALL);
+  const running = links.call('n', PAYER, 'f', CALL);
   await until(() => world.hung.length === 2);
   host.isDraining = true;
   assert.deepEqual(await links.call('n', PAYER, 'f', CALL), notStarted(LINK_CLOSING));
@@ -403,7 +406,9 @@ test('a short call waits in the gateway for a slot, but only for a moment', asyn
   const first = invoke();
   sent[0]?.finish(served(2));
   await first;
-  const [, second, third] = [invoke(), invoke(), invoke()];
+  void invoke();
+  const second = invoke();
+  const third = invoke();
   assert.equal(sent.length, 2);
   sent[1]?.finish(served(2));
   await settled();

@@ -167,7 +167,8 @@ test('a WebSocket passes bytes both ways until its token is revoked or its node 
     await until(() => /^HTTP\/1.1 101 .*\r\n\r\nEARLY$/s.test(received));
     return { socket, echoes: () => socket.write('late') && until(() => received.endsWith('LATE')) };
   };
-  const [revoked, other] = [await open('a'), await open('b')];
+  const revoked = await open('a');
+  const other = await open('b');
   node.backend.authenticator.set('a', fail('REVOKED'));
   node.world.change();
   await once(revoked.socket, 'close');
@@ -280,7 +281,8 @@ test('a slow reader holds a stream back, and a disconnect cancels it', async () 
 });
 
 test("a call uses the version that the gateway drew, and counts against the listener's shares", async () => {
-  const [gate, ids] = [Promise.withResolvers<void>(), [] as string[]];
+  const gate = Promise.withResolvers<void>();
+  const ids: string[] = [];
   await using node = await startNode(
     async (task, call) => {
       ids.push(`${task.id} ${task.selection?.qualifier}`);

@@ -12,8 +12,13 @@ import { FakeClock } from '../../../../support/fake-clock.ts';
 const IDLE = { calls: 0, cpus: 0, startingCpus: 0, pressure: 0, sensitivity: 0, runPressure: 0 };
 const CALL = { cpus: 1, pressure: 0, sensitivity: 0, callMs: 100, startMs: 250, neededWays: 0 };
 const domain = (load: Partial<DomainLoad> = {}, more: Partial<DomainOption> = {}): DomainOption => ({
-  ...{ id: 0, cpus: 8, ways: 16, sharedWays: 16, room: null },
-  ...{ load: { ...IDLE, ...load }, ...more },
+  id: 0,
+  cpus: 8,
+  ways: 16,
+  sharedWays: 16,
+  room: null,
+  load: { ...IDLE, ...load },
+  ...more,
 });
 const guaranteed = (freeWays: number, isReady = false, load = {}) =>
   domain(load, { room: { freeWays, isReady } });
@@ -70,7 +75,8 @@ for (const [title, changes, better, worse] of RULES)
   });
 
 test('a best-effort function spreads once its calls have recently lost the time of a start', () => {
-  const [full, empty] = [domain({ cpus: 13 }), domain()];
+  const full = domain({ cpus: 13 });
+  const empty = domain();
   const spreads = (gapMs: number, chosen = full) => {
     const spreader = new Spreader();
     return [0, 1, 2, 3].map((at) => spreader.review(chosen, [full, empty], CALL, at * gapMs) === empty);
@@ -99,7 +105,8 @@ test('a call counts as a whole CPU for its expected CPU time, and then as its sh
     return loads.of(1);
   };
   const weight = { cpus: 0.25, pressure: 0.5, sensitivity: 2, callMs: 200 };
-  const [first, second] = [loads.enter(1, weight), loads.enter(1, weight)];
+  const first = loads.enter(1, weight);
+  const second = loads.enter(1, weight);
   first();
   const one = { calls: 1, cpus: 0.25, pressure: 0.125, sensitivity: 0.5, runPressure: 2 };
   assert.deepEqual(after(49), { ...one, startingCpus: 0.75 });

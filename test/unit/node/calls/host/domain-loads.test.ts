@@ -23,7 +23,8 @@ test('a domain is shared exactly while it has a call without guaranteed ways', (
 
 test('a site that the last division of the CPUs did not include gets an equal share', () => {
   const loads = setUp();
-  const [first, second] = [{}, {}];
+  const first = {};
+  const second = {};
   loads.busySites.set(first, dispatchOf());
   assert.deepEqual([loads.shareOf(first), loads.shareOf(second)], [1, 1 / 2]);
   loads.busySites.set(second, dispatchOf());

@@ -19,7 +19,9 @@ async function frozen({
     dispatchOf({ deployment, graceMs }),
     { cpus: [0], enter: null },
     {
-      ...{ clock, admit: async () => succeed(user), onReady() {} },
+      clock,
+      admit: async () => succeed(user),
+      onReady() {},
       gate: { async enter() {}, leave() {} },
       executor: { launchResident: async (...given) => succeed(new FakeResident(...given)) },
     },

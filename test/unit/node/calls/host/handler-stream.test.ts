@@ -13,7 +13,11 @@ const NOTHING = Buffer.alloc(0);
 function open() {
   const seen = { signals: [] as StreamSignal[], timers: new Set<() => void>(), overdue: 0, ends: 0 };
   const client: CallStream = {
-    ...{ request: null, attach() {}, begin() {}, openInput: () => assert.fail(), write: () => false },
+    request: null,
+    attach() {},
+    begin() {},
+    openInput: () => assert.fail(),
+    write: () => false,
     end: () => void seen.ends++,
   };
   const stream = new HandlerStream(client, {

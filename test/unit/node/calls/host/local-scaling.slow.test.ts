@@ -78,7 +78,9 @@ test('a CPU-bound function gets one process per CPU on every node, whichever nod
 });
 
 test('a chain of nested calls completes on one CPU', async () => {
-  const [a, b, c] = [handlerTask('a'), handlerTask('b'), handlerTask('c')];
+  const a = handlerTask('a');
+  const b = handlerTask('b');
+  const c = handlerTask('c');
   const { call, within, bodies } = cluster([a, b, c], { ...ONE_NODE, cpus: 1 });
   bodies.set('a', () => call(b)).set('b', () => call(c));
   assert.equal(await within(300, call(a)), 'value');
@@ -101,7 +103,8 @@ test('a node stops adding processes before memory runs out, and still serves eve
 });
 
 test('idle processes of one function are stopped to make room for the calls of another function', async () => {
-  const [f, g] = [handlerTask('f'), handlerTask('g')];
+  const f = handlerTask('f');
+  const g = handlerTask('g');
   const { burst, within, machine, state } = cluster([f, g], ONE_NODE);
   Object.assign(machine, { memoryBytes: 1024 * MIB, processBytes: 100 * MIB });
   await within(1500, burst(f, 8, 1000));

@@ -20,7 +20,9 @@ const LIMIT_MS = 600_000;
  * @param leavesAt the method of the stream during which the client leaves
  */
 async function play(steps: string, changes: Partial<ServerProcess> = {}, leavesAt = '') {
-  const [clock, input, events] = [new FakeClock(), new PassThrough(), [] as string[]];
+  const clock = new FakeClock();
+  const input = new PassThrough();
+  const events: string[] = [];
   const note = (name: string) => () => void events.push(name);
   const connection = aServerConnection({ pause: note('pause'), resume: note('resume'), pipe: note('pipe') });
   const process: ServerProcess = {
@@ -97,7 +99,8 @@ async function play(steps: string, changes: Partial<ServerProcess> = {}, leavesA
 }
 
 const UNUSED = { session: { served: 0 } };
-const [BROKEN, TIMED_OUT] = ['release Server.ConnectionError', 'release Sandbox.Timedout'];
+const BROKEN = 'release Server.ConnectionError';
+const TIMED_OUT = 'release Sandbox.Timedout';
 
 for (const [title, steps, expected, changes, leavesAt] of [
   ['follows the pace of its client', 'head data drain end drain', 'pause resume end release value'],

@@ -149,7 +149,8 @@ test('a WebSocket passes data both ways, including what came with the handshake'
 
 test('a request whose client has left keeps its slot until the server has responded, within the time limit', async () => {
   using rig = await lendingSite({ concurrency: 1 });
-  const [left, next] = [rig.call('a'), rig.call('b')];
+  const left = rig.call('a');
+  const next = rig.call('b');
   const { response } = await rig.arrived(0);
   left.stream.producer?.onCancel();
   await rig.clock.pass(100);

@@ -10,7 +10,8 @@ import {
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
 function setUp() {
-  const [clock, linked] = [new FakeClock(), [] as string[]];
+  const clock = new FakeClock();
+  const linked: string[] = [];
   const log = new ServerLog(({ requestId, text }) => requestId !== null && linked.push(text), clock);
   const print = (text: string) => {
     clock.advance(1);

@@ -35,7 +35,9 @@ async function setUp(domains = DOMAINS, hasResctrl = true) {
   const random = { next: () => 0, id: () => `${++ids}` };
   const executor = Object.assign(new FakeExecutor(), { launchResident });
   const sites = new SiteSet({
-    ...{ clock, topology: { domains }, coRunners: new CoRunnerTracker(clock) },
+    clock,
+    topology: { domains },
+    coRunners: new CoRunnerTracker(clock),
     pool: new ProcessPool({ executor, clock, random }),
     partitions: hasResctrl
       ? await rig.node('node-a', rig.fs)
@@ -107,7 +109,8 @@ test('a quiet function keeps one process, and a busy one uses every domain withi
 test('a call goes to the idle process whose domain other functions leave free', async () => {
   await using node = await setUp();
   const { begin } = node.open('f');
-  const [first, second] = [await begin(), await begin()];
+  const first = await begin();
+  const second = await begin();
   await second.end();
   await first.end();
   const pinned = node.open('g', {}, {}, [0]);

@@ -52,13 +52,11 @@ export function createSite(domainIds: readonly number[] = [ORDER.domain]) {
     },
     domainIds,
     {
-      ...{
-        clock,
-        topology,
-        sampler: new CallSampler(clock),
-        coRunners: new CoRunnerTracker(clock),
-        onClosed: () => void seen.closed++,
-      },
+      clock,
+      topology,
+      sampler: new CallSampler(clock),
+      coRunners: new CoRunnerTracker(clock),
+      onClosed: () => void seen.closed++,
       pool,
       partitions: new UnenforcedPartitions({ reason: 'a test' }, { topology }),
       loads: new DomainLoads({ clock, runTraffic: () => new Map() }),

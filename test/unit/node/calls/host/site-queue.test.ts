@@ -172,7 +172,8 @@ test('calls get the error of a failed start during its backoff, unless a process
   }
   const restarts = Object.assign(new RestartPolicy(), { initFault });
   const { queue } = setUp({ restarts });
-  const [result, output] = [queue.call({ ...A_CALL, wantsLogTail: true }), Buffer.from('x')];
+  const result = queue.call({ ...A_CALL, wantsLogTail: true });
+  const output = Buffer.from('x');
   void queue.failStart({ fault: initFault, output });
   assert.partialDeepStrictEqual(await result, { logTail: output });
 });

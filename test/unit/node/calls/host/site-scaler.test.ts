@@ -78,10 +78,8 @@ function setUp(changes = {}, domains = {}) {
       measured: () => {},
       ...domains,
     },
-    ...{
-      clock,
-      pool: { healthWarning: site.warning, meterOf: () => meter, makeRoom: () => site.room-- > 0 },
-    },
+    clock,
+    pool: { healthWarning: site.warning, meterOf: () => meter, makeRoom: () => site.room-- > 0 },
     processes: {
       count: () => ({ ready: site.ready, loading: site.loading }),
       adopt() {

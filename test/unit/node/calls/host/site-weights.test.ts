@@ -14,7 +14,8 @@ const ROOM: GuaranteeRoom = { freeWays: 12, isReady: true };
 const HALF = { cpuShare: 0.5, callMs: 100, startMs: 0 };
 
 function setUp(room: GuaranteeRoom | null = null) {
-  const [clock, traffic] = [new FakeClock(), new Map<number, number>()];
+  const clock = new FakeClock();
+  const traffic = new Map<number, number>();
   const loads = new DomainLoads({ clock, runTraffic: () => traffic });
   const classes = new Map<number, ClassRequest>();
   const allowed: (number | undefined)[] = [];
@@ -95,7 +96,8 @@ test('a process that loads takes a whole CPU, and is not the latest call', () =>
 
 test("a site's CPUs shrink by the calls of other sites, and not by its own", () => {
   const { open, loads, clock } = setUp();
-  const [own, other] = [open(), open()];
+  const own = open();
+  const other = open();
   const calls = (site: SiteDomains, length: number) =>
     Array.from({ length }, (_, at) => site.enter(site.at(at % 3), {}));
   const mine = calls(own, 3);
@@ -115,7 +117,8 @@ test("a process holds its part of the tenant's ways until its last call ends", (
   const site = open({ guaranteedWays: 4 });
   const enter = (process = {}) => site.enter(site.at(0), process);
   const process = {};
-  const [first, second] = [enter(process), enter(process)];
+  const first = enter(process);
+  const second = enter(process);
   site.mostWays = 6;
   first.leave();
   enter().leave();
@@ -146,10 +149,8 @@ test('a sensitive site begins at its home domain, and avoids few shared ways and
 
 test("on full CPUs, a site may fill its part of its tenant's share, and most of it with a target", () => {
   const { open } = setUp();
-  const [a, b] = [
-    { name: 'a', weights: [3] },
-    { name: 'b', weights: [1] },
-  ];
+  const a = { name: 'a', weights: [3] };
+  const b = { name: 'b', weights: [1] };
   const sites = [
     { tenant: a, maxSlowdown: 1.1 },
     { tenant: a },

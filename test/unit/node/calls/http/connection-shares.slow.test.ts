@@ -56,7 +56,8 @@ test('tenants, however many, leave a quarter of the connections free for health 
 
 test('competing tenants converge on equal shares of the connections', () => {
   const shares = new ConnectionShares(halved(restDefaults));
-  const [first, late] = [fill(shares, 'a', 'f'), fill(shares, 'b', 'f')];
+  const first = fill(shares, 'a', 'f');
+  const late = fill(shares, 'b', 'f');
   for (let turn = 0; turn < 5000; turn++) {
     for (const held of [first, late]) held.shift()?.();
     // In each round, the tenant that arrived earlier requests connections first.

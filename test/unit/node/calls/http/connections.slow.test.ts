@@ -106,7 +106,8 @@ test('an idle connection stays open for a grace period beyond the advertised kee
   };
   await using patient = await startRest({ keepAliveMs: 1_000 });
   await using strict = await startRest({ keepAliveMs: 1_000, keepAliveGraceMs: 1_500 });
-  const [kept, dropped] = [connect(patient.port, '127.0.0.1'), connect(strict.port, '127.0.0.1')];
+  const kept = connect(patient.port, '127.0.0.1');
+  const dropped = connect(strict.port, '127.0.0.1');
   assert.match(await ask(kept), /keep-alive: timeout=1\r/i);
   await ask(dropped);
   await once(dropped, 'close');

@@ -18,10 +18,8 @@ const times = (count: number, status: number) => Array<number>(count).fill(statu
 describe('rate limits', () => {
   test('a flood with one token gets 429 with Retry-After and does not affect other tokens', async () => {
     await using rest = await startRest(FEW, new FakeBackend(), { trusts: nobodyTrusted });
-    const [greedy, modest] = [
-      rest.backend.addToken('a'.repeat(32), 'read'),
-      rest.backend.addToken('b'.repeat(32), 'read'),
-    ];
+    const greedy = rest.backend.addToken('a'.repeat(32), 'read');
+    const modest = rest.backend.addToken('b'.repeat(32), 'read');
     assert.deepEqual(await statuses(rest, LIMIT + 3, greedy), [...times(LIMIT, 200), ...times(3, 429)]);
     const refused = await rest.call('GET', '/tasks', undefined, greedy);
     assert.equal(refused.json.code, 'RATE_LIMITED', 'distinct from a full queue');

@@ -16,7 +16,8 @@ const [CALLER, OWN] = ['1', '2'].map((digit) => `00-${TRACE}-${digit.repeat(16)}
 
 /** Serves a request for 5 ms. With a status of null, its client disconnects. */
 function serve(method: string, traceparent: string | undefined, status: number | null) {
-  const [clock, spans] = [FakeClock.at(1000), [] as Parameters<Tracing['record']>[0][]];
+  const clock = FakeClock.at(1000);
+  const spans: Parameters<Tracing['record']>[0][] = [];
   const tracing = { within: () => OWN, record: spans.push.bind(spans) } as unknown as Tracing;
   const request = {
     method,

@@ -68,7 +68,8 @@ test('the clients of a trusted proxy have their own rate limits, and are never l
 });
 
 test('the clients of a trusted proxy have their own shares of the connections', async () => {
-  const [backend, gate] = [new FakeBackend(), Promise.withResolvers<void>()];
+  const backend = new FakeBackend();
+  const gate = Promise.withResolvers<void>();
   let waiting = 0;
   backend.awaitRun = async (...asked) => {
     waiting += 1;

@@ -40,7 +40,8 @@ test('a released route without a query responds as before, with a warning, also 
     '/functions/f',
   ])
     for (const rest of [master, follower]) {
-      const [plain, mistyped] = [await rest.call('GET', path), await rest.call('GET', `${path}?typo=1`)];
+      const plain = await rest.call('GET', path);
+      const mistyped = await rest.call('GET', `${path}?typo=1`);
       assert.deepEqual(
         [mistyped.status, Object.keys(mistyped.json)],
         [plain.status, Object.keys(plain.json)],
@@ -106,7 +107,8 @@ test("Lambda's operations warn of the query keys that they do not read", async (
     ['POST', `${FUNCTIONS}/f/invocations?Qualifier=1`],
     ['POST', '/2021-11-15/functions/f/response-streaming-invocations?Qualifier=1'],
   ] as const) {
-    const [plain, mistyped] = [await rest.send(method, url), await rest.send(method, `${url}&typo=1`)];
+    const plain = await rest.send(method, url);
+    const mistyped = await rest.send(method, `${url}&typo=1`);
     assert.deepEqual(
       [warningOf(plain), warningOf(mistyped), mistyped.status],
       [undefined, WARNING, plain.status],
@@ -118,7 +120,8 @@ test("Lambda's operations warn of the query keys that they do not read", async (
 test('probes and scrapers, which often add a query, are never refused for it', async () => {
   await using rest = await startRest();
   for (const path of ['/', '/healthz', '/livez', '/readyz', '/metrics', '/openapi.json']) {
-    const [plain, extended] = [await rest.call('GET', path), await rest.call('GET', `${path}?typo=1`)];
+    const plain = await rest.call('GET', path);
+    const extended = await rest.call('GET', `${path}?typo=1`);
     assert.deepEqual([extended.status, warningOf(extended)], [plain.status, WARNING], path);
   }
 });

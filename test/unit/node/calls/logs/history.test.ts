@@ -17,7 +17,8 @@ import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { stateWithTask } from '../../cluster/state/fixtures.ts';
 
-const [f, g] = [handlerTask('f'), handlerTask('g')];
+const f = handlerTask('f');
+const g = handlerTask('g');
 const HOUR_MS = 3_600_000;
 
 /** No timer fires, so the disk is written only by `restart`, and `time.ms` moves only when the test sets it. */
@@ -43,7 +44,11 @@ async function setUp(t: TestContext) {
   };
   const start = async () => {
     const history = new FunctionHistory(directory, retention, {
-      ...{ stateStore, clock, random: systemRandom, logger: silentLogger, exporter: null },
+      stateStore,
+      clock,
+      random: systemRandom,
+      logger: silentLogger,
+      exporter: null,
       isCurrent: () => state.isCurrent,
       hasRoom: () => state.hasRoom,
     });
@@ -51,7 +56,10 @@ async function setUp(t: TestContext) {
     return history;
   };
   const rig = {
-    ...{ directory, apply, state, retention },
+    directory,
+    apply,
+    state,
+    retention,
     history: await start(),
     print: (task: Task, text: string, requestId: string | null = null) =>
       rig.history.writerFor(task)({ requestId, stream: 'stdout', text }),

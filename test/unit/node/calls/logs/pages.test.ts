@@ -5,7 +5,12 @@ import { combineLogs, parseCursor } from '../../../../../node/calls/routing/log-
 import type { LogEntry } from '../../../../../protocols/schema/function-activity.ts';
 
 const entry = (sequence: number): LogEntry => ({
-  ...{ sequence, atMs: sequence, version: 1, requestId: null, stream: 'stdout', text: `line ${sequence}` },
+  sequence,
+  atMs: sequence,
+  version: 1,
+  requestId: null,
+  stream: 'stdout',
+  text: `line ${sequence}`,
 });
 const member = (name: string) => ({ id: name, name });
 

@@ -122,7 +122,8 @@ async function play(
   seed: number,
   phases: readonly [seconds: number, load: number, patienceOf: () => number][],
 ) {
-  const [clock, random] = [new FakeClock(), prng(seed)];
+  const clock = new FakeClock();
+  const random = prng(seed);
   const calls: { patienceMs: number; tookMs: number; outcome: string }[] = [];
   let isBusy = false;
   const execute = () =>
@@ -144,7 +145,8 @@ async function play(
   for (const [seconds, load, patienceOf] of [...phases, [40, 0, () => 0] as const])
     for (let step = 0; step < (seconds * 1000) / STEP_MS; step++) {
       if (random.next() < (load * STEP_MS) / SERVICE_MS) {
-        const [sinceMs, patienceMs] = [clock.monotonicMs(), patienceOf()];
+        const sinceMs = clock.monotonicMs();
+        const patienceMs = patienceOf();
         const waitedMs = () => clock.monotonicMs() - sinceMs;
         void queue
           .submit({ requestId: 'r', event: Buffer.of() }, undefined, () => waitedMs() > patienceMs)

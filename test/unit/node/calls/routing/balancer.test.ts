@@ -29,7 +29,8 @@ const block = (node: string, processes: number, more = {}) =>
 
 function setUp(records: BudgetBlock[], changes: Partial<Policy> = {}, localWarm = 0) {
   const local = { current: 0, mean: 0, cpus: 4 };
-  const [nodeLoads, recent] = [new NodeLoads('s', local), new RecentCalls()];
+  const nodeLoads = new NodeLoads('s', local);
+  const recent = new RecentCalls();
   const balancer = new Balancer({ self: 's', nodeLoads, recent });
   const policy = {
     concurrency: 1,
@@ -140,7 +141,8 @@ test('a burst is divided by CPUs, also among nodes that report no load, and resu
 
 test("a node's reported work fades, except for the calls that this node still has there", () => {
   const { balancer, nodeLoads, take } = setUp([block('a', 9)]);
-  const [first] = [take(), take()];
+  const first = take();
+  take();
   balancer.release(first, served(20, { load: { work: 9, cpus: 2, cpuShare: 1, idleSlots: 0 } }), 100);
   assert.deepEqual([nodeLoads.of('a', 100), nodeLoads.of('a', 100 + 2 * HALF_LIFE_MS)], [4.5, 1.5]);
 });
@@ -192,7 +194,8 @@ test('the balancer backs off from a node that refuses calls, and ignores its cap
   const { balancer, take } = setUp([block('a', 3)]);
   let nowMs = 0;
   const refuse = (result = REFUSED) => {
-    const [first, second] = [take(nowMs), take(nowMs)];
+    const first = take(nowMs);
+    const second = take(nowMs);
     for (const target of [first, second]) balancer.release(target, result, nowMs);
     assert.equal(balancer.acquire(first.retryAtMs - 0.5), null);
     const pauseMs = first.retryAtMs - nowMs;
@@ -272,7 +275,8 @@ test('a node whose calls all fail is paused, but only while another node succeed
     [failed, FAILING.streak, 'ab'],
   ] as const) {
     const { balancer, take, fill } = setUp([block('a', 1), block('b', 1)]);
-    const [a, b] = [take(), take()];
+    const a = take();
+    const b = take();
     for (let count = 1; count < streak; count++) {
       balancer.release(a, failed, 0);
       assert.equal(take(), a);

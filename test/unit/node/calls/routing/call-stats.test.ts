@@ -18,7 +18,8 @@ const f = { ...handlerTask('f'), settings: { maxSlowdown: 1.1 } };
 const KEY = keyOfFunction(f);
 const KEPT_MS = KEPT_INTERVALS * STEP;
 const served = (more = {}, latencyMs = 1, task = f): FinishedCall => ({
-  ...{ task, latencyMs },
+  task,
+  latencyMs,
   answer: succeed({ type: 'value', value: Buffer.of(), durationMs: 1, ...more }),
 });
 const REJECTED: FinishedCall = { task: f, latencyMs: 0, answer: fail({ code: 'QUEUE_FULL', message: '' }) };
@@ -47,7 +48,8 @@ test('call statistics add new calls to the counts that were restored from disk, 
     served({ cache }, 8),
     served({ cache: { ...cache, enforcement: 'unenforced' } }, 64),
   ];
-  const [stats, saved] = [new CallStats(), emptyInterval(STEP)];
+  const stats = new CallStats();
+  const saved = emptyInterval(STEP);
   for (const call of calls) countCall(saved, call);
   for (let times = 0; times < 2; times++) stats.restore(f, 'f', saved);
   assert.equal(stats.overview(null, STEP).functions[0]?.lastRejectedAtMs, STEP);
@@ -116,8 +118,14 @@ test('the call overview sorts functions by rejections, call rate, call count and
     ['b', 0, 1, 1],
   ] as const;
   const functions = rows.map(([name, rejected, callsPerSecond, calls]) => ({
-    ...{ tenant: 'default', name, rejected, callsPerSecond, calls, errors: 0 },
-    ...{ lastRejectedAtMs: rejected ? 7 : null, guarantee: { enforced: 1, emulated: 0, missed: 0 } },
+    tenant: 'default',
+    name,
+    rejected,
+    callsPerSecond,
+    calls,
+    errors: 0,
+    lastRejectedAtMs: rejected ? 7 : null,
+    guarantee: { enforced: 1, emulated: 0, missed: 0 },
   }));
   const stateStore = { taskNamed: (name: string) => (name === 'e' ? f : undefined) };
   for (const listed of [functions, functions.toReversed()]) {

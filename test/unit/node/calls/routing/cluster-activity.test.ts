@@ -32,8 +32,15 @@ const deleted: Task = { ...TASK, id: 'gone', name: 'stuck', tenant: 'acme' };
 
 const processOf = (id: string, task: Task, cache = SHARED): HostedProcess => ({
   sample: () => null,
-  ...{ id, task, taskId: task.id, cache },
-  ...{ state: 'active', domain: 0, mode: 'INOP', calls: 1, createdAtMs: 1 },
+  id,
+  task,
+  taskId: task.id,
+  cache,
+  state: 'active',
+  domain: 0,
+  mode: 'INOP',
+  calls: 1,
+  createdAtMs: 1,
 });
 const codeOf = (answer: Answer<unknown>) => (answer.ok ? 'ok' : answer.error.code);
 
@@ -60,7 +67,9 @@ function setUp(level = 4) {
     apply({ type: 'member-put', member: { ...memberOf(node.id), name } });
     return node;
   };
-  const [a, b, c] = [nodeOf('a'), nodeOf('b'), nodeOf('c')];
+  const a = nodeOf('a');
+  const b = nodeOf('b');
+  const c = nodeOf('c');
   apply({ type: 'feature-level', level, members: [a.id, b.id, c.id] });
   for (const task of [f1, f2, namesake]) apply({ type: 'task-create', task });
   const call: Mesh['call'] = async (to, sent) => {
@@ -89,7 +98,8 @@ function setUp(level = 4) {
   };
   const record = (id: string, node: string) => {
     const instance = {
-      ...{ spec: spec(id, { taskId: f1.id }), assignment: assignment({ node, ways: 3, attempt: 1 }) },
+      spec: spec(id, { taskId: f1.id }),
+      assignment: assignment({ node, ways: 3, attempt: 1 }),
       ...({ state: 'active', isAllocated: true, generation: 1 } as const),
     };
     assert.ok(apply({ type: 'instance-put', instance, atMs: 1 }).ok);
@@ -207,7 +217,10 @@ test('the call overview sums all nodes, puts functions with rejected calls first
   const all = await activity.overview(null);
   const counts = { calls: 63, errors: 3, rejected: 37, callsPerSecond: 1.26, lastRejectedAtMs: time.ms };
   assert.deepEqual(all.functions[0], {
-    ...{ tenant: 'default', name: 'f', taskId: 'f2', ...counts },
+    tenant: 'default',
+    name: 'f',
+    taskId: 'f2',
+    ...counts,
     guarantee: { enforced: 63, emulated: 0, missed: 0 },
     cache: [{ node: 'b', domain: 0, ...OWN, instances: 2 }],
   });

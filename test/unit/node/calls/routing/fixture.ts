@@ -93,7 +93,12 @@ export function cluster(
     );
   };
   const master = new BudgetService({
-    ...{ stateStore, clock, logger, random, statusCache, scheduler, demands: scheduler.demands },
+    stateStore,
+    clock,
+    logger,
+    random,
+    statusCache,
+    demands: scheduler.demands,
     propose: async (command) => {
       await pause(clock, 2);
       if (command.type !== 'call-usage') state.commits += 1;
@@ -170,7 +175,9 @@ export function cluster(
       }),
     });
     const sites = new SiteSet({
-      ...{ topology, clock, coRunners: new CoRunnerTracker(clock) },
+      topology,
+      clock,
+      coRunners: new CoRunnerTracker(clock),
       pool: new ProcessPool({ executor, clock, random }),
       partitions: new UnenforcedPartitions({ reason: 'test' }, { topology }),
     });
@@ -182,7 +189,12 @@ export function cluster(
       return obstacle === undefined ? outcome : fail(obstacle);
     };
     return new Invocations(leases, {
-      ...{ stateStore, statusCache, clock, logger, sites, cpus },
+      stateStore,
+      statusCache,
+      clock,
+      logger,
+      sites,
+      cpus,
       mesh: {
         id,
         call,
@@ -250,8 +262,26 @@ export function cluster(
   const states = () => stateStore.blocks.all().map((each) => each.state);
   const budget = () => stateStore.blocks.all().reduce((sum, each) => sum + processesOf(each), 0);
   return {
-    ...{ ...world, state, machine, faults, bodies, silent, unreachable, obstacles, master, nodes, launched },
-    ...{ alive, call, burst, load, pass, within, tenant, states, budget },
+    ...world,
+    state,
+    machine,
+    faults,
+    bodies,
+    silent,
+    unreachable,
+    obstacles,
+    master,
+    nodes,
+    launched,
+    alive,
+    call,
+    burst,
+    load,
+    pass,
+    within,
+    tenant,
+    states,
+    budget,
     frozen,
   };
 }

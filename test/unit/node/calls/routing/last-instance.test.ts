@@ -8,7 +8,8 @@ import { NODE_A } from '../../master/runs/scheduling-fixture.ts';
 import { cluster } from './fixture.ts';
 
 test('the last instance of a current version stays, without commits, unless the idle timeout is set', async () => {
-  const [old, current] = [{ ...handlerTask('f'), id: 'old' }, handlerTask('f')];
+  const old = { ...handlerTask('f'), id: 'old' };
+  const current = handlerTask('f');
   const explicit = { ...handlerTask('explicit'), settings: toSettings({ idle_timeout_seconds: 300 }) };
   const { burst, call, within, pass, clock, launched, state, stateStore } = cluster(
     [old, current, explicit],

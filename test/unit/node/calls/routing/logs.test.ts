@@ -147,7 +147,12 @@ test('a statistics request for a time range has a longer timeout, and groups res
   const untilMs = 180 * INTERVAL_MS;
   const intervals = [untilMs, 5 * INTERVAL_MS, 4 * INTERVAL_MS, 2 * INTERVAL_MS, INTERVAL_MS, 0].map(
     (atMs) => ({
-      ...{ atMs, calls: 1, errors: 0, rejected: 0, coldStarts: 0, latency: [] },
+      atMs,
+      calls: 1,
+      errors: 0,
+      rejected: 0,
+      coldStarts: 0,
+      latency: [],
     }),
   );
   const range = { sinceMs: INTERVAL_MS, untilMs, stepMs: 2 * INTERVAL_MS };

@@ -140,10 +140,8 @@ test("a node that cannot make a dispatch restarts instances from the master's", 
 });
 
 test('a function with a concurrency limit or a quota gets no provisional block, and stops after 30 s', async () => {
-  const [limited, cold] = [
-    { ...f, maxRunning: 1 },
-    { ...handlerTask('cold'), tenant: 'red' },
-  ];
+  const limited = { ...f, maxRunning: 1 };
+  const cold = { ...handlerTask('cold'), tenant: 'red' };
   const { call, within, pass, tenant, alive, granted, stateStore } = await withoutMaster(
     [limited, cold],
     [limited],

@@ -15,7 +15,8 @@ const version = (id: string, changes: Partial<Task> = {}) => ({
   version: 1,
   ...changes,
 });
-const [ONE, TWO] = [version('1'), version('2')];
+const ONE = version('1');
+const TWO = version('2');
 
 function setUp(featureLevel = 5) {
   const tasks = [

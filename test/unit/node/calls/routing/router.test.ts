@@ -44,7 +44,10 @@ function setUp(processes = 1) {
   const outcomes: string[] = [];
   const messages: string[] = [];
   const router = new Router({
-    ...{ self: 'node-a', stateStore, clock, leader: () => (master.exists ? master.id : null) },
+    self: 'node-a',
+    stateStore,
+    clock,
+    leader: () => (master.exists ? master.id : null),
     hostedWork: { current: 0, mean: 0, cpus: 1, warmSlots: () => 0 },
     blocksOf: (taskId) => stateStore.blocks.ofTask(taskId),
     send: () => new Promise((resolve) => sent.push(resolve)),

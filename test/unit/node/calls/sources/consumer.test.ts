@@ -33,7 +33,8 @@ async function start(waiting: number, concurrency = 64, fields = {}) {
       }
       world.waiting--;
       return {
-        ...{ messages: [aMessage(`${world.fetched++}`)], isFull: true },
+        messages: [aMessage(`${world.fetched++}`)],
+        isFull: true,
         async settle(failure) {
           if (world.fault) throw world.fault;
           world.log.push(failure?.blame ?? 'deleted');
@@ -43,7 +44,10 @@ async function start(waiting: number, concurrency = 64, fields = {}) {
     },
   };
   const consumer = new Consumer(settingsOf({ sqs: SQS, ...fields }), concurrency, {
-    ...{ clock, random: { id: () => 'id', next: () => 1 }, credentials: {}, connect: async () => source },
+    clock,
+    random: { id: () => 'id', next: () => 1 },
+    credentials: {},
+    connect: async () => source,
     call: () => new Promise((resolve) => calls.push(resolve)),
   });
   void consumer.run().then(() => world.log.push('ended'));
@@ -61,7 +65,9 @@ test('the window grows only while it is in use, shrinks on a delay, and halves o
     window.record(outcome, lanes);
     return `${window.size}${window.hasCapacity ? '+' : ''}`;
   };
-  const [ok, late, error] = [returns(null), returns(null, true), { type: 'error', message: '' } as const];
+  const ok = returns(null);
+  const late = returns(null, true);
+  const error = { type: 'error', message: '' } as const;
   assert.equal(
     [
       after(ok, 4),
@@ -94,7 +100,9 @@ test('a backlog gets more calls up to the limit, and nothing is fetched beyond t
 });
 
 test('calls that take long gain five a second up to the limit, but not after a failure or without a backlog', async () => {
-  const [long, idle, failing] = [await start(1000, 100), await start(3, 100), await start(1000, 100)];
+  const long = await start(1000, 100);
+  const idle = await start(3, 100);
+  const failing = await start(1000, 100);
   await failing.answer({ type: 'error', message: 'raised' });
   const counts = () => [long, idle, failing].map(({ consumer }) => consumer.window.size);
   for (const { clock } of [long, idle, failing]) await clock.pass(2 * GROWTH.periodMs);
@@ -106,7 +114,9 @@ test('calls that take long gain five a second up to the limit, but not after a f
 test('a stop delivers the batches that are in hand, unless another consumer may have them', async () => {
   const { source, world, calls, consumer, answer } = await start(1, 1);
   const batchOf = (isRevoked: boolean): Batch => ({
-    ...{ messages: [aMessage('held')], isFull: false, isRevoked: () => isRevoked },
+    messages: [aMessage('held')],
+    isFull: false,
+    isRevoked: () => isRevoked,
     settle: async (failure) => 0 * world.log.push(failure?.blame ?? 'delivered'),
   });
   const rest = [batchOf(true), batchOf(false)];

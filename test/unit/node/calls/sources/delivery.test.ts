@@ -15,13 +15,11 @@ async function run(
 ) {
   const calls: string[] = [];
   const { failure, succeeded, filtered } = await deliver(messages, {
-    ...{
-      filters: [],
-      reportsFailures: true,
-      onProblem: () => undefined,
-      eventOf: (sent) => sent.map(({ id }) => id).join(''),
-      ...options,
-    },
+    filters: [],
+    reportsFailures: true,
+    onProblem: () => undefined,
+    eventOf: (sent) => sent.map(({ id }) => id).join(''),
+    ...options,
     call: async (event) => respond(calls[calls.push(event) - 1] ?? ''),
   });
   return { calls, failed: [...(failure?.ids ?? [])].join(''), blame: failure?.blame, succeeded, filtered };

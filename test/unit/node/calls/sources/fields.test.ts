@@ -94,13 +94,12 @@ test('a mapping comes back as it was given', () => {
       FilterCriteria: { Filters: [{ Pattern: '{"body":["a"]}' }] },
     },
     {
-      ...{
-        ...common,
-        ...SERVERS,
-        StartingPosition: 'LATEST',
-        SelfManagedKafkaEventSourceConfig: { ConsumerGroupId: 'g' },
-      },
-      ...{ SourceAccessConfigurations: [{ Type: 'SASL_SCRAM_256_AUTH' }], MaximumRetryAttempts: 0 },
+      ...common,
+      ...SERVERS,
+      StartingPosition: 'LATEST',
+      SelfManagedKafkaEventSourceConfig: { ConsumerGroupId: 'g' },
+      SourceAccessConfigurations: [{ Type: 'SASL_SCRAM_256_AUTH' }],
+      MaximumRetryAttempts: 0,
       DestinationConfig: { OnFailure: { Destination: 'kafka://dead' } },
     },
   ]) {

@@ -18,30 +18,46 @@ export function settingsOf(fields: SourceFields = { sqs: SQS }, target = {}): So
 }
 
 export const aSource = (changes: Partial<EventSource> = {}): EventSource => ({
-  ...{ id: 'jobs', settings: settingsOf(), paused: false, secrets: [], revision: 1, project: null },
-  ...{ createdAtMs: 1, updatedAtMs: 1, createdBy: 'root', ...changes },
+  id: 'jobs',
+  settings: settingsOf(),
+  paused: false,
+  secrets: [],
+  revision: 1,
+  project: null,
+  createdAtMs: 1,
+  updatedAtMs: 1,
+  createdBy: 'root',
+  ...changes,
 });
 
 export const aReport = (changes: Partial<ConsumerReport> = {}): ConsumerReport => ({
-  ...{
-    id: 'jobs',
-    consumer: 'c1',
-    state: 'consuming',
-    error: null,
-    backlog: null,
-    concurrency: 0,
-    hasCapacity: true,
-  },
-  ...{ inProgress: 0, messagesPerSecond: 0, lastFailure: null, blocked: [] },
-  ...{ counts: { succeeded: 0, failed: 0, filtered: 0, deadLettered: 0 }, ...changes },
+  id: 'jobs',
+  consumer: 'c1',
+  state: 'consuming',
+  error: null,
+  backlog: null,
+  concurrency: 0,
+  hasCapacity: true,
+  inProgress: 0,
+  messagesPerSecond: 0,
+  lastFailure: null,
+  blocked: [],
+  counts: { succeeded: 0, failed: 0, filtered: 0, deadLettered: 0 },
+  ...changes,
 });
 
 export const aMessage = (id: string, changes: Partial<Message> = {}): Message => ({
-  ...{ id, orderKey: null, json: JSON.stringify(id), fields: () => ({ body: id }), ...changes },
+  id,
+  orderKey: null,
+  json: JSON.stringify(id),
+  fields: () => ({ body: id }),
+  ...changes,
 });
 
 export const returns = (value: unknown, isDelayed = false): CallOutcome => ({
-  ...{ type: 'value', value: Buffer.from(JSON.stringify(value)), isDelayed },
+  type: 'value',
+  value: Buffer.from(JSON.stringify(value)),
+  isDelayed,
 });
 
 /** Asks for a batch. The result is filled in when the source responds. */

@@ -11,21 +11,40 @@ import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { asking, settingsOf } from './fixtures.ts';
 
 export const TOPIC: KafkaTopic = {
-  ...{ brokers: ['127.0.0.1:1'], topic: 'jobs', group: 'g', tls: false, sasl: null, start: 'earliest' },
-  ...{ maxRetries: 0, deadLetterTopic: 'dead' },
+  brokers: ['127.0.0.1:1'],
+  topic: 'jobs',
+  group: 'g',
+  tls: false,
+  sasl: null,
+  start: 'earliest',
+  maxRetries: 0,
+  deadLetterTopic: 'dead',
 };
 
 export const aRecord = (offset: number, changes = {}): FetchedRecord => ({
-  ...{ offset: BigInt(offset), key: null, value: null, headers: [], length: 1, timestamp: 5n },
-  ...{ timestampType: 'CREATE_TIME', ...changes },
+  offset: BigInt(offset),
+  key: null,
+  value: null,
+  headers: [],
+  length: 1,
+  timestamp: 5n,
+  timestampType: 'CREATE_TIME',
+  ...changes,
 });
 
 function fakeBroker() {
   const broker = {
-    ...{ refuses: false, letters: [] as string[], commits: [] as string[], fetches: [] as string[] },
+    refuses: false,
+    letters: [] as string[],
+    commits: [] as string[],
+    fetches: [] as string[],
     /** The end offset, the committed offset and the leader of each partition. */
-    ...{ ends: [1, 1], starts: [0n, 0n], leaders: [7, 7] },
-    ...{ topicId: 'c/1', generationId: 0, member: null as Member | null },
+    ends: [1, 1],
+    starts: [0n, 0n],
+    leaders: [7, 7],
+    topicId: 'c/1',
+    generationId: 0,
+    member: null as Member | null,
     assign(...partitions: number[]) {
       broker.member?.onAssign({ memberId: 'm', generationId: ++broker.generationId }, partitions);
       return settled();

@@ -46,7 +46,8 @@ test('a batch waits for its window, and the wait for an idle topic ends after 20
     records: { 'jobs-1': [{ partition: 1, value: btoa('v') }] },
   });
   const stopping = new AbortController();
-  const [idle, stopped] = [await asking(source), await asking(source, stopping.signal)];
+  const idle = await asking(source);
+  const stopped = await asking(source, stopping.signal);
   stopping.abort();
   await clock.block(19_999);
   assert.deepEqual([idle.batch, stopped.batch, clock.pending()], [undefined, null, [1]]);

@@ -79,8 +79,14 @@ test("a record has Lambda's fields, and only newer triggers have its signed head
   const record = aRecord(9, { key, value: Buffer.from('{"a":1}'), headers });
   const message = toMessage(record, PLACE);
   assert.deepEqual(JSON.parse(String(message.json)), {
-    ...{ topic: 't', partition: 3, offset: 9, timestamp: 5, timestampType: 'CREATE_TIME' },
-    ...{ key: 'aw==', value: 'eyJhIjoxfQ==', headers: [{ k: [195, 171] }, { k: [] }] },
+    topic: 't',
+    partition: 3,
+    offset: 9,
+    timestamp: 5,
+    timestampType: 'CREATE_TIME',
+    key: 'aw==',
+    value: 'eyJhIjoxfQ==',
+    headers: [{ k: [195, 171] }, { k: [] }],
   });
   assert.deepEqual([message.id, message.orderKey], ['t-3-9', 't-3']);
   const { json } = toMessage(record, { ...PLACE, hasSignedHeaders: true });

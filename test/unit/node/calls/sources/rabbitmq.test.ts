@@ -11,7 +11,9 @@ const delivery = (deliveryTag: number, content = Buffer.from('{"a":1}'), propert
   ({ content, fields: { deliveryTag, redelivered: true }, properties }) as ConsumeMessage;
 
 function setUp(changes = {}, url = 'amqp://broker') {
-  const [clock, closing, sent] = [new FakeClock(), new AbortController(), [] as string[]];
+  const clock = new FakeClock();
+  const closing = new AbortController();
+  const sent: string[] = [];
   const consumers: ((message: ConsumeMessage | null) => void)[] = [];
   const channel: Partial<ConfirmChannel> = {
     checkQueue: async (queue) => ({ queue, messageCount: 5, consumerCount: 0 }),
@@ -125,9 +127,13 @@ test("an event has Lambda's shape, and filters see the content unless it is bina
   const headers = { text: 'a', bytes: Buffer.of(255), count: 3 };
   const binary = toMessage(delivery(1, Buffer.of(255), { headers, timestamp: 2021, priority: 0 }));
   assert.partialDeepStrictEqual(JSON.parse(String(binary.json)), {
-    ...{ data: '/w==', redelivered: true },
+    data: '/w==',
+    redelivered: true,
     basicProperties: {
-      ...{ priority: 0, appId: null, bodySize: 1, timestamp: 'Jan 1, 1970, 12:33:41 AM' },
+      priority: 0,
+      appId: null,
+      bodySize: 1,
+      timestamp: 'Jan 1, 1970, 12:33:41 AM',
       headers: { text: { bytes: [97] }, bytes: { bytes: [255] }, count: 3 },
     },
   });

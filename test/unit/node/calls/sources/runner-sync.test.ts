@@ -13,11 +13,16 @@ import { aReport, aSource } from './fixtures.ts';
 const ACCESS = { ...aSource(), credentials: {} };
 
 function setUp() {
-  const [clock, log] = [new FakeClock(), [] as string[]];
+  const clock = new FakeClock();
+  const log: string[] = [];
   const replies: ((reply: ControlResponse) => void)[] = [];
   const world = {
-    ...{ source: aSource(), isEmpty: false, last: null as ToHost | null },
-    ...{ apply: (_: Pick<Command, 'type'>) => {}, tell: (_: FromHost) => {}, crash: (_: string) => {} },
+    source: aSource(),
+    isEmpty: false,
+    last: null as ToHost | null,
+    apply: (_: Pick<Command, 'type'>) => {},
+    tell: (_: FromHost) => {},
+    crash: (_: string) => {},
     get: () => world.source,
     gateway: '/gateway' as string | null,
   };

@@ -24,14 +24,14 @@ const VALUE = { type: 'value', value: Buffer.from('null'), durationMs: 0 } as co
 async function start() {
   const clock = new FakeClock();
   const world = {
-    ...{
-      source: aSource(),
-      revision: 1,
-      password: 'one' as string | null,
-      hasMaster: true,
-      hasFunction: true,
-    },
-    ...{ log: [] as string[], reports: [] as readonly ConsumerReport[], crash: (_: string) => {} },
+    source: aSource(),
+    revision: 1,
+    password: 'one' as string | null,
+    hasMaster: true,
+    hasFunction: true,
+    log: [] as string[],
+    reports: [] as readonly ConsumerReport[],
+    crash: (_: string) => {},
   };
   const calls: (() => void)[] = [];
   const connect = async ({ credentials: { AMQP_PASSWORD: password } }: SourceContext): Promise<Source> => ({

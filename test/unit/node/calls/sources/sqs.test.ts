@@ -13,7 +13,8 @@ const DENIED = { name: 'AccessDenied', $metadata: { httpStatusCode: 403 } };
 const NEVER = new AbortController().signal;
 
 async function open(count: number, fields = {}, Body = 'x') {
-  const [clock, settings] = [new FakeClock(), settingsOf({ sqs: SQS, ...fields })];
+  const clock = new FakeClock();
+  const settings = settingsOf({ sqs: SQS, ...fields });
   const openedAtMs = clock.monotonicMs();
   const waiting = Array.from({ length: count }, (_, at) => ({
     MessageId: `m${at}`,
@@ -121,7 +122,8 @@ test('a denied action is named, and a lost message handle is reported without en
   const { clock, world, source } = await open(2, { batch_size: 1 });
   world.Failed = [{ Code: 'ReceiptHandleIsInvalid' }];
   await source.check();
-  const [first, second] = [await source.next(NEVER), await source.next(NEVER)];
+  const first = await source.next(NEVER);
+  const second = await source.next(NEVER);
   await first?.settle(null);
   await clock.pass(10_000);
   assert.match(
@@ -155,10 +157,8 @@ test("a notification is unwrapped into its service's event, and anything else fa
     );
     return problem === undefined ? json : 'failed';
   };
-  const [s3, bridge] = [
-    '{"Records": [{"eventSource": "aws:s3"}]}',
-    '{"detail-type": "a", "n": 12345678901234567890}',
-  ];
+  const s3 = '{"Records": [{"eventSource": "aws:s3"}]}';
+  const bridge = '{"detail-type": "a", "n": 12345678901234567890}';
   const sns = {
     Type: 'Notification',
     Message: s3,

@@ -35,7 +35,8 @@ test('a node that lost acknowledged entries abstains from elections until it has
 test('a node that lost entries of the current term abstains from elections until all of them are restored', () => {
   const bench = threeVoters();
   bench.campaign('a');
-  const [a, b] = [bench.node('a'), bench.node('b')];
+  const a = bench.node('a');
+  const b = bench.node('b');
   a.propose('x', 'y', 'z');
   bench.deliver();
   b.disk.loseEnd(2);

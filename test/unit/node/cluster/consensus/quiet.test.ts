@@ -3,8 +3,17 @@ import { test } from 'node:test';
 import { type QuietState, quietTicks, reviewQuiet } from '../../../../../node/cluster/consensus/quiet.ts';
 
 const stateOf = (changes: Partial<QuietState>): QuietState => ({
-  ...{ id: 'a', role: 'leader', leader: 'a', now: 100, elapsed: 0, timeout: 40, heartbeatElapsed: 0 },
-  ...{ quietAtIndex: null, transfer: null, log: { lastIndex: 7 }, progress: new Map() },
+  id: 'a',
+  role: 'leader',
+  leader: 'a',
+  now: 100,
+  elapsed: 0,
+  timeout: 40,
+  heartbeatElapsed: 0,
+  quietAtIndex: null,
+  transfer: null,
+  log: { lastIndex: 7 },
+  progress: new Map(),
   options: { heartbeatTicks: 5, electionTicks: 30 },
   durability: { stalledTicks: () => 0 },
   configuration: { voters: ['a', 'b', 'c'] },

@@ -331,7 +331,8 @@ test('proposals beyond the limit on uncommitted bytes are refused as BUSY, and a
 test('a follower that lost acknowledged entries gets them again, without an endless message loop', () => {
   const bench = threeVoters();
   bench.campaign('a');
-  const [a, b] = [bench.node('a'), bench.node('b')];
+  const a = bench.node('a');
+  const b = bench.node('b');
   a.propose('x', 'y', 'z');
   bench.deliver();
   b.disk.entries.length = 1;

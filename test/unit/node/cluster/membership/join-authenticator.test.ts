@@ -12,7 +12,8 @@ import { FakeClock } from '../../../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
 import { stateWithTask } from '../state/fixtures.ts';
 
-const [STRANGER, MEMBER] = [peerId('stranger'), peerId('member')];
+const STRANGER = peerId('stranger');
+const MEMBER = peerId('member');
 const TOKEN = 'the join token of a cluster';
 const ID = tokenId(TOKEN);
 
@@ -98,7 +99,8 @@ describe('join token lookup', () => {
 test("a revoked token is deleted from the data directory, and one in the operator's file is reported", async () => {
   const folder = await mkdtemp(join(tmpdir(), 'fsched-held-'));
   try {
-    const [ownFile, givenFile] = [join(folder, 'join-token'), join(folder, 'given')];
+    const ownFile = join(folder, 'join-token');
+    const givenFile = join(folder, 'given');
     for (const file of [ownFile, givenFile]) await writeFile(file, `${TOKEN}\n`, { mode: 0o600 });
     const { stateStore, put, apply, clock } = setUp();
     const held = new JoinTokenWatch({ ownFile, givenFile }, { stateStore, clock, logger });

@@ -12,7 +12,9 @@ const MEBIBYTE = 1024 * 1024;
 test('a 64 MiB blob arrives unchanged after a push and a fetch', async () => {
   await using fleet = await Fleet.of(3);
   await fleet.form();
-  const [a, b, c] = [fleet.at(0), fleet.at(1), fleet.at(2)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
+  const c = fleet.at(2);
   const sha256 = a.blobStore.add(randomBytes(64 * MEBIBYTE));
   assert.deepEqual(await a.mesh.pushBlob(b.mesh.id, sha256), { ok: true, value: undefined });
   assert.deepEqual(await c.mesh.fetchBlob(b.mesh.id, sha256, 64 * MEBIBYTE), { ok: true, value: undefined });
@@ -23,7 +25,8 @@ test('a 64 MiB blob arrives unchanged after a push and a fetch', async () => {
 test('a receiver that is slower than the sender receives the whole blob', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   const sha256 = a.blobStore.add(randomBytes(24 * MEBIBYTE));
   const put = b.blobStore.put.bind(b.blobStore);
   b.blobStore.put = (name, size, content) => put(name, size, slowly(content));
@@ -42,7 +45,8 @@ async function* slowly(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8
 test('empty and one-byte blobs are transferred, and an existing blob is not sent again', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   for (const bytes of [new Uint8Array(), new Uint8Array([1])]) {
     const sha256 = a.blobStore.add(bytes);
     assert.equal((await a.mesh.pushBlob(b.mesh.id, sha256)).ok, true);
@@ -56,7 +60,8 @@ test('empty and one-byte blobs are transferred, and an existing blob is not sent
 test('content with the wrong hash is rejected on push and fetch, and is not stored', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   const claimed = createHash('sha256').update('what it claims to be').digest('hex');
   a.blobStore.blobs.set(claimed, randomBytes(3 * MEBIBYTE));
   for (const outcome of [
@@ -71,7 +76,8 @@ test('content with the wrong hash is rejected on push and fetch, and is not stor
 test('a blob whose content is shorter or longer than its declared size is refused', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   const bytes = randomBytes(100_000);
   const sha256 = a.blobStore.add(bytes);
   for (const size of [99_999, 100_001]) {
@@ -85,7 +91,8 @@ test('a blob whose content is shorter or longer than its declared size is refuse
 test('a blob transfer returns a failure for a missing blob, an invalid hash or a full disk', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   const absent = 'a'.repeat(64);
   for (const [outcome, code] of [
     [await a.mesh.pushBlob(b.mesh.id, absent), 'REFUSED'],
@@ -106,7 +113,8 @@ test('a blob transfer returns a failure for a missing blob, an invalid hash or a
 test('a stalled receiver applies backpressure to the sender', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   const size = 64 * MEBIBYTE;
   let produced = 0;
   a.blobStore.open = async () => ({
@@ -141,7 +149,8 @@ test('a stalled receiver applies backpressure to the sender', async () => {
 test('a blob push that the receiver refuses sends no content', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   const asked: unknown[] = [];
   b.recorder.pushGate = {
     refuse: async (...announced) => {
@@ -161,7 +170,8 @@ test('a blob push that the receiver refuses sends no content', async () => {
 test("the receiver's push gate, which admits blobs, is told whether each blob push succeeded", async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   const settled: [string, boolean][] = [];
   b.recorder.pushGate = { refuse: async () => null, settle: (...end) => settled.push(end) };
   const sha256 = a.blobStore.add(randomBytes(100));
@@ -178,7 +188,8 @@ test("the receiver's push gate, which admits blobs, is told whether each blob pu
 test('a fetch rejects a blob that is larger than its size limit', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   const sha256 = a.blobStore.add(randomBytes(101));
   b.blobStore.put = () => assert.fail('it was stored');
   const fetched = await b.mesh.fetchBlob(a.mesh.id, sha256, 100);
@@ -189,7 +200,8 @@ test('a blob transfer that is too slow is aborted', async () => {
   const { clock, skip } = expiring();
   await using fleet = await Fleet.of(2, { clock });
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   const size = 64 * MEBIBYTE;
   const trickle = Promise.withResolvers<void>();
   a.blobStore.open = async () => ({

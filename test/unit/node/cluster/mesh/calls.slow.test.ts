@@ -11,7 +11,9 @@ const output = (size: number) => ({ bytes: new Uint8Array(size).fill(3), truncat
 test('an RPC reaches the addressed member, including this node itself', async () => {
   await using fleet = await Fleet.of(3);
   await fleet.form();
-  const [a, b, c] = [fleet.at(0), fleet.at(1), fleet.at(2)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
+  const c = fleet.at(2);
   for (const { mesh, recorder } of fleet.nodes) {
     recorder.control = async (from) => ({ type: 'refused', code: from, message: mesh.id });
   }
@@ -26,7 +28,8 @@ test('an RPC reaches the addressed member, including this node itself', async ()
 test('multi-megabyte requests and responses arrive intact, and an oversized request is rejected', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   b.recorder.control = async (_from, request) => ({
     type: 'output',
     bytes:
@@ -58,7 +61,8 @@ test('multi-megabyte requests and responses arrive intact, and an oversized requ
 test('an RPC fails when it times out or is aborted', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   const never = Promise.withResolvers<ControlResponse>();
   b.recorder.control = () => never.promise;
   const called = await a.mesh.call(b.mesh.id, { type: 'held' }, { timeoutMs: 50 });
@@ -72,7 +76,8 @@ test('an RPC fails when it times out or is aborted', async () => {
 
 test('an RPC fails immediately for an unknown or disconnected peer, a throwing handler or a stopped mesh', async () => {
   await using fleet = await Fleet.of(2);
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   const code = async () => {
     const called = await a.mesh.call(b.mesh.id, { type: 'held' });
     return called.ok ? 'OK' : called.error.code;
@@ -97,7 +102,8 @@ test('each of 600 concurrent RPCs to one member either succeeds or is refused', 
   };
   await using fleet = await Fleet.of(2, { clock });
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   const calls = Array.from({ length: 600 }, () =>
     a.mesh.call(b.mesh.id, { type: 'held' }, { timeoutMs: 20_000 }),
   );
@@ -108,7 +114,8 @@ test('each of 600 concurrent RPCs to one member either succeeds or is refused', 
 test('Raft frames of all sizes arrive intact and in order during a blob transfer', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   const sizes = [0, 1, 100, 70_000, 4 * 1024 * 1024, 3, 300_000, 1_000_000, 0, 5];
   const sha256 = a.blobStore.add(new Uint8Array(16 * 1024 * 1024));
   const pushed = a.mesh.pushBlob(b.mesh.id, sha256);
@@ -126,7 +133,8 @@ test('Raft frames of all sizes arrive intact and in order during a blob transfer
 test('a full queue of Raft frames to a member drops the newest frames and delivers the rest in order', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
-  const [a, b] = [fleet.at(0), fleet.at(1)];
+  const a = fleet.at(0);
+  const b = fleet.at(1);
   const mebibyte = 1024 * 1024;
   // Send all frames in one event loop iteration, so that the queue cannot drain.
   for (let index = 0; index < 64; index += 1) {
@@ -148,7 +156,9 @@ test('a full queue of Raft frames to a member drops the newest frames and delive
 
 test('a Raft frame is dropped if the mesh has stopped, or if the recipient is invalid, the sender or a non-member', async () => {
   await using fleet = await Fleet.of(3);
-  const [sender, member, outsider] = [fleet.at(0), fleet.at(1), fleet.at(2)];
+  const sender = fleet.at(0);
+  const member = fleet.at(1);
+  const outsider = fleet.at(2);
   const received = () => fleet.nodes.map(({ recorder }) => recorder.frames.map(({ frame }) => frame[0]));
   /** Links are ordered, so a misrouted or buffered frame would arrive before this marker. */
   const sendMarker = (from: Node, to: Node, marker: number) => {

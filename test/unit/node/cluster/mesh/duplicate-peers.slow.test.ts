@@ -17,7 +17,8 @@ import { silentLogger } from '../../../../support/silent-logger.ts';
 import { Fleet, type Node } from './fleet.ts';
 
 const startOf = (atMs: number, digit: string): ProcessStart => ({ atMs, nonce: digit.repeat(32) });
-const [A, B] = [startOf(1, 'a'), startOf(2, 'b')];
+const A = startOf(1, 'a');
+const B = startOf(2, 'b');
 
 describe('compareStarts', () => {
   test('compareStarts reports a duplicate only if the first process still responds after the second has responded', () => {
@@ -92,7 +93,8 @@ describe('DuplicatePeerDetector', () => {
 
   test('the duplicate detector rejects every connection of the newer of two processes with one id', async () => {
     const { watch, connect, aborted } = setUp();
-    const [first, second] = [connect('1', B), connect('2', A)];
+    const first = connect('1', B);
+    const second = connect('2', A);
     assert.deepEqual([await watch.admits(first), await watch.admits(second)], [false, true]);
     assert.deepEqual([watch.isBlocked(first), watch.isBlocked(second)], [true, false]);
     assert.equal(await watch.admits(connect('3', B)), false);
@@ -116,7 +118,8 @@ describe('a process with the key of a member', () => {
   async function setUp() {
     const fleet = await Fleet.of(2);
     await fleet.form();
-    const [watcher, first] = [fleet.at(0), fleet.at(1)];
+    const watcher = fleet.at(0);
+    const first = fleet.at(1);
     const told: ControlRequest[] = [];
     const startTwin = async (): Promise<Node> => {
       const twin = await fleet.add({ keyFile: first.keyFile });
@@ -155,11 +158,9 @@ describe('a process with the key of a member', () => {
 
   test('the newer of two processes with one key is rejected, even if it connected first', async () => {
     await using fleet = await Fleet.of(1);
-    const [older, newer, watcher] = [
-      fleet.at(0),
-      await fleet.add({ keyFile: fleet.at(0).keyFile }),
-      await fleet.add(),
-    ];
+    const older = fleet.at(0);
+    const newer = await fleet.add({ keyFile: fleet.at(0).keyFile });
+    const watcher = await fleet.add();
     await fleet.form([newer, watcher]);
     older.mesh.setCluster('test', fleet.known([watcher]));
     await eventually('the watcher sees both', () => watcher.mesh.duplicatePeers().length > 0);

@@ -24,17 +24,26 @@ function setUp() {
   table.setMembers([VICTIM, RELAY].map((id) => ({ id, addresses: [] })));
   const topicValidators = new Map<string, Validate>();
   const gossip = {
-    ...{ topicValidators, getTopics: () => [], subscribe: () => {}, unsubscribe: () => {} },
-    ...{ allowedTopics: new Set(), score: { params: { topics: {} } } },
+    topicValidators,
+    getTopics: () => [],
+    subscribe: () => {},
+    unsubscribe: () => {},
+    allowedTopics: new Set(),
+    score: { params: { topics: {} } },
   };
   const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
   const mutes: string[] = [];
   const guard = new GossipGuard({
-    ...{ clock, logger: silentLogger, authors: () => 2 },
+    clock,
+    logger: silentLogger,
+    authors: () => 2,
     onMute: (id, muted) => muted && mutes.push(id),
   });
   const plane = new GossipPlane({
-    ...{ gossip: gossip as unknown as GossipSub, logger: silentLogger, table, guard },
+    gossip: gossip as unknown as GossipSub,
+    logger: silentLogger,
+    table,
+    guard,
     watch: { recordGossip: () => {} },
     handlers: { onCapacity: (notice) => statusCache.receive(notice), onDigest: () => true },
   });

@@ -116,7 +116,8 @@ test('a node can open a stream to itself', async () => {
 test('destroying one end of an HTTP stream over the mesh destroys the other end', async () => {
   await using fleet = await Fleet.of(2);
   await fleet.form();
-  const [here, there] = [fleet.at(0), fleet.at(1)];
+  const here = fleet.at(0);
+  const there = fleet.at(1);
   for (const who of ['here', 'there'] as const) {
     const arrived = Promise.withResolvers<Duplex>();
     there.recorder.http = (_from, stream) => arrived.resolve(stream);

@@ -22,7 +22,8 @@ function joinRequest({ mesh }: Node): JoinRequest {
 
 test('a node with the token joins by HOST:PORT and receives the cluster id and members', async () => {
   await using fleet = await Fleet.of(2);
-  const [member, joiner] = [fleet.at(0), fleet.at(1)];
+  const member = fleet.at(0);
+  const joiner = fleet.at(1);
   const members = fleet.known();
   member.recorder.joining = async () => ({ type: 'admitted', clusterId: 'c', members });
   const joined = await joiner.mesh.join(hostPort(member), joinRequest(joiner));
@@ -39,7 +40,8 @@ test('a node with the token joins by HOST:PORT and receives the cluster id and m
 
 test('a join target can be a host name or a multiaddr with or without a peer id', async () => {
   await using fleet = await Fleet.of(2);
-  const [member, joiner] = [fleet.at(0), fleet.at(1)];
+  const member = fleet.at(0);
+  const joiner = fleet.at(1);
   const [address = ''] = member.mesh.addresses();
   const port = address.split('/').at(-1);
   for (const target of [`localhost:${port}`, address, `${address}/p2p/${member.mesh.id}`]) {
@@ -50,7 +52,8 @@ test('a join target can be a host name or a multiaddr with or without a peer id'
 
 test('an invitation to join a cluster is delivered and accepted over the join protocol', async () => {
   await using fleet = await Fleet.of(2);
-  const [worker, master] = [fleet.at(0), fleet.at(1)];
+  const worker = fleet.at(0);
+  const master = fleet.at(1);
   const member = newMemberOf(worker.mesh.id, { addresses: worker.mesh.addresses() });
   worker.recorder.joining = async () => ({ type: 'accepted', member });
   const invitation = { type: 'invite', clusterId: 'c', members: fleet.known() } as const;
@@ -162,7 +165,8 @@ test('dialling this node itself fails with SELF, with or without the peer id', a
 
 test('a join fails with UNREACHABLE for a closed port or invalid target, and PROTOCOL for a web server or wrong id', async () => {
   await using fleet = await Fleet.of(2);
-  const [node, other] = [fleet.at(0), fleet.at(1)];
+  const node = fleet.at(0);
+  const other = fleet.at(1);
   const web = createServer((_request, response) => response.end());
   await new Promise<void>((resolve) => web.listen(0, '127.0.0.1', resolve));
   const { port } = web.address() as AddressInfo;
@@ -198,7 +202,8 @@ test("inspect returns a node's status only to a client with the right token", as
 test('inspect accepts the key of a member or of the node itself, even without a valid token', async () => {
   const door = { credential: null, known: () => null };
   await using fleet = await Fleet.of(2, { door });
-  const [node, other] = [fleet.at(0), fleet.at(1)];
+  const node = fleet.at(0);
+  const other = fleet.at(1);
   const keyOf = async ({ keyFile }: Node) => {
     const credential = await loadCredential(keyFile);
     assert.ok(credential);

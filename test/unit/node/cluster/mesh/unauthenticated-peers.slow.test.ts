@@ -203,7 +203,8 @@ test('a removed member is disconnected and its RPCs fail', async () => {
   };
   await using fleet = await Fleet.of(2, { clock });
   await fleet.form();
-  const [node, removed] = [fleet.at(0), fleet.at(1)];
+  const node = fleet.at(0);
+  const removed = fleet.at(1);
   node.mesh.setCluster('test', []);
   await removed.recorder.until(() => !removed.recorder.isConnected(node.mesh.id));
   assert.deepEqual(node.mesh.peers(), []);

@@ -111,7 +111,8 @@ test('a snapshot restores full-size arrays as they were when it was taken', () =
       apply(append(chunk * 10_000, Array(10_000).fill(String(chunk)), id));
   }
   apply({ type: 'array-reject', ...target, indexes: [7], state: 'failed', error: 'no task' });
-  const [snapshot, fingerprint] = [stateStore.snapshot(), stateStore.fingerprint()];
+  const snapshot = stateStore.snapshot();
+  const fingerprint = stateStore.fingerprint();
   apply({ type: 'array-cancel', ...target });
   const copy = new StateStore();
   const restoration = copy.restore();

@@ -21,7 +21,10 @@ export function domainState(level = 5) {
     dependencies: null,
   } as const;
   return {
-    ...{ stateStore, apply, run, addTenant },
+    stateStore,
+    apply,
+    run,
+    addTenant,
     /** The id is the function's name and an optional "#SUFFIX". */
     deploy: (id: string, settings: Task['settings'] = {}, more: Partial<Task> = {}) =>
       run({

@@ -55,7 +55,10 @@ test('a later target with the same name does not inherit the domain of a deleted
   const project = (hasRoutes: boolean, replaces: string | null): Command => ({
     type: 'project-put',
     project: { ...key, revision: 'r1', functions: [], schedules: [], hasRoutes, deployedAtMs: 1 },
-    ...{ replaces, tasks: [], schedules: [], aliases: [] },
+    replaces,
+    tasks: [],
+    schedules: [],
+    aliases: [],
     routeSet: hasRoutes ? aRouteSet({ ...key, routes: [aRoute('GET /', { functionName: 'sort' })] }) : null,
   });
   const alias: Command = { type: 'alias-put', alias: aliasOf('sort', null), replaces: null };

@@ -21,7 +21,9 @@ import {
 } from '../../../../support/builders/entities.ts';
 import { assignment, candidate, finish, LLC, spec, stateWithTask, TASK } from './fixtures.ts';
 
-const [a, b, c] = [peerId('a'), peerId('b'), peerId('c')];
+const a = peerId('a');
+const b = peerId('b');
+const c = peerId('c');
 const sha256 = 'c'.repeat(64);
 const tenant = 'default';
 
@@ -53,18 +55,44 @@ const LEVEL_2: readonly Command[] = [
   {
     type: 'array-create',
     array: {
-      ...{ id: 'a', tenant, functionName: TASK.name, taskId: TASK.id, size: 2, range: null, secrets: [] },
-      ...{ template: { maxSlowdown: null }, idempotencyKey: null, digest: sha256, createdAtMs: 5 },
+      id: 'a',
+      tenant,
+      functionName: TASK.name,
+      taskId: TASK.id,
+      size: 2,
+      range: null,
+      secrets: [],
+      template: { maxSlowdown: null },
+      idempotencyKey: null,
+      digest: sha256,
+      createdAtMs: 5,
     },
   },
   { type: 'array-append', arrayId: 'a', atMs: 6, chunk: { offset: 0, digest: sha256, items: ['1', '2'] } },
   {
-    ...{ type: 'runs-archive', tenant, runIds: ['r1'], revisions: 1, pin: ['r1'], remove: null },
+    type: 'runs-archive',
+    tenant,
+    runIds: ['r1'],
+    revisions: 1,
+    pin: ['r1'],
+    remove: null,
     expired: packHashes([hashOf('r0')]),
     add: {
-      ...{ sha256, size: 1, tenant, ids: packHashes([hashOf('r1')]), keys: packHashes([]), listed: [] },
-      ...{ minSerial: 1, maxSerial: 1, minCreatedAtMs: 1, minFinishedAtMs: 2, maxFinishedAtMs: 2 },
-      ...{ memoryBytes: 1, retainedBytes: 1, fileBytes: 0, hasBlobs: false },
+      sha256,
+      size: 1,
+      tenant,
+      ids: packHashes([hashOf('r1')]),
+      keys: packHashes([]),
+      listed: [],
+      minSerial: 1,
+      maxSerial: 1,
+      minCreatedAtMs: 1,
+      minFinishedAtMs: 2,
+      maxFinishedAtMs: 2,
+      memoryBytes: 1,
+      retainedBytes: 1,
+      fileBytes: 0,
+      hasBlobs: false,
     },
   },
   { type: 'run-requeue', runId: 'r3', attempt: 1, reason: 'node lost', atMs: 3_000 },

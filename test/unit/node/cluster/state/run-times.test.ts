@@ -74,7 +74,8 @@ describe('run times', () => {
     const usage = (minorFaults: number, peakMemoryBytes = 0) => ({
       result: { usage: { userNs: 1, systemNs: 1, minorFaults, peakMemoryBytes } },
     });
-    const [counted, uncounted] = [setUp(), setUp()];
+    const counted = setUp();
+    const uncounted = setUp();
     counted.run(usage(700));
     counted.run(usage(710));
     counted.run({ result: { usage: null } });

@@ -7,7 +7,8 @@ import type { SealedSecret } from '../../../../../protocols/schema/secret.ts';
 import { memberOf, peerId } from '../../../../support/builders/entities.ts';
 import { assignment, finish, spec, stateWithTask, TASK } from './fixtures.ts';
 
-const [K1, K2] = ['1'.repeat(32), '2'.repeat(32)];
+const K1 = '1'.repeat(32);
+const K2 = '2'.repeat(32);
 const sealed = (keyId: string, name = 'SECRET'): SealedSecret => ({
   name,
   size: 3,

@@ -17,13 +17,18 @@ const enter: Command = { type: 'run-create', spec: rivalSpec('s'), assignment: S
 
 const byFirst = (state: 'succeeded' | 'failed' | 'timed_out' = 'succeeded'): Command => ({
   ...finish('r', 1, 1, { exitStatus: 3 }),
-  ...{ state, atMs: 70_000 },
+  state,
+  atMs: 70_000,
 });
 const bySecond: Command = { ...finish('r', 1, 1, { exitStatus: 0, llc: LLC }), rival: 's', atMs: 70_000 };
 const secondFails: Command = { ...finish('s'), state: 'failed', error: 'it broke', atMs: 65_000 };
 const cancel = (runId: string): Command => ({ type: 'run-cancel', runId, atMs: 70_000 });
 const requeue = (runId: string): Command => ({
-  ...{ type: 'run-requeue', runId, attempt: 1, reason: 'its node is gone', atMs: 66_000 },
+  type: 'run-requeue',
+  runId,
+  attempt: 1,
+  reason: 'its node is gone',
+  atMs: 66_000,
 });
 
 /** A straggler on node-a with a speculative attempt on node-b. */
@@ -166,7 +171,8 @@ test('a speculative attempt ends with its run in any order of commands, also aft
       let outcome: string | null = null;
       for (const command of chosen) {
         apply(command);
-        const [run, rival] = [stateStore.run('r'), stateStore.run('s')];
+        const run = stateStore.run('r');
+        const rival = stateStore.run('s');
         assert.ok(run && rival);
         assert.ok(isTerminal(rival) || isPlaced(rival), 'a speculative attempt is never queued');
         if (!isTerminal(run)) continue;

@@ -414,7 +414,8 @@ test("under any commands, a run's result is recorded at most once and never repl
 test('applying the same log to two state stores gives the same state', () => {
   fc.assert(
     fc.property(fc.array(anyCommand, { maxLength: 40 }), (commands) => {
-      const [left, right] = [new StateStore(), new StateStore()];
+      const left = new StateStore();
+      const right = new StateStore();
       for (const [index, command] of [
         { type: 'task-create', task: TASK } as Command,
         ...commands,

@@ -44,7 +44,8 @@ test("a run's usage is charged to its tenant and the tenant's parents, on the da
 });
 
 test('tenants change the fingerprint, and a snapshot restores them with their accounts', () => {
-  const [one, other] = [stateWithTask(), stateWithTask()];
+  const one = stateWithTask();
+  const other = stateWithTask();
   const before = one.stateStore.fingerprint();
   one.apply(put('a'));
   assert.notEqual(one.stateStore.fingerprint(), before);

@@ -7,7 +7,8 @@ import { tokenId } from '../../../../../protocols/proof/token-keys.ts';
 import { apiTokenOf, joinTokenOf, memberOf, peerId } from '../../../../support/builders/entities.ts';
 import { stateWithTask } from './fixtures.ts';
 
-const [A, B] = [peerId('a'), peerId('b')];
+const A = peerId('a');
+const B = peerId('b');
 const SECRET = 'the secret of a cluster';
 const ID = tokenId(SECRET);
 

@@ -44,7 +44,10 @@ export async function bucketNode(t: TestContext, { level = 4, remote = new Memor
   const others = new Map<string, string | undefined>();
   const flags = { caughtUp: true, isDiskShort: false };
   const base = {
-    ...{ ...ports, stateStore, blobStore, self: 'node-a' },
+    ...ports,
+    stateStore,
+    blobStore,
+    self: 'node-a',
     caughtUp: () => flags.caughtUp,
     isDiskShort: () => flags.isDiskShort,
     configuration: () => ({ voters: ['node-a', ...others.keys()], learners: [] }),
@@ -66,26 +69,26 @@ export async function bucketNode(t: TestContext, { level = 4, remote = new Memor
   });
 
   const node = {
-    ...{
-      stateStore,
-      apply,
-      clock,
-      remote,
-      blobStore,
-      options,
-      others,
-      flags,
-      buckets,
-      bucket,
-      pending,
-      blobSync,
-    },
+    stateStore,
+    apply,
+    clock,
+    remote,
+    blobStore,
+    options,
+    others,
+    flags,
+    buckets,
+    bucket,
+    pending,
+    blobSync,
     cache: new BlobCache(options, parts),
     backend: (term: number) => new S3Backend({ term }, { ...base, bucket, counters: buckets.counters }),
     /** Starts the master of a term. */
     master(term: number): BlobService {
       const service = new BlobService(options, {
-        ...{ ...parts, blobSync, term },
+        ...parts,
+        blobSync,
+        term,
         statusCache: {
           get: (id) => ({
             notice: { blobStore: others.get(id) } as CapacityNotice,

@@ -14,8 +14,10 @@ import { silentLogger } from '../../../../support/silent-logger.ts';
 /** One blob of this size. The next of `whileHashing` runs after the pool has read the file. */
 function setUp(t: TestContext, size = INLINE_HASH_BYTES + 1) {
   const content = Buffer.alloc(size, 1);
-  const [name, path] = [hash('sha256', content), join(directoryWith(t), 'blob')];
-  const [events, whileHashing] = [[] as string[], [] as (() => void)[]];
+  const name = hash('sha256', content);
+  const path = join(directoryWith(t), 'blob');
+  const events: string[] = [];
+  const whileHashing: (() => void)[] = [];
   const write = (bytes: Buffer, to = path, seconds = 1) => {
     writeFileSync(to, bytes);
     utimesSync(to, seconds, seconds);
@@ -35,7 +37,15 @@ function setUp(t: TestContext, size = INLINE_HASH_BYTES + 1) {
   const intact = new IntactBlobs({ pool: { hashFile }, clock, logger });
   write(content);
   return {
-    ...{ intact, name, path, content, clock, events, whileHashing, write, replace },
+    intact,
+    name,
+    path,
+    content,
+    clock,
+    events,
+    whileHashing,
+    write,
+    replace,
     damaged: Buffer.alloc(size, 2),
     check: () => intact.check(name, path),
     looksWhole: () => intact.looksWhole(name, path, size),

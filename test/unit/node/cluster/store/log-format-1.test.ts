@@ -68,7 +68,13 @@ test('the log migration retains a member that rejoined, and retires an obsolete 
   const { peer: id } = fixture;
   const score = { loss: 1, within: 1, waysRatio: 1, questions: 1 };
   const model = {
-    ...{ sha256: 'a'.repeat(64), size: 1, base: 0, before: score, after: score, seed: 1, backend: 'wasm' },
+    sha256: 'a'.repeat(64),
+    size: 1,
+    base: 0,
+    before: score,
+    after: score,
+    seed: 1,
+    backend: 'wasm',
     extent: { functions: 1, curves: 1, points: 1 },
     learned: { tasks: 1, points: 1 },
     node: id,

@@ -83,7 +83,8 @@ test('the same content is uploaded once, unless its object has disappeared', asy
 
 test('garbage collection deletes no referenced or uncommitted blob, and no object that is not its own', async (t) => {
   const { backend, bucket, remote, sha256, store, collect } = await setUp(t);
-  const [live, again] = [await store('live'), await store('again')];
+  const live = await store('live');
+  const again = await store('again');
   for (const each of [live, again]) await backend.persist(each);
   const foreign = [
     `prefix/other/${sha256}.1-1`,
@@ -160,7 +161,8 @@ test('the blob cache evicts the least recently used blobs, and only while a buck
 
 test("a run's code and its uncommitted output stay on the node until the run has finished", async (t) => {
   const { cache, blobStore, blobSync, pending, options, apply, clock, store } = await setUp(t);
-  const [code, output] = [await store('code'), await store('output')];
+  const code = await store('code');
+  const output = await store('output');
   apply({ type: 'task-create', task: { ...TASK, sha256: code } });
   apply({ type: 'run-create', spec: spec('r'), assignment: assignment({ atMs: clock.nowMs() }) });
   pending.add(output);

@@ -9,7 +9,8 @@ import { FakeClock } from '../../../../support/fake-clock.ts';
 import { MemoryBucket } from '../../../../support/memory-bucket.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 
-const [ACTIVE, ABANDONED] = ['a'.repeat(64), 'b'.repeat(64)];
+const ACTIVE = 'a'.repeat(64);
+const ABANDONED = 'b'.repeat(64);
 
 test('only abandoned uploads of blobs in this namespace are aborted, and none while the listing fails', async () => {
   const put = Promise.withResolvers<void>();

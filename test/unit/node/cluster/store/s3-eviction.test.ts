@@ -110,7 +110,8 @@ test("an output is held until its result is committed, or it is older than all o
   const clock = new FakeClock();
   const pending = new PendingOutputs({ self: 'node-a', stateStore, clock });
   const held = () => [...pending.held()].map((sha256) => sha256[0]).join('');
-  const [a, b] = ['a'.repeat(64), 'b'.repeat(64)];
+  const a = 'a'.repeat(64);
+  const b = 'b'.repeat(64);
   for (const [id, node] of [
     ['own', 'node-a'],
     ['other', 'node-b'],

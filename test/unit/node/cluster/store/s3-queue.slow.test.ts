@@ -60,8 +60,11 @@ async function slowStore(t: TestContext, scheme: 'http' | 'https' = 'http') {
   const bucket = new Bucket(
     { url: 's3://bucket', namespace: 'own', endpoint, region: 'us-east-1' },
     {
-      ...{ clock: new FakeClock(), random: systemRandom, logger: silentLogger },
-      ...{ connect: connectS3, counters: new BucketCounters() },
+      clock: new FakeClock(),
+      random: systemRandom,
+      logger: silentLogger,
+      connect: connectS3,
+      counters: new BucketCounters(),
       blobStore: {
         put: async (_sha256, _size, content) => succeed(assert.equal(String(await buffer(content)), 'ab')),
       },

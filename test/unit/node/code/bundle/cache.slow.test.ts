@@ -47,7 +47,8 @@ describe('the bundle cache', () => {
     const { start, fetched, directory } = setUp(t);
     await using cache = await start();
     const impatient = new AbortController();
-    const [first, second] = [lease(cache, 'a', impatient.signal), lease(cache, 'a')];
+    const first = lease(cache, 'a', impatient.signal);
+    const second = lease(cache, 'a');
     impatient.abort();
     await assert.rejects(first, /ABORTED/);
     assert.equal((await second).directory, (await lease(cache, 'a')).directory);
@@ -78,7 +79,9 @@ describe('the bundle cache', () => {
   test('the bundle cache survives a restart, but drops unfinished bundles and those of an earlier boot', async (t) => {
     const { start, fetched } = setUp(t);
     await using crashed = await start();
-    const [a, b, c] = [await lease(crashed, 'a'), await lease(crashed, 'b'), await lease(crashed, 'c')];
+    const a = await lease(crashed, 'a');
+    const b = await lease(crashed, 'b');
+    const c = await lease(crashed, 'c');
     rmSync(`${b.directory}.json`);
     const record = `${c.directory}.json`;
     writeFileSync(record, JSON.stringify({ ...JSON.parse(readFileSync(record, 'utf8')), bootId: 'earlier' }));

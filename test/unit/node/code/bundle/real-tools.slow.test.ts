@@ -43,7 +43,9 @@ for (const [command, refusal = null, entry = 'größe.txt'] of CASES)
     if (status === NOT_FOUND) return t.skip('the tool is not installed');
     assert.equal(status, 0, String(stderr));
     const fileName = readdirSync(root).find((name) => name !== 'source') ?? '';
-    const [path, upload, bundle] = [join(root, fileName), directoryWith(t, {}), join(root, 'bundle')];
+    const path = join(root, fileName);
+    const upload = directoryWith(t, {});
+    const bundle = join(root, 'bundle');
     const unpacked = await unpack({
       path,
       fileName,

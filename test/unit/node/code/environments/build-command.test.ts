@@ -82,19 +82,22 @@ test('a node refuses a build only if it lacks the toolchain that the command sta
 test("a function's variables extend the lists of a build, and cannot replace its proxy or home", () => {
   const variables = commandVariables(
     {
-      ...{
-        text: '',
-        treeDirectory: '/t',
-        shell: { variables: { PATH: '/env', PYTHONPATH: '/site' }, readOnly: [] },
-      },
+      text: '',
+      treeDirectory: '/t',
+      shell: { variables: { PATH: '/env', PYTHONPATH: '/site' }, readOnly: [] },
       variables: { PATH: '/own', PYTHONPATH: 'src', HOME: '/app', https_proxy: 'own', GOFLAGS: 'own' },
     },
     { PATH: '/usr/bin', HOME: '/h', https_proxy: 'relay', GOFLAGS: 'node' },
     '/bin',
   );
   assert.deepEqual(variables, {
-    ...{ PATH: '/bin:/env:/t/node_modules/.bin:/own:/usr/bin', PYTHONPATH: '/site:src', HOME: '/h' },
-    ...{ https_proxy: 'relay', GOFLAGS: 'own', CI: 'true', MAVEN_OPTS: '-Duser.home=/h' },
+    PATH: '/bin:/env:/t/node_modules/.bin:/own:/usr/bin',
+    PYTHONPATH: '/site:src',
+    HOME: '/h',
+    https_proxy: 'relay',
+    GOFLAGS: 'own',
+    CI: 'true',
+    MAVEN_OPTS: '-Duser.home=/h',
   });
 });
 
@@ -129,13 +132,11 @@ test('the hash of a source covers names, content, modes and links, but not times
 
 test("variables that relocate a toolchain's settings are followed, and the local files that those name are shown", (t) => {
   const root = directoryWith(t, {
-    ...{
-      'jdk/release': '',
-      'vendor/a': '',
-      'modules/a': '',
-      'ca.pem': 'certificate',
-      'xdg/go/env': 'GOFLAGS=-x',
-    },
+    'jdk/release': '',
+    'vendor/a': '',
+    'modules/a': '',
+    'ca.pem': 'certificate',
+    'xdg/go/env': 'GOFLAGS=-x',
     'cargo/config': '[source.v]\ndirectory = "vendor"\n[http]\nproxy = "proxy.example:1"\n',
     gems: 'BUNDLE_GEMS__EXAMPLE: "https://not-a-mirror.example"\n',
   });
@@ -147,8 +148,13 @@ test("variables that relocate a toolchain's settings are followed, and the local
     GOPROXY: `.,file://${at('modules')}`,
   };
   const env = {
-    ...{ ...passed, GOROOT: at('missing'), PYENV_VERSION: '', XDG_CONFIG_HOME: at('xdg') },
-    ...{ CARGO_HOME: at('cargo'), BUNDLE_USER_CONFIG: at('gems'), BUNDLE_SSL_CA_CERT: at('ca.pem') },
+    ...passed,
+    GOROOT: at('missing'),
+    PYENV_VERSION: '',
+    XDG_CONFIG_HOME: at('xdg'),
+    CARGO_HOME: at('cargo'),
+    BUNDLE_USER_CONFIG: at('gems'),
+    BUNDLE_SSL_CA_CERT: at('ca.pem'),
   };
   const settingsOf = (given: NodeJS.ProcessEnv, isProxied: boolean) => {
     const settings = new OperatorSettings(given, '/home', isProxied);

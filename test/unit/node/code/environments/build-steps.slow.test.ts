@@ -31,8 +31,11 @@ async function build(
   const work = directoryWith(t, { log: '', ...Object.fromEntries(PROGRAMS.map((name) => [name, RECORDER])) });
   for (const name of PROGRAMS) chmodSync(join(work, name), 0o755);
   const job = {
-    ...{ step: { runtime }, codeDirectory: directoryWith(t, files), workDirectory: work },
-    ...{ interpreter: '/jdk/bin/java', searchPath: '/usr/bin:/bin' },
+    step: { runtime },
+    codeDirectory: directoryWith(t, files),
+    workDirectory: work,
+    interpreter: '/jdk/bin/java',
+    searchPath: '/usr/bin:/bin',
     installer: { name: 'npm', words: ['/bin/sh', join(work, 'npm-cli.js')] },
     pythonInstaller: python ? { name: python, words: [join(work, "it's", python)] } : undefined,
   } as unknown as BuildJob;
@@ -118,10 +121,8 @@ test("pnpm installs its own projects, and Bun's are left to the command", async 
 });
 
 test("Python's development packages go beside the virtual environment, and are optional", async (t) => {
-  const [group, file] = [
-    { 'pyproject.toml': '[dependency-groups]\ndev = ["a"]' },
-    { 'requirements-dev.txt': '' },
-  ];
+  const group = { 'pyproject.toml': '[dependency-groups]\ndev = ["a"]' };
+  const file = { 'requirements-dev.txt': '' };
   const run = (python: string, files: FileContents, text = 'true', THEN = '') =>
     build(t, files, text, { runtime: 'python', python, variables: { VIRTUAL_ENV: environmentOf(t), THEN } });
   assert.deepEqual((await run('uv', group, 'pip list')).log, [
@@ -148,7 +149,9 @@ test("Python's development packages go beside the virtual environment, and are o
 test('the packages that a command adds to the virtual environment are kept, or named as lost', async (t) => {
   const run = (more: object) =>
     build(t, { a: '' }, 'touch "$VIRTUAL_ENV/lib/python3.12/site-packages/added.py"', {
-      ...{ runtime: 'python', python: 'uv', more },
+      runtime: 'python',
+      python: 'uv',
+      more,
       variables: { VIRTUAL_ENV: environmentOf(t) },
     });
   const kept = (await run({ launcher: '/bin/sh' })).packed.map((path) => path?.split('/').at(-1));

@@ -87,7 +87,9 @@ test("a layer's package must have the locked version", async () => {
 
 test('a package with programs is installed for a start script, which may run them', async () => {
   const files = bundleOf({
-    ...{ 'requirements.txt': 'a', ...wheel('a-1'), ...wheel('a-1', 'python', 'entry_points.txt') },
+    'requirements.txt': 'a',
+    ...wheel('a-1'),
+    ...wheel('a-1', 'python', 'entry_points.txt'),
     'package.json': '{"dependencies": {"a": "1"}}',
     '.fsched-layers/nodejs/node_modules/a/package.json': '{"version": "1.0.0", "bin": "a.js"}',
   });

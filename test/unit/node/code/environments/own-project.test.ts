@@ -47,13 +47,17 @@ test('malformed scripts are left out', async () => {
 });
 
 const CONTENTS: Contents = {
-  ...{ directory: '/run/venv', codeDirectory: '/code', baseExecutable: '/base/bin/python3.13' },
+  directory: '/run/venv',
+  codeDirectory: '/code',
+  baseExecutable: '/base/bin/python3.13',
   installed: {
     executable: '/base/bin/python3.13',
     platform: 'cpython-313-x86_64-glibc2.36',
     version: '3.13.1',
   },
-  ...{ packages: null, hasNodePackages: true, project: null },
+  packages: null,
+  hasNodePackages: true,
+  project: null,
 };
 const textOf = (changes: Partial<Contents>, path: string): string =>
   Object(virtualEnvironmentOf({ ...CONTENTS, ...changes }).get(path)).text;

@@ -55,8 +55,13 @@ test("an image's configuration gives its command, user, directory and TCP ports,
       ExposedPorts,
     }),
     {
-      ...{ ...empty, entrypoint: ['e'], command: ['c'], environment: ['A=1'] },
-      ...{ user: 'u'.repeat(256), workingDirectory: '/app', ports: [80, 900, 1000] },
+      ...empty,
+      entrypoint: ['e'],
+      command: ['c'],
+      environment: ['A=1'],
+      user: 'u'.repeat(256),
+      workingDirectory: '/app',
+      ports: [80, 900, 1000],
     },
   );
   const many = Object.fromEntries(Array.from({ length: 70 }, (_, index) => [`${index + 1}/tcp`, {}]));
@@ -70,7 +75,9 @@ test("an image's configuration gives its command, user, directory and TCP ports,
 
 test('of an index, only the plainest manifest of each wanted platform is fetched', async () => {
   const { content, fetched, read, image } = registryOf();
-  const [plain, tuned, other] = [await image('plain'), await image('tuned'), await image('other')];
+  const plain = await image('plain');
+  const tuned = await image('tuned');
+  const other = await image('other');
   const entries = [
     { ...tuned, platform: { ...AMD64, variant: 'v3' } },
     { ...other, platform: { os: 'windows', architecture: 'amd64' } },
@@ -113,7 +120,9 @@ test('a manifest is refused if it is malformed, or has a layer of an unknown typ
 
 test('an OCI archive may lack other platforms, but not a layer, and holds only one image', async () => {
   const { content, image } = registryOf();
-  const [own, second, absent] = [await image('own'), await image('second'), await image('absent')];
+  const own = await image('own');
+  const second = await image('second');
+  const absent = await image('absent');
   content.blobs.delete(absent.digest);
   const archive = await content.archive(content.index([absent, own]));
   const [{ offset = 0, size = 0 } = {}] = (await inArchive(archive)).variants[0]?.layers ?? [];
@@ -132,7 +141,9 @@ test('a Docker archive may repeat a layer as a link, and must hold one intact im
       ...platform,
       rootfs: { diff_ids: Array(3).fill(DIGEST) },
     }),
-    ...{ 'a/layer': 'abc', 'b/layer': link('../a/layer'), 'c/layer': { type: 'link', linkname: 'a/layer' } },
+    'a/layer': 'abc',
+    'b/layer': link('../a/layer'),
+    'c/layer': { type: 'link', linkname: 'a/layer' },
   });
   const layer = { diffId: 'a'.repeat(64), offset: 5 * 512, size: 3 };
   assert.deepEqual((await inArchive(saved())).variants[0]?.layers, [layer, layer, layer]);

@@ -64,7 +64,8 @@ async function setUp({ level = 5, maxFileBytes = 2 ** 20, quota = null as number
     { maxFileBytes },
     {
       stateStore: {
-        ...{ registryLogins: stateStore.registryLogins, tasks: () => stateStore.tasks() },
+        registryLogins: stateStore.registryLogins,
+        tasks: () => stateStore.tasks(),
         members: () => cluster.architectures.map((id) => memberOf(id)),
         get featureLevel() {
           return stateStore.featureLevel;
@@ -85,11 +86,21 @@ async function setUp({ level = 5, maxFileBytes = 2 ** 20, quota = null as number
     },
   );
   const taskOf = (id: string, own = image, tenant = 'default') => ({
-    ...{ ...TASK, id, name: 'web', tenant },
+    ...TASK,
+    id,
+    name: 'web',
+    tenant,
     deployment: { handler: null, dependencies: null, image: own },
   });
   return Object.assign(bench, {
-    ...{ stateStore, apply, image, variant, clock, cluster, keeper, taskOf },
+    stateStore,
+    apply,
+    image,
+    variant,
+    clock,
+    cluster,
+    keeper,
+    taskOf,
     layers: layerBlobs(variant),
     add: (...task: Parameters<typeof taskOf>) => apply({ type: 'task-create', task: taskOf(...task) }),
     store: (own = image, tenant = 'default') => keeper.store(taskOf('new', own, tenant), own),

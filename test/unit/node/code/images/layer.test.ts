@@ -27,7 +27,9 @@ function setUp() {
   async function unpack(members: Members | Buffer, options: UnpackOptions = {}) {
     const { compress = (tar) => tar, maxBytes = 2 ** 20 } = options;
     const tar = Buffer.isBuffer(members) ? members : await tarOf(members);
-    const [stored, path, directory] = [compress(tar), nextPath(), nextPath()];
+    const stored = compress(tar);
+    const path = nextPath();
+    const directory = nextPath();
     writeFileSync(path, Buffer.concat([Buffer.from('before'), stored, Buffer.from('after')]));
     const layer = { diffId: hash('sha256', tar), size: stored.length, offset: 6, ...options.layer };
     let usage = 0;
@@ -128,8 +130,12 @@ test("a program is found through the image's links, and never outside the image"
   using bench = setUp();
   const { root } = await bench.rootOf([
     {
-      ...{ 'opt/app/run': executable(''), 'opt/plain': '', 'sbin/run': '' },
-      ...{ 'usr/bin': link('/opt/app'), 'usr/up': link('../../../opt/app/run'), loop: link('loop') },
+      'opt/app/run': executable(''),
+      'opt/plain': '',
+      'sbin/run': '',
+      'usr/bin': link('/opt/app'),
+      'usr/up': link('../../../opt/app/run'),
+      loop: link('loop'),
     },
   ]);
   const find = (name: string, searchPath = '/sbin:/usr/bin:/none') => {

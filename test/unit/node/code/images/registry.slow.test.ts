@@ -58,8 +58,13 @@ test('resolving an image index selects the wanted architecture and lists the oth
   assert.deepEqual([`sha256:${sha256}`, others], [index.digest, ['linux/mips']]);
   assert.deepEqual(variants, [
     {
-      ...{ architecture: OWN_ARCHITECTURE, layers: [], entrypoint: [], command: ['run'], environment: [] },
-      ...{ workingDirectory: '/app', ports: [80, 90] },
+      architecture: OWN_ARCHITECTURE,
+      layers: [],
+      entrypoint: [],
+      command: ['run'],
+      environment: [],
+      workingDirectory: '/app',
+      ports: [80, 90],
     },
   ]);
   assert.deepEqual(value(await bench.resolve(registry.tag('v2', foreign))).variants, []);
@@ -68,7 +73,8 @@ test('resolving an image index selects the wanted architecture and lists the oth
 test('manifests and layers must match their digests', async () => {
   await using bench = await storeFixture();
   const { registry } = bench;
-  const [image, other] = [await registry.image([{ a: '1' }]), await registry.image([{ a: '2' }])];
+  const image = await registry.image([{ a: '1' }]);
+  const other = await registry.image([{ a: '2' }]);
   const pull = await bench.pullOf(registry.tag('v1', image));
   const layer = registry.blobs.get(image.layers[0]?.digest ?? '') ?? assert.fail();
   layer.writeUInt8(layer.readUInt8(20) ^ 1, 20);

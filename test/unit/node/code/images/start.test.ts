@@ -88,9 +88,7 @@ test("an image's PORT counts only if it is a port, and a function's PATH replace
   );
   assert.deepEqual(ports, [undefined, 1, undefined, 65_535, undefined]);
   const image = variant({ environment: ['PATH=/image'] });
-  const [other, own] = [
-    { name: 'A', value: '/a' },
-    { name: 'PATH', value: '/own' },
-  ];
+  const other = { name: 'A', value: '/a' };
+  const own = { name: 'PATH', value: '/own' };
   assert.deepEqual([searchPathOf(image, [other]), searchPathOf(image, [other, own])], ['/image', '/own']);
 });

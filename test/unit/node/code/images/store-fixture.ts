@@ -136,7 +136,15 @@ export async function storeFixture({
     return { sha256, found: node.store.inspect(sha256, [OWN_ARCHITECTURE]) };
   }
   return {
-    ...{ directory, registry, disk, resolve, pullOf, acquire, inspect, blobs, waits },
+    directory,
+    registry,
+    disk,
+    resolve,
+    pullOf,
+    acquire,
+    inspect,
+    blobs,
+    waits,
     keep: (pull: Pull, layer: BlobRef) => node.store.keep(pull, layer, signal),
     pull: async (reference: string) => acquire(await pullOf(reference)),
     async load(archive: Buffer) {

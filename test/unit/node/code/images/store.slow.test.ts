@@ -27,7 +27,10 @@ test('an untrusted layer writes nothing outside the root, and has no devices or 
   const { directory: root } = value(await bench.pull(registry.tag('v1', image)));
   assert.deepEqual(readdirSync(outside), ['tool']);
   assert.deepEqual(contentOf(root), {
-    ...{ out: `-> ${outside}`, bin: '-> usr/bin', 'usr/bin/su': 'x', own: '' },
+    out: `-> ${outside}`,
+    bin: '-> usr/bin',
+    'usr/bin/su': 'x',
+    own: '',
     [`${outside.slice(1)}/new`]: 'y',
   });
   assert.deepEqual(
@@ -84,18 +87,21 @@ function dockerSave(layers: readonly Buffer[], stored = layers, count = 1): Prom
   const manifest = Array(count).fill({ Config: 'config.json', Layers: names });
   return tarOf({
     ...Object.fromEntries(members),
-    ...{ 'config.json': JSON.stringify(config), 'manifest.json': JSON.stringify(manifest) },
+    'config.json': JSON.stringify(config),
+    'manifest.json': JSON.stringify(manifest),
   });
 }
 
 test('the image store loads OCI and Docker archives, and refuses broken archives', async () => {
   await using bench = await storeFixture();
   const content = new ImageContent();
-  const [own, other] = [await content.image([{ a: 'oci' }]), await content.image([{ a: 'other' }])];
+  const own = await content.image([{ a: 'oci' }]);
+  const other = await content.image([{ a: 'other' }]);
   const unsaved = { ...own, digest: digestOf(Buffer.from('not saved')) };
   const oci = await content.archive(content.index([unsaved, own]));
   assert.deepEqual(contentOf(value(await bench.load(oci)).directory), { a: 'oci' });
-  const [one, two] = [await tarOf({ a: '1' }), await tarOf({ a: '2', b: executable('') })];
+  const one = await tarOf({ a: '1' });
+  const two = await tarOf({ a: '2', b: executable('') });
   assert.deepEqual(contentOf(value(await bench.load(await dockerSave([one, two, one]))).directory), {
     a: '1',
     b: '',
@@ -167,7 +173,8 @@ test('the image cache evicts whole idle images, and refuses images that exceed t
   await using bench = await storeFixture({ maxBytes: 2 ** 20 });
   const { registry } = bench;
   const pull = async (data: Buffer) => bench.pull(registry.tag('v', await registry.image([{ data }])));
-  const [used, idle] = [value(await pull(randomBytes(200_000))), value(await pull(randomBytes(200_000)))];
+  const used = value(await pull(randomBytes(200_000)));
+  const idle = value(await pull(randomBytes(200_000)));
   idle.release();
   value(await pull(randomBytes(200_000))).release();
   await bench.restart();

@@ -145,7 +145,10 @@ export async function run(
     ]);
     if (responsePath !== null) responses.push(await replayFrames([readFileSync(responsePath)], 'call-0'));
     return {
-      ...{ stdout, stderr, status, output: readFileSync(join(cwd, 'output'), 'utf8') },
+      stdout,
+      stderr,
+      status,
+      output: readFileSync(join(cwd, 'output'), 'utf8'),
       responses: responses.filter((each) => each !== null),
       values: responses.flatMap((each) =>
         each && 'value' in each ? Buffer.from(each.value).toString() : [],

@@ -25,7 +25,11 @@ function start(script: string, isNetworkShared = false) {
   const responsePath = join(cwd, 'response');
   writeFileSync(join(cwd, 'bootstrap'), script, { mode: 0o755 });
   const command = provided.handlerCommand({
-    ...{ responsePath, isNetworkShared, codeDirectory: cwd, environmentDirectory: null, interpreter: null },
+    responsePath,
+    isNetworkShared,
+    codeDirectory: cwd,
+    environmentDirectory: null,
+    interpreter: null,
     runDirectory: cwd,
     handler: { runtime: 'provided', file: 'bootstrap', name: 'main' },
     function: { name: 'f', version: 1, memoryBytes: null },

@@ -76,7 +76,8 @@ test("a stream fills the worker's window exactly, and goes on with each acknowle
     for (let at = 0; at < body.length; at += length) stream.write(body.slice(at, at + length));
     stream.end();
     const window = new ReceiveWindow((bytes) => worker.signal('ack', bytes));
-    let [received, rounds] = ['', 0];
+    let received = '';
+    let rounds = 0;
     for (await settled(); frames.length > 0; await settled()) {
       const isLast = frames.at(-1)?.[0] === 'end';
       for (const [, chunk] of frames.splice(0).filter(([kind]) => kind === 'data')) {

@@ -42,8 +42,12 @@ test('an imported sibling is reported if the root, the standard library or a dep
   const found = await shadowed({
     'src/app.py': 'import os, secrets as s\nfrom helper import x\n# import json\n"""\nimport json\n"""',
     'src/helper.py': 'def f():\n    from config.db import y\ntry: import redis_om\nexcept: pass',
-    ...{ 'src/secrets.py': '', 'src/config/__init__.py': '', 'src/redis_om.py': '', 'src/json.py': '' },
-    ...{ 'config.py': '', 'requirements.txt': 'Redis-OM' },
+    'src/secrets.py': '',
+    'src/config/__init__.py': '',
+    'src/redis_om.py': '',
+    'src/json.py': '',
+    'config.py': '',
+    'requirements.txt': 'Redis-OM',
   });
   assert.deepEqual(found, ['src/secrets.py', 'src/config/__init__.py', 'src/redis_om.py']);
 });

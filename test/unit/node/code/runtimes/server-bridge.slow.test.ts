@@ -49,8 +49,12 @@ function start(source = SERVER, program = process.execPath, env = {}, options = 
   writeFileSync(join(directory, 'server.cjs'), source);
   const command = serverCommand(
     {
-      ...{ runDirectory: directory, codeDirectory: directory, environmentDirectory: null, interpreter: null },
-      ...{ responsePath: null, isNetworkShared: true },
+      runDirectory: directory,
+      codeDirectory: directory,
+      environmentDirectory: null,
+      interpreter: null,
+      responsePath: null,
+      isNetworkShared: true,
       handler: { runtime: 'http', file: 'server.cjs', name: 'server', eventPath: '/events?a=1' },
       function: { name: 'f', version: 1, memoryBytes: null },
       ...options,
@@ -76,20 +80,23 @@ function start(source = SERVER, program = process.execPath, env = {}, options = 
   const connect = () => connectTo(directory);
   let count = 0;
   return {
-    ...{
-      directory,
-      connect,
-      closed,
-      stdout: child.stdout as Duplex,
-      started: started.promise,
-      retired: retired.promise,
-    },
+    directory,
+    connect,
+    closed,
+    stdout: child.stdout as Duplex,
+    started: started.promise,
+    retired: retired.promise,
     /** Returns the call's value, the type of its exception, `lost` or `unread`. */
     async call(event: object) {
       const { promise, resolve } = Promise.withResolvers<HandlerResponse | string>();
       session.submit({
-        ...{ id: `c${count++}`, event: Buffer.from(JSON.stringify(event)), traceparent: TRACE },
-        ...{ onSend: () => 1234, onOutput() {}, onLost: resolve, onResponse: resolve },
+        id: `c${count++}`,
+        event: Buffer.from(JSON.stringify(event)),
+        traceparent: TRACE,
+        onSend: () => 1234,
+        onOutput() {},
+        onLost: resolve,
+        onResponse: resolve,
       });
       const response = await promise;
       if (typeof response === 'string') return response === 'read' ? 'lost' : response;

@@ -20,7 +20,10 @@ const WORKSPACE = {
     '[project]\nname = "api"\ndependencies = [" uvicorn", "anyio"]\n[project.scripts]\nserve = "a:b"\nseed = "a:c"',
   'lib/pyproject.toml': '[project]\nname = "lib"',
   ...empty('lib/src/shop/__init__.py', 'tools/run.py', 'main.py'),
-  ...{ 'go.sh': 'exec serve', go: '#!/bin/sh\nserve', 'idle.sh': '# serve', data: 'serve' },
+  'go.sh': 'exec serve',
+  go: '#!/bin/sh\nserve',
+  'idle.sh': '# serve',
+  data: 'serve',
 };
 
 test('at the root, the named file comes first, then a file of the root, then any with a usable name', () => {

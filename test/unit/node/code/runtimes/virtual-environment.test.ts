@@ -11,8 +11,14 @@ const SITE = 'lib/python3.13/site-packages';
 const installed = { executable: '/venv/bin/python', platform: 'cpython-313-x86_64', version: '3.13.1' };
 const environment = (changes: object) =>
   virtualEnvironmentOf({
-    ...{ directory: '/env', installed, baseExecutable: '/usr/bin/python3', codeDirectory: '/code' },
-    ...{ packages: null, hasNodePackages: false, project: null, ...changes },
+    directory: '/env',
+    installed,
+    baseExecutable: '/usr/bin/python3',
+    codeDirectory: '/code',
+    packages: null,
+    hasNodePackages: false,
+    project: null,
+    ...changes,
   });
 const textOf = (changes: object, path: string): string => Object(environment(changes).get(path)).text;
 

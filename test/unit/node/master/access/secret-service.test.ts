@@ -102,8 +102,21 @@ async function setUp() {
   };
   const opened = (master = secretService) => master.open(OWNER, stateStore.task('t2')?.secrets ?? []);
   return {
-    ...{ stateStore, apply, clock, down, ids, requests, ring, keySync, masterOf, secretService },
-    ...{ until, current, holders, upload, opened },
+    stateStore,
+    apply,
+    clock,
+    down,
+    ids,
+    requests,
+    ring,
+    keySync,
+    masterOf,
+    secretService,
+    until,
+    current,
+    holders,
+    upload,
+    opened,
     [Symbol.asyncDispose]: async () => {
       await Promise.all(pendingWrites);
       await rm(folder, { recursive: true, force: true });
@@ -178,7 +191,8 @@ describe('a member without the key', () => {
     const { upload, ids, down, ring, keySync, masterOf, until, current, opened, apply, stateStore } = cluster;
     down.add(ids.c);
     await upload();
-    const [before, late] = [current(), masterOf('c')];
+    const before = current();
+    const late = masterOf('c');
     const sealed = await late.seal('run r', [SECRET]);
     assert.ok(sealed.ok && sealed.value[0]?.sealed?.keyId === current() && current() !== before);
     apply({ type: 'run-create', spec: spec('r', { secrets: sealed.value }), assignment: null });
@@ -256,10 +270,8 @@ describe('when a member is removed', () => {
       updatedAtMs: 1,
     };
     const owners = [ownerOfLogin(login), 'trigger jobs'] as const;
-    const [password, credentials] = [
-      await secretService.seal(owners[0], [SECRET]),
-      await secretService.seal(owners[1], [SECRET]),
-    ];
+    const password = await secretService.seal(owners[0], [SECRET]);
+    const credentials = await secretService.seal(owners[1], [SECRET]);
     assert.ok(password.ok && credentials.ok);
     const source = aSource({
       settings: settingsOf(undefined, { functionName: TASK.name }),

@@ -24,7 +24,10 @@ function setUp(level = 4) {
   /** The types of the commands that are not committed. */
   const lost = new Set<Command['type']>();
   const common = {
-    ...{ stateStore, clock: new FakeClock(), random: systemRandom, statusCache: new Map() },
+    stateStore,
+    clock: new FakeClock(),
+    random: systemRandom,
+    statusCache: new Map(),
     propose: async (command: Command) =>
       lost.has(command.type) ? fail({ code: 'NOT_LEADER', leader: null } as const) : succeed(apply(command)),
   };

@@ -115,7 +115,8 @@ test("an alias's event goes to that alias again, or to the one that the replay n
   const all = rig();
   const alias = aliasOf('mail', all.taskId);
   all.apply({ type: 'alias-put', alias, replaces: null });
-  const [one, two] = [await all.failure('1', { functionName: 'mail@live' }), await all.failure('2')];
+  const one = await all.failure('1', { functionName: 'mail@live' });
+  const two = await all.failure('2');
   const newer = all.deploy('mail');
   assert.partialDeepStrictEqual(await all.failed.handle([two], { type: 'replay', to: 'typo' }), {
     value: [{ error: { message: 'there is no mail@typo; replay it to another alias or version' } }],

@@ -63,13 +63,11 @@ for (const [title, need, changes, expected] of [
   });
 
 const record = (id: string, state: BudgetBlock['state'], processes?: number): BudgetBlock => ({
-  ...{
-    spec: spec(id),
-    state,
-    generation: 1,
-    isAllocated: false,
-    ...(processes !== undefined && { processes }),
-  },
+  spec: spec(id),
+  state,
+  generation: 1,
+  isAllocated: false,
+  ...(processes !== undefined && { processes }),
   assignment: { node: 'a', domain: 0, ways: 3, term: 1, attempt: 1, atMs: 1 },
 });
 const FREE = { concurrency: 1, isLimited: false, isReserved: false };

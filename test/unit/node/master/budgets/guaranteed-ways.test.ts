@@ -101,8 +101,11 @@ test('a first benchmark lowers the ways that a block counts as, even if it used 
 test('the master removes the reservations of cache ways that release 0.2.0 made for calls', async () => {
   const rig = masterRig([guaranteed('f')]);
   const instance = {
-    ...{ spec: spec('old', { taskId: 'f' }), assignment: assignment({ node: 'a' }) },
-    ...{ generation: 1, isAllocated: true, processes: 0 },
+    spec: spec('old', { taskId: 'f' }),
+    assignment: assignment({ node: 'a' }),
+    generation: 1,
+    isAllocated: true,
+    processes: 0,
     state: 'active',
   } as const;
   rig.apply({ type: 'instance-put', instance, atMs: 1 });

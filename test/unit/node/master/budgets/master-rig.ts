@@ -35,17 +35,18 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     free: 99,
     /** The scheduling order. It is negative if functions come before the queued runs. */
     order: -1,
-    ...{
-      hasQueuedRuns: false,
-      blocksRuns: false,
-      sharesLimit: false,
-      isOverQuota: false,
-      isOverLimit: false,
-    },
-    ...{ limit: null as string | null, build: null as string | null, orderFault: null as string | null },
+    hasQueuedRuns: false,
+    blocksRuns: false,
+    sharesLimit: false,
+    isOverQuota: false,
+    isOverLimit: false,
+    limit: null as string | null,
+    build: null as string | null,
+    orderFault: null as string | null,
     prediction: { mode: 'INOP', ways: 2 } as Partial<RunSpec>,
     /** The cache ways that a process needs for a slowdown target, and the tenant's limit on ways. */
-    ...{ neededWays: 4 as number | null, wayLimit: null as number | null },
+    neededWays: 4 as number | null,
+    wayLimit: null as number | null,
     /** The cache ways that each block's processes count as, by instance id. */
     counted: new Map<string, number>(),
     /** The resources that the scheduler has been told to hold, by instance id. */

@@ -19,11 +19,22 @@ import { blockOn, offerOf } from '../../../../support/builders/scheduling.ts';
 import { assignment, spec, TASK } from '../../cluster/state/fixtures.ts';
 
 const candidate = (changes: Partial<Candidate> = {}): Candidate => ({
-  ...{ cpus: 4, held: 0, useful: 8, load: 0, sustainedLoad: 0, standingLoad: 0, isEntry: false },
+  cpus: 4,
+  held: 0,
+  useful: 8,
+  load: 0,
+  sustainedLoad: 0,
+  standingLoad: 0,
+  isEntry: false,
   ...changes,
 });
 const use = (changes: Partial<FunctionUse>): FunctionUse => ({
-  ...{ taskId: TASK.id, domain: 0, cpuShare: null, cpus: 0, memoryBytes: null, samples: [] },
+  taskId: TASK.id,
+  domain: 0,
+  cpuShare: null,
+  cpus: 0,
+  memoryBytes: null,
+  samples: [],
   ...changes,
 });
 
@@ -71,8 +82,15 @@ test('a new process budget is four times the need if the node can use that, or e
 
 test('a process budget is removed, drained or released exactly when its time limit is reached', () => {
   const busy: Situation = {
-    ...{ state: 'active', mustLeave: false, silentMs: 0, unusedMs: 0, activeMs: 0, idleTimeoutMs: 9000 },
-    ...{ isAllocated: false, isExcess: false, isContended: false },
+    state: 'active',
+    mustLeave: false,
+    silentMs: 0,
+    unusedMs: 0,
+    activeMs: 0,
+    idleTimeoutMs: 9000,
+    isAllocated: false,
+    isExcess: false,
+    isContended: false,
   };
   for (const [changes, action] of [
     [{ silentMs: 4999, activeMs: 3000, unusedMs: 9000 }, null],

@@ -107,7 +107,8 @@ test('a quota that is set during a burst of calls limits the concurrent calls', 
 });
 
 test('until every member is upgraded, the Raft log gets only records that an older node understands', async () => {
-  const [f, g] = [handlerTask('f'), { ...handlerTask('g'), maxRunning: 1 }];
+  const f = handlerTask('f');
+  const g = { ...handlerTask('g'), maxRunning: 1 };
   const { burst, within, stateStore, apply, pass } = cluster([f, g], { level: 3 });
   assert.deepEqual(await within(1500, Promise.all([burst(f, 10, 1000), burst(g, 2, 10)])), [
     ['value'],
@@ -142,7 +143,8 @@ test("a function's concurrency limit bounds its calls through all routers", asyn
 });
 
 test('a function is served while runs occupy every CPU', async () => {
-  const [f, g] = [handlerTask('f'), reserving(handlerTask('g'))];
+  const f = handlerTask('f');
+  const g = reserving(handlerTask('g'));
   const { call, within, scheduler, states } = cluster([f, g], ONE_CPU);
   await scheduler.admit(spec('r'));
   assert.deepEqual(
@@ -168,14 +170,13 @@ test('a busy function with reserved CPU and a backlog of runs take turns', async
 });
 
 test('tenants share a scarce CPU by weight', async () => {
-  const [a, b] = [
-    { ...reserving(handlerTask('f')), tenant: 'a' },
-    { ...reserving(handlerTask('g')), tenant: 'b' },
-  ];
+  const a = { ...reserving(handlerTask('f')), tenant: 'a' };
+  const b = { ...reserving(handlerTask('g')), tenant: 'b' };
   const { load, pass, tenant } = cluster([a, b], ONE_CPU);
   tenant('a', { runs: 5 }, 3);
   tenant('b', { runs: 5 });
-  const [ofA, ofB] = [load(a, 2), load(b, 2)];
+  const ofA = load(a, 2);
+  const ofB = load(b, 2);
   await pass(55_000);
   assert.equal(Math.round(ofA.length / ofB.length), 3, `${ofA.length} and ${ofB.length}`);
 });

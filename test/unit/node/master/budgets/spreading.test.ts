@@ -12,7 +12,13 @@ import { NODE_A, NODE_B } from '../runs/scheduling-fixture.ts';
 import { masterRig } from './master-rig.ts';
 
 const useOf = (taskId: string, cpus: number) => ({
-  ...{ taskId, cpus, domain: 0, cpuShare: 0.01, memoryBytes: null, samples: [], processes: 100 },
+  taskId,
+  cpus,
+  domain: 0,
+  cpuShare: 0.01,
+  memoryBytes: null,
+  samples: [],
+  processes: 100,
 });
 
 /** Starts `f` on node `a` with this many calls, and then adds node `b`. Each node has two CPUs. */

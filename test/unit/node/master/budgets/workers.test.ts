@@ -167,10 +167,8 @@ test("a worker counts as one way of its tenant's limit", async () => {
 
 test('process types share a limit in turns', () => {
   const limits = [{ name: 'quota', processes: 5 }];
-  const [many, few] = [
-    { key: 'many', taskId: 'a', count: 9, limits },
-    { key: 'few', taskId: 'b', count: 1, limits },
-  ];
+  const many = { key: 'many', taskId: 'a', count: 9, limits };
+  const few = { key: 'few', taskId: 'b', count: 1, limits };
   const { start, limited } = planWorkers([many, few], []);
   assert.deepEqual(
     [start.map(({ key }) => key), [...limited]],

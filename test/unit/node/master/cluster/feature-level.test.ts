@@ -126,7 +126,8 @@ test('a cluster records its initial feature level, also in snapshots, only if it
     for (const level of levels) stateStore.applyDecoded({ type: 'feature-level', level, members: [] }, 0);
     return stateStore;
   };
-  const [fresh, restored] = [raised(new StateStore(), 4), new StateStore()];
+  const fresh = raised(new StateStore(), 4);
+  const restored = new StateStore();
   copy(fresh, restored);
   assert.deepEqual([fresh.foundedLevel, restored.foundedLevel], [4, 4]);
   copy(raised(new StateStore(), 3, 4), restored);

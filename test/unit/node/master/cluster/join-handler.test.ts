@@ -238,7 +238,8 @@ test('a removed member cannot rejoin with an old proof or an old token', async (
 
 test('a token rotation during a join invalidates the old token, and the new token works at once', async () => {
   const { send, apply } = setUp();
-  const [begun, next] = [joinRequest(FRIEND, row(STRANGER)), 'the next join token'];
+  const begun = joinRequest(FRIEND, row(STRANGER));
+  const next = 'the next join token';
   apply({ type: 'join-token-put', token: joinTokenOf(next), replaces: tokenId(TOKEN) });
   assert.equal(await send(FRIEND, begun), 'REVOKED');
   assert.equal(await send(FRIEND, joinRequest(FRIEND, row(STRANGER), next)), 'ok');

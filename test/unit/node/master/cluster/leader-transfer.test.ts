@@ -31,7 +31,11 @@ function setUp() {
   ]);
   const status: ConsensusStatus = {
     ...emptyStatus(A),
-    ...{ role: 'leader', leader: A, ready: true, lastIndex: 9, progress },
+    role: 'leader',
+    leader: A,
+    ready: true,
+    lastIndex: 9,
+    progress,
     configuration: { voters: [A, B, C], learners: [L] },
   };
   const asked: NodeId[] = [];

@@ -19,7 +19,8 @@ test('dependencies are installed once per tenant, lock file and platform', async
 test('the previous version stays live during a build and after the build fails', async (t) => {
   const { deploy, build, stateStore } = setUp(t);
   await deploy('');
-  const [live, before] = [stateStore.taskNamed('f'), stateStore.tasks()];
+  const live = stateStore.taskNamed('f');
+  const before = stateStore.tasks();
   const failing = deploy('numpy');
   await build('lock');
   assert.deepEqual([stateStore.taskNamed('f'), stateStore.taskNamed('f@2')], [live, undefined]);

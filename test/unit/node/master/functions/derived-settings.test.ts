@@ -21,7 +21,8 @@ async function planOf(t: TestContext, files: Record<string, string>, config: Fun
   const { functions, store, apply, systems } = setUp(t);
   systems.a = 'node-24-x86_64-glibc2.36';
   apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: [] });
-  const [sha256, tenant] = [store(files), 'default'];
+  const sha256 = store(files);
+  const tenant = 'default';
   apply({ type: 'file-put', file: { tenant, sha256, size: 1, uploadedAtMs: 0 } });
   const plan = await functions.service.plan({
     tenant,

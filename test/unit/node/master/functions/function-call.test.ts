@@ -74,7 +74,8 @@ test('no input size is guessed for a handler that was profiled without a size, a
 });
 
 test('a profile without an input size predicts a call unless both the call and another profile have a size', () => {
-  const [unsized, sized] = [{ inputSize: 0, unsized: true } as const, { inputSize: 1000 }];
+  const unsized = { inputSize: 0, unsized: true } as const;
+  const sized = { inputSize: 1000 };
   const sizes = (...profiles: (typeof sized)[]) => [null, 0, 7].map((size) => predictedSize(profiles, size));
   assert.deepEqual(sizes(), [null, 0, 7]);
   assert.deepEqual(sizes(sized), [null, null, 7]);

@@ -124,7 +124,8 @@ test('a one-off command is submitted once, and moves to another node only if it 
     const run = await functions.exec({ task, argv, idempotencyKey, timeLimitMs: null });
     return run.ok ? run.value.spec.id : run.error.code;
   };
-  const [one, two] = [await exec(['ls'], '1'), await exec(['ls'], '2')];
+  const one = await exec(['ls'], '1');
+  const two = await exec(['ls'], '2');
   assert.deepEqual(stateStore.run(one)?.spec.needs, { memoryBytes: 2 ** 28 });
   assert.deepEqual(
     [await exec(['ls'], '1'), await exec(['rm'], '1'), await exec([''], '3'), await exec(['ls'], '4', TASK)],

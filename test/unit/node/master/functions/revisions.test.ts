@@ -13,7 +13,10 @@ async function withEarlyVersion(t: TestContext) {
   await world.deploy('');
   const live = () => stateStore.taskNamed('f') ?? assert.fail();
   const requestOf = (changes: SettingsPatch, more: Partial<UpdateRequest> = {}): UpdateRequest => ({
-    ...{ tenant: 'default', name: 'f', mayKeepSecrets: true, changes },
+    tenant: 'default',
+    name: 'f',
+    mayKeepSecrets: true,
+    changes,
     ...more,
   });
   const update = async (...request: Parameters<typeof requestOf>) => {

@@ -110,7 +110,8 @@ describe('the versions that a function accepts', () => {
     assert.ok(inspected.ok && inspected.value.runtimeChoice);
     const choice = inspected.value.runtimeChoice;
     assert.ok(checkOffered(choice, [nodeWith('3.11.2'), nodeWith('3.11.2', '3.14.0')]).ok);
-    const [refused, empty] = [checkOffered(choice, [nodeWith('3.11.2')]), checkOffered(choice, [])];
+    const refused = checkOffered(choice, [nodeWith('3.11.2')]);
+    const empty = checkOffered(choice, []);
     assert.ok(!refused.ok && !empty.ok);
     assert.deepEqual([refused.error.code, empty.error.code], ['UNPROCESSABLE', 'UNAVAILABLE']);
     for (const value of ['pyproject.toml', '3.11.2', 'uv python install 3.13'])

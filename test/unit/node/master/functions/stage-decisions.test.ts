@@ -241,7 +241,8 @@ function inspect(files: Readonly<Record<string, string>>, config: object = {}) {
 }
 
 test('a build gets the named runtime, or else Python if the source has its handler or its dependencies', async () => {
-  const [python, needs] = [{ 'app.py': 'def handler(event): pass' }, { 'requirements.txt': 'flask' }];
+  const python = { 'app.py': 'def handler(event): pass' };
+  const needs = { 'requirements.txt': 'flask' };
   for (const [files, config, expected] of [
     [{ Makefile: '' }, {}, /^node false f$/],
     [{ Makefile: '' }, { runtime: 'python3.11', name: 'g' }, /^python false g$/],

@@ -56,7 +56,12 @@ export function setUpStages(t: TestContext) {
   const last: { answer?: Answer<Deployed> } = {};
 
   return {
-    ...{ ...base, script, runs, secrets, end, requestFor },
+    ...base,
+    script,
+    runs,
+    secrets,
+    end,
+    requestFor,
     deploy: (...request: Parameters<typeof requestFor>) =>
       outline(functions.service.deploy(requestFor(...request))),
     update: (changes: SettingsPatch, more: object = {}) =>

@@ -13,7 +13,10 @@ function atLevel4(t: TestContext) {
   const { functions, stateStore } = world;
   world.apply({ type: 'feature-level', level: 4, members: [] });
   const requestOf = (changes: SettingsPatch, more: Partial<UpdateRequest> = {}): UpdateRequest => ({
-    ...{ tenant: 'default', name: 'f', mayKeepSecrets: true, changes },
+    tenant: 'default',
+    name: 'f',
+    mayKeepSecrets: true,
+    changes,
     ...more,
   });
   const update = async (...request: Parameters<typeof requestOf>) => {
@@ -117,7 +120,8 @@ test('concurrent updates all apply, and an update that a deployment overtakes fa
 
 test('an update keeps, replaces or removes each secret, and keeping a secret needs permission', async (t) => {
   const { deploy, update, live, functions } = atLevel4(t);
-  const [p, q] = [secretVariable('P', 'one'), secretVariable('Q', '')];
+  const p = secretVariable('P', 'one');
+  const q = secretVariable('Q', '');
   const file = { name: 'key', value: Uint8Array.of(1) };
   await deploy('', { config: { environment: { Q: 'plain' } }, more: { secrets: [p, file] } });
   assert.equal(await update({ cpus: 1 }, { mayKeepSecrets: false }), 'FORBIDDEN');

@@ -14,10 +14,19 @@ import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { assignment, finish, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
-const [A, B] = [peerId('a'), peerId('b')];
+const A = peerId('a');
+const B = peerId('b');
 const PROFILE: Profile = {
-  ...{ taskId: TASK.id, inputSize: 100, command: 'python3', profiler: 'cachegrind', note: null },
-  ...{ ways: 16, wayBytes: 1 << 20, cpuModel: 'test', node: A, measuredAtMs: 1 },
+  taskId: TASK.id,
+  inputSize: 100,
+  command: 'python3',
+  profiler: 'cachegrind',
+  note: null,
+  ways: 16,
+  wayBytes: 1 << 20,
+  cpuModel: 'test',
+  node: A,
+  measuredAtMs: 1,
   points: [{ ways: 16, seconds: [1] }],
 };
 
@@ -120,8 +129,14 @@ function setUp(backgroundProfiling: 'off' | 'idle' = 'idle') {
 
 describe('choosing a size for background profiling', () => {
   const done = (changes: Partial<RunSpec> = {}, result: Partial<RunResult> = {}): Run => ({
-    ...{ spec: spec('r', { inputSize: 1000, ...changes }), state: 'succeeded', error: null },
-    ...{ assignment: null, attempts: 1, startedAtMs: 1, finishedAtMs: 2, result: resultOf(result) },
+    spec: spec('r', { inputSize: 1000, ...changes }),
+    state: 'succeeded',
+    error: null,
+    assignment: null,
+    attempts: 1,
+    startedAtMs: 1,
+    finishedAtMs: 2,
+    result: resultOf(result),
   });
   const next = (
     runs: readonly Run[],

@@ -183,11 +183,17 @@ export class Bench {
         : null;
     const counter = bandwidth === undefined ? null : { last: 1, peak: 2 * bandwidth, mean: bandwidth };
     const cacheUse = {
-      ...{ samples: 2, occupancyBytes: null, localBandwidthBytesPerSecond: null },
+      samples: 2,
+      occupancyBytes: null,
+      localBandwidthBytesPerSecond: null,
       bandwidthBytesPerSecond: counter,
     };
     const outcome: RunResult = {
-      ...{ ...result, executionTimeNs: seconds * 1e9, measurement: read, enforcement, usage },
+      ...result,
+      executionTimeNs: seconds * 1e9,
+      measurement: read,
+      enforcement,
+      usage,
       cacheUse,
     };
     return succeed({ ...run, state, result: outcome, error });

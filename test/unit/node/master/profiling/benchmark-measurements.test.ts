@@ -50,11 +50,9 @@ describe('calibrating the cost of a simulated miss', () => {
   });
 
   test('miss cost calibration is skipped without resctrl, on a busy cache, or with only one execution', async () => {
-    const [unheld, busy, frugal] = [
-      new Bench({ a: CACHEGRIND }),
-      new Bench({ a: all }),
-      new Bench({ a: all }),
-    ];
+    const unheld = new Bench({ a: CACHEGRIND });
+    const busy = new Bench({ a: all });
+    const frugal = new Bench({ a: all });
     busy.domains = [{ ...DOMAIN, freeWays: 15 }];
     for (const bench of [unheld, busy, frugal]) {
       bench.execute = carryOut;

@@ -26,11 +26,19 @@ function advice(
 ) {
   const profile = profileOf({ taskId: 't', profiler, inputSize: 5, calls: 2 });
   const prediction: Prediction = {
-    ...{ mode: 'BENCHMARKED', slowdown, quantiles: [], tail: null, fullCacheSeconds: 1 },
+    mode: 'BENCHMARKED',
+    slowdown,
+    quantiles: [],
+    tail: null,
+    fullCacheSeconds: 1,
     ...(calibration && { calibration }),
   };
   return recommend({
-    ...{ task: TASK, inputSize: 5, maxSlowdown: null, profiles: [profile], enforced: true },
+    task: TASK,
+    inputSize: 5,
+    maxSlowdown: null,
+    profiles: [profile],
+    enforced: true,
     sensitivity: null,
     plan: (maxSlowdown) => ({
       mode: 'BENCHMARKED',

@@ -7,8 +7,16 @@ import { finish, spec, TASK } from '../../cluster/state/fixtures.ts';
 import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 
 const instance = (id: string, changes: Partial<Demand> = {}): Demand => ({
-  ...{ id, purpose: 'instance', taskId: TASK.id, command: 'python3', inputSize: 0, createdAtMs: 0 },
-  ...{ ways: 10, sensitive: true, pinnedTo: null, measure: null },
+  id,
+  purpose: 'instance',
+  taskId: TASK.id,
+  command: 'python3',
+  inputSize: 0,
+  createdAtMs: 0,
+  ways: 10,
+  sensitive: true,
+  pinnedTo: null,
+  measure: null,
   ...changes,
 });
 

@@ -12,7 +12,9 @@ import { NODE_A, NODE_B, notice, setUp } from './scheduling-fixture.ts';
 const MIB = 2 ** 20;
 const node = (id = NODE_A, changes: Partial<CapacityNotice> = {}): CapacityNotice => ({
   ...notice(id, 16, 2),
-  ...{ featureLevel: SUPPORTED_LEVEL, memoryBytes: 4000 * MIB, freeMemoryBytes: 3400 * MIB },
+  featureLevel: SUPPORTED_LEVEL,
+  memoryBytes: 4000 * MIB,
+  freeMemoryBytes: 3400 * MIB,
   ...changes,
 });
 

@@ -191,7 +191,8 @@ test('a pipelined run records a placement reason, and the ways chosen for the ca
     modelVersion: null,
   };
   await submit('ab', { choice, yields: true, inputSize: PROFILED_SIZE });
-  const [first, joined] = [stateStore.run('a'), stateStore.run('b')];
+  const first = stateStore.run('a');
+  const joined = stateStore.run('b');
   assert.ok(first && joined);
   assert.equal(joined.assignment?.choice?.needed, 2);
   assert.doesNotMatch(nodeReason(first) ?? '', /lane/);

@@ -21,7 +21,9 @@ const REPORT: AttemptReport = { ...FENCE, state: 'succeeded', result: null, erro
 
 const largeOutput = (byte: number) => ({ bytes: new Uint8Array(100_000).fill(byte), truncated: false });
 const largeReport = (byte: number, fence = FENCE): AttemptReport => ({
-  ...{ ...fence, state: 'succeeded', error: null },
+  ...fence,
+  state: 'succeeded',
+  error: null,
   result: { ...resultOf(), stdout: largeOutput(byte), stderr: largeOutput(byte + 100) },
 });
 

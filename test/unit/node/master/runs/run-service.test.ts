@@ -307,10 +307,8 @@ describe('a function of a tenant', () => {
     const unknown = await service.submit({ ...request, tenant: 'acme', idempotencyKey: 'k' });
     assert.ok(!unknown.ok && unknown.error.code === 'NOT_FOUND');
     apply({ type: 'task-create', task: OTHER });
-    const [ours, theirs] = [
-      await service.submit({ ...request, idempotencyKey: 'k' }),
-      await service.submit({ ...request, tenant: 'acme', idempotencyKey: 'k' }),
-    ];
+    const ours = await service.submit({ ...request, idempotencyKey: 'k' });
+    const theirs = await service.submit({ ...request, tenant: 'acme', idempotencyKey: 'k' });
     assert.ok(ours.ok && theirs.ok);
     assert.deepEqual([ours.value.spec.taskId, ours.value.spec.tenant], [TASK.id, undefined]);
     assert.deepEqual([theirs.value.spec.taskId, theirs.value.spec.tenant], ['theirs', 'acme']);

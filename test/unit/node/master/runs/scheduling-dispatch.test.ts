@@ -18,7 +18,9 @@ test("a dispatch carries the run's predicted slowdowns, so that the node can len
 });
 
 describe('a node that could not start a run', () => {
-  const [A, B, C] = [notice(NODE_A), notice(NODE_B), notice(peerId('node-c'))];
+  const A = notice(NODE_A);
+  const B = notice(NODE_B);
+  const C = notice(peerId('node-c'));
   /** Reports that the run cannot start on its node. Returns its next node, or null if it may not move. */
   const fails = async ({ stateStore, apply, scheduler }: ReturnType<typeof setUp>, id: string) => {
     const run = stateStore.run(id);

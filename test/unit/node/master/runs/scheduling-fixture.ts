@@ -18,7 +18,8 @@ import { FakeClock } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { stateWithTask } from '../../cluster/state/fixtures.ts';
 
-export const [NODE_A, NODE_B] = [peerId('node-a'), peerId('node-b')];
+export const NODE_A = peerId('node-a');
+export const NODE_B = peerId('node-b');
 
 export function notice(node: string, ways = 16, cpus = 4): CapacityNotice {
   const ids = Array.from({ length: cpus }, (_, i) => i);
@@ -72,21 +73,27 @@ export function setUp(
   const scheduler = new SchedulingLoop(
     { queueLimit: options.queueLimit ?? 10 },
     {
-      ...{
-        self: NODE_A,
-        consensus: { status: () => emptyStatus(NODE_A) },
-        stateStore,
-        statusCache,
-        dispatcher,
-        propose,
-      },
+      self: NODE_A,
+      consensus: { status: () => emptyStatus(NODE_A) },
+      stateStore,
+      statusCache,
+      dispatcher,
+      propose,
       expected: options.expected ?? (() => null),
-      ...{ term: () => 1, clock, random, logger: silentLogger },
+      term: () => 1,
+      clock,
+      random,
+      logger: silentLogger,
     },
   );
   const reconciler = new Reconciler({
-    ...{ stateStore, statusCache, dispatcher, call },
-    ...{ term: () => 1, clock, logger: silentLogger },
+    stateStore,
+    statusCache,
+    dispatcher,
+    call,
+    term: () => 1,
+    clock,
+    logger: silentLogger,
   });
   const dispatched = (): string[] =>
     calls.flatMap(({ to, request }) =>

@@ -29,7 +29,9 @@ describe('memory and CPUs that a run needs', () => {
   const GIB = 1024 ** 3;
   const nodeWithMemory = (node: string, more: Partial<CapacityNotice> = {}): CapacityNotice => ({
     ...notice(node),
-    ...{ memoryBytes: 10 * GIB, mostMemoryBytes: null, ...more },
+    memoryBytes: 10 * GIB,
+    mostMemoryBytes: null,
+    ...more,
   });
   const states = ({ stateStore }: ReturnType<typeof setUp>, ...ids: string[]) =>
     ids.map((id) => stateStore.run(id)?.assignment?.node ?? stateStore.run(id)?.state);

@@ -183,7 +183,8 @@ describe("a function's concurrency limit", () => {
     await scheduler.admit(spec('urgent', { ways: 1, priority: 9 }));
     await scheduler.admit(spec('free', { ways: 1, taskId: 'other' }));
     assert.deepEqual(running(), ['a', 'b', 'free']);
-    const [waiting, free] = [stateStore.run('c'), stateStore.run('free')];
+    const waiting = stateStore.run('c');
+    const free = stateStore.run('free');
     assert.ok(waiting && free);
     assert.match(scheduler.waitOf(waiting)?.why ?? '', /\b2 of 2\b.*\bsort\b/);
     assert.equal(scheduler.waitOf(free), null);

@@ -16,7 +16,8 @@ import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { assignment, finish, LLC, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
-const [A, B] = [peerId('node-a'), peerId('node-b')];
+const A = peerId('node-a');
+const B = peerId('node-b');
 const SECONDS = 10;
 
 /** Three runs of the function took ten seconds each, and a fourth is on node A. Each node fits one run. */
@@ -47,16 +48,16 @@ async function setUp(
   const propose = async (command: Parameters<typeof apply>[0]) => succeed(apply(command));
   const ids = ['s1', 's2', 's3'];
   const common = {
-    ...{
-      stateStore,
-      statusCache,
-      propose,
-      call,
-      clock,
-      logger: silentLogger,
-      secretService: emptySecretService,
-    },
-    ...{ self: A, term: () => 1, random: { next: () => 0.5, id: () => ids.shift() ?? 'none' } },
+    stateStore,
+    statusCache,
+    propose,
+    call,
+    clock,
+    logger: silentLogger,
+    secretService: emptySecretService,
+    self: A,
+    term: () => 1,
+    random: { next: () => 0.5, id: () => ids.shift() ?? 'none' },
   };
   const dispatcher = new Dispatcher({ ...common, slowdowns: () => null, memoryStallShare: () => 0 });
   const consensus = { status: () => emptyStatus(A) };
@@ -91,7 +92,10 @@ describe('a speculative attempt', () => {
     assert.equal(stateStore.run('r')?.rival, undefined);
     await pass(1);
     assert.deepEqual(stateStore.run('r')?.rival, {
-      ...{ runId: 's1', node: B, afterMs: 3_000 * SECONDS, expectedMs: 1_000 * SECONDS },
+      runId: 's1',
+      node: B,
+      afterMs: 3_000 * SECONDS,
+      expectedMs: 1_000 * SECONDS,
     });
     const sent = calls.map(({ to, request }) => request.type === 'dispatch' && [request.dispatch.runId, to]);
     assert.deepEqual(sent.slice(1), [['s1', B]]);
@@ -152,10 +156,16 @@ test("a run's usual duration comes from recent runs of its input size, or else o
   const timesOf = (...all: readonly number[]) =>
     all.map((seconds) => ({ seconds, ways: 1, llc: LLC, enforcement: 'unenforced' as const, atMs: 1 }));
   const ofSize = (inputSize: number, ...all: readonly number[]) => ({
-    ...{ taskId: TASK.id, command: 'c', inputSize, times: timesOf(...all), change: null },
+    taskId: TASK.id,
+    command: 'c',
+    inputSize,
+    times: timesOf(...all),
+    change: null,
   });
   const profileOf = (profiler: 'wallclock' | 'cachegrind') => ({
-    ...{ command: 'c', inputSize: 50, profiler },
+    command: 'c',
+    inputSize: 50,
+    profiler,
     points: [
       { ways: 1, seconds: [9, 8, 7] },
       { ways: 4, seconds: [2, 3, 4] },

@@ -15,7 +15,8 @@ test('a placement reason reads the same whether stored as text (below feature le
     await scheduler.admit(spec(`r${level}`, { requires: ['gpu'] }));
     return stateStore.run(`r${level}`) ?? assert.fail();
   };
-  const [before, after] = [await runAt(2), await runAt(3)];
+  const before = await runAt(2);
+  const after = await runAt(3);
   assert.deepEqual([before.assignment?.explanation, after.assignment?.reason], [undefined, undefined]);
   assert.deepEqual(after.assignment?.explanation, {
     node: stateStore.member(NODE_B)?.name,

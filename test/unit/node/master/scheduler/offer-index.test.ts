@@ -85,8 +85,20 @@ test('the offer index finds the same best fit as a linear scan, also after alloc
 
 test("releasing all runs, in any order, restores a domain's original free capacity", () => {
   const quiet: DomainOffer = {
-    ...{ node: 'a', domain: 0, ways: 12, wayBytes: 1, freeWays: 12, cpus: 64, freeCpus: 64, minWays: 2 },
-    ...{ sharing: 0, yielding: 0, dedicated: 0, excessWays: 0, openWays: 12, isBusy: false },
+    node: 'a',
+    domain: 0,
+    ways: 12,
+    wayBytes: 1,
+    freeWays: 12,
+    cpus: 64,
+    freeCpus: 64,
+    minWays: 2,
+    sharing: 0,
+    yielding: 0,
+    dedicated: 0,
+    excessWays: 0,
+    openWays: 12,
+    isBusy: false,
   };
   fc.assert(
     fc.property(fc.array(fc.tuple(demand, fc.nat(5)), { maxLength: 30, size: 'max' }), (runs) => {
@@ -113,12 +125,23 @@ test("releasing all runs, in any order, restores a domain's original free capaci
 
 test('if no domain has all the cache ways a run wants, the run takes the free ways that meet its minimum', () => {
   const offerOf = (node: string, freeWays: number): DomainOffer => ({
-    ...{ node, domain: 0, ways: 12, wayBytes: 1, freeWays, cpus: 4, freeCpus: 4, minWays: 1, sharing: 0 },
+    node,
+    domain: 0,
+    ways: 12,
+    wayBytes: 1,
+    freeWays,
+    cpus: 4,
+    freeCpus: 4,
+    minWays: 1,
+    sharing: 0,
     isBusy: true,
   });
   const choice = { needed: 4, ways: 8, expectedSlowdown: 1, atMost: 1.05, maxSlowdown: 1.05 };
   const wanted: WayDemand = {
-    ...{ ways: 8, sensitive: true, pinnedTo: null, measure: null },
+    ways: 8,
+    sensitive: true,
+    pinnedTo: null,
+    measure: null,
     choice: { ...choice, model: 'm', modelVersion: null },
   };
   const index = new Offers([offerOf('a', 3), offerOf('b', 6), offerOf('c', 5)]);

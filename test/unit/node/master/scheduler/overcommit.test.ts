@@ -94,7 +94,8 @@ describe('when there are too few free ways', () => {
   test('a guaranteed run reclaims every way of best-effort runs and of the pool', () => {
     const pooled = specOf({ id: 'p', taskId: 'flat', ways: 1, sensitive: false });
     for (const others of [[pooled], [pooled, yielding('a', 'slope', 8), yielding('b', 'slope', 7)]]) {
-      const [current, older] = [new Domain(), new Domain(8, { isOlder: true })];
+      const current = new Domain();
+      const older = new Domain(8, { isOlder: true });
       for (const domain of [current, older]) domain.start(...others);
       assert.deepEqual(current.start(specOf({ id: 'c', ways: WAYS })), { c: WAYS });
       assert.deepEqual(current.start(specOf({ id: 'd', ways: 1 })), {});

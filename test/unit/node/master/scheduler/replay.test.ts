@@ -15,7 +15,13 @@ const FREE: ReplayDependencies = {
   stateStore: { task: () => TASK, maxRunning: () => null },
 };
 const domain = (node: string, ways = 16, cpus = 8): DomainOffer => ({
-  ...{ node, domain: 0, ways, freeWays: ways, wayBytes: 1, cpus, freeCpus: cpus },
+  node,
+  domain: 0,
+  ways,
+  freeWays: ways,
+  wayBytes: 1,
+  cpus,
+  freeCpus: cpus,
 });
 /** One run arrives per second. Each takes two seconds and a whole domain. */
 const steady = (count: number, changes: Partial<RunSpec> = {}): readonly PastRun[] =>

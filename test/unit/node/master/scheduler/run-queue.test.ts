@@ -112,7 +112,8 @@ const numberOf = ({ spec }: Run): number => Number(spec.id.slice(1));
 
 function inOrder(one: Run, other: Run): number {
   const urgency = (other.spec.priority ?? 0) - (one.spec.priority ?? 0);
-  const [soon, later] = [one.spec.startByMs ?? 1e9, other.spec.startByMs ?? 1e9];
+  const soon = one.spec.startByMs ?? 1e9;
+  const later = other.spec.startByMs ?? 1e9;
   return urgency || soon - later || numberOf(one) - numberOf(other);
 }
 
@@ -161,10 +162,8 @@ test('within a tenant, guaranteed runs follow priorities and deadlines, and prec
 });
 
 test('guaranteed runs gain their tenant nothing over another tenant', () => {
-  const [a, b] = [
-    { ...BEST_EFFORT, tenant: 'a' },
-    { ...GUARANTEED, tenant: 'b' },
-  ];
+  const a = { ...BEST_EFFORT, tenant: 'a' };
+  const b = { ...GUARANTEED, tenant: 'b' };
   assert.deepEqual(queueOf({ a1: a, a2: a, b1: b, b2: b }).startAll(), ['a1', 'b1', 'a2', 'b2']);
 });
 

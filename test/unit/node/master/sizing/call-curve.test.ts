@@ -42,13 +42,16 @@ function blockWith(changes: Partial<RunSpec>) {
     predictor: new MeasuredPredictor(),
   });
   const dispatcher = new Dispatcher({
-    ...{ stateStore, statusCache, clock, logger, secretService: emptySecretService, term: () => 1 },
-    ...{
-      propose: () => assert.fail(),
-      call: () => assert.fail(),
-      slowdowns: () => null,
-      memoryStallShare: () => 0,
-    },
+    stateStore,
+    statusCache,
+    clock,
+    logger,
+    secretService: emptySecretService,
+    term: () => 1,
+    propose: () => assert.fail(),
+    call: () => assert.fail(),
+    slowdowns: () => null,
+    memoryStallShare: () => 0,
     interference: (...run) => planner.interference(...run),
     callCurve: (...block) => planner.callCurve(...block),
   });

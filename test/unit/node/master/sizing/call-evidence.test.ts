@@ -20,7 +20,9 @@ const samples = (count: number, cpuMs: number, cache: Partial<CallSample['cache'
   Array.from(
     { length: count },
     (): CallSample => ({
-      ...{ inputSize, cpuMs, wasAlone: true },
+      inputSize,
+      cpuMs,
+      wasAlone: true,
       cache: { class: 'guaranteed', ways: 4, mask: null, enforcement: 'enforced', ...cache },
     }),
   );

@@ -272,8 +272,13 @@ test('a dispatch carries slowdowns only if they are known and more cache ways wo
   const slowdown = Array.from({ length: 16 }, (_, index) => (index < 8 ? 2 - index / 8 : 1));
   predictor.prediction = { mode: 'BENCHMARKED', slowdown, quantiles: [], fullCacheSeconds: 1 };
   const choice = {
-    ...{ needed: 4, ways: 4, expectedSlowdown: 1.6, atMost: 1.6, maxSlowdown: 2 },
-    ...{ model: 'test', modelVersion: null },
+    needed: 4,
+    ways: 4,
+    expectedSlowdown: 1.6,
+    atMost: 1.6,
+    maxSlowdown: 2,
+    model: 'test',
+    modelVersion: null,
   };
   const slowdownsOf = (profiler: Profile['profiler'], ways: number, more: Partial<RunSpec> = {}) => {
     const { apply, planner } = setUp(predictor);

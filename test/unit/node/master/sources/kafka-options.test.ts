@@ -42,7 +42,8 @@ test('newer settings are refused until every node knows them, and a start in the
 
 test('a client certificate needs TLS and its own key, without a passphrase', { skip: noCertificates }, () => {
   using authority = new Authority();
-  const [own, other] = [authority.issue(), authority.issue()];
+  const own = authority.issue();
+  const other = authority.issue();
   const problem = (key: string | undefined, tls = true) => {
     const pair = {
       KAFKA_CLIENT_CERTIFICATE: readFileSync(own.certFile, 'utf8'),

@@ -36,12 +36,10 @@ export function setUp(level = 5) {
   const { stateStore } = state;
   let ids = 0;
   const dependencies = {
-    ...{
-      stateStore,
-      clock: new FakeClock(),
-      statusCache: { get: () => undefined },
-      random: { id: () => ['jobs', 'more'][ids++] ?? 'x' },
-    },
+    stateStore,
+    clock: new FakeClock(),
+    statusCache: { get: () => undefined },
+    random: { id: () => ['jobs', 'more'][ids++] ?? 'x' },
     propose: async (command: Parameters<typeof state.apply>[0]) => succeed(state.apply(command)),
     async checkSource({ credentials }: { credentials: object }) {
       world.checked.push(credentials);

@@ -90,7 +90,8 @@ test('a source moves or grows only if all its consumers agree, and only to a spa
     return place(placedOn([...'ab'], 0), { settings, candidates: [...candidates], reportOf, nowMs: move })
       .nodes;
   };
-  const [lost, busy] = [{ state: 'disconnected' }, { backlog: { messages: 21, partitions: 9 } }];
+  const lost = { state: 'disconnected' };
+  const busy = { backlog: { messages: 21, partitions: 9 } };
   assert.deepEqual([nodesAfter('abc', {}, busy), nodesAfter('', {}, {})], [[...'abc'], []]);
   for (const [candidates, a, b] of [
     ['ab', lost, lost],

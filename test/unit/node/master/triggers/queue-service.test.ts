@@ -77,8 +77,12 @@ test('a failed message goes to the dead-letter queue, or is rejected without one
     await pass();
     assert.deepEqual(events, expected);
     assert.deepEqual(status(), {
-      ...{ state: 'consuming', error: null, inProgress: 1 },
-      ...{ succeeded: 1, deadLettered: 1, lastFailure: 'run run1 failed' },
+      state: 'consuming',
+      error: null,
+      inProgress: 1,
+      succeeded: 1,
+      deadLettered: 1,
+      lastFailure: 'run run1 failed',
     });
   }
 });

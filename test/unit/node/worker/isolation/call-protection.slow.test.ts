@@ -61,7 +61,9 @@ test('a call without neighbours is not polled, and work that begins during it is
 
 test('a pause ends when the neighbour is idle or stopped, the call dies, or the operator turns it off', async () => {
   const { start, pass, node } = modelNode();
-  const [idle, stopped, other] = [start('call', 1), start('call', 1), start('call', 1)];
+  const idle = start('call', 1);
+  const stopped = start('call', 1);
+  const other = start('call', 1);
   const call = start('call', 1, SENSITIVE);
   idle.end();
   stopped.process.markStopping();
@@ -79,7 +81,8 @@ test('a pause ends when the neighbour is idle or stopped, the call dies, or the 
 test('a neighbour that hardly computes is not paused, but one that computes in rare bursts is', async () => {
   const { start, pass } = modelNode();
   const call = start('call', 0, SENSITIVE);
-  const [waiting, bursty] = [start('call', 0.004), start('call', 0.08)];
+  const waiting = start('call', 0.004);
+  const bursty = start('call', 0.08);
   await pass(500);
   call.process.begin('call');
   assert.deepEqual([waiting.isPaused, bursty.isPaused], [false, true]);
@@ -164,10 +167,8 @@ test('a time limit excludes the pauses since it began, and may exceed the range 
 
 test('a benchmark is not paused', () => {
   const { start } = modelNode();
-  const [benchmark, build] = [
-    start('reserved', 1, { measure: { profiler: 'resctrl', ways: 3, wayBytes: 1 } }),
-    start('reserved', 1),
-  ];
+  const benchmark = start('reserved', 1, { measure: { profiler: 'resctrl', ways: 3, wayBytes: 1 } });
+  const build = start('reserved', 1);
   start('call', 1, SENSITIVE);
   assert.deepEqual([benchmark.isPaused, build.isPaused], [false, true]);
 });

@@ -97,7 +97,8 @@ test('a program in a hidden path is not started, even if all users can reach it'
 test('only the first matching class of owner, group and others decides whether a user reaches a path', async () => {
   await using places = await install(0o705);
   const tool = join(places.app, 'bin/tool');
-  const [uid = 0, gid = 0] = [process.geteuid?.(), process.getegid?.()];
+  const uid = process.geteuid?.() ?? 0;
+  const gid = process.getegid?.() ?? 0;
   assert.equal(reach(tool, ANYBODY), tool);
   assert.equal(reach(tool, { uid: uid + 1, gid }), null, 'the group has no permission');
   await chmod(join(places.root, 'home'), 0o710);

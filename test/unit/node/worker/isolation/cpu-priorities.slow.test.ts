@@ -41,7 +41,8 @@ test('priorities are reviewed less often only while that is slow more than once'
 describe('a best-effort run', () => {
   test('a best-effort run has low priority until 30 s after the last call', async () => {
     const { start, pass } = modelNode();
-    const [run, reserved] = [start('best-effort', 1), start('reserved', 0)];
+    const run = start('best-effort', 1);
+    const reserved = start('reserved', 0);
     await pass(1000);
     assert.deepEqual([run.isLow, run.samples], [false, 0]);
     const call = start('call', 0);
@@ -121,7 +122,8 @@ describe('a best-effort run', () => {
 
   test('a process that serves calls keeps its normal priority if lowering it would be permanent', async () => {
     const { start, pass } = modelNode({ canRaise: false });
-    const [call, run] = [start('call', 0), start('best-effort', 0)];
+    const call = start('call', 0);
+    const run = start('best-effort', 0);
     call.end();
     call.process.begin('best-effort');
     await pass(1000);
@@ -155,7 +157,8 @@ for (const canRaise of [true, false]) {
 
     test('best-effort runs take only the CPU they can use, and only from a tenant above its share', async () => {
       const { start, many, cpusOf } = modelNode({ cpus: 16, canRaise });
-      const [greedy, modest] = [many(40, 'call', 1, tenant('a')), start('call', 1, tenant('c'))];
+      const greedy = many(40, 'call', 1, tenant('a'));
+      const modest = start('call', 1, tenant('c'));
       const [ofRun = 0, ofCalls = 0] = await cpusOf(
         [start('best-effort', 1, tenant('b'))],
         [...greedy, modest],
@@ -167,7 +170,8 @@ for (const canRaise of [true, false]) {
 
     test('calls that were throttled for best-effort runs get normal priority when those runs end', async () => {
       const { start, pass } = modelNode({ cpus: 1, canRaise });
-      const [call, run] = [start('call', 9, tenant('a')), start('best-effort', 1, tenant('b'))];
+      const call = start('call', 9, tenant('a'));
+      const run = start('best-effort', 1, tenant('b'));
       await pass(5000);
       assert.ok(call.changes > 0);
       run.exit();
@@ -293,7 +297,8 @@ test('calls with a target that fill the CPUs lose their priority over the host, 
 
 test('where the daemon cannot be raised, other work is lowered beside calls with a target, unless the host is busy', async () => {
   const { start, pass, node, domain, addProgram } = modelNode({ canRaiseDaemon: false });
-  const [other, call] = [start('call', 1), start('call', 0, TARGET)];
+  const other = start('call', 1);
+  const call = start('call', 0, TARGET);
   assert.deepEqual([domain.hasTargets, node.changes], [true, 1]);
   const host = addProgram(0);
   for (const [demand, nices] of [

@@ -271,8 +271,12 @@ describe('the sandbox', () => {
     try {
       await symlink('/bin/sh', join(directory, 'sh'));
       const place = {
-        ...{ directory: join(directory, 'work'), openDirectory: join(directory, 'open'), hidden: [] },
-        ...{ searchPath: directory, tag: 'test', claimsDirectory: join(directory, 'uids') },
+        directory: join(directory, 'work'),
+        openDirectory: join(directory, 'open'),
+        hidden: [],
+        searchPath: directory,
+        tag: 'test',
+        claimsDirectory: join(directory, 'uids'),
       };
       const options = { runAs: null, sandbox: 'on', sandboxNetwork: false, limits: UNLIMITED } as const;
       await assert.rejects(

@@ -33,7 +33,12 @@ function machine(t: TestContext, answers: unknown[], changes = {}, { parts = {},
       program: string[],
       access?: RunAccess,
     ) => ({
-      ...{ user, own, directory, access, script: program.slice(2).join(' '), owner: statSync(directory).uid },
+      user,
+      own,
+      directory,
+      access,
+      script: program.slice(2).join(' '),
+      owner: statSync(directory).uid,
       files: readdirSync(directory, { recursive: true }).sort().join(' '),
     }),
     launcher: {
@@ -55,7 +60,10 @@ function machine(t: TestContext, answers: unknown[], changes = {}, { parts = {},
     dependencies: { logger: { ...silentLogger, error } },
   } as unknown as ProbeContext;
   return {
-    ...{ path, at, started, error },
+    path,
+    at,
+    started,
+    error,
     probe: (groupFile?: string) => probeIsolation(isolator, context, groupFile),
     lacks: () => probeLacks(isolator, context),
   };

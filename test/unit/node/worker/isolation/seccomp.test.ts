@@ -59,7 +59,9 @@ describe('the assembler', () => {
 
 const ALLOWED = 0x7fff_0000;
 const refused = (errno: number) => 0x0005_0000 | errno;
-const [EPERM, ENOSYS, EAFNOSUPPORT] = [refused(1), refused(38), refused(97)];
+const EPERM = refused(1);
+const ENOSYS = refused(38);
+const EAFNOSUPPORT = refused(97);
 const AUDIT = { x64: 0xc000_003e, arm64: 0xc000_00b7 } as const;
 /** read, write, openat, execve, exit_group, futex, mmap, kill, prlimit64, memfd_create. */
 const USUAL = {
@@ -83,7 +85,9 @@ for (const architecture of ['x64', 'arm64'] as const satisfies Architecture[]) {
 
     test('the seccomp filter allows creating processes and threads, but not namespaces', () => {
       const { clone, clone3, unshare } = CONDITIONAL_CALLS;
-      const [SIGCHLD, THREAD, FILES] = [17, 0x3d_0f00, 0x400];
+      const SIGCHLD = 17;
+      const THREAD = 0x3d_0f00;
+      const FILES = 0x400;
       for (const flags of [SIGCHLD, THREAD]) assert.equal(verdict(clone[architecture], flags), ALLOWED);
       assert.equal(verdict(unshare[architecture], FILES), ALLOWED);
       for (const space of [

@@ -20,7 +20,8 @@ async function withClaims(
 ): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), name));
   const open = () => new UidClaims({ directory, searchPath: process.env.PATH ?? '' });
-  const [mine, others] = [open(), open()];
+  const mine = open();
+  const others = open();
   try {
     await task({ mine, others, directory });
   } finally {

@@ -17,7 +17,9 @@ test('a request for uids limits the daemons of the same range, is answered once,
   const clock = new FakeClock(1e12);
   const open = (first: number) =>
     new UidSharing({ range: { first, last: first + 9 }, directory: directory.path }, clock);
-  const [poor, rich, elsewhere] = [open(1000), open(1000), open(1010)];
+  const poor = open(1000);
+  const rich = open(1000);
+  const elsewhere = open(1010);
   poor.request(2);
   assert.deepEqual([rich.allowance(8), poor.allowance(2), elsewhere.allowance(8)], [5, UNLIMITED, UNLIMITED]);
   clock.advance(1000);
@@ -37,7 +39,8 @@ test('a request for uids is renewed once a second, read four times a second, and
   using directory = scratch();
   const clock = FakeClock.at(0);
   const open = () => new UidSharing({ range: RANGE, directory: directory.path }, clock);
-  const [poor, rich] = [open(), open()];
+  const poor = open();
+  const rich = open();
   const posted = () => readdirSync(directory.path).map((name) => readlinkSync(directory.at(name)));
   clock.advance(5000);
   rich.allowance(20);

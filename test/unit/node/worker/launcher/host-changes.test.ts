@@ -38,8 +38,15 @@ function createHost({ privileged = true, hasOwnEtc = false } = {}) {
     : (LAUNCHER_PATH ?? '');
   const launcher = stack.use(new LauncherClient(path, silentLogger));
   const sandbox = new Sandbox({
-    ...{ program: null, network: false, filter: null, disablesUserNamespaces: false, privileged },
-    ...{ dropCapabilities: false, searchPath: '', hidden: [], root: at('work') },
+    program: null,
+    network: false,
+    filter: null,
+    disablesUserNamespaces: false,
+    privileged,
+    dropCapabilities: false,
+    searchPath: '',
+    hidden: [],
+    root: at('work'),
   });
   return {
     at,

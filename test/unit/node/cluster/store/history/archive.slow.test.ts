@@ -56,7 +56,8 @@ test('run records, pages, filters and totals are unchanged by archiving and by a
 
 test('the archive distinguishes run ids that have the same hash', async () => {
   const { end, tick, history } = setUp();
-  const [first, second] = ['r50007', 'r102831'] as const;
+  const first = 'r50007';
+  const second = 'r102831';
   assert.equal(hashOf(first), hashOf(second));
   end(first);
   await tick();
@@ -128,7 +129,11 @@ test('garbage collection keeps the blobs of archived runs until they expire', as
   const blobSync = quorumSync(
     { maxBytes: 1 },
     {
-      ...{ self: 'self', stateStore, clock, logger: silentLogger, caughtUp: () => true },
+      self: 'self',
+      stateStore,
+      clock,
+      logger: silentLogger,
+      caughtUp: () => true,
       blobStore: { ...blobStore, has, looksWhole: has, list, remove: async (sha256) => blobs.delete(sha256) },
       mesh: { peers: () => [], fetchBlob: () => assert.fail('there are no peers') },
       configuration: () => ({ voters: ['self'], learners: [] }),
