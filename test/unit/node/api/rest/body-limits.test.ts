@@ -1,11 +1,13 @@
 /** A 413 names the limit that applies to the request, and a remedy. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { MAX_JSON_BYTES } from '../../../../../node/api/rest/lambda/management/request-body.ts';
 import { MAX_RUN_EVENT_BYTES } from '../../../../../protocols/schema/async-event.ts';
 import { MAX_EVENT_BYTES } from '../../../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aPrincipal } from '../../../../support/builders/calls.ts';
 import { other, type Rest, sendRaw, startRest } from './harness.ts';
+import { startLambda } from './lambda-client.ts';
 
 const OPTIONS = { maxBodyBytes: 300_000, maxUploadBytes: 10_000_000, maxFileBytes: 20_000_000 };
 const HUGE = 30_000_000;
@@ -59,4 +61,12 @@ test('a node that forwards requests names the same limits', async () => {
     assert.equal(status, 413);
     assertNames(json.message, limit, remedy);
   }
+});
+
+test('only the Lambda operations that take code may exceed the limit of a JSON request', async () => {
+  await using lambda = await startLambda();
+  const body = { ZipFile: 'A'.repeat(MAX_JSON_BYTES) };
+  const isTooLarge = async (part: string) =>
+    (await lambda.send('PUT', `/2015-03-31/functions/f/${part}`, body)).status === 413;
+  assert.deepEqual([await isTooLarge('configuration'), await isTooLarge('code')], [true, false]);
 });

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Pacer } from '../../../../../node/base/lib/pacer.ts';
+import { FakeBackend } from './fake-backend.ts';
 import { aRun } from './fixtures.ts';
-import { startRest } from './harness.ts';
+import { nobodyTrusted, startRest } from './harness.ts';
 
 test('a large event reaches the backend as it was written, and is read in slices', async (t) => {
   await using rest = await startRest();
@@ -56,5 +57,16 @@ test("a tenant's request waits for the tenant's turn, and the operator's request
   assert.deepEqual(
     turn.calls.map((call) => call.arguments),
     [['acme']],
+  );
+});
+
+test('anonymous callers share a pace of their own, and not that of the operator', async (t) => {
+  await using rest = await startRest({}, new FakeBackend(), { trusts: nobodyTrusted });
+  const run = t.mock.method(Pacer.prototype, 'run').mock;
+  await rest.call('GET', '/healthz');
+  await rest.call('GET', '/files', undefined, rest.backend.addToken('o'.repeat(32), 'read'));
+  assert.deepEqual(
+    run.calls.map(({ arguments: [tenant] }) => tenant),
+    ['', null],
   );
 });

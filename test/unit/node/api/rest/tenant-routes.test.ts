@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Accounts } from '../../../../../node/calls/gateway/child/accounts.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { nobodyTrusted, startRest } from './harness.ts';
@@ -55,4 +56,36 @@ test("a tenant's token reads only the failed deployments of its tenant", async (
     ['acme'],
   );
   assert.deepEqual([(await get('/acme')).status, (await get('/other')).status], [200, 404]);
+});
+
+test('the audit trail names the tenant of an object, unless it is the default tenant', async () => {
+  await using rest = await startRest();
+  for (const tenant of ['acme', 'default'])
+    await rest.call('DELETE', '/webhooks/ci', undefined, { 'fsched-tenant': tenant });
+  assert.deepEqual(
+    rest.backend.auditEvents.map(({ subject }) => subject),
+    ['acme/ci', 'ci'],
+  );
+});
+
+test("an update may keep a function's secrets only with the scope operate", async (t) => {
+  await using rest = await startRest();
+  const deploy = t.mock.method(rest.backend, 'deploy').mock;
+  for (const scope of ['submit', 'operate'] as const)
+    await rest.call('PATCH', '/functions/f', {}, rest.backend.addToken(scope.repeat(8), scope));
+  assert.deepEqual(
+    deploy.calls.map(({ arguments: [request] }) => 'mayKeepSecrets' in request && request.mayKeepSecrets),
+    [false, true],
+  );
+});
+
+test("a gateway charges a relayed request to its token's tenant", async (t) => {
+  await using rest = await startRest();
+  const accountOf = t.mock.method(Accounts.prototype, 'of').mock;
+  rest.backend.bound = 'acme';
+  await rest.call('GET', '/files', undefined, rest.backend.addToken('a'.repeat(32), 'read'));
+  assert.deepEqual(
+    accountOf.calls.map((call) => call.arguments),
+    [[{ tenant: 'acme', hasTarget: false }]],
+  );
 });
