@@ -44,3 +44,8 @@ test('lines without a CR and padded chunk sizes are accepted', () => {
   const padded = parse('HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n4  \r\nbody\r\n0\r\n\r\n');
   assert.deepEqual([padded.events, padded.problem], [[200, '', 'body', 'end'], null]);
 });
+
+test('the end of the connection does not complete a body that lacks bytes or its last chunk', () => {
+  for (const framing of ['content-length: 5\r\n\r\n', 'transfer-encoding: chunked\r\n\r\n4\r\n'])
+    assert.equal(parse(`HTTP/1.1 200 OK\r\n${framing}body`).events.at(-1), 'body', framing);
+});

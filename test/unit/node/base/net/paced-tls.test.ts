@@ -81,3 +81,24 @@ test('a ClientHello that spans two records waits too', { skip: noCertificates },
   proceed();
   await once(client, 'secureConnect');
 });
+
+test('nothing is read from a client whose handshake waits', { skip: noCertificates }, async (t) => {
+  const greet = await listen(t);
+  const dialed = Promise.withResolvers<Socket>();
+  const waiting = await greet({}, (port) => {
+    const socket = connectTcp(port, '127.0.0.1');
+    dialed.resolve(socket);
+    return socket;
+  });
+  const { bytesRead } = waiting.raw;
+  const sender = await dialed.promise;
+  await new Promise((written) => sender.write(Buffer.alloc(1000), written));
+  // The server has polled its sockets by the time that it sees a later hello.
+  const later = await greet();
+  for (const { client, socket } of [waiting, later])
+    t.after(() => {
+      client.destroy();
+      socket.destroy();
+    });
+  assert.equal(waiting.raw.bytesRead, bytesRead);
+});

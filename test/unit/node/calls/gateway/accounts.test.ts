@@ -17,3 +17,14 @@ test('turns are short while calls with a target share the loop with another acco
   assert.equal(isShortAfter(1, 'a'), false);
   assert.deepEqual([isShortAfter(0, 'a', true), isShortAfter(RECENT_MS, 'a', true)], [true, false]);
 });
+
+test('a pause stops ordinary traffic and anonymous handshakes, but not calls with a target or arrivals', () => {
+  const accounts = idleAccounts(new FakeClock());
+  const ofTenant = (hasTarget: boolean) => accounts.of({ tenant: 'a', hasTarget });
+  const all = [ofTenant(false), accounts.handshakes, ofTenant(true), accounts.arrivals];
+  accounts.turns.pause();
+  assert.deepEqual(
+    all.map((account) => accounts.turns.mayRun(account)),
+    [false, false, true, true],
+  );
+});

@@ -64,6 +64,35 @@ describe('runtime protocol', () => {
     );
   });
 
+  test('a declined call is lost unread once, and no longer counts as executing', () => {
+    const unused = () => undefined;
+    const events: unknown[] = [];
+    const note = (event: unknown) => void events.push(event);
+    const session = new Session(
+      {
+        onReady: unused,
+        onRetire: () => note('retired'),
+        onExecuting: note,
+        onFault: note,
+        onOutput: unused,
+      },
+      'ready',
+    );
+    session.connect({ send: unused, drainOutput: unused, unreadBytes: () => 0 });
+    session.submit({
+      id: 'a',
+      event: Buffer.from('1'),
+      onSend: () => 5,
+      onOutput: unused,
+      onResponse: note,
+      onLost: note,
+    });
+    session.onResponse(Buffer.from('a retire 0\n'));
+    assert.deepEqual(events.splice(0), [1, 'retired', -1, 'unread']);
+    session.close();
+    assert.deepEqual(events, []);
+  });
+
   test('a large event is written after its header, without a copy', () => {
     const unused = () => undefined;
     const session = new Session(
