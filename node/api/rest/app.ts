@@ -271,6 +271,11 @@ function addHooks(app: App, context: AppContext, admit: Admission): void {
     return (await forwarder.forward(request, reply, payload as IncomingMessage)) ?? payload;
   });
 
+  // The client may have left while the request waited for its turn or for a master. A stream to it would never end.
+  app.addHook('preHandler', async ({ method }, reply) => {
+    if (isRead(method) && reply.raw.destroyed) reply.hijack();
+  });
+
   addKeyHooks(app);
   addAuditHook(app, context);
 

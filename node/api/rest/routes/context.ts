@@ -101,6 +101,7 @@ export const waitsWith =
 
 /** Returns a signal that aborts if the client disconnects before the response is complete. */
 export function clientSignal(reply: FastifyReply): AbortSignal {
+  if (reply.raw.destroyed) return AbortSignal.abort();
   const controller = new AbortController();
   reply.raw.once('close', () => {
     if (!reply.raw.writableFinished) controller.abort();

@@ -122,6 +122,7 @@ export function runRoutes(app: App, { backend, clock }: RouteContext): void {
       );
       // Bypass Fastify, because the headers must be sent even if the program has written nothing yet.
       reply.hijack();
+      if (reply.raw.destroyed) return void content.destroy();
       reply.raw.writeHead(200, {
         'content-type': isFramed ? FRAMES_TYPE : 'application/octet-stream',
         'x-accel-buffering': 'no',

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
+import { connect } from 'node:net';
 import { test } from 'node:test';
+import { RestMetrics } from '../../../../../node/api/rest/metrics.ts';
 import { Pacer } from '../../../../../node/base/lib/pacer.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { aRun } from './fixtures.ts';
@@ -69,4 +71,23 @@ test('anonymous callers share a pace of their own, and not that of the operator'
     run.calls.map(({ arguments: [tenant] }) => tenant),
     ['', null],
   );
+});
+
+test('a client that leaves before its turn holds no event stream', async (t) => {
+  await using rest = await startRest({ maxEventStreams: 4 });
+  rest.backend.bound = 'acme';
+  const token = rest.backend.addToken('a'.repeat(32), 'read');
+  const waiting = Promise.withResolvers<void>();
+  const closed = Promise.withResolvers<void>();
+  t.mock.method(RestMetrics.prototype, 'observeRequest', closed.resolve);
+  t.mock.method(Pacer.prototype, 'turn', () => {
+    waiting.resolve();
+    return closed.promise;
+  });
+  const socket = connect(rest.port, '127.0.0.1');
+  socket.write(`GET /events HTTP/1.1\r\nHost: localhost\r\nAuthorization: ${token.authorization}\r\n\r\n`);
+  await waiting.promise;
+  socket.resetAndDestroy();
+  await closed.promise;
+  assert.equal((await fetch(`${rest.url}/events`, { headers: token })).status, 200);
 });
