@@ -23,7 +23,7 @@ const assumedPeak = (domains: readonly LlcDomain[]): number =>
   20e9 * Math.sqrt(domains.reduce((sum, { cpus, cores }) => sum + (cores ?? cpus.length), 0));
 
 export interface TrafficSource {
-  readonly order: Pick<Dispatch, 'bandwidthBytesPerSecond' | 'pressure' | 'maxSlowdown'>;
+  readonly policy: Pick<Dispatch, 'bandwidthBytesPerSecond' | 'pressure' | 'maxSlowdown'>;
   readonly work: 'call' | 'reserved' | 'best-effort' | null;
   /** Also true while the process is paused. */
   isComputing(): boolean;
@@ -41,14 +41,14 @@ export interface TrafficLimitDependencies {
 }
 
 /** Work without a benchmark counts as 0, because pausing it blindly costs much throughput. */
-const trafficOf = ({ order }: TrafficSource): number =>
-  order.bandwidthBytesPerSecond ?? (order.pressure ?? 0) * STREAMING_BYTES_PER_SECOND;
+const trafficOf = ({ policy }: TrafficSource): number =>
+  policy.bandwidthBytesPerSecond ?? (policy.pressure ?? 0) * STREAMING_BYTES_PER_SECOND;
 
 const totalOf = (sources: readonly TrafficSource[]): number =>
   sources.reduce((sum, each) => sum + trafficOf(each), 0);
 
-const hasTarget = ({ work, order }: TrafficSource): boolean =>
-  work === 'call' && order.maxSlowdown !== undefined;
+const hasTarget = ({ work, policy }: TrafficSource): boolean =>
+  work === 'call' && policy.maxSlowdown !== undefined;
 
 export class TrafficLimit {
   readonly #sockets: readonly (readonly LlcDomain[])[];

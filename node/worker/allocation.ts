@@ -1,12 +1,11 @@
 /** The cache ways and the Unix user that an attempt holds on this node. */
-import type { Dispatch } from '../../protocols/schema/attempt.ts';
+
 import type { CacheUse } from '../../protocols/schema/run.ts';
 import type { Logger } from '../base/lib/ports.ts';
 import type { Lease, Partitions } from '../llc/partitions/types.ts';
 import type { ProcessPool } from './handlers/process-pool.ts';
 import type { UidLease } from './isolation/types.ts';
-
-type AllocationRequest = Parameters<Partitions['acquire']>[0] & Partial<Pick<Dispatch, 'taskId' | 'tenant'>>;
+import type { AttemptJob, Workload } from './workload.ts';
 
 interface AllocationRefusal {
   readonly code: 'UNKNOWN_DOMAIN' | 'STOPPING' | 'FULL';
@@ -22,13 +21,13 @@ interface AllocationDependencies {
 }
 
 export class Allocation {
-  readonly #request: AllocationRequest;
+  readonly #workload: Workload<AttemptJob>;
   readonly #deps: AllocationDependencies;
   #lease: Lease | null = null;
   #user: UidLease | null = null;
 
-  constructor(request: AllocationRequest, dependencies: AllocationDependencies) {
-    this.#request = request;
+  constructor(workload: Workload<AttemptJob>, dependencies: AllocationDependencies) {
+    this.#workload = workload;
     this.#deps = dependencies;
   }
 
@@ -54,7 +53,13 @@ export class Allocation {
 
   /** Acquires the attempt's cache ways. Returns null on success, or else the reason for the refusal. */
   async acquireWays(): Promise<AllocationRefusal | null> {
-    const acquired = await this.#deps.partitions.acquire(this.#request);
+    const { domain, policy, job } = this.#workload;
+    const acquired = await this.#deps.partitions.acquire({
+      ...policy,
+      domain,
+      runId: job.runId,
+      attempt: job.attempt,
+    });
     if (!acquired.ok) {
       const { code, message } = acquired.error;
       return { code: code === 'BAD_WAYS' ? 'FULL' : code, message };
@@ -66,8 +71,8 @@ export class Allocation {
 
   /** Acquires the user that the attempt runs as. Returns null on success, or else the reason for the refusal. */
   async acquireUser(): Promise<AllocationRefusal | null> {
-    const { runId, attempt } = this.#request;
-    const allocated = await this.#deps.executor.allocateUser(runId, attempt, this.#request);
+    const { runId, attempt } = this.#workload.job;
+    const allocated = await this.#deps.executor.allocateUser(runId, attempt, this.#workload);
     if (!allocated.ok) return { code: 'FULL', message: allocated.error };
     this.#user = allocated.value;
     return null;
@@ -100,7 +105,7 @@ export class Allocation {
     try {
       await this.releaseWays();
     } catch (error) {
-      this.#deps.logger.error({ err: error, runId: this.#request.runId }, 'ways could not be released');
+      this.#deps.logger.error({ err: error, runId: this.#workload.job.runId }, 'ways could not be released');
     }
     await this.#user?.release(isClean);
     this.#user = null;

@@ -1,13 +1,14 @@
 /** Builds the report of a finished attempt. Pure. */
 
 import { constants } from 'node:os';
-import { AttemptReport, type AttemptResult, type Dispatch } from '../../protocols/schema/attempt.ts';
+import { AttemptReport, type AttemptResult } from '../../protocols/schema/attempt.ts';
 import { explain, isValid } from '../../protocols/schema/check.ts';
 import type { HandlerException } from '../../protocols/schema/function.ts';
 import type { Outcome } from '../../protocols/schema/outcome.ts';
 import type { CacheUse, Llc, Measurement } from '../../protocols/schema/run.ts';
 import type { EnforcementStatus } from '../llc/partitions/types.ts';
 import type { LaunchedProcess, LaunchFailure, ProcessEnd } from './exec/executor.ts';
+import type { AttemptJob, Workload } from './workload.ts';
 
 export type StopCause = 'cancelled' | 'timed_out';
 
@@ -47,12 +48,12 @@ export interface AttemptContext {
 }
 
 export function attemptReport(
-  dispatch: Dispatch,
+  workload: Workload<AttemptJob>,
   ending: AttemptEnding,
   context: AttemptContext,
 ): AttemptReport {
-  const { runId, attempt, term } = dispatch;
-  const verdict = judge(dispatch, ending, context.cause);
+  const { runId, attempt, term } = workload.job;
+  const verdict = judge(workload, ending, context.cause);
   const result = toResult(ending, context);
   const elsewhere = isNodeFault(ending) ? ({ elsewhere: true } as const) : {};
   return { runId, attempt, term, atMs: context.atMs, result, ...verdict, ...elsewhere };
@@ -76,7 +77,7 @@ export function ensureValid(report: AttemptReport): AttemptReport {
 }
 
 function judge(
-  dispatch: Dispatch,
+  workload: Workload<AttemptJob>,
   ending: AttemptEnding,
   cause: StopCause | null,
 ): Pick<AttemptReport, 'state' | 'error'> {
@@ -90,10 +91,10 @@ function judge(
   // A stop request that arrives after the program has exited still aborts the collection of its outputs.
   const isIncomplete = problem !== undefined && (killed || cause !== null);
   if (outOfMemoryAtBytes !== null && (exitStatus !== 0 || isIncomplete) && cause === null)
-    return { state: 'failed', error: describeOutOfMemory(outOfMemoryAtBytes, dispatch) };
+    return { state: 'failed', error: describeOutOfMemory(outOfMemoryAtBytes, workload) };
   // A program that exited by itself just before the kill keeps its own result.
   if ((killed && signal === 'SIGKILL') || ending.end.terminated === true || isIncomplete) {
-    if (cause === 'timed_out') return { state: 'timed_out', error: describeTimeout(dispatch) };
+    if (cause === 'timed_out') return { state: 'timed_out', error: describeTimeout(workload) };
     if (overDisk !== null && cause === null) return { state: 'failed', error: overDisk };
     return { state: 'cancelled', error: 'the run was cancelled' };
   }
@@ -110,19 +111,20 @@ const NO_EXEC =
 const describeException = ({ type, message }: HandlerException): string =>
   message === '' ? type : `${type}: ${message}`;
 
-function describeOutOfMemory(limitBytes: number, { memoryBytes, argv, build }: Dispatch): string {
+function describeOutOfMemory(limitBytes: number, { process, job }: Workload): string {
   const used = `the program was killed because it used up the ${Math.round(limitBytes / 1024 ** 2)} MiB of memory`;
   // Builds and commands have no input.
-  const raise = (argv ?? build) === undefined ? 'give it a smaller input, or raise' : 'raise';
-  return memoryBytes === limitBytes
+  const raise =
+    job.kind === 'build' || job.kind === 'command' ? 'raise' : 'give it a smaller input, or raise';
+  return process.memoryBytes === limitBytes
     ? `${used} that the run requested; ${raise} --memory (memory_bytes)`
     : `${used} that a run may have on this node; ${raise} --memory-limit`;
 }
 
-function describeTimeout({ timeLimitMs, argv, build }: Dispatch): string {
-  const stopped = `the program was stopped at its time limit of ${timeLimitMs / 1000} s`;
-  if (build !== undefined) return `${stopped}; raise --build-time-limit-ms`;
-  if (argv !== undefined)
+function describeTimeout({ policy, job }: Workload): string {
+  const stopped = `the program was stopped at its time limit of ${policy.timeLimitMs / 1000} s`;
+  if (job.kind === 'build') return `${stopped}; raise --build-time-limit-ms`;
+  if (job.kind === 'command')
     return `${stopped}; raise --time-limit, or --build-time-limit-ms for a release command`;
   return `${stopped}; allow the run more time, or give it a smaller input`;
 }

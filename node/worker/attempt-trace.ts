@@ -1,7 +1,8 @@
-import type { AttemptReport, Dispatch } from '../../protocols/schema/attempt.ts';
+import type { AttemptReport } from '../../protocols/schema/attempt.ts';
 import type { TraceParent } from '../../protocols/schema/trace.ts';
 import type { Clock } from '../base/lib/ports.ts';
 import { type Tracing, traced } from '../base/tracing/tracing.ts';
+import type { AttemptJob } from './workload.ts';
 
 export interface AttemptTraceDependencies {
   /** Absent if tracing is off. */
@@ -12,18 +13,18 @@ export interface AttemptTraceDependencies {
 /** Records the spans of one attempt on its node: the whole attempt, its steps, and the program's execution. */
 export class AttemptTrace {
   readonly #deps: AttemptTraceDependencies;
-  readonly #dispatch: Dispatch;
+  readonly #job: AttemptJob;
   /** The span of the whole attempt. Absent if the run is not traced or tracing is off on this node. */
   readonly #at: TraceParent | undefined;
   /** The trace context that the program receives, if there is one. */
   readonly program: TraceParent | undefined;
   readonly #fromMs: number;
 
-  constructor(dispatch: Dispatch, dependencies: AttemptTraceDependencies) {
+  constructor(job: AttemptJob, dependencies: AttemptTraceDependencies) {
     const { tracing, clock } = dependencies;
-    const { traceparent } = dispatch;
+    const { traceparent } = job;
     this.#deps = dependencies;
-    this.#dispatch = dispatch;
+    this.#job = job;
     this.#at = traceparent && tracing?.within(traceparent);
     this.program = (this.#at && tracing?.within(this.#at)) ?? traceparent;
     this.#fromMs = clock.nowMs();
@@ -40,7 +41,7 @@ export class AttemptTrace {
   end(report: AttemptReport | null): void {
     const { tracing, clock } = this.#deps;
     if (tracing === undefined || this.#at === undefined || this.program === undefined) return;
-    const { runId, attempt, traceparent = null } = this.#dispatch;
+    const { runId, attempt, traceparent = null } = this.#job;
     const result = report?.result ?? null;
     const error = report === null ? 'the attempt had no result' : report.error;
     if (result !== null && result.pid !== null)

@@ -1,10 +1,6 @@
 /** One attempt of a run, from the reservation of its cache ways to its report. */
-import type {
-  AttemptReport,
-  CapturedOutput,
-  Dispatch,
-  OutputStream,
-} from '../../protocols/schema/attempt.ts';
+
+import type { AttemptReport, CapturedOutput, OutputStream } from '../../protocols/schema/attempt.ts';
 import { DEFAULT_GRACE_MS } from '../../protocols/schema/function.ts';
 import { type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { CacheUse } from '../../protocols/schema/run.ts';
@@ -22,6 +18,7 @@ import type { ProcessPool } from './handlers/process-pool.ts';
 import type { Turn } from './lanes.ts';
 import { Trials } from './profilers/trials/trials.ts';
 import type { Instrument } from './profilers/types.ts';
+import type { AttemptJob, Workload } from './workload.ts';
 
 /** Why a worker rejects a dispatch. The master requeues the run, except after `STALE`. */
 export interface DispatchRefusal {
@@ -55,7 +52,8 @@ export interface AttemptDependencies extends AttemptTraceDependencies {
 export const START_NOTICE_DELAY_MS = 50;
 
 export class Attempt {
-  readonly dispatch: Dispatch;
+  readonly workload: Workload<AttemptJob>;
+  readonly job: AttemptJob;
   readonly domain: LlcDomain;
   /** The response to the dispatch. The worker sets it. */
   accepted: Promise<Outcome<void, DispatchRefusal>> | null = null;
@@ -80,11 +78,12 @@ export class Attempt {
   #neighbours = 0;
   #cancelGrace: Cancel | null = null;
 
-  constructor(dispatch: Dispatch, domain: LlcDomain, dependencies: AttemptDependencies) {
-    this.dispatch = dispatch;
+  constructor(workload: Workload<AttemptJob>, domain: LlcDomain, dependencies: AttemptDependencies) {
+    this.workload = workload;
+    this.job = workload.job;
     this.domain = domain;
     this.allocation = dependencies.allocation;
-    this.trace = new AttemptTrace(dispatch, dependencies);
+    this.trace = new AttemptTrace(workload.job, dependencies);
     this.#deps = dependencies;
   }
 
@@ -106,9 +105,9 @@ export class Attempt {
     if (this.#cause !== null) return;
     this.#cause = cause;
     this.turn?.withdraw();
-    const { deployment, build } = this.dispatch;
-    const isFunction = deployment !== undefined && build === undefined;
-    const graceMs = this.dispatch.graceMs ?? (isFunction ? DEFAULT_GRACE_MS : 0);
+    const { process, job } = this.workload;
+    const isFunction = process.deployment !== undefined && job.kind !== 'build';
+    const graceMs = process.graceMs ?? (isFunction ? DEFAULT_GRACE_MS : 0);
     if (graceMs > 0 && this.#process?.terminate?.() === true)
       this.#cancelGrace = this.#deps.clock.after(graceMs, () => this.#kill.abort());
     else this.#kill.abort();
@@ -132,8 +131,8 @@ export class Attempt {
    */
   async reserveProcess(): Promise<DispatchRefusal | null> {
     const { executor, pool, clock } = this.#deps;
-    const maxCalls = this.dispatch.measure?.trials;
-    if (executor.launchResident === undefined || (maxCalls === undefined && !mayBorrow(this.dispatch)))
+    const maxCalls = this.job.kind === 'benchmark' ? this.job.measure.trials : undefined;
+    if (executor.launchResident === undefined || (maxCalls === undefined && !mayBorrow(this.workload)))
       return this.allocation.acquireUser();
     const { enter } = this.allocation;
     if (maxCalls !== undefined)
@@ -143,7 +142,7 @@ export class Attempt {
       domainCpus: this.domain.cpus,
       enter,
     };
-    this.#borrowed = new BorrowedRun(this.dispatch, placement, pool, clock);
+    this.#borrowed = new BorrowedRun(this.workload, placement, pool, clock);
     return this.#borrowed.acquireUser();
   }
 
@@ -162,24 +161,25 @@ export class Attempt {
     outputLimitBytes: number,
   ): Promise<AttemptReport | null> {
     const { clock, instrument: find, onStarted } = this.#deps;
-    const { dispatch } = this;
+    const { workload, job } = this;
     const { cpus } = this.domain;
-    const instrument = dispatch.measure === null ? succeed(null) : find(dispatch.measure);
+    const instrument = job.kind === 'benchmark' ? find(job.measure) : succeed(null);
     if (!instrument.ok) {
       const failure = { code: 'NOT_STARTED', message: instrument.error } as const;
       return this.#report({ launched: null, failure });
     }
     const { program: traceparent } = this.trace;
-    const order = {
-      ...dispatch,
-      parameters,
-      ...(traceparent !== undefined && { traceparent }),
+    const launch = {
+      ...workload,
+      job: { ...job, parameters, ...(traceparent !== undefined && { traceparent }) },
+      name: job.runId,
+      attempt: job.attempt,
       filePath,
       cpus,
       outputLimitBytes,
       enter: this.allocation.enter,
     };
-    const launched = await this.#launch({ ...order, instrument: instrument.value });
+    const launched = await this.#launch({ ...launch, instrument: instrument.value });
     if (!launched.ok) this.#borrowed?.release();
     if (!launched.ok && launched.error.code === 'NO_ROOM') return null;
     if (!launched.ok) return this.#report({ launched: null, failure: launched.error });
@@ -187,8 +187,8 @@ export class Attempt {
     const { startedAtMs } = launched.value;
     const cancelStartNotice = clock.after(START_NOTICE_DELAY_MS, () => onStarted(startedAtMs));
     const timeOut = (): void => this.stop('timed_out');
-    const cancelLimit = afterUnpaused(clock, launched.value.priority, dispatch.timeLimitMs, timeOut);
-    const { finishWithinMs } = dispatch;
+    const cancelLimit = afterUnpaused(clock, launched.value.priority, workload.policy.timeLimitMs, timeOut);
+    const { finishWithinMs } = job;
     const cancelDeadline =
       finishWithinMs === undefined ? null : afterUnpaused(clock, undefined, finishWithinMs, timeOut);
     const leave = this.#deps.coRunners.enter(this.domain.id);
@@ -212,18 +212,19 @@ export class Attempt {
     return withReading(report, (this.#trials ?? instrument.value).reading(this.#end.executionTimeNs));
   }
 
-  #launch(order: Omit<LaunchSpec, 'user'>): ReturnType<Executor['launch']> {
-    if (this.#borrowed !== null) return this.#borrowed.launch(order, this.#kill.signal, this.#trials?.repeat);
+  #launch(launch: Omit<LaunchSpec<AttemptJob>, 'user'>): ReturnType<Executor['launch']> {
+    if (this.#borrowed !== null)
+      return this.#borrowed.launch(launch, this.#kill.signal, this.#trials?.repeat);
     const { user } = this.allocation;
     if (user === null) throw new Error('the attempt has no user');
-    return this.#deps.executor.launch({ ...order, user }, this.#kill.signal);
+    return this.#deps.executor.launch({ ...launch, user }, this.#kill.signal);
   }
 
   #report(ending: AttemptEnding, cacheUse: CacheUse | null = null): AttemptReport {
     const { lease } = this.allocation;
     const standing = lease?.recorded ?? { enforcement: 'unenforced', reason: 'it held no ways' };
     const { ways, wayBytes } = this.domain;
-    return attemptReport(this.dispatch, ending, {
+    return attemptReport(this.workload, ending, {
       standing,
       bandwidthPercent: lease?.bandwidthPercent ?? null,
       usualWays: lease?.usualWays ?? null,

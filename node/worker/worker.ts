@@ -26,6 +26,7 @@ import { ProcessPool } from './handlers/process-pool.ts';
 import { Lanes } from './lanes.ts';
 import { type Delivery, Outbox, unlessAborted } from './outbox.ts';
 import type { Instrument } from './profilers/types.ts';
+import { attemptWorkload, type ProcessSettings } from './workload.ts';
 
 export interface WorkerOptions {
   /** How many bytes of each output stream of a run are captured. @default 1048576 */
@@ -48,7 +49,7 @@ export interface WorkerDependencies {
    * Returns the path of the task's file, fetching it if needed. Resolves with null if no member supplied the file, and
    * settles soon after `signal` aborts.
    */
-  readonly taskFile: (dispatch: Dispatch, signal: AbortSignal) => Promise<string | null>;
+  readonly taskFile: (process: ProcessSettings, signal: AbortSignal) => Promise<string | null>;
   /** Fetches an event that is too large for a dispatch. Resolves with null if no member supplied it. */
   readonly readEvent?: (blob: BlobRef) => Promise<string | null>;
   /** Called when the free cache ways or the runs have changed. */
@@ -174,10 +175,8 @@ export class Worker implements AsyncDisposable {
     const domain = this.#deps.topology.domains.find((candidate) => candidate.id === dispatch.domain);
     if (domain === undefined)
       return refuse('UNKNOWN_DOMAIN', `this node has no LLC domain ${dispatch.domain}`);
-    const ofRun = [...this.#attempts].filter((attempt) => attempt.dispatch.runId === runId);
-    const duplicate = ofRun.find(
-      (attempt) => isSame(attempt.dispatch, dispatch) && !attempt.abandoned.aborted,
-    );
+    const ofRun = [...this.#attempts].filter((attempt) => attempt.job.runId === runId);
+    const duplicate = ofRun.find((attempt) => isSame(attempt.job, dispatch) && !attempt.abandoned.aborted);
     if (duplicate?.accepted) return duplicate.accepted;
     const verdict = this.#fences.judge(runId, dispatch);
     if (verdict === 'stale') return refuse('STALE', 'a newer attempt of this run was seen');
@@ -186,9 +185,10 @@ export class Worker implements AsyncDisposable {
     if (this.#state === 'leaving') return refuse('STOPPING', STOPPING);
     const shortage = this.#deps.shortage();
     if (shortage !== null) return refuse('DISK_FULL', shortage);
-    const attempt = new Attempt(dispatch, domain, {
+    const workload = attemptWorkload(dispatch);
+    const attempt = new Attempt(workload, domain, {
       ...this.#deps,
-      allocation: new Allocation(dispatch, { ...this.#deps, executor: this.#pool }),
+      allocation: new Allocation(workload, { ...this.#deps, executor: this.#pool }),
       coRunners: this.#coRunners,
       pool: this.#pool,
       onStarted: (atMs) => this.#deps.deliverStarted({ runId, attempt: number, term, atMs }),
@@ -205,8 +205,8 @@ export class Worker implements AsyncDisposable {
    * @param term null if unknown, in which case the attempt number must match exactly
    */
   cancel(runId: string, attempt: number, term: number | null = null): boolean {
-    const isTarget = ({ dispatch }: Attempt): boolean =>
-      term === null ? dispatch.attempt === attempt : !isNewer(dispatch, { term, attempt });
+    const isTarget = ({ job }: Attempt): boolean =>
+      term === null ? job.attempt === attempt : !isNewer(job, { term, attempt });
     const found = this.#ofRun(runId).filter((held) => held.phase === 'running' && isTarget(held));
     for (const held of found) held.stop('cancelled');
     return found.length > 0;
@@ -215,8 +215,8 @@ export class Worker implements AsyncDisposable {
   held(): HeldAttempt[] {
     const active = [...this.#attempts]
       .filter((attempt) => !attempt.abandoned.aborted)
-      .map(({ dispatch: { runId, attempt, term, domain, ways }, phase }) => {
-        return { runId, attempt, term, domain, ways, phase };
+      .map(({ job: { runId, attempt, term }, workload: { domain, policy }, phase }) => {
+        return { runId, attempt, term, domain, ways: policy.ways, phase };
       });
     return [...this.#handedBack, ...active];
   }
@@ -237,7 +237,7 @@ export class Worker implements AsyncDisposable {
 
   /** Acquires what the attempt needs and starts it. The result is the response to the dispatch. */
   async #accept(attempt: Attempt, older: readonly Attempt[]): Promise<Outcome<void, DispatchRefusal>> {
-    const { dispatch } = attempt;
+    const { workload, job } = attempt;
     // Wait for older attempts to end. Attempts of two terms may have the same number, and therefore the same run
     // directory.
     await Promise.all(older.map((other) => other.gone));
@@ -252,7 +252,7 @@ export class Worker implements AsyncDisposable {
       : await Promise.all([
           attempt.reserveProcess(),
           // A bundle may take minutes to fetch, so the workspace fetches it only after the dispatch is acknowledged.
-          usesBundle(dispatch)
+          usesBundle(workload)
             ? null
             : attempt.trace.step(
                 'file',
@@ -266,15 +266,15 @@ export class Worker implements AsyncDisposable {
       const code = this.#state === 'running' ? 'STALE' : 'STOPPING';
       return this.#decline(attempt, { code, message: 'the attempt was abandoned before it started' });
     }
-    if (file === null && !usesBundle(dispatch)) {
-      const message = `the file of task ${dispatch.taskId} is not available from any reachable member`;
+    if (file === null && !usesBundle(workload)) {
+      const message = `the file of task ${workload.taskId} is not available from any reachable member`;
       return this.#decline(attempt, { code: 'NO_TASK_FILE', message });
     }
-    if (event === null && dispatch.eventBlob !== undefined) {
+    if (event === null && job.eventBlob !== undefined) {
       const message = 'its event is not available from any reachable member';
       return this.#decline(attempt, { code: 'NO_TASK_FILE', message });
     }
-    this.#fences.accept(dispatch.runId, dispatch);
+    this.#fences.accept(job.runId, job);
     void this.#run(attempt, file, event);
     return succeed(undefined);
   }
@@ -287,15 +287,15 @@ export class Worker implements AsyncDisposable {
 
   async #fetch(attempt: Attempt): Promise<string | null> {
     try {
-      return await this.#deps.taskFile(attempt.dispatch, attempt.abandoned);
+      return await this.#deps.taskFile(attempt.workload.process, attempt.abandoned);
     } catch (error) {
-      this.#deps.logger.warn({ err: error, runId: attempt.dispatch.runId }, 'task file could not be fetched');
+      this.#deps.logger.warn({ err: error, runId: attempt.job.runId }, 'task file could not be fetched');
       return null;
     }
   }
 
-  async #eventOf({ dispatch, abandoned }: Attempt): Promise<string | null> {
-    const { eventBlob, parameters, runId } = dispatch;
+  async #eventOf({ job, abandoned }: Attempt): Promise<string | null> {
+    const { eventBlob, parameters, runId } = job;
     if (eventBlob === undefined) return parameters;
     try {
       return (await unlessAborted(abandoned, Promise.resolve(this.#deps.readEvent?.(eventBlob)))) ?? null;
@@ -311,7 +311,7 @@ export class Worker implements AsyncDisposable {
       const ended = await attempt.run(file, event, this.#outputLimitBytes);
       if (ended === null)
         return this.#deps.logger.warn(
-          { runId: attempt.dispatch.runId },
+          { runId: attempt.job.runId },
           'a run had no disk space, or its exit was missed',
         );
       const report = ensureValid(ended);
@@ -324,7 +324,7 @@ export class Worker implements AsyncDisposable {
       const delivery = await attempt.trace.step('result', deliver);
       this.#deps.logger.debug({ runId, attempt: number, state, delivery }, 'attempt finished');
     } catch (error) {
-      this.#deps.logger.error({ err: error, runId: attempt.dispatch.runId }, 'attempt failed unexpectedly');
+      this.#deps.logger.error({ err: error, runId: attempt.job.runId }, 'attempt failed unexpectedly');
     } finally {
       attempt.trace.end(reported);
       await this.#drop(attempt);
@@ -340,12 +340,12 @@ export class Worker implements AsyncDisposable {
 
   /** If attempts of two terms have the same number, this returns the attempt that was not abandoned. */
   #find(runId: string, attempt: number): Attempt | undefined {
-    return this.#ofRun(runId).find((held) => held.dispatch.attempt === attempt);
+    return this.#ofRun(runId).find((held) => held.job.attempt === attempt);
   }
 
   /** The attempts of a run that were not abandoned. */
   #ofRun(runId: string): Attempt[] {
-    return [...this.#attempts].filter((held) => held.dispatch.runId === runId && !held.abandoned.aborted);
+    return [...this.#attempts].filter((held) => held.job.runId === runId && !held.abandoned.aborted);
   }
 
   async #stop(): Promise<void> {
@@ -362,7 +362,7 @@ export class Worker implements AsyncDisposable {
 
 const messageOf = (refusal: DispatchRefusal | null): string | null => refusal?.message ?? null;
 
-function isSame(a: Dispatch, b: Dispatch): boolean {
+function isSame(a: Fence, b: Fence): boolean {
   return a.runId === b.runId && a.term === b.term && a.attempt === b.attempt;
 }
 

@@ -36,7 +36,6 @@ import {
 import { BlobRef, MAX_STAGED_FILES, OutputPaths, RunFile } from './files.ts';
 import { ArgumentVector, BuildStep, Deployment } from './function.ts';
 import { FunctionSettings } from './function-settings.ts';
-import { ProcessType } from './process-types.ts';
 import { RegistryCredentials } from './registry-login.ts';
 import { executed, produced, ReportedState } from './run.ts';
 import { MAX_SECRET_VARIABLES, MAX_SECRETS, Secret } from './secret.ts';
@@ -72,8 +71,6 @@ export const Dispatch = Type.Object({
   graceMs: FunctionSettings.properties.graceMs,
   healthPath: FunctionSettings.properties.healthPath,
   alwaysOn: FunctionSettings.properties.alwaysOn,
-  /** Present for a worker, whose command is then that of the handler. */
-  processType: Type.Optional(ProcessType),
   /** The function's scaling settings. If absent, DEFAULT_SCALING applies. */
   scaling: FunctionSettings.properties.scaling,
   /**

@@ -191,7 +191,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   workers: {
     sources: [
-      'node/calls/host/worker-order.ts',
+      'node/worker/workload.ts',
       'node/master/budgets/worker-{plan,scaler}.ts',
       'node/master/functions/server-settings.ts',
       'protocols/schema/process-types.ts',

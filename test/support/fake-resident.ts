@@ -35,7 +35,7 @@ export class FakeResident implements ResidentProcess {
   /** The process accepts calls once the test has called `write('-', 'ready')`. */
   constructor(order: LaunchSpec, listener: ProcessListener, kill: AbortSignal) {
     this.cpus = order.cpus;
-    this.runId = order.runId;
+    this.runId = order.name;
     this.#daemon = listener;
     const onKill = (): void => this.exit({ exitStatus: 137, signal: 'SIGKILL', killed: true });
     kill.addEventListener('abort', onKill);

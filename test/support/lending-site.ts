@@ -2,6 +2,7 @@
  * A real site with one fake process, and both real sides of loans and tickets. A web server's requests go over a real
  * Unix socket, and wait there until the test responds. Time is fake.
  */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -25,6 +26,7 @@ import type { Executor } from '../../node/worker/exec/executor.ts';
 import { PooledServerPort } from '../../node/worker/exec/resident/server-port.ts';
 import { ProcessPool } from '../../node/worker/handlers/process-pool.ts';
 import type { ProcessListener } from '../../node/worker/handlers/process-port.ts';
+import { instanceWorkload } from '../../node/worker/workload.ts';
 import type { Dispatch } from '../../protocols/schema/attempt.ts';
 import type {
   CallStream,
@@ -214,7 +216,7 @@ export async function lendingSite({
     },
   );
   const dispatch = dispatchOf({ deployment, domain: 0, timeLimitMs: TIME_LIMIT_MS, ...order });
-  site.setOrder(dispatch);
+  site.setWorkload(instanceWorkload(dispatch));
   site.setBudget({ processes: 1, busy: 1, loaded: 1, concurrency, mostWays: Number.POSITIVE_INFINITY });
   await settled();
   await clock.pass(20);

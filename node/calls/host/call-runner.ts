@@ -5,13 +5,13 @@
 
 import { availableParallelism } from 'node:os';
 import { toleratedPressure } from '../../../predictor/interference.ts';
-import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { type CallSample, MAX_CALL_SAMPLES } from '../../../protocols/schema/budget.ts';
 import type { CallTiming } from '../../../protocols/schema/call-timing.ts';
 import { type CallResult, type FinishedCache, notStarted } from '../../../protocols/schema/invocation.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { CoRunnerTracker } from '../../worker/co-runners.ts';
 import type { HandlerProcess, PipeUser } from '../../worker/handlers/handler-process.ts';
+import type { Workload } from '../../worker/workload.ts';
 import type { QueuedCall } from '../queue/call-queue.ts';
 import { DirectCall } from './direct-call.ts';
 import { accessTo, GrantedCall, isReachable, kindOf } from './granted-call.ts';
@@ -51,13 +51,13 @@ export class CallRunner {
   async run(
     { call, sinceMs }: QueuedCall<RoutedCall>,
     process: HandlerProcess,
-    order: Dispatch,
+    workload: Workload,
     budget: Budget,
   ): Promise<CallResult> {
     const { domains, processes, onLog, passTo, sizeOf, sampler, clock } = this.#deps;
     const { holder } = call;
-    const { timeLimitMs } = order;
-    const { domain } = process.order;
+    const { timeLimitMs } = workload.policy;
+    const { domain } = process.workload;
     const kind = kindOf(call);
     if (!isReachable(process, kind, holder?.gateway ?? null))
       return holder ? holder.passTo(process.pipeUser ?? null) : passTo(process.pipeUser as PipeUser, call);
@@ -71,8 +71,9 @@ export class CallRunner {
     const release = lent?.release ?? (kind === 'pipes' ? process.claimPipes(null)?.release : undefined);
     const vacate = this.occupy(domain);
     const priority = process.resident?.priority;
-    priority?.follow(order);
-    const wasTimeShared = order.maxSlowdown === undefined ? undefined : priority?.watchTimeSharing();
+    priority?.follow(workload.policy);
+    const wasTimeShared =
+      workload.policy.maxSlowdown === undefined ? undefined : priority?.watchTimeSharing();
     let measurement: Measurement | undefined;
     const context = {
       pauses: priority,
@@ -103,8 +104,8 @@ export class CallRunner {
     const span = begun instanceof Promise ? await begun : begun;
     // Cold starts are too rare and too slow to be left to chance.
     const isFirst = process.session.served === 0 && process.uses.call === 1;
-    const weight = isFirst ? 1 : sampler.draw(order.taskId);
-    const terms = weight === null ? undefined : this.samplingTerms(process, order, budget.concurrency);
+    const weight = isFirst ? 1 : sampler.draw(workload.taskId);
+    const terms = weight === null ? undefined : this.samplingTerms(process, workload, budget.concurrency);
     const startup = terms && startupOf(process, clock.nowMs());
     if (terms && weight !== null)
       measurement = new Measurement(
@@ -115,8 +116,8 @@ export class CallRunner {
       traceparent: call.traceparent,
       isSampled: measurement !== undefined,
       needsAnswer:
-        order.guaranteedWays !== undefined ||
-        (wasTimeShared !== undefined && Number.isFinite(toleratedPressure(order))),
+        workload.policy.guaranteedWays !== undefined ||
+        (wasTimeShared !== undefined && Number.isFinite(toleratedPressure(workload.policy))),
     });
     release?.();
     this.#countOwn(process, -1);
@@ -162,7 +163,7 @@ export class CallRunner {
   /** Returns undefined if the process has not been launched. */
   samplingTerms(
     { resident }: HandlerProcess,
-    { taskId, slowdowns, guaranteedWays }: Dispatch,
+    { taskId, policy: { slowdowns, guaranteedWays } }: Workload,
     concurrency: number,
   ): SamplingTerms | undefined {
     if (resident === null) return undefined;

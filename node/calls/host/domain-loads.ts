@@ -1,8 +1,8 @@
 /** What the calls of all functions, and the runs, currently ask of each LLC domain of this node. */
 import { STREAMING_BYTES_PER_SECOND } from '../../../predictor/interference.ts';
-import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { claimPath, divideCpus } from '../../worker/isolation/priority/cpu-shares.ts';
+import type { Workload } from '../../worker/workload.ts';
 
 /** Runs last seconds, so their traffic is read at most this often. */
 const RUNS_MS = 100;
@@ -45,7 +45,7 @@ export interface DomainLoadsDependencies {
 
 export class DomainLoads {
   /** The sites that have a call in progress or a process that loads. */
-  readonly busySites = new Map<object, Dispatch>();
+  readonly busySites = new Map<object, Workload>();
   readonly #deps: DomainLoadsDependencies;
   readonly #loads = new Map<number, DomainLoad>();
   /** By domain, the number of calls with guaranteed ways. */
@@ -76,9 +76,9 @@ export class DomainLoads {
   shareOf(site: object): number {
     const atMs = this.#deps.clock.monotonicMs();
     if (atMs - this.#shares.atMs >= SHARES_MS) {
-      const claims = Array.from(this.busySites, ([each, order], index) => ({
+      const claims = Array.from(this.busySites, ([each, workload], index) => ({
         site: each,
-        path: claimPath(order, String(index), order.maxSlowdown !== undefined),
+        path: claimPath(workload.policy, String(index), workload.policy.maxSlowdown !== undefined),
         wantedCpus: 1,
       }));
       const shares = Array.from(divideCpus(1, claims), ([claim, share]) => [claim.site, share] as const);

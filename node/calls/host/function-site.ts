@@ -1,9 +1,8 @@
 /**
- * A site is one function version on the LLC domains of one node. It keeps its processes in line with the master's
- * dispatch and its budget. `site-queue.ts` passes calls to them.
+ * A site is one function version on the LLC domains of one node. It keeps its processes in line with its
+ * workload and its budget. `site-queue.ts` passes calls to them.
  */
 
-import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { CallSample } from '../../../protocols/schema/budget.ts';
 import { lastIdleTimeoutMs } from '../../../protocols/schema/function.ts';
 import type { CallResult } from '../../../protocols/schema/invocation.ts';
@@ -12,8 +11,9 @@ import type { Clock } from '../../base/lib/ports.ts';
 import type { Topology } from '../../llc/types.ts';
 import type { CoRunnerTracker } from '../../worker/co-runners.ts';
 import { INSTANCE_STOPPED } from '../../worker/handlers/faults.ts';
-import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
-import { isInterchangeable, type ProcessPool, scalingOf } from '../../worker/handlers/process-pool.ts';
+import type { ProcessPool } from '../../worker/handlers/process-pool.ts';
+import type { Workload } from '../../worker/workload.ts';
+import { isInterchangeable, processTypeOf } from '../../worker/workload.ts';
 import { CallRunner } from './call-runner.ts';
 import type { CallSampler } from './sampling/call-sampler.ts';
 import { type SiteDomain, SiteDomains, type SiteDomainsDependencies } from './site-domains.ts';
@@ -78,8 +78,8 @@ export class FunctionSite {
     });
   }
 
-  get order(): Dispatch | null {
-    return this.#state.running?.order ?? null;
+  get workload(): Workload | null {
+    return this.#state.running?.workload ?? null;
   }
 
   hasDomain(id: number): boolean {
@@ -117,25 +117,25 @@ export class FunctionSite {
   }
 
   /**
-   * Sets the dispatch (the master's launch settings) from which processes are started. Calls wait until the site has a
-   * dispatch. A process that does not match a new dispatch finishes its calls and stops.
+   * Sets the workload from which processes are started. Calls wait until the site has one. A process that does not
+   * match a new workload finishes its calls and stops.
    */
-  setOrder(order: Dispatch): void {
+  setWorkload(workload: Workload): void {
     if (this.#closed !== null) return;
     const running = this.#state.running;
-    if (running === null) this.#state.running = this.#open(order);
+    if (running === null) this.#state.running = this.#open(workload);
     else {
-      const isOutdated = !isInterchangeable(running.order, order);
+      const isOutdated = !isInterchangeable(running.workload, workload);
       if (isOutdated) running.processes.shrinkTo(0);
       this.#needsPreload ||= isOutdated;
       const hasNewTerms =
-        order.timeLimitMs !== running.order.timeLimitMs ||
-        order.guaranteedWays !== running.order.guaranteedWays ||
-        (order.slowdowns === undefined) !== (running.order.slowdowns === undefined);
+        workload.policy.timeLimitMs !== running.workload.policy.timeLimitMs ||
+        workload.policy.guaranteedWays !== running.workload.policy.guaranteedWays ||
+        (workload.policy.slowdowns === undefined) !== (running.workload.policy.slowdowns === undefined);
       if (hasNewTerms) running.loans.recallAll();
-      running.order = order;
-      for (const { resident } of running.processes.all) resident?.priority?.follow(order);
-      running.domains.update(order);
+      running.workload = workload;
+      for (const { resident } of running.processes.all) resident?.priority?.follow(workload.policy);
+      running.domains.update(workload);
     }
     this.review();
   }
@@ -185,13 +185,12 @@ export class FunctionSite {
   processes(): readonly ProcessView[] {
     const running = this.#state.running;
     return (running?.processes.all ?? []).flatMap((process) => {
-      const { createdAtMs, takesWork, state, uses } = process;
-      const { processType } = process.order;
+      const { id, createdAtMs, takesWork, state, uses } = process;
+      const processType = processTypeOf(process.workload);
       const isWorking = uses.call > 0 || (processType !== undefined && (takesWork || process.isStopping));
       if (running === null || (!takesWork && !isWorking)) return [];
       const shown = !takesWork ? 'draining' : state === 'loading' || isWorking ? 'active' : 'idle';
-      const { id: domain, member } = running.domains.at(process.order.domain);
-      const id = idOf(process);
+      const { id: domain, member } = running.domains.at(process.workload.domain);
       const sample = () => process.resident?.sample() ?? null;
       return {
         id,
@@ -208,7 +207,7 @@ export class FunctionSite {
 
   /** Kills the process, and fails its calls. Returns false if this site has no such process. */
   stopProcess(id: string): boolean {
-    const process = this.#state.running?.processes.all.find((each) => idOf(each) === id);
+    const process = this.#state.running?.processes.all.find((each) => each.id === id);
     process?.stop(INSTANCE_STOPPED);
     this.#needsPreload ||= process !== undefined;
     return process !== undefined;
@@ -216,7 +215,7 @@ export class FunctionSite {
 
   /** Returns how many processes the site could keep busy, by the latest measurements and regardless of its budget. */
   usefulProcesses(): number {
-    this.#state.running?.scaler.review(this.#state.running.order);
+    this.#state.running?.scaler.review(this.#state.running.workload);
     return this.#state.running?.scaler.useful ?? 1;
   }
 
@@ -227,8 +226,8 @@ export class FunctionSite {
   /** Expires idle processes and reviews the scaling. Call this about once a second. */
   review(): void {
     if (this.#state.running === null || this.#closed !== null) return;
-    const { order, processes, scaler } = this.#state.running;
-    const scaling = scalingOf(order);
+    const { workload, processes, scaler } = this.#state.running;
+    const scaling = workload.policy.scaling;
     const { loaded } = this.#state.budget;
     const sinceMs = (idleMs: number): number =>
       this.#deps.clock.monotonicMs() - Math.max(MIN_IDLE_MS, idleMs);
@@ -238,7 +237,7 @@ export class FunctionSite {
     // If a durable run took one of the processes that the site must keep loaded, take that process back once it is
     // idle. Otherwise the process would expire in the pool.
     if (processes.all.length < this.#state.budget.loaded) scaler.adopt(1);
-    scaler.review(order);
+    scaler.review(workload);
     this.#queue.pump();
     this.#loadMinimum();
   }
@@ -260,13 +259,13 @@ export class FunctionSite {
     this.#deps.onClosed();
   }
 
-  #open(order: Dispatch): Running {
+  #open(workload: Workload): Running {
     const { pool, topology, coRunners, sampler, clock } = this.#deps;
     const { onLog, sizeOf, passTo } = this.#listener;
     const listed = this.#domainIds.map(
       (id) => topology.domains.find((each) => each.id === id) ?? { ...NO_DOMAIN, id },
     );
-    const domains = new SiteDomains(order, listed, this.#deps);
+    const domains = new SiteDomains(workload, listed, this.#deps);
     domains.mostWays = this.#state.budget.mostWays;
     const onChange = this.#onChange.bind(this);
     // The call that showed the need goes first.
@@ -281,7 +280,7 @@ export class FunctionSite {
       this.#noteShrunk();
     };
     const loans = new SiteLoans({ domains, processes, runner, health: this.#health, onLog, onReturn, clock });
-    return { order, domains, processes, scaler, runner, loans };
+    return { workload, domains, processes, scaler, runner, loans };
   }
 
   #onChange(event: 'ready' | 'lost' | 'crashed' | StartFailure): void {
@@ -301,13 +300,14 @@ export class FunctionSite {
   #loadMinimum(): void {
     const { running, budget } = this.#state;
     if (running === null) return;
-    const { order, processes, scaler } = running;
+    const { workload, processes, scaler } = running;
     // An instance that a durable run has taken is still on, and comes back.
     this.#needsPreload ||=
-      order.alwaysOn === true && this.#deps.pool.find(order, ({ owner }) => owner === null) === null;
+      workload.policy.alwaysOn === true &&
+      this.#deps.pool.find(workload, ({ owner }) => owner === null) === null;
     // A worker starts only once the one that it replaces has ended.
     const ending =
-      order.processType === undefined ? 0 : processes.all.filter(({ takesWork }) => !takesWork).length;
+      workload.job.kind !== 'worker' ? 0 : processes.all.filter(({ takesWork }) => !takesWork).length;
     if (this.#needsPreload) this.#needsPreload = !scaler.preload(budget.loaded - ending);
   }
 
@@ -315,5 +315,3 @@ export class FunctionSite {
     if (this.#isShrinking && this.#closed === null) this.#listener.onShrunk();
   }
 }
-
-const idOf = ({ order }: HandlerProcess): string => order.runId.replace(/^resident/, '');

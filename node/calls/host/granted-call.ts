@@ -55,7 +55,7 @@ export class GrantedCall {
     if (unwatch) cleanups.defer(unwatch);
     if (process.uses.call > 1) borrower.onUse(process.uses.call);
     return {
-      terms: { ...access, process: process.order.runId, timeLimitMs, idleMs: 0, cache: member.current },
+      terms: { ...access, process: process.id, timeLimitMs, idleMs: 0, cache: member.current },
       get isStopped(): boolean {
         return process.isStopped();
       },

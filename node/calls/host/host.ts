@@ -7,13 +7,13 @@ import { type BudgetBlock, fenceOf, type SiteCondition } from '../../../protocol
 import { type Call, type CallResult, NO_INSTANCE, notStarted } from '../../../protocols/schema/invocation.ts';
 import type { PreloadRequest, PreloadStatus } from '../../../protocols/schema/preload.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
+import { instanceWorkload, workerWorkload } from '../../worker/workload.ts';
 import type { BudgetRules } from './budget.ts';
 import { errorChunk } from './call-log.ts';
 import { PlacedSite, type PlacedSiteDependencies, type SiteRole } from './placed-site.ts';
 import { combine } from './site-preload.ts';
 import type { SiteSet } from './site-set.ts';
 import type { Borrower, HostedProcess, Loan, LogWriter, RoutedCall } from './types.ts';
-import { workerOrder } from './worker-order.ts';
 
 export interface HostDependencies extends PlacedSiteDependencies {
   readonly sites: Pick<SiteSet, 'open' | 'domainsLike'>;
@@ -227,6 +227,7 @@ export class FunctionHost {
   #roleOf(hosted: HostedFunction, { processType }: BudgetBlock): SiteRole {
     const { task, log } = hosted;
     const forCalls: SiteRole = {
+      workloadOf: instanceWorkload,
       onLog: log,
       onCondition: (condition) => this.#report(hosted, condition),
       sizeOf: (event) => this.#deps.sizeOf(task, event),
@@ -238,7 +239,7 @@ export class FunctionHost {
       onLog: (chunk) => log({ ...chunk, requestId: processType }),
       // How a worker fares says nothing about where its function's calls should go.
       onCondition: async () => false,
-      adapt: (order) => workerOrder(order, task, processType),
+      workloadOf: (server) => workerWorkload(server, task, processType),
     };
   }
 }

@@ -9,6 +9,7 @@ import type { CallResult } from '../../../protocols/schema/invocation.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
 import type { Clock } from '../../base/lib/ports.ts';
+import type { Workload } from '../../worker/workload.ts';
 import { type BudgetRules, budgetOf, isOpen, returnable } from './budget.ts';
 import type { FunctionSite } from './function-site.ts';
 import type { SiteSet } from './site-set.ts';
@@ -18,22 +19,21 @@ import { NO_BUDGET, type RoutedCall, type SiteListener } from './types.ts';
  * A site with calls fetches its dispatch again this often, because the dispatch carries the prediction for recent
  * input sizes.
  */
-const ORDER_LIFETIME_MS = 10_000;
+const DISPATCH_LIFETIME_MS = 10_000;
 
 /** Resolves with null if there is no master, or if it cannot be reached. */
 export type CallMaster = (request: ControlRequest) => Promise<ControlResponse | null>;
 
 /** The part of a site that depends on its function, and on whether it is a worker's. */
 export interface SiteRole extends Omit<SiteListener, 'onUnfit' | 'onShrunk'> {
-  /** Changes each dispatch before the site gets it. */
-  readonly adapt?: (order: Dispatch) => Dispatch;
+  readonly workloadOf: (dispatch: Dispatch) => Workload;
 }
 
 export interface PlacedSiteDependencies {
   readonly sites: Pick<SiteSet, 'open'>;
   readonly callMaster: CallMaster;
   /** Returns a dispatch that this node has made itself, or null if the site should wait for the master's. */
-  readonly localOrder: (block: BudgetBlock) => Dispatch | null;
+  readonly localDispatch: (block: BudgetBlock) => Dispatch | null;
   /** Reports that this node cannot start the block's function. */
   readonly onUnfit: (block: BudgetBlock, reason: string) => void;
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -55,7 +55,7 @@ export class PlacedSite {
    * The state of the site's dispatch. `stalled` means that no dispatch could be obtained so far, so
    * calls should go elsewhere.
    */
-  #order: 'missing' | 'stalled' | 'present' = 'missing';
+  #dispatch: 'missing' | 'stalled' | 'present' = 'missing';
   #isFetching = false;
   /**
    * The current values that the dispatch depends on. `#fetched` holds the values from when the dispatch was requested.
@@ -78,7 +78,7 @@ export class PlacedSite {
   }
 
   get takesCalls(): boolean {
-    return this.#budget.busy > 0 && this.#order !== 'stalled';
+    return this.#budget.busy > 0 && this.#dispatch !== 'stalled';
   }
 
   get hasBlocks(): boolean {
@@ -94,7 +94,7 @@ export class PlacedSite {
   get isUnsettled(): boolean {
     return (
       this.#records.length === 0 ||
-      !this.#hasCurrentOrder() ||
+      !this.#hasCurrentDispatch() ||
       this.#records.some((each) => each.state === 'releasing' || each.state === 'draining')
     );
   }
@@ -110,7 +110,7 @@ export class PlacedSite {
     this.#revision = [...revision, this.mode];
     const current = new Set(records.map(keyOf));
     for (const key of this.#confirmed) if (!current.has(key)) this.#confirmed.delete(key);
-    void this.#fetchOrder();
+    void this.#fetchDispatch();
     this.#apply();
   }
 
@@ -127,7 +127,7 @@ export class PlacedSite {
   #apply(): void {
     const { site } = this;
     this.#budget = budgetOf(this.#records, this.#rules);
-    site.setBudget(this.#order === 'stalled' ? { ...this.#budget, busy: 0 } : this.#budget);
+    site.setBudget(this.#dispatch === 'stalled' ? { ...this.#budget, busy: 0 } : this.#budget);
     const wantedBack = this.#records.filter(
       (each) =>
         (each.state === 'releasing' || each.state === 'draining') && !this.#confirmed.has(keyOf(each)),
@@ -141,11 +141,12 @@ export class PlacedSite {
     if (response?.type !== 'ok') this.#confirmed.delete(keyOf(record));
   }
 
-  #hasCurrentOrder(): boolean {
+  #hasCurrentDispatch(): boolean {
     const fetched = this.#fetched;
     if (fetched === null || fetched.isLocal) return false;
     const isOld =
-      this.#calledAtMs > fetched.atMs && this.#deps.clock.monotonicMs() - fetched.atMs >= ORDER_LIFETIME_MS;
+      this.#calledAtMs > fetched.atMs &&
+      this.#deps.clock.monotonicMs() - fetched.atMs >= DISPATCH_LIFETIME_MS;
     return !isOld && this.#hasCurrentRevision();
   }
 
@@ -153,11 +154,11 @@ export class PlacedSite {
     return this.#fetched?.revision.every((each, index) => each === this.#revision[index]) === true;
   }
 
-  async #fetchOrder(): Promise<void> {
-    const { callMaster, localOrder, clock } = this.#deps;
+  async #fetchDispatch(): Promise<void> {
+    const { callMaster, localDispatch, clock } = this.#deps;
     const block = this.#blocks().at(-1);
     const revision = this.#revision;
-    if (block === undefined || this.#isFetching || this.#hasCurrentOrder()) return;
+    if (block === undefined || this.#isFetching || this.#hasCurrentDispatch()) return;
     const atMs = clock.monotonicMs();
     const isCurrent = this.#hasCurrentRevision();
     this.#isFetching = true;
@@ -167,14 +168,14 @@ export class PlacedSite {
     const isOutdated = this.#blocks().some(
       (each) => each.spec.id === block.spec.id && each.generation > block.generation,
     );
-    if (given === null && isOutdated) return this.#fetchOrder();
+    if (given === null && isOutdated) return this.#fetchDispatch();
     // The master's dispatch has cache settings that a local one lacks, so it stays for as long as it is valid.
-    const order = given ?? (isCurrent ? null : localOrder(block));
-    if (order !== null) {
-      this.#order = 'present';
+    const dispatch = given ?? (isCurrent ? null : localDispatch(block));
+    if (dispatch !== null) {
+      this.#dispatch = 'present';
       this.#fetched = { revision, atMs, isLocal: given === null };
-      this.site.setOrder(this.#role.adapt?.(order) ?? order);
-    } else if (this.#order === 'missing') this.#order = 'stalled';
+      this.site.setWorkload(this.#role.workloadOf(dispatch));
+    } else if (this.#dispatch === 'missing') this.#dispatch = 'stalled';
     this.#apply();
   }
 }

@@ -2,13 +2,14 @@
  * One call slot that a gateway uses for as many calls as it has. The loan is counted like a call in progress, so
  * budgets, cache classes and freezing treat it as they treat any call.
  */
-import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+
 import type { FinishedCache } from '../../../protocols/schema/invocation.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import { isSameCache } from '../../llc/classes/member.ts';
 import type { ClassMember } from '../../llc/classes/types.ts';
 import type { Fault } from '../../worker/handlers/faults.ts';
 import type { HandlerProcess, ProcessBorrower } from '../../worker/handlers/handler-process.ts';
+import type { Workload } from '../../worker/workload.ts';
 import type { CallRunner } from './call-runner.ts';
 import type { ServerLog } from './server-log.ts';
 import type { SiteDomains } from './site-domains.ts';
@@ -43,7 +44,7 @@ interface LoanOptions {
   /** Gives the access up. */
   readonly release: Cancel;
   readonly borrower: Borrower;
-  readonly order: Dispatch;
+  readonly workload: Workload;
   readonly concurrency: number;
 }
 
@@ -72,20 +73,20 @@ export class ProcessLoan implements Loan, ProcessBorrower {
   #isRecalled = false;
 
   constructor(options: LoanOptions, dependencies: LoanDependencies & LoanEvents) {
-    const { process, order, borrower } = options;
+    const { process, workload, borrower } = options;
     const { domains, processes, runner } = dependencies;
     this.#options = options;
     this.#deps = dependencies;
 
     processes.beginCall(process);
     process.acquire('call');
-    const domain = domains.at(process.order.domain);
+    const domain = domains.at(process.workload.domain);
     this.#member = domain.member;
     this.#cleanups.push(runner.occupy(domain.id));
     this.#serverLog = processes.serverLogOf(process);
     const endLog = this.#serverLog?.begin();
     const priority = process.resident?.priority;
-    priority?.follow(order);
+    priority?.follow(workload.policy);
     const endPriority = priority?.begin('call');
     const unwatch = priority?.watchPauses((isPaused) => borrower.onPause(isPaused));
     const { span, leave, weigh } = domains.enter(domain, process);
@@ -106,12 +107,12 @@ export class ProcessLoan implements Loan, ProcessBorrower {
   }
 
   get terms(): LoanTerms {
-    const { process, access, order, concurrency } = this.#options;
+    const { process, access, workload, concurrency } = this.#options;
     const cache = this.#cache ?? this.#member.current;
-    const sampling = this.#deps.runner.samplingTerms(process, order, concurrency);
-    const { timeLimitMs, maxSlowdown, guaranteedWays } = order;
+    const sampling = this.#deps.runner.samplingTerms(process, workload, concurrency);
+    const { timeLimitMs, maxSlowdown, guaranteedWays } = workload.policy;
     const idleMs = LOAN_IDLE_MS[(maxSlowdown ?? guaranteedWays) === undefined ? 'bestEffort' : 'guaranteed'];
-    return { ...access, process: process.order.runId, timeLimitMs, idleMs, cache, sampling };
+    return { ...access, process: process.id, timeLimitMs, idleMs, cache, sampling };
   }
 
   get process(): HandlerProcess {

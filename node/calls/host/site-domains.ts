@@ -1,6 +1,5 @@
 /** The LLC domains on which one site may run its processes: their cache classes, and the choice among them. */
 import { UNKNOWN_PRESSURE } from '../../../predictor/interference.ts';
-import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { extraWaysFor } from '../../llc/classes/claim.ts';
 import { SLEEP_POLL_MS, SleepingCalls } from '../../llc/classes/sleeping-calls.ts';
@@ -14,6 +13,7 @@ import type {
 import type { Partitions } from '../../llc/partitions/types.ts';
 import type { LlcDomain } from '../../llc/types.ts';
 import type { Estimate } from '../../worker/handlers/use-meter.ts';
+import type { Workload } from '../../worker/workload.ts';
 import { type CallProfile, cheapest, type DomainOption, Spreader } from './domain-choice.ts';
 import { type DomainLoad, type DomainLoads, pressureOf } from './domain-loads.ts';
 
@@ -52,11 +52,11 @@ export class SiteDomain implements DomainOption {
   readonly ways: number;
   readonly load: DomainLoad;
   readonly #partitions: SiteDomainsDependencies['partitions'];
-  #order: Dispatch;
+  #workload: Workload;
   #member: ClassMember | null = null;
 
   constructor(
-    order: Dispatch,
+    workload: Workload,
     { id, cpus, ways }: LlcDomain,
     { partitions, loads }: SiteDomainsDependencies,
   ) {
@@ -66,16 +66,16 @@ export class SiteDomain implements DomainOption {
     this.ways = ways;
     this.load = loads.of(id);
     this.#partitions = partitions;
-    this.#order = order;
+    this.#workload = workload;
   }
 
-  /** The dispatch from which processes start on this domain. */
-  get order(): Dispatch {
-    return { ...this.#order, domain: this.id };
+  /** The workload from which processes start on this domain. */
+  get workload(): Workload {
+    return { ...this.#workload, domain: this.id };
   }
 
   get member(): ClassMember {
-    this.#member ??= this.#partitions.joinClass(classRequest(this.order));
+    this.#member ??= this.#partitions.joinClass(classRequest(this.workload));
     return this.#member;
   }
 
@@ -84,12 +84,12 @@ export class SiteDomain implements DomainOption {
   }
 
   get room(): GuaranteeRoom | null {
-    return this.#order.guaranteedWays === undefined ? null : this.member.room;
+    return this.#workload.policy.guaranteedWays === undefined ? null : this.member.room;
   }
 
-  update(order: Dispatch): void {
-    this.#order = order;
-    void this.#member?.update(classRequest(this.order));
+  update(workload: Workload): void {
+    this.#workload = workload;
+    void this.#member?.update(classRequest(this.workload));
   }
 
   async close(): Promise<void> {
@@ -111,24 +111,24 @@ export class SiteDomains {
   readonly #sleeping: SleepingCalls;
   /** The site's own part of the domains' loads. */
   readonly #own = { stays: 0, cpus: 0 };
-  #order: Dispatch;
+  #workload: Workload;
   #measured: Measured = { cpuShare: null, callMs: 0, startMs: 0 };
   #profile: CallProfile;
 
-  /** @param domains at least one. Ties go to the domain of `order`, and then to the following ones. */
-  constructor(order: Dispatch, domains: readonly LlcDomain[], dependencies: SiteDomainsDependencies) {
+  /** @param domains at least one. Ties go to the domain of `workload`, and then to the following ones. */
+  constructor(workload: Workload, domains: readonly LlcDomain[], dependencies: SiteDomainsDependencies) {
     const home = Math.max(
       0,
-      domains.findIndex(({ id }) => id === order.domain),
+      domains.findIndex(({ id }) => id === workload.domain),
     );
     this.all = [...domains.slice(home), ...domains.slice(0, home)].map(
-      (each) => new SiteDomain(order, each, dependencies),
+      (each) => new SiteDomain(workload, each, dependencies),
     );
     this.cpus = domains.reduce((sum, { cpus }) => sum + cpus.length, 0);
     this.latest = this.all[0] as SiteDomain;
     this.#deps = dependencies;
     this.#sleeping = new SleepingCalls(dependencies.clock);
-    this.#order = order;
+    this.#workload = workload;
     this.#profile = this.#profileOf(this.#measured);
   }
 
@@ -136,9 +136,9 @@ export class SiteDomains {
     return this.all.find((each) => each.id === id) ?? (this.all[0] as SiteDomain);
   }
 
-  update(order: Dispatch): void {
-    this.#order = order;
-    for (const each of this.all) each.update(order);
+  update(workload: Workload): void {
+    this.#workload = workload;
+    for (const each of this.all) each.update(workload);
     this.measured(this.#measured);
   }
 
@@ -185,7 +185,7 @@ export class SiteDomains {
    * @param isLoading whether the process is loading its handler instead, which takes a whole CPU
    */
   enter(domain: SiteDomain, process: object, isLoading = false): Stay {
-    const { guaranteedWays, slowdowns, maxSlowdown } = this.#order;
+    const { guaranteedWays, slowdowns, maxSlowdown } = this.#workload.policy;
     let uncount = this.#count(domain, isLoading ? { ...this.#profile, cpus: 1 } : this.#profile);
     const leave = (): void => uncount();
     const weigh = (share: number): void => {
@@ -245,7 +245,7 @@ export class SiteDomains {
     const own = this.#own;
     const leave = loads.enter(domain.id, weight, weight.neededWays > 0);
     own.cpus += weight.cpus;
-    if (own.stays++ === 0) loads.busySites.set(this, this.#order);
+    if (own.stays++ === 0) loads.busySites.set(this, this.#workload);
     return () => {
       leave();
       own.cpus = --own.stays === 0 ? 0 : own.cpus - weight.cpus;
@@ -269,8 +269,8 @@ export class SiteDomains {
 
   /** A function that has not been measured is assumed to only compute. */
   #profileOf({ cpuShare, callMs, startMs }: Measured): CallProfile {
-    const { slowdowns, yields, bandwidthBytesPerSecond: traffic, guaranteedWays = 0 } = this.#order;
-    const { maxSlowdown, sensitivity = 1, pressure } = this.#order;
+    const { slowdowns, yields, bandwidthBytesPerSecond: traffic, guaranteedWays = 0 } = this.#workload.policy;
+    const { maxSlowdown, sensitivity = 1, pressure } = this.#workload.policy;
     const slowdown = Math.max(1, slowdowns?.[0] ?? 1);
     const stalled = ((yields?.waiting ?? 0) + slowdown - 1) / slowdown;
     const predicted = slowdowns === undefined ? UNKNOWN_PRESSURE : stalled;
@@ -288,19 +288,11 @@ export class SiteDomains {
   }
 }
 
-function classRequest({
-  taskId,
-  domain,
-  slowdowns,
-  yields,
-  ways,
-  tenant,
-  guaranteedWays,
-  processType,
-}: Dispatch): ClassRequest {
+function classRequest({ taskId, domain, policy, job }: Workload): ClassRequest {
+  const { slowdowns, yields, ways, tenant, guaranteedWays } = policy;
   const curve = slowdowns === undefined ? null : { slowdowns, wanted: ways, waiting: 0, ...yields };
   const guarantee =
     guaranteedWays === undefined ? null : { tenant: tenant?.name ?? '', ways: guaranteedWays };
   // Workers stay out of the class of their function's calls.
-  return { taskId: processType === undefined ? taskId : `${taskId}-workers`, domain, curve, guarantee };
+  return { taskId: job.kind === 'worker' ? `${taskId}-workers` : taskId, domain, curve, guarantee };
 }

@@ -5,9 +5,9 @@
  * Calls that queue at the site take precedence: the site recalls loans for them, and lends fewer slots for a while.
  */
 
-import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
+import type { Workload } from '../../worker/workload.ts';
 import type { CallRunner } from './call-runner.ts';
 import { accessTo, isReachable } from './granted-call.ts';
 import { type LoanDependencies, ProcessLoan } from './process-loan.ts';
@@ -77,7 +77,7 @@ export class SiteLoans {
   /**
    * Lends processes for the requests that arrived before `beforeMs`, and refuses the requests that cannot be served.
    */
-  grant(order: Dispatch, budget: Budget, beforeMs: number): void {
+  grant(workload: Workload, budget: Budget, beforeMs: number): void {
     const { processes, runner, clock } = this.#deps;
     for (let first = this.#requests[0]; first !== undefined; first = this.#requests[0]) {
       const nowMs = clock.monotonicMs();
@@ -97,7 +97,7 @@ export class SiteLoans {
       if (process === null && !isRefused) return;
       this.#requests.shift();
       const lent = process && !process.resident?.priority?.pausesNeighbours && accessTo(process, borrower);
-      const loan = process && lent && this.#lend({ process, ...lent, borrower, order, concurrency });
+      const loan = process && lent && this.#lend({ process, ...lent, borrower, workload, concurrency });
       first.resolve(loan ? loan.ready.then(() => loan) : null);
     }
   }

@@ -19,6 +19,7 @@ import {
 } from '../../worker/handlers/faults.ts';
 import type { HandlerProcess, Owner, Placement } from '../../worker/handlers/handler-process.ts';
 import type { ProcessPool } from '../../worker/handlers/process-pool.ts';
+import { processTypeOf } from '../../worker/workload.ts';
 import { CallLog, MAX_LOG_BYTES } from './call-log.ts';
 import { initFaultOf } from './direct-call.ts';
 import { RestartPolicy } from './restart-policy.ts';
@@ -152,7 +153,7 @@ export class SiteProcesses implements Owner {
    */
   adopt(domain: SiteDomain): boolean {
     const process = this.#deps.pool.find(
-      domain.order,
+      domain.workload,
       (each) =>
         each.owner === null &&
         each.isUnused &&
@@ -172,13 +173,16 @@ export class SiteProcesses implements Owner {
   }
 
   start(domain: SiteDomain): void {
-    const { order } = domain;
+    const { workload } = domain;
     const held = newHeld(domain);
     held.loading = this.#deps.domains.enter(domain, held, true);
-    const process = this.#deps.pool.start(order, this.#placement(held));
+    const process = this.#deps.pool.start(workload, this.#placement(held));
     this.#hold(process, held);
     this.#limitInit(process, INIT_LIMIT.longestMs);
-    const limitMs = Math.min(INIT_LIMIT.longestMs, Math.max(INIT_LIMIT.shortestMs, order.timeLimitMs));
+    const limitMs = Math.min(
+      INIT_LIMIT.longestMs,
+      Math.max(INIT_LIMIT.shortestMs, workload.policy.timeLimitMs),
+    );
     void process.started.then(({ ok }) => this.#limitInit(process, ok ? limitMs : null));
   }
 
@@ -219,7 +223,7 @@ export class SiteProcesses implements Owner {
     const { onLog, clock } = this.#deps;
     held.background ??= new CallLog(null, { onLog: held.serverLog?.write ?? onLog, clock });
     // Without calls, the limits of a call apply to each second.
-    if (process.order.alwaysOn && clock.monotonicMs() - held.limitedSinceMs >= 1000) {
+    if (process.workload.policy.alwaysOn && clock.monotonicMs() - held.limitedSinceMs >= 1000) {
       held.limitedSinceMs = clock.monotonicMs();
       held.background.resetLimits();
     }
@@ -237,7 +241,7 @@ export class SiteProcesses implements Owner {
     const { onChange, clock } = this.#deps;
     const output = this.#held.get(process)?.initOutput ?? NO_OUTPUT;
     this.#drop(process);
-    if (process.order.processType !== undefined) {
+    if (process.workload.job.kind === 'worker') {
       this.#onWorkerEnd(process);
       return;
     }
@@ -253,7 +257,7 @@ export class SiteProcesses implements Owner {
     onChange(failure ?? 'crashed');
   }
 
-  #onWorkerEnd({ fault, end, launchFailure, launchedAtMs, order }: HandlerProcess): void {
+  #onWorkerEnd({ fault, end, launchFailure, launchedAtMs, workload }: HandlerProcess): void {
     const { onLog, onChange, clock } = this.#deps;
     const nowMs = clock.monotonicMs();
     const isPlanned = fault === EVICTED || fault === INSTANCE_STOPPED;
@@ -263,7 +267,7 @@ export class SiteProcesses implements Owner {
     onLog({
       requestId: null,
       stream: isPlanned ? 'stderr' : 'error',
-      text: `[${order.processType} ended: ${cause}${next}]\n`,
+      text: `[${processTypeOf(workload)} ended: ${cause}${next}]\n`,
     });
     onChange(launchFailure?.code === 'NOT_STARTED' ? { problem: launchFailure.message } : 'lost');
   }
@@ -275,7 +279,7 @@ export class SiteProcesses implements Owner {
 
   #hold(process: HandlerProcess, held: Held): Held {
     process.assign(this);
-    if (isServer(process.order) && process.order.processType === undefined)
+    if (isServer(process.workload.process) && process.workload.job.kind !== 'worker')
       held.serverLog = new ServerLog(this.#deps.onLog, this.#deps.clock);
     this.#held.set(process, held);
     return held;
@@ -311,9 +315,9 @@ export class SiteProcesses implements Owner {
   #limitInit(process: HandlerProcess, limitMs: number | null): void {
     const held = this.#held.get(process);
     if (held === undefined) return;
-    const { order } = process;
+    const { workload } = process;
     const timedOut = (ms: number): Fault =>
-      isServer(order) ? listenTimedOut(ms, order.healthPath) : initTimedOut(ms);
+      isServer(workload.process) ? listenTimedOut(ms, workload.process.healthPath) : initTimedOut(ms);
     held.cancelInitLimit?.();
     held.cancelInitLimit =
       limitMs === null || process.startupMs !== null

@@ -3,7 +3,6 @@
  * up while calls wait, and returns calls that have waited too long.
  */
 
-import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import {
   type CallResult,
   NO_INSTANCE,
@@ -13,6 +12,7 @@ import {
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { NO_MEMORY } from '../../worker/handlers/admission.ts';
 import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
+import type { Workload } from '../../worker/workload.ts';
 import { CallQueue, type QueuedCall, type Target } from '../queue/call-queue.ts';
 import type { CallRunner } from './call-runner.ts';
 import { isReachable, kindOf } from './granted-call.ts';
@@ -37,11 +37,11 @@ const BUSY = notStarted('all instances of the function are busy');
 const RETURN: Target<NotStarted, RoutedCall> = { execute: async () => ({ ...BUSY, waitedFor: 'process' }) };
 
 /**
- * The state that exists once the site has received its dispatch, the master's description of how to start the
+ * The state that exists once the site has received its workload, which describes how to start the
  * function.
  */
 export interface Running {
-  order: Dispatch;
+  workload: Workload;
   readonly domains: SiteDomains;
   readonly processes: SiteProcesses;
   readonly scaler: SiteScaler;
@@ -57,7 +57,7 @@ export interface SiteState {
 
 /** The parts of a running site that its queue uses. */
 interface Parts {
-  readonly order: Dispatch;
+  readonly workload: Workload;
   readonly processes: Pick<SiteProcesses, 'all' | 'restarts' | 'count' | 'choose'>;
   readonly scaler: Pick<SiteScaler, 'isShortOfMemory' | 'grow' | 'noteWait' | 'forgetWaits'>;
   readonly runner: Pick<CallRunner, 'executing' | 'run'>;
@@ -158,7 +158,7 @@ export class SiteQueue {
   /** Serves the requests for loans that are older than all queued calls. */
   #grantLoans(): void {
     const { running, budget } = this.#site;
-    running?.loans.grant(running.order, budget, this.#queue.sinceMs ?? Number.POSITIVE_INFINITY);
+    running?.loans.grant(running.workload, budget, this.#queue.sinceMs ?? Number.POSITIVE_INFINITY);
   }
 
   #acquire(call: RoutedCall): Target<NotStarted, RoutedCall> | null {
@@ -186,14 +186,14 @@ export class SiteQueue {
       this.pump();
     });
     if (this.#site.running !== null) {
-      const { order, processes, scaler } = this.#site.running;
+      const { workload, processes, scaler } = this.#site.running;
       const { initFault } = processes.restarts;
       const hasNone = processes.all.length === 0;
       if (hasNone && initFault !== null && processes.restarts.delayMs(nowMs) > 0)
         void this.failStart({ fault: initFault, output: new Uint8Array() });
       else
         scaler.grow(
-          order,
+          workload,
           this.#site.budget,
           Math.max(1, this.#queue.length),
           nowMs - Math.max(sinceMs, this.#readyAtMs),
@@ -224,10 +224,10 @@ export class SiteQueue {
     process: HandlerProcess,
     queued: QueuedCall<RoutedCall>,
   ): Promise<CallResult | null> {
-    const { order, scaler, runner } = parts;
+    const { workload, scaler, runner } = parts;
     scaler.noteWait(this.#deps.clock.monotonicMs() - Math.max(queued.sinceMs, this.#readyAtMs));
     const isPassedOn = !isReachable(process, kindOf(queued.call), queued.call.holder?.gateway ?? null);
-    const result = await runner.run(queued, process, order, this.#site.budget);
+    const result = await runner.run(queued, process, workload, this.#site.budget);
     if (isPassedOn) return result;
     if (result.type !== 'not-started')
       this.#deps.health.record(1, Number(result.type === 'error'), result.durationMs);

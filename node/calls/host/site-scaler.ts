@@ -2,10 +2,11 @@
  * Applies `processesToStart` to one site (a function version on one node). It measures the processes, starts
  * more, and preloads the minimum number of processes.
  */
-import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+
 import type { Clock } from '../../base/lib/ports.ts';
 import type { ProcessPool } from '../../worker/handlers/process-pool.ts';
 import type { Estimate, UseMeter } from '../../worker/handlers/use-meter.ts';
+import type { Workload } from '../../worker/workload.ts';
 import { processesToStart, usefulProcesses } from './local-scaling.ts';
 import type { SiteDomain, SiteDomains } from './site-domains.ts';
 import type { SiteProcesses } from './site-processes.ts';
@@ -27,7 +28,7 @@ type Meter = Pick<UseMeter, 'estimate' | 'uncontended' | 'sample'>;
 
 export interface SiteScalerDependencies {
   readonly pool: Pick<ProcessPool, 'healthWarning' | 'makeRoom'> & {
-    meterOf(key: Pick<Dispatch, 'taskId' | 'domain'>): Meter | undefined;
+    meterOf(key: Pick<Workload, 'taskId' | 'domain'>): Meter | undefined;
   };
   readonly processes: Pick<SiteProcesses, 'count' | 'adopt' | 'start' | 'restarts'>;
   readonly domains: Pick<SiteDomains, 'all' | 'latest' | 'cpus' | 'cpusLeft' | 'forStart' | 'measured'>;
@@ -66,10 +67,10 @@ export class SiteScaler {
   }
 
   /** Updates `useful`. */
-  review(order: Dispatch): void {
+  review(workload: Workload): void {
     const { processes, domains } = this.#deps;
     const { ready, loading } = processes.count();
-    const latest = this.#meter(order)?.uncontended ?? UNMEASURED;
+    const latest = this.#meter(workload)?.uncontended ?? UNMEASURED;
     // A domain that the function has just reached has no measurement yet.
     if (latest.cpuShare !== null || this.#estimate.cpuShare === null || ready + loading === 0)
       this.#estimate = latest;
@@ -77,7 +78,7 @@ export class SiteScaler {
     if (this.isShortOfMemory) this.useful = Math.max(1, ready + loading);
     else
       this.useful =
-        order.cpuLimit === undefined
+        workload.process.cpuLimit === undefined
           ? usefulProcesses(domains.cpus, this.#estimate)
           : Number.POSITIVE_INFINITY;
   }
@@ -86,10 +87,10 @@ export class SiteScaler {
    * Starts more processes if the queued calls justify them.
    * @param oldestMs how long the first queued call has waited
    */
-  grow(order: Dispatch, budget: Budget, queued: number, oldestMs: number): void {
+  grow(workload: Workload, budget: Budget, queued: number, oldestMs: number): void {
     const { processes, domains, clock } = this.#deps;
     const nowMs = clock.monotonicMs();
-    const meter = this.#meter(order);
+    const meter = this.#meter(workload);
     const before = processes.count();
     const open = before.ready + before.loading;
     const unserved = Math.ceil(queued / budget.concurrency) - before.loading;
@@ -101,7 +102,7 @@ export class SiteScaler {
       this.#sampledAtMs = nowMs;
       meter?.sample();
     }
-    this.review(order);
+    this.review(workload);
     const useful = this.isShortOfMemory ? budget.busy : Math.min(budget.busy, this.useful);
     if (this.adopt(Math.min(unserved, useful - open)) <= 0) return;
     const count = processesToStart({
@@ -110,12 +111,12 @@ export class SiteScaler {
       waitedMs: this.#waitedAt(nowMs) + oldestMs,
       budget: budget.busy,
       concurrency: budget.concurrency,
-      cpus: order.cpuLimit === undefined ? domains.cpus : null,
+      cpus: workload.process.cpuLimit === undefined ? domains.cpus : null,
       cpusLeft,
       estimate: this.#estimate,
     });
     this.#start(count);
-    this.review(order);
+    this.review(workload);
   }
 
   /** Gives the function a process on another domain, one at a time, within its budget and if room is spare. */
@@ -140,7 +141,7 @@ export class SiteScaler {
     return missing;
   }
 
-  #meter({ taskId }: Dispatch): Meter | undefined {
+  #meter({ taskId }: Workload): Meter | undefined {
     return this.#deps.pool.meterOf({ taskId, domain: this.#deps.domains.latest.id });
   }
 
@@ -149,7 +150,7 @@ export class SiteScaler {
     for (let started = 0; started < count; started++) {
       if (processes.restarts.delayMs(clock.monotonicMs()) > 0) return false;
       const domain = where ?? domains.forStart();
-      if (!pool.makeRoom(domain.order)) {
+      if (!pool.makeRoom(domain.workload)) {
         this.#shortUntilMs = clock.monotonicMs() + SHORT_OF_MEMORY_MS;
         return false;
       }

@@ -7,7 +7,6 @@ import { type FunctionUse, MAX_REPORTED } from '../../../protocols/schema/budget
 import { MAX_INSTANCES } from '../../../protocols/schema/function.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { Partitions } from '../../llc/partitions/types.ts';
-import { scalingOf } from '../../worker/handlers/process-pool.ts';
 import { DomainLoads, type DomainLoadsDependencies } from './domain-loads.ts';
 import { FunctionSite, type SiteDependencies } from './function-site.ts';
 import { CallSampler } from './sampling/call-sampler.ts';
@@ -82,8 +81,8 @@ export class SiteSet {
     this.#reportedAtMs += elapsedMs;
     const families = pool.takeUsedFamilies();
     if (families.length === 0) return [];
-    const sites = Map.groupBy(this.#open, ({ order }) =>
-      order?.processType === undefined ? order?.taskId : null,
+    const sites = Map.groupBy(this.#open, ({ workload }) =>
+      workload?.job.kind === 'instance' ? workload.taskId : null,
     );
     const uses: FunctionUse[] = [];
     for (const { taskId, domain, cpus, concurrency, meter } of families) {
@@ -127,8 +126,8 @@ export class SiteSet {
   }
 }
 
-function mayRest({ order, calls }: FunctionSite): boolean {
-  if (order === null || calls > 0) return false;
-  const { minInstances, idleTimeoutMs } = scalingOf(order);
+function mayRest({ workload, calls }: FunctionSite): boolean {
+  if (workload === null || calls > 0) return false;
+  const { minInstances, idleTimeoutMs } = workload.policy.scaling;
   return minInstances === 0 && idleTimeoutMs >= DISTANT_MS;
 }

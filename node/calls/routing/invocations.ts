@@ -117,7 +117,7 @@ export class Invocations implements DirectInvocations {
     this.#host = new FunctionHost({
       ...common,
       records: () => this.#blocks.hosted(),
-      localOrder: (block) => this.#blocks.localOrder(block),
+      localDispatch: (block) => this.#blocks.localDispatch(block),
       onUnfit: (block, reason) => {
         this.#blocks.noteUnfit(block.spec.taskId, reason);
         this.#followSoon(block);

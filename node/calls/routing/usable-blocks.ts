@@ -113,7 +113,7 @@ export class UsableBlocks {
   }
 
   /** Returns a dispatch for a block of this node, or null if the site should wait for the master's. */
-  localOrder(block: BudgetBlock): Dispatch | null {
+  localDispatch(block: BudgetBlock): Dispatch | null {
     if (!this.#deps.lease.isOutage && !this.#provisional.has(block.spec.taskId)) return null;
     const order = this.#deps.localStarts.order(block);
     if (!order.ok) this.noteUnfit(block.spec.taskId, order.error);

@@ -1,4 +1,5 @@
 /** Starts the self-test's victim as a worker starts runs: same launcher, CPU pinning and partition manager. */
+
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
@@ -8,7 +9,7 @@ import { DEFAULT_POOL_LIMITS } from '../../llc/allocation/types.ts';
 import { type ChoiceOptions, type ChosenPartitions, choosePartitions } from '../../llc/choose-partitions.ts';
 import type { LlcGeometry } from '../../llc/geometry.ts';
 import { GroupNames } from '../../llc/groups/group-names.ts';
-import type { PartitionRequest, Partitions } from '../../llc/partitions/types.ts';
+import type { Partitions } from '../../llc/partitions/types.ts';
 import { detectResctrl } from '../../llc/resctrl/detect.ts';
 import { discoverTopology } from '../../llc/topology.ts';
 import type { LlcDomain } from '../../llc/types.ts';
@@ -16,6 +17,7 @@ import { Allocation } from '../../worker/allocation.ts';
 import { ProcessExecutor } from '../../worker/exec/process-executor.ts';
 import { openLauncher } from '../../worker/launcher/open-launcher.ts';
 import { MAX_NEIGHBOURS, readCores, startNeighbour } from '../../worker/profilers/trials/neighbour.ts';
+import { attemptWorkload, type WorkloadPolicy } from '../../worker/workload.ts';
 import { SILENT } from '../doctor/check-isolation.ts';
 import { type Machine, SelftestError, type Testbed, type Trial } from './types.ts';
 import { WORKLOAD } from './workload.ts';
@@ -46,7 +48,7 @@ interface Program {
   readonly bytes: number;
   readonly parameters: { readonly evictBytes: number; readonly ms: number };
   /** The partition to request. Null leaves the program in resctrl's root group. */
-  readonly cache: Pick<PartitionRequest, 'ways' | 'sensitive' | 'exclusive'> | null;
+  readonly cache: Pick<WorkloadPolicy, 'ways' | 'sensitive' | 'exclusive'> | null;
 }
 
 /** `stack` owns everything that is opened. @throws SelftestError */
@@ -121,7 +123,11 @@ async function measure(
   const sweptBytes = 4 * domain.ways * domain.wayBytes;
   const neighbours = [];
   for (const cpu of hasNeighbours ? neighbourCpus : []) {
-    const { enter } = await allocate(ways === null ? null : { ways: 1, sensitive: false }, context, stack);
+    const { enter } = await allocate(
+      { cache: ways === null ? null : { ways: 1, sensitive: false } },
+      context,
+      stack,
+    );
     const sizes = { fillBytes: sweptBytes, streamBytes: sweptBytes / neighbourCpus.length };
     const neighbour = stack.use(
       await startNeighbour({ cpu, ...sizes, limitMs: LIFETIME_MS, signal: context.signal }),
@@ -153,42 +159,47 @@ async function measure(
   return nanoseconds;
 }
 
-async function allocate(cache: Program['cache'], context: Context, stack: AsyncDisposableStack) {
-  const { machine } = context;
-  const attempt = { runId: crypto.randomUUID(), attempt: 1 };
-  const allocation = new Allocation(
-    { ...attempt, domain: machine.domain.id, ways: 1, sensitive: false, ...cache },
-    { ...context, onChange: () => {}, logger: SILENT },
-  );
+async function allocate(
+  { bytes = 0, parameters, cache }: Partial<Program>,
+  context: Context,
+  stack: AsyncDisposableStack,
+) {
+  const workload = attemptWorkload({
+    runId: crypto.randomUUID(),
+    attempt: 1,
+    term: 1,
+    taskId: NODE_ID,
+    sha256: '',
+    fileName: FILE_NAME,
+    command: basename(process.execPath),
+    inputSize: bytes,
+    parameters: JSON.stringify(parameters ?? null),
+    secrets: [],
+    timeLimitMs: LIFETIME_MS,
+    measure: null,
+    domain: context.machine.domain.id,
+    ...(cache ?? { ways: 1, sensitive: false }),
+  });
+  const allocation = new Allocation(workload, { ...context, onChange: () => {}, logger: SILENT });
   stack.defer(() => allocation.release(true));
   const refusal = (cache && (await allocation.acquireWays())) ?? (await allocation.acquireUser());
   const { user, enter, lease } = allocation;
   if (user === null) throw new SelftestError(`a test program got no resources: ${refusal?.message}`);
-  return { attempt, user, enter, lease };
+  return { workload, user, enter, lease };
 }
 
-async function launch(
-  { cpu, bytes, parameters, cache }: Program,
-  context: Context,
-  stack: AsyncDisposableStack,
-) {
+async function launch(program: Program, context: Context, stack: AsyncDisposableStack) {
   const { executor, filePath, signal } = context;
-  const { attempt, user, enter, lease } = await allocate(cache, context, stack);
+  const { workload, user, enter, lease } = await allocate(program, context, stack);
   const kill = new AbortController();
   const launched = await executor.launch(
     {
-      ...attempt,
-      taskId: NODE_ID,
-      sha256: '',
-      fileName: FILE_NAME,
+      ...workload,
+      name: workload.job.runId,
+      attempt: 1,
       filePath,
-      command: basename(process.execPath),
-      inputSize: bytes,
-      parameters: JSON.stringify(parameters),
-      secrets: [],
-      timeLimitMs: LIFETIME_MS,
       outputLimitBytes: 4096,
-      cpus: [cpu],
+      cpus: [program.cpu],
       user,
       enter,
     },

@@ -27,7 +27,7 @@ export interface ProcessExit {
 }
 
 export interface ProcessSpec {
-  readonly order: LaunchSpec;
+  readonly launch: LaunchSpec;
   /** The run directory, which contains everything that the process can write. */
   readonly directory: string;
   readonly program: Argv;

@@ -23,10 +23,10 @@ export async function execute(
   driver: Driver,
   services: WorkspaceServices,
 ): Promise<Launch> {
-  const { order, kill } = request;
-  if (!isValid(FileName, order.fileName))
+  const { process, job, kill } = request;
+  if (!isValid(FileName, process.fileName))
     return invalidRun('the name of the file is not usable as a file name');
-  if ((order.graceMs ?? 0) > 0 && order.build === undefined && !driver.capabilities.has('terminate'))
+  if ((process.graceMs ?? 0) > 0 && job.kind !== 'build' && !driver.capabilities.has('terminate'))
     return notStarted(
       'a grace period needs the native launcher, which this node cannot use; run "fsched doctor" there, or remove the grace period',
     );

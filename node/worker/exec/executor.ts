@@ -1,53 +1,24 @@
 /** The worker's interface for running programs. `process-executor.ts` implements it, and unit tests use a fake. */
 
-import type { AttemptResult, CapturedOutput, Dispatch } from '../../../protocols/schema/attempt.ts';
+import type { AttemptResult, CapturedOutput } from '../../../protocols/schema/attempt.ts';
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Isolation, ProgramUsage } from '../../../protocols/schema/run.ts';
 import type { Signal } from '../../base/lib/signal.ts';
 import type { NodeMemory, ProcessListener, ResidentProcess } from '../handlers/process-port.ts';
-import type { ManagedOrder } from '../isolation/priority/managed-process.ts';
+import type { ManagedOptions } from '../isolation/priority/managed-process.ts';
 import type { ProcessPriority } from '../isolation/priority/types.ts';
 import type { RunCgroup } from '../isolation/run-cgroup.ts';
 import type { UidLease } from '../isolation/types.ts';
 import type { Instrument } from '../profilers/types.ts';
+import type { AttemptJob, Job, Workload } from '../workload.ts';
 
 /** A program to start. The task's file is copied into the working directory as `fileName`, or unpacked there. */
-export interface LaunchSpec
-  extends Pick<
-      Dispatch,
-      | 'runId'
-      | 'attempt'
-      | 'taskId'
-      | 'fileName'
-      | 'entry'
-      | 'environment'
-      | 'command'
-      | 'inputSize'
-      | 'parameters'
-      | 'qualifier'
-      | 'secrets'
-      | 'warm'
-      | 'memoryBytes'
-      | 'cpuLimit'
-      | 'traceparent'
-      | 'deployment'
-      | 'registryCredentials'
-      | 'function'
-      | 'args'
-      | 'inputs'
-      | 'outputs'
-      | 'network'
-      | 'graceMs'
-      | 'healthPath'
-      | 'processType'
-      | 'build'
-      | 'argv'
-      | 'sha256'
-      | 'timeLimitMs'
-      | 'scaling'
-      | 'lowPriority'
-    >,
-    ManagedOrder {
+export interface LaunchSpec<Own extends Job = Job>
+  extends Workload<Own>,
+    Pick<ManagedOptions, 'forCalls' | 'domainCpus'> {
+  /** With `attempt`, it names the directory and marks the processes. It is the run id if the process serves one run. */
+  readonly name: string;
+  readonly attempt: number;
   /** The path of the task's file on this node, which is copied for the run. Null if the run uses the bundle cache. */
   readonly filePath: string | null;
   /** The user that was allocated for this attempt. */
@@ -80,8 +51,8 @@ export interface ResidentHooks {
 }
 
 /** Whether the task's file comes from the bundle cache. */
-export const usesBundle = ({ deployment, build }: Pick<Dispatch, 'deployment' | 'build'>): boolean =>
-  deployment !== undefined || build !== undefined;
+export const usesBundle = ({ process, job }: Workload): boolean =>
+  process.deployment !== undefined || job.kind === 'build';
 
 /** Why a program was not started. Nothing is left behind, and `message` includes the remedy. */
 export interface LaunchFailure {
@@ -179,13 +150,13 @@ export interface Executor {
    * Starts a program. Aborting `kill` kills the program and its descendants. If the program has not started yet, the
    * launch fails with `KILLED`.
    */
-  launch(order: LaunchSpec, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>>;
+  launch(launch: LaunchSpec<AttemptJob>, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>>;
   /**
    * Like `launch`, but for a long-lived handler process. If an executor lacks this method, every run gets its own
    * process and instances cannot start.
    */
   launchResident?(
-    order: LaunchSpec,
+    launch: LaunchSpec,
     listener: ProcessListener,
     kill: AbortSignal,
   ): Promise<Outcome<ResidentProcess, LaunchFailure>>;

@@ -45,28 +45,28 @@ async function startNatively(
   prepared: ProcessSpec,
   dependencies: SupervisorDependencies,
 ): Promise<Outcome<NativeProcess, LaunchFailure>> {
-  const { order, directory, environment, access } = prepared;
+  const { launch, directory, environment, access } = prepared;
   const { isolator, kill, clock } = dependencies;
   const preparedAtMs = clock.nowMs();
-  const isolated = await isolator.launcherSpec(order.user, order.cpus, directory, prepared.program, {
+  const isolated = await isolator.launcherSpec(launch.user, launch.cpus, directory, prepared.program, {
     ...access,
-    isResident: order.resident !== undefined,
+    isResident: launch.resident !== undefined,
   });
-  const group = isolator.createGroup(basename(directory), order);
+  const group = isolator.createGroup(basename(directory), launch.process);
   const started = await launcher.start({
     ...isolated,
     environment,
     input: prepared.input,
-    outputLimitBytes: order.outputLimitBytes,
+    outputLimitBytes: launch.outputLimitBytes,
     file: prepared.file,
     isRemoved: prepared.mayRemove,
     groupFile: group?.procsFile ?? null,
-    isHeld: order.enter != null,
+    isHeld: launch.enter != null,
     isWarm: prepared.isWarm,
-    countsFile: order.instrument == null ? null : countsFileOf(directory),
-    ...(order.resident && { onPipes: order.resident.connect }),
+    countsFile: launch.instrument == null ? null : countsFileOf(directory),
+    ...(launch.resident && { onPipes: launch.resident.connect }),
   });
-  const ready = started.ok ? await waitForStart(started.value, order, kill) : notStarted(started.error);
+  const ready = started.ok ? await waitForStart(started.value, launch, kill) : notStarted(started.error);
   if (!started.ok || !ready.ok) {
     await group?.remove();
     return ready.ok ? notStarted('the launcher of the node is gone') : ready;
@@ -74,7 +74,7 @@ async function startNatively(
   const program = started.value;
   const startedAtMs = clock.nowMs();
   const pid = ready.value;
-  const isolation = { ...isolator.describe(order.user, access), pinned: isolated.cpus.length > 0 };
+  const isolation = { ...isolator.describe(launch.user, access), pinned: isolated.cpus.length > 0 };
   const state = { isRunning: true, terminated: false };
   const terminate = (): boolean => {
     if (!state.isRunning) return false;
@@ -110,7 +110,7 @@ async function startNatively(
  */
 async function waitForStart(
   program: NativeProgram,
-  order: LaunchSpec,
+  launch: LaunchSpec,
   kill: AbortSignal,
 ): Promise<Outcome<number, LaunchFailure>> {
   const end = () => program.kill();
@@ -119,8 +119,8 @@ async function waitForStart(
   try {
     const ready = await program.ready;
     if (!ready.ok) return fail(explain(ready.error));
-    if (order.enter != null) {
-      const refused = await enterPartition(order.enter, ready.value);
+    if (launch.enter != null) {
+      const refused = await enterPartition(launch.enter, ready.value);
       if (refused === null) program.go();
       else {
         program.kill();

@@ -17,7 +17,7 @@ import { type CommandFailure, resolveProgram } from '../command.ts';
 import type { ProcessListener, ResidentProcess } from '../handlers/process-port.ts';
 import { readAccounts } from '../isolation/accounts.ts';
 import { openIsolation } from '../isolation/open-isolation.ts';
-import type { PriorityOrder } from '../isolation/priority/types.ts';
+import type { PriorityPolicy } from '../isolation/priority/types.ts';
 import { recoverClaims } from '../isolation/run-users.ts';
 import { type IsolationOptions, PLAIN, type UidLease } from '../isolation/types.ts';
 import { CLAIMS_DIRECTORY, UidClaims } from '../isolation/uid-claims.ts';
@@ -26,6 +26,7 @@ import type { LauncherClient } from '../launcher/launcher-client.ts';
 import type { DiskWatch } from '../quota/disk-watch.ts';
 import { loadsCode } from '../warm/shims.ts';
 import { WarmPool } from '../warm/warm-pool.ts';
+import type { AttemptJob } from '../workload.ts';
 import { CleanupRetry } from '../workspace/cleanup-retry.ts';
 import { clearSecrets } from '../workspace/secret-files.ts';
 import type { FunctionServices, WorkspaceServices } from '../workspace/step.ts';
@@ -161,8 +162,8 @@ export class ProcessExecutor implements Executor {
   }
 
   /** See `NodePriority.charge`. */
-  chargeCpu(order: PriorityOrder, hasTarget: boolean, cpuMs: number): void {
-    this.#ready?.isolator.priority.charge({ order, cpuClass: hasTarget ? 'target' : 'normal' }, cpuMs);
+  chargeCpu(policy: PriorityPolicy, hasTarget: boolean, cpuMs: number): void {
+    this.#ready?.isolator.priority.charge({ policy, cpuClass: hasTarget ? 'target' : 'normal' }, cpuMs);
   }
 
   processesOn(cpus: readonly number[]) {
@@ -301,36 +302,46 @@ export class ProcessExecutor implements Executor {
     }
   }
 
-  async launch(order: LaunchSpec, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
-    const pool = mayBeWarm(order) && this.#ready?.capabilities.has('warm') ? this.#warm : null;
-    const launched = (await pool?.launch(order, kill)) ?? (await this.#launch(order, kill));
+  async launch(
+    launch: LaunchSpec<AttemptJob>,
+    kill: AbortSignal,
+  ): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
+    const pool = mayBeWarm(launch) && this.#ready?.capabilities.has('warm') ? this.#warm : null;
+    const launched = (await pool?.launch(launch, kill)) ?? (await this.#launch(launch, kill));
     if (!launched.ok) return launched;
     this.#starts[launched.value.isWarm ? 'warm' : 'cold'] += 1;
-    pool?.refill(order);
+    pool?.refill(launch);
     return launched;
   }
 
   launchResident(
-    order: LaunchSpec,
+    launch: LaunchSpec,
     listener: ProcessListener,
     kill: AbortSignal,
   ): Promise<Outcome<ResidentProcess, LaunchFailure>> {
     if (this.#ready === null) throw new Error('the launcher was not started');
-    return launchResident(order, listener, kill, { ...this.#ready, starts: this.#starts });
+    return launchResident(launch, listener, kill, { ...this.#ready, starts: this.#starts });
   }
 
   /**
-   * Starts a pre-warmed process for later runs with the same task and settings as `order`. Returns null if that is not
+   * Starts a pre-warmed process for later runs with the same task and settings as `launch`. Returns null if that is not
    * possible.
    */
-  async #warmUp(order: LaunchSpec, end: AbortSignal): Promise<NativeProcess | null> {
+  async #warmUp(launch: LaunchSpec<AttemptJob>, end: AbortSignal): Promise<NativeProcess | null> {
     this.#warmed += 1;
     const runId = `warm${this.#warmed}`;
     const user = await this.#allocateUser(runId, 1);
     if (!user.ok) return null;
-    const own = { runId, attempt: 1, user: user.value, inputSize: 0, parameters: null, enter: null };
-    const { traceparent: _, ...untraced } = order;
-    const launched = await this.#launch({ ...untraced, ...own }, end, true);
+    const job = {
+      kind: 'run',
+      runId,
+      attempt: 1,
+      term: launch.job.term,
+      inputSize: 0,
+      parameters: null,
+    } as const;
+    const own = { ...launch, job, name: runId, attempt: 1, user: user.value, enter: null };
+    const launched = await this.#launch(own, end, true);
     const process = launched.ok && 'program' in launched.value ? launched.value : null;
     const isGone = process === null ? Promise.resolve(false) : process.ended.then((ended) => ended?.isGone);
     void isGone.then((gone) => user.value.release(gone));
@@ -338,12 +349,12 @@ export class ProcessExecutor implements Executor {
   }
 
   async #launch(
-    order: LaunchSpec,
+    launch: LaunchSpec,
     kill: AbortSignal,
     isWarm = false,
   ): Promise<Outcome<LaunchedProcess | NativeProcess, LaunchFailure>> {
     if (this.#ready === null) throw new Error('the launcher was not started');
-    return execute({ order, kill, isWarm }, this.#ready.driver, this.#ready);
+    return execute({ ...launch, kill, isWarm }, this.#ready.driver, this.#ready);
   }
 
   /**
@@ -386,11 +397,11 @@ export class ProcessExecutor implements Executor {
  * Whether a run may use a pre-warmed process. Such a process already has its sandbox, files and arguments, so it can
  * only serve runs that change none of these.
  */
-function mayBeWarm(order: LaunchSpec): boolean {
-  const { warm = 0, instrument, secrets, args, network, inputs = [], outputs = [], graceMs = 0 } = order;
-  if (warm === 0 || instrument != null || usesBundle(order)) return false;
-  const nodeOptions = order.environment?.find(({ name }) => name === 'NODE_OPTIONS')?.value ?? '';
-  if (loadsCode(`${order.command} ${nodeOptions}`)) return false;
+function mayBeWarm(launch: LaunchSpec): boolean {
+  const { secrets, args, network, inputs, outputs, graceMs = 0 } = launch.process;
+  if (!launch.policy.warm || launch.instrument != null || usesBundle(launch)) return false;
+  const nodeOptions = launch.process.environment?.find(({ name }) => name === 'NODE_OPTIONS')?.value ?? '';
+  if (loadsCode(`${launch.process.command} ${nodeOptions}`)) return false;
   const hasFiles = [secrets, inputs, outputs].some((list) => list.length > 0);
   return !hasFiles && args === undefined && network === undefined && graceMs === 0;
 }

@@ -44,19 +44,22 @@ export class ProcessSupervisor {
   constructor(program: SupervisedProgram, dependencies: SupervisorDependencies) {
     this.#program = program;
     this.#deps = dependencies;
-    const { order, directory, bytes, allowance, pid, group } = program;
+    const { launch, directory, bytes, allowance, pid, group } = program;
     const { disk, isolator, kill } = dependencies;
-    this.#prioritized = isolator.priority.add(order, { pid, group, owner: isolator.ownerOf(order.user) });
+    this.#prioritized = isolator.priority.add(
+      { ...launch, isBenchmark: launch.job.kind === 'benchmark' },
+      { pid, group, owner: isolator.ownerOf(launch.user) },
+    );
     this.priority = this.#prioritized.priority;
     // Resident and pre-warmed processes have no run or call yet. Their work is registered when it arrives.
-    if (order.resident === undefined && !program.isWarm) this.priority.begin(workOf(order));
-    order.resident?.attach(group);
+    if (launch.resident === undefined && !program.isWarm) this.priority.begin(workOf(launch.policy));
+    launch.resident?.attach(group);
     const full = new AbortController();
     this.kills = AbortSignal.any([kill, full.signal]);
     this.kills.addEventListener('abort', this.#markStopping, { once: true });
     if (this.kills.aborted) this.priority.markStopping();
-    const uid = order.user.own ? order.user.user.uid : null;
-    this.#memoryLimitBytes = isolator.memoryLimitBytes(order.memoryBytes);
+    const uid = launch.user.own ? launch.user.user.uid : null;
+    this.#memoryLimitBytes = isolator.memoryLimitBytes(launch.process.memoryBytes);
     if (group === null && this.#memoryLimitBytes !== null) {
       this.#unwatchMemory = isolator.memoryWatch.watch({
         name: directory,
@@ -64,7 +67,7 @@ export class ProcessSupervisor {
         uid,
         hasSubreaper: isolator.launcher !== null,
         limitBytes: this.#memoryLimitBytes,
-        resident: order.resident,
+        resident: launch.resident,
         onExceeded: () => {
           this.#isOverMemory = true;
           full.abort();
@@ -80,9 +83,9 @@ export class ProcessSupervisor {
       readWrittenBytes: () => group?.readWrittenBytes() ?? 0,
       startBytes: bytes,
       allowance,
-      isIdle: order.resident?.isIdle ?? program.isIdle,
-      woken: order.resident?.woken,
-      isResident: order.resident !== undefined,
+      isIdle: launch.resident?.isIdle ?? program.isIdle,
+      woken: launch.resident?.woken,
+      isResident: launch.resident !== undefined,
       end: (why) => {
         this.#overDisk = why;
         full.abort();
@@ -105,10 +108,10 @@ export class ProcessSupervisor {
    * program exits. The final sweep retries whatever an earlier one failed to kill.
    */
   async sweep(root: AttemptMarks['root']): Promise<void> {
-    const { order, directory, group } = this.#program;
-    const { runId, attempt } = order;
+    const { launch, directory, group } = this.#program;
+    const { name: runId, attempt } = launch;
     const { clock, logger } = this.#deps;
-    const user = order.user.own ? order.user.user : null;
+    const user = launch.user.own ? launch.user.user : null;
     try {
       await group?.kill();
       // Scan even after killing the cgroup, because a program that runs as the daemon's user can leave its cgroup.

@@ -65,13 +65,13 @@ export class Admission {
   constructor(dependencies: AdmissionDependencies) {
     const { families, clock } = dependencies;
     const resource = (sizeOf: (process: HandlerProcess) => number): ScarceResource => {
-      const pathOf = (process: HandlerProcess) => families.get(process.order)?.path ?? [];
+      const pathOf = (process: HandlerProcess) => families.get(process.workload)?.path ?? [];
       const holders = () =>
         [...this.#admitted].map((process) => ({ process, path: pathOf(process), size: sizeOf(process) }));
       return new ScarceResource({ holders, clock });
     };
     this.#deps = dependencies;
-    this.#memory = resource((each) => families.memoryOf(each) || families.sizeOf(each.order.taskId));
+    this.#memory = resource((each) => families.memoryOf(each) || families.sizeOf(each.workload.taskId));
     this.#slots = resource(() => 1);
     this.#users = resource(() => 1);
   }
@@ -180,7 +180,7 @@ export class Admission {
     // memory does not include that growth yet, so add it.
     for (const process of this.#admitted)
       if (process.takesWork && process.session.served === 0)
-        bytes += Math.max(0, families.sizeOf(process.order.taskId) - families.memoryOf(process));
+        bytes += Math.max(0, families.sizeOf(process.workload.taskId) - families.memoryOf(process));
     return bytes;
   }
 }

@@ -5,12 +5,13 @@
  * runs in a shared process that crashes. The master requeues those runs, and their later attempts get a process to
  * themselves.
  */
-import type { Dispatch, OutputStream } from '../../../protocols/schema/attempt.ts';
+
+import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
 import { afterUnpaused } from '../../base/lib/paused-time.ts';
 import { type Cancel, type Clock, systemMs } from '../../base/lib/ports.ts';
-import { type HandlerResponse, headerField, qualifierVariables } from '../../code/runtimes/protocol.ts';
+import type { HandlerResponse } from '../../code/runtimes/protocol.ts';
 import {
   KILLED,
   type LaunchedProcess,
@@ -20,14 +21,15 @@ import {
   type ProcessEnd,
 } from '../exec/executor.ts';
 import { workOf } from '../isolation/priority/managed-process.ts';
-import { EXITED_EARLY, STOPPED } from '../workspace/handler.ts';
+import type { AttemptJob, Workload } from '../workload.ts';
+import { callOf, EXITED_EARLY, STOPPED } from '../workspace/handler.ts';
 import { variablesOf } from '../workspace/variables.ts';
 import type { HandlerProcess, Placement, Use } from './handler-process.ts';
-import { type ProcessPool, scalingOf } from './process-pool.ts';
+import type { ProcessPool } from './process-pool.ts';
 import type { ResidentProcess } from './process-port.ts';
 import { RunOutput } from './run-output.ts';
 
-type RunOrder = Omit<LaunchSpec, 'user'>;
+type RunLaunch = Omit<LaunchSpec<AttemptJob>, 'user'>;
 type Ending = HandlerResponse | 'queued' | 'unread' | 'read';
 type Verdict = Omit<ProcessEnd, 'stdout' | 'stderr' | 'executionTimeNs' | 'usage'>;
 
@@ -53,10 +55,11 @@ export type Repetition = (
   kill: AbortSignal,
 ) => Promise<void>;
 
-export function mayBorrow(dispatch: Dispatch): boolean {
-  const { deployment, build, measure, reuseProcess, inputs = [], outputs = [], args = [] } = dispatch;
-  if (deployment?.handler == null || build !== undefined || measure !== null || !reuseProcess) return false;
-  return inputs.length + outputs.length + args.length === 0 && scalingOf(dispatch).idleTimeoutMs > 0;
+/** Whether a run may execute in a resident process. Files and arguments belong to one run, so they rule that out. */
+export function mayBorrow({ process, policy, job }: Workload<AttemptJob>): boolean {
+  const { deployment, inputs, outputs, args = [] } = process;
+  if (deployment?.handler == null || job.kind !== 'run' || !job.reuseProcess) return false;
+  return inputs.length + outputs.length + args.length === 0 && policy.scaling.idleTimeoutMs > 0;
 }
 
 export class BorrowedRun {
@@ -73,21 +76,24 @@ export class BorrowedRun {
   #hasEnded = false;
 
   /** Reserves a process, and starts one if none is free. The caller must call `release`. */
-  constructor(dispatch: Dispatch, placement: Placement, pool: ProcessPool, clock: Clock) {
+  constructor(workload: Workload<AttemptJob>, placement: Placement, pool: ProcessPool, clock: Clock) {
+    const { policy, job } = workload;
     // A process can be in only one cache partition, so a cache-sensitive run with enforced cache ways needs its own
     // process. So do a retried run and a benchmark.
     const isExclusive =
-      dispatch.attempt > 1 || dispatch.measure !== null || (dispatch.sensitive && placement.enter !== null);
-    const limit = isExclusive ? 1 : scalingOf(dispatch).concurrency;
-    const found = pool.find(dispatch, ({ cpus, uses, owner, startupMs, resident }) => {
+      job.attempt > 1 || job.kind === 'benchmark' || (policy.sensitive && placement.enter !== null);
+    const limit = isExclusive ? 1 : workload.process.concurrency;
+    const found = pool.find(workload, ({ cpus, uses, owner, startupMs, resident }) => {
       if (cpus !== placement.cpus || (owner !== null && startupMs === null)) return false;
       // If the CPU priority of a process cannot be raised after it was lowered, best-effort runs must not share
       // processes with other work.
       const priority = resident?.priority;
-      if (dispatch.lowPriority ? priority?.mayLower === false : priority?.isStuckLow) return false;
+      if (policy.lowPriority ? priority?.mayLower === false : priority?.isStuckLow) return false;
       return uses.run < limit && uses.call + uses['exclusive-run'] === 0;
     });
-    this.#process = found ?? pool.start(dispatch, placement);
+    // The process outlives a run, so it is an instance.
+    const own: Workload = job.kind === 'benchmark' ? workload : { ...workload, job: { kind: 'instance' } };
+    this.#process = found ?? pool.start(own, placement);
     this.#placement = placement;
     this.#clock = clock;
     this.#isNew = found === null;
@@ -108,22 +114,22 @@ export class BorrowedRun {
     this.#endWork?.();
     if (this.#use === null) return;
     // A benchmark's process has only a part of the domain's CPUs, so nothing else may reuse it.
-    if (this.#process.order.measure !== null) this.#process.retire();
+    if (this.#process.workload.job.kind === 'benchmark') this.#process.retire();
     this.#process.release(this.#use);
     this.#use = null;
     if (this.#process.isUnused && this.#process.startupMs === null) this.#process.kill();
   }
 
   async launch(
-    order: RunOrder,
+    workload: RunLaunch,
     kill: AbortSignal,
     repeat?: Repetition,
   ): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
     if (kill.aborted) return fail(KILLED);
     kill.addEventListener('abort', () => this.#interrupt('killed') && this.#process.kill(), { once: true });
     const output = {
-      stdout: new RunOutput(order.outputLimitBytes),
-      stderr: new RunOutput(order.outputLimitBytes),
+      stdout: new RunOutput(workload.outputLimitBytes),
+      stderr: new RunOutput(workload.outputLimitBytes),
     };
     let deadlineMs: number | undefined;
     const end = (ending: Ending): void => {
@@ -131,23 +137,28 @@ export class BorrowedRun {
       this.#ending.resolve(ending);
     };
     const submit = (): void =>
-      this.#submit(order, output, () => deadlineMs ?? systemMs(this.#clock) + order.timeLimitMs, end);
+      this.#submit(
+        workload,
+        output,
+        () => deadlineMs ?? systemMs(this.#clock) + workload.policy.timeLimitMs,
+        end,
+      );
     // The run that starts a process also gets the output of its initialization.
     if (this.#isNew) submit();
     const started = await this.#process.started;
     if (!started.ok) return started.error.code === 'KILLED' && !kill.aborted ? fail(INTERRUPTED) : started;
     const process = started.value;
-    process.priority?.follow(order);
-    this.#endWork = process.priority?.begin(workOf(order));
+    process.priority?.follow(workload.policy);
+    this.#endWork = process.priority?.begin(workOf(workload.policy));
     const problem = this.#isNew ? null : await this.#process.place(this.#placement);
     if (problem !== null) {
       this.#process.retire();
       return notStarted(problem);
     }
     const startedAtMs = this.#clock.nowMs();
-    deadlineMs = systemMs(this.#clock) + order.timeLimitMs;
+    deadlineMs = systemMs(this.#clock) + workload.policy.timeLimitMs;
     if (!this.#isNew) process.drainOutput();
-    const callAgain = () => this.#callAgain(order, output);
+    const callAgain = () => this.#callAgain(workload, output);
     const ended = this.#finish(
       process,
       output,
@@ -171,19 +182,15 @@ export class BorrowedRun {
   }
 
   #submit(
-    order: RunOrder,
+    workload: RunLaunch,
     output: Record<OutputStream, RunOutput>,
     onSend: () => number,
     end: (ending: Ending) => void,
   ): void {
+    const call = callOf(workload.job);
     this.#process.session.submit({
-      id: headerField(order.runId),
-      event: Buffer.from(order.parameters?.trim() || '{}'),
-      traceparent: order.traceparent,
-      variables: {
-        ...(scalingOf(this.#process.order).concurrency === 1 && variablesOf(order)),
-        ...qualifierVariables(order.qualifier),
-      },
+      ...call,
+      variables: { ...(workload.process.concurrency === 1 && variablesOf(workload)), ...call.variables },
       onSend,
       onOutput: (stream, bytes) => output[stream].append(bytes),
       onResponse: end,
@@ -199,15 +206,21 @@ export class BorrowedRun {
   }
 
   /** Each call has the run's time limit. */
-  async #callAgain(order: RunOrder, output: Record<OutputStream, RunOutput>): Promise<number | null> {
+  async #callAgain(workload: RunLaunch, output: Record<OutputStream, RunOutput>): Promise<number | null> {
     if (!this.#process.takesWork) return null;
-    const call = { ...order, runId: `${order.runId}-${this.#process.session.served}` };
-    const cancelLimit = afterUnpaused(this.#clock, this.#process.resident?.priority, order.timeLimitMs, () =>
-      this.#process.kill(),
+    const call = {
+      ...workload,
+      job: { ...workload.job, runId: `${workload.name}-${this.#process.session.served}` },
+    };
+    const cancelLimit = afterUnpaused(
+      this.#clock,
+      this.#process.resident?.priority,
+      workload.policy.timeLimitMs,
+      () => this.#process.kill(),
     );
     const startedAtMs = this.#clock.monotonicMs();
     const ending = await new Promise<Ending>((end) =>
-      this.#submit(call, output, () => systemMs(this.#clock) + order.timeLimitMs, end),
+      this.#submit(call, output, () => systemMs(this.#clock) + workload.policy.timeLimitMs, end),
     );
     cancelLimit();
     return typeof ending !== 'string' && 'value' in ending ? this.#clock.monotonicMs() - startedAtMs : null;

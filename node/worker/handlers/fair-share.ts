@@ -2,10 +2,11 @@
  * Decides which resident processes give way when memory, user ids or process slots run short. Tenants share a resource
  * by weighted max-min fairness, as do the sub-tenants and the functions of a tenant. Pure.
  */
-import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../../../protocols/schema/function.ts';
 import { DEFAULT_TENANT, lineageOf } from '../../../protocols/schema/tenant.ts';
 import { TARGET_WEIGHT } from '../isolation/priority/cpu-shares.ts';
+import type { WorkloadPolicy } from '../workload.ts';
 
 /** A function's place in the hierarchy: its tenants from the outermost, and then the function itself. */
 export type Path = readonly { readonly name: string; readonly weight: number }[];
@@ -31,11 +32,10 @@ const OWN_IDLE_MS = 250;
 /** A function's only process counts as this many times less idle than the others, because its loss costs more. */
 const ONLY_PROCESS_FACTOR = 10;
 
-export function pathOf({
-  taskId,
-  tenant,
-  maxSlowdown,
-}: Pick<Dispatch, 'taskId' | 'tenant' | 'maxSlowdown'>): Path {
+export function pathOf(
+  taskId: string,
+  { tenant, maxSlowdown }: Pick<WorkloadPolicy, 'tenant' | 'maxSlowdown'>,
+): Path {
   const tenants = lineageOf(tenant?.name ?? DEFAULT_TENANT);
   const levels = tenants.map((name, index) => ({ name, weight: tenant?.weights[index] ?? 1 }));
   // The slash keeps a function apart from a tenant of the same name.

@@ -1,5 +1,5 @@
 /** The resident processes of a node, grouped by function version and LLC domain, and the memory that they need. */
-import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import type { Workload } from '../workload.ts';
 import type { Path } from './fair-share.ts';
 import type { HandlerProcess } from './handler-process.ts';
 import type { UseMeter } from './use-meter.ts';
@@ -9,7 +9,7 @@ const UNKNOWN_BYTES = 64 * 1024 ** 2;
 /** The memory that the sandbox and the kernel use for each process. The counters of the process do not include it. */
 const OVERHEAD_BYTES = 2 * 1024 ** 2;
 
-export type Where = Pick<Dispatch, 'taskId' | 'domain'>;
+export type Where = Pick<Workload, 'taskId' | 'domain'>;
 
 /** The processes of one function version on one LLC domain. */
 export interface Family extends Where {
@@ -18,7 +18,7 @@ export interface Family extends Where {
   readonly meter: UseMeter;
   /** The function's tenants, with their weights at the latest start. */
   path: Path;
-  readonly processes: Map<HandlerProcess, { readonly secrets: string; readonly settings: string }>;
+  readonly processes: Set<HandlerProcess>;
 }
 
 export class Families {
@@ -50,7 +50,7 @@ export class Families {
   /** The processes of a function on all domains or, without `taskId`, of all functions. */
   processes(taskId?: string): HandlerProcess[] {
     const families = taskId === undefined ? this.all() : (this.#byTask.get(taskId)?.values() ?? []);
-    return [...families].flatMap(({ processes }) => [...processes.keys()]);
+    return [...families].flatMap(({ processes }) => [...processes]);
   }
 
   /** The memory that one more process of the function is expected to need, on any domain. */
@@ -64,8 +64,8 @@ export class Families {
   }
 
   memoryOf(process: HandlerProcess): number {
-    // Neither a freeze nor a call measures such a process.
-    if (process.order.alwaysOn) return process.resident?.sample()?.memoryBytes ?? 0;
-    return process.resident?.memoryBytes() || (this.get(process.order)?.meter.memoryOf(process) ?? 0);
+    // Memory is measured when a process is frozen or has had calls. One that is always on may do neither.
+    if (process.workload.policy.alwaysOn) return process.resident?.sample()?.memoryBytes ?? 0;
+    return process.resident?.memoryBytes() || (this.get(process.workload)?.meter.memoryOf(process) ?? 0);
   }
 }

@@ -2,15 +2,17 @@
  * Manages one resident process: starts it, freezes it while unused, and stops it once it is retired and idle. The file
  * is long because calls, durable runs and loans all depend on the same state.
  */
-import type { Dispatch, OutputStream } from '../../../protocols/schema/attempt.ts';
+
+import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import { DEFAULT_GRACE_MS, isServer } from '../../../protocols/schema/function.ts';
 import { messageOf, type Outcome } from '../../../protocols/schema/outcome.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { encodeCall } from '../../code/runtimes/protocol.ts';
 import { type Executor, type LaunchFailure, notStarted, type ProcessEnd } from '../exec/executor.ts';
-import type { ManagedOrder } from '../isolation/priority/managed-process.ts';
+import type { ManagedOptions } from '../isolation/priority/managed-process.ts';
 import type { UidLease } from '../isolation/types.ts';
+import type { Workload } from '../workload.ts';
 import { explainAbort, type Fault } from './faults.ts';
 import type { LoadGate } from './load-gate.ts';
 import type { PipeReference, ResidentProcess, ServerPort } from './process-port.ts';
@@ -26,7 +28,7 @@ const FREEZE_AFTER_MS = { runs: 50, calls: 1000 };
 /** A worker's bridge decides which of its processes get SIGTERM. */
 const STOP_WORKER = encodeCall({ id: 'stop', event: new Uint8Array() }, 0);
 
-export interface Placement extends Pick<ManagedOrder, 'domainCpus'> {
+export interface Placement extends Pick<ManagedOptions, 'domainCpus'> {
   readonly cpus: readonly number[];
   /** Moves a process into its cache partition or cache class. Null if no cache ways are enforced. */
   readonly enter: ((pid: number) => Promise<void>) | null;
@@ -79,9 +81,18 @@ export interface Activity {
   readonly calls: number;
 }
 
+interface ProcessOptions {
+  readonly id: string;
+  readonly workload: Workload;
+  readonly placement: Placement;
+}
+
+/** The name of a resident process's directory. */
+const nameOf = (id: string): string => `resident${id}`;
+
 interface ProcessDependencies {
   /** Allocates the process's user id once the node has room. It gives up when `killed` aborts. */
-  readonly admit: (killed: AbortSignal) => Promise<Outcome<UidLease, string>>;
+  readonly admit: (name: string, killed: AbortSignal) => Promise<Outcome<UidLease, string>>;
   readonly gate: Pick<LoadGate, 'enter' | 'leave'>;
   readonly executor: Pick<Executor, 'launchResident'>;
   readonly onReady: (process: HandlerProcess) => void;
@@ -91,7 +102,8 @@ interface ProcessDependencies {
 }
 
 export class HandlerProcess {
-  readonly order: Dispatch;
+  readonly id: string;
+  readonly workload: Workload;
   readonly cpus: readonly number[];
   readonly createdAtMs: number;
   readonly session: Session;
@@ -125,11 +137,11 @@ export class HandlerProcess {
   #isHeldAwake = false;
   #endBackground: Cancel | undefined;
 
-  /** `order.runId` serves as the id of the process. */
-  constructor(order: Dispatch, placement: Placement, dependencies: ProcessDependencies) {
+  constructor({ id, workload, placement }: ProcessOptions, dependencies: ProcessDependencies) {
     const { clock, gate, onReady } = dependencies;
     const createdAtMs = clock.monotonicMs();
-    this.order = order;
+    this.id = id;
+    this.workload = workload;
     this.cpus = placement.cpus;
     this.createdAtMs = clock.nowMs();
     this.#clock = clock;
@@ -147,11 +159,11 @@ export class HandlerProcess {
       },
       onRetire: () => this.retire(),
       onExecuting: (change) => this.#countExecuting(change),
-      hasOtherWork: () => isServer(order) && this.#uses.call > 1,
+      hasOtherWork: () => isServer(workload.process) && this.#uses.call > 1,
       onFault: (fault) => this.kill(fault),
       onOutput: (stream, bytes) => this.#owner?.onOutput(this, stream, bytes),
     });
-    this.user = dependencies.admit(this.#kill.signal);
+    this.user = dependencies.admit(nameOf(id), this.#kill.signal);
     this.#kill.signal.addEventListener('abort', () => gate.leave(this), { once: true });
     this.started = this.#start(placement, dependencies);
     this.gone = this.#supervise(gate, placement);
@@ -204,7 +216,7 @@ export class HandlerProcess {
 
   /** Whether the process does nothing, so that stopping it costs only a cold start. */
   get isIdle(): boolean {
-    return this.isUnused && !this.order.alwaysOn;
+    return this.isUnused && !this.workload.policy.alwaysOn;
   }
 
   get usedAtMs(): number {
@@ -363,11 +375,12 @@ export class HandlerProcess {
   /** A planned end. A running web server or worker gets SIGTERM and its grace period; any other process is killed at once. */
   stop(fault: Fault | null = null): void {
     if (this.isStopped()) return;
-    const { order } = this;
+    const { workload } = this;
     const resident = this.#resident;
-    const { graceMs = DEFAULT_GRACE_MS } = order;
-    const isWorker = order.processType !== undefined;
-    const hasGrace = isWorker || (isServer(order) && hasBehaviour(order, 'gracefulStop'));
+    const { graceMs = DEFAULT_GRACE_MS } = workload.process;
+    const isWorker = workload.job.kind === 'worker';
+    const hasGrace =
+      isWorker || (isServer(workload.process) && hasBehaviour(workload.process, 'gracefulStop'));
     const isGraceful = hasGrace && this.startupMs !== null && graceMs > 0;
     this.#apply({ type: 'kill', fault });
     this.#cancelFreeze?.();
@@ -421,9 +434,9 @@ export class HandlerProcess {
 
   /** A process that is not frozen has background work, which gives way to calls and counts for its tenant's share. */
   #rest(resident: ResidentProcess): void {
-    const { alwaysOn, processType, cpuLimit } = this.order;
-    const work = processType !== undefined && cpuLimit !== undefined ? 'reserved' : 'best-effort';
-    if (alwaysOn || this.#isHeldAwake) this.#endBackground ??= resident.priority?.begin(work);
+    const { process, policy, job } = this.workload;
+    const work = job.kind === 'worker' && process.cpuLimit !== undefined ? 'reserved' : 'best-effort';
+    if (policy.alwaysOn || this.#isHeldAwake) this.#endBackground ??= resident.priority?.begin(work);
     else resident.freeze();
   }
 
@@ -441,9 +454,11 @@ export class HandlerProcess {
     if (!user.ok) return notStarted(user.error);
     if (!this.#kill.signal.aborted) await gate.enter(this, placement.countQueued);
     // A worker never serves a call, so its priority may be lowered for good.
-    const forCalls = placement.forCalls === true && this.order.processType === undefined;
-    const order = {
-      ...this.order,
+    const forCalls = placement.forCalls === true && this.workload.job.kind !== 'worker';
+    const launch = {
+      ...this.workload,
+      name: nameOf(this.id),
+      attempt: 1,
       ...placement,
       forCalls,
       user: user.value,
@@ -451,7 +466,7 @@ export class HandlerProcess {
       outputLimitBytes: 0,
     };
     return (
-      executor.launchResident?.(order, this.session, this.#kill.signal) ??
+      executor.launchResident?.(launch, this.session, this.#kill.signal) ??
       notStarted('this node cannot start resident processes')
     );
   }

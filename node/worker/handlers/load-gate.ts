@@ -12,7 +12,7 @@ const CHECK_MS = 50;
 /** A process that takes longer than this to load stops holding up the others. */
 const MAX_TURN_MS = 2000;
 
-type Loading = Pick<HandlerProcess, 'order' | 'cpus' | 'resident'>;
+type Loading = Pick<HandlerProcess, 'workload' | 'cpus' | 'resident'>;
 
 interface Waiting {
   readonly sinceMs: number;
@@ -26,8 +26,8 @@ interface Queue {
 }
 
 /** Functions with a slowdown target have a queue of their own, so they never wait behind the tenant's others. */
-const keyOf = ({ order }: Loading): string =>
-  `${order.tenant?.name} ${order.domain} ${order.maxSlowdown !== undefined}`;
+const keyOf = ({ workload }: Loading): string =>
+  `${workload.policy.tenant?.name} ${workload.domain} ${workload.policy.maxSlowdown !== undefined}`;
 
 export class LoadGate {
   readonly #clock: Clock;

@@ -2,14 +2,13 @@
  * All resident processes of a node. The pool finds a process to reuse, starts new processes if the node has room for
  * them, and stops the processes that durable runs have left idle.
  */
-import { hash } from 'node:crypto';
-import type { Dispatch } from '../../../protocols/schema/attempt.ts';
-import { DEFAULT_SCALING, lastIdleTimeoutMs, type Scaling } from '../../../protocols/schema/function.ts';
+
+import { lastIdleTimeoutMs } from '../../../protocols/schema/function.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
-import { revisionOf } from '../../../protocols/schema/runtime-revision.ts';
 import type { Cancel, Clock, Random } from '../../base/lib/ports.ts';
 import type { Executor } from '../exec/executor.ts';
 import type { UidLease } from '../isolation/types.ts';
+import { isEqual, isInterchangeable, type Workload } from '../workload.ts';
 import { Admission, type AdmissionDependencies, type Applicant } from './admission.ts';
 import { pathOf } from './fair-share.ts';
 import { Families, type Family, type Where } from './families.ts';
@@ -30,28 +29,7 @@ interface PoolDependencies {
   readonly random: Random;
 }
 
-type Owned = Pick<Dispatch, 'taskId' | 'tenant'>;
-
-export const scalingOf = (order: Dispatch): Scaling => order.scaling ?? DEFAULT_SCALING;
-
-const secretsOf = ({ secrets }: Dispatch): string =>
-  secrets
-    .map(({ name, value }) => `${name}=${hash('sha256', value)}`)
-    .sort()
-    .join();
-
-/** Serializes the settings that are fixed when a process starts, apart from the task and its secrets. */
-const settingsOf = (order: Dispatch): string =>
-  JSON.stringify([
-    [order.sha256, order.function?.name, order.function?.version, order.deployment?.handler],
-    [order.deployment?.interpreter, order.deployment?.dependencies?.lock, order.environment],
-    [order.deployment?.layerCopies, order.processType],
-    [revisionOf(order), order.network, order.memoryBytes, order.cpuLimit, scalingOf(order).concurrency],
-  ]);
-
-/** Whether a process that was started for one dispatch may serve the other dispatch. */
-export const isInterchangeable = (one: Dispatch, other: Dispatch): boolean =>
-  secretsOf(one) === secretsOf(other) && settingsOf(one) === settingsOf(other);
+type Owned = Pick<Workload, 'taskId' | 'policy'>;
 
 export class ProcessPool {
   readonly #deps: PoolDependencies;
@@ -93,16 +71,14 @@ export class ProcessPool {
    * Finds a process to reuse, and retires processes with outdated secrets. A process that no function uses for direct
    * calls is preferred. Ties go to the most recently used process, so that surplus processes expire.
    */
-  find(order: Dispatch, accepts: (process: HandlerProcess) => boolean): HandlerProcess | null {
-    const secrets = secretsOf(order);
-    const settings = settingsOf(order);
+  find(workload: Workload, accepts: (process: HandlerProcess) => boolean): HandlerProcess | null {
     const isBetter = (a: HandlerProcess, b: HandlerProcess): boolean =>
       (Number(b.owner !== null) - Number(a.owner !== null) || a.usedAtMs - b.usedAtMs) > 0;
     let best: HandlerProcess | null = null;
-    for (const [process, identity] of this.#families.get(order)?.processes ?? []) {
-      if (identity.secrets !== secrets) {
+    for (const process of this.#families.get(workload)?.processes ?? []) {
+      if (!isEqual(process.workload.process.secrets, workload.process.secrets)) {
         if (process.owner === null) process.retire();
-      } else if (identity.settings === settings && process.takesWork && accepts(process)) {
+      } else if (process.takesWork && accepts(process) && isInterchangeable(process.workload, workload)) {
         if (best === null || isBetter(process, best)) best = process;
       }
     }
@@ -113,47 +89,49 @@ export class ProcessPool {
    * Whether one more process of the function should be started now. Only a function's first process on the node may use
    * the memory reserve. If the node is short of room, this stops other processes, so that a later try may succeed.
    */
-  makeRoom(order: Where & Owned): boolean {
-    return this.#admission.mayStart(this.#applicant(order, true));
+  makeRoom(workload: Where & Owned): boolean {
+    return this.#admission.mayStart(this.#applicant(workload, true));
   }
 
   /** Starts a process. If the node cannot make room for it, the process gets no user id and ends. */
-  start(order: Dispatch, placement: Placement): HandlerProcess {
+  start(workload: Workload, placement: Placement): HandlerProcess {
     const { executor, clock, random } = this.#deps;
-    const { taskId, domain } = order;
-    const applicant = this.#applicant(order, placement.forCalls === true);
-    const own = { ...order, runId: `resident${random.id().slice(-16)}`, attempt: 1, parameters: null };
-    const family = this.#families.get(order) ?? {
+    const { taskId, domain } = workload;
+    const applicant = this.#applicant(workload, placement.forCalls === true);
+    const family = this.#families.get(workload) ?? {
       taskId,
       domain,
       cpus: placement.cpus.length,
-      concurrency: scalingOf(order).concurrency,
+      concurrency: workload.process.concurrency,
       path: applicant.path,
       meter: new UseMeter(() => executor.readLoopDelayMs?.() ?? 0),
-      processes: new Map(),
+      processes: new Set(),
     };
     family.path = applicant.path;
-    const process: HandlerProcess = new HandlerProcess(own, placement, {
-      executor,
-      clock,
-      gate: this.#gate,
-      admit: (killed) =>
-        this.#admission.admit(applicant, {
-          allocate: () => executor.allocateUser(own.runId, own.attempt),
-          process: () => process,
-          signal: killed,
-        }),
-      onUse: () => {
-        if (!this.#used.has(family)) family.meter.expectWork();
-        this.#used.add(family);
+    const process: HandlerProcess = new HandlerProcess(
+      { id: random.id().slice(-16), workload, placement },
+      {
+        executor,
+        clock,
+        gate: this.#gate,
+        admit: (name, killed) =>
+          this.#admission.admit(applicant, {
+            allocate: () => executor.allocateUser(name, 1),
+            process: () => process,
+            signal: killed,
+          }),
+        onUse: () => {
+          if (!this.#used.has(family)) family.meter.expectWork();
+          this.#used.add(family);
+        },
+        // The meter describes the processes that take calls.
+        onReady: (ready) => {
+          if (workload.job.kind !== 'worker') family.meter.add(ready, clock.monotonicMs());
+        },
       },
-      // The meter describes the processes that take calls.
-      onReady: (ready) => {
-        if (order.processType === undefined) family.meter.add(ready, clock.monotonicMs());
-      },
-    });
+    );
     process.holdAwake(this.#awake.has(taskId));
-    family.processes.set(process, { secrets: secretsOf(own), settings: settingsOf(own) });
+    family.processes.add(process);
     this.#families.add(family);
     this.#cancelSweep ??= clock.every(SWEEP_MS, () => this.#sweep());
     void process.gone.then(() => {
@@ -174,13 +152,9 @@ export class ProcessPool {
    * Allocates the user id of a run that has its own process, and evicts an unused process if none is free.
    * @param owner the run's function and tenant
    */
-  allocateUser(
-    runId: string,
-    attempt: number,
-    owner: Partial<Owned> = {},
-  ): Promise<Outcome<UidLease, string>> {
+  allocateUser(runId: string, attempt: number, owner: Owned): Promise<Outcome<UidLease, string>> {
     const allocate = () => this.#deps.executor.allocateUser(runId, attempt);
-    const applicant = this.#applicant({ taskId: runId, ...owner }, false);
+    const applicant = this.#applicant(owner, false);
     return this.#admission.admit({ ...applicant, taskId: null }, { allocate });
   }
 
@@ -209,7 +183,7 @@ export class ProcessPool {
     return {
       taskId,
       key: taskId,
-      path: pathOf(owner),
+      path: pathOf(taskId, owner.policy),
       isFirst,
       mayWait: forCalls,
       isEssential: isFirst || !forCalls,
@@ -221,12 +195,15 @@ export class ProcessPool {
     const nowMs = this.#deps.clock.monotonicMs();
     const serving = this.#families.processes().filter(({ state }) => state === 'serving');
     const overdue = serving.filter(
-      ({ owner, isUnused, usedAtMs, order }) =>
-        owner === null && isUnused && nowMs - usedAtMs >= scalingOf(order).idleTimeoutMs,
+      ({ owner, isUnused, usedAtMs, workload }) =>
+        owner === null && isUnused && nowMs - usedAtMs >= workload.policy.scaling.idleTimeoutMs,
     );
     const last = overdue.length === 0 ? null : lastProcesses(serving);
     for (const process of overdue)
-      if (!last?.has(process) || nowMs - process.usedAtMs >= lastIdleTimeoutMs(scalingOf(process.order)))
+      if (
+        !last?.has(process) ||
+        nowMs - process.usedAtMs >= lastIdleTimeoutMs(process.workload.policy.scaling)
+      )
         process.stop();
     this.#admission.sweep();
   }
@@ -234,10 +211,10 @@ export class ProcessPool {
 
 /** Returns, for each function name, the most recently used process of its newest version on this node. */
 function lastProcesses(processes: readonly HandlerProcess[]): ReadonlySet<HandlerProcess> {
-  const versionOf = ({ order }: HandlerProcess): number => order.function?.version ?? 0;
+  const versionOf = ({ workload }: HandlerProcess): number => workload.process.function?.version ?? 0;
   const byName = Map.groupBy(
     processes,
-    ({ order }) => `${order.tenant?.name} ${order.function?.name ?? order.taskId}`,
+    ({ workload }) => `${workload.policy.tenant?.name} ${workload.process.function?.name ?? workload.taskId}`,
   );
   return new Set(
     byName

@@ -2,12 +2,14 @@
  * A pool of pre-warmed processes for tasks that request them. Each starts like any program, with the same isolation
  * and limits, and stops itself once loaded. It serves one run. While it waits, it neither holds nor uses cache ways.
  */
+
 import { totalmem } from 'node:os';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import type { LaunchedProcess, LaunchFailure, LaunchSpec } from '../exec/executor.ts';
 import { enterPartition, type NativeProcess } from '../exec/native-driver.ts';
 import { workOf } from '../isolation/priority/managed-process.ts';
+import type { AttemptJob } from '../workload.ts';
 
 export interface WarmPoolOptions {
   /** The maximum number of idle processes over all tasks. @default 32 */
@@ -20,12 +22,12 @@ export interface WarmPoolOptions {
 
 export interface WarmPoolDependencies {
   /**
-   * Starts a process for later runs with the same task and settings as `order`, and kills the process when `end`
+   * Starts a process for later runs with the same task and settings as `launch`, and kills the process when `end`
    * aborts. Resolves with null if that is not possible.
    */
-  readonly start: (order: LaunchSpec, end: AbortSignal) => Promise<NativeProcess | null>;
+  readonly start: (launch: LaunchSpec<AttemptJob>, end: AbortSignal) => Promise<NativeProcess | null>;
   /** The environment variables that describe a run to its program. */
-  readonly variablesOf: (order: LaunchSpec) => Readonly<Record<string, string>>;
+  readonly variablesOf: (launch: LaunchSpec<AttemptJob>) => Readonly<Record<string, string>>;
   /** The resident memory of a process. */
   readonly readMemoryBytes: (pid: number) => number;
   readonly clock: Clock;
@@ -73,10 +75,10 @@ export class WarmPool {
 
   /** Gives the run a pre-warmed process, or returns null if there is none for it. */
   async launch(
-    order: LaunchSpec,
+    launch: LaunchSpec<AttemptJob>,
     kill: AbortSignal,
   ): Promise<Outcome<LaunchedProcess, LaunchFailure> | null> {
-    const idle = this.#buckets.get(keyOf(order))?.ready.shift();
+    const idle = this.#buckets.get(keyOf(launch))?.ready.shift();
     if (idle === undefined) return null;
     const { process, end } = idle;
     this.#serving.add(end);
@@ -85,29 +87,30 @@ export class WarmPool {
     const preparedAtMs = clock.nowMs();
     kill.addEventListener('abort', () => end.abort(), { once: true });
     if (kill.aborted) end.abort();
-    const refused = order.enter == null ? null : await enterPartition(order.enter, process.pid);
+    const refused = launch.enter == null ? null : await enterPartition(launch.enter, process.pid);
     if (refused !== null) {
       end.abort();
       await process.ended;
       return refused;
     }
-    process.priority?.follow(order);
-    process.priority?.begin(workOf(order));
-    const request = { environment: variablesOf(order), arguments: [String(order.inputSize)] };
-    process.program.resume(JSON.stringify(request), order.parameters);
+    process.priority?.follow(launch.policy);
+    process.priority?.begin(workOf(launch.policy));
+    const request = { environment: variablesOf(launch), arguments: [String(launch.job.inputSize)] };
+    process.program.resume(JSON.stringify(request), launch.job.parameters);
     return succeed({ ...process, isWarm: true, preparedAtMs, startedAtMs: clock.nowMs() });
   }
 
   /** Called after a launch. Starts processes until the task has as many pre-warmed processes as it requests. */
-  refill(order: LaunchSpec): void {
+  refill(launch: LaunchSpec<AttemptJob>): void {
     const nowMs = this.#deps.clock.monotonicMs();
-    const key = keyOf(order);
-    const bucket = this.#buckets.get(key) ?? newBucket(order);
+    const key = keyOf(launch);
+    const bucket = this.#buckets.get(key) ?? newBucket(launch);
     this.#buckets.set(key, bucket);
     bucket.usedAtMs = nowMs;
     this.#cancel ??= this.#deps.clock.every(EXPIRY_CHECK_MS, () => this.#expire());
     if (this.#isStopped || nowMs < bucket.cooldownUntilMs) return;
-    while (bucket.ready.length + bucket.warming < (order.warm ?? 0)) void this.#warmUp(order, bucket);
+    while (bucket.ready.length + bucket.warming < (launch.policy.warm ?? 0))
+      void this.#warmUp(launch, bucket);
   }
 
   /** Stops the idle processes of a deleted task. */
@@ -135,14 +138,14 @@ export class WarmPool {
     await Promise.all(this.#ends.values());
   }
 
-  async #warmUp(order: LaunchSpec, bucket: Bucket): Promise<void> {
+  async #warmUp(launch: LaunchSpec<AttemptJob>, bucket: Bucket): Promise<void> {
     const { start, readMemoryBytes, clock, logger } = this.#deps;
     const end = new AbortController();
     const exited = Promise.withResolvers<void>();
     this.#ends.set(end, exited.promise);
     bucket.warming += 1;
     const giveUp = clock.after(WARM_UP_MS, () => end.abort());
-    const process = await start(order, end.signal);
+    const process = await start(launch, end.signal);
     const isReady = process !== null && (await process.program.warmed);
     giveUp();
     bucket.warming -= 1;
@@ -154,8 +157,10 @@ export class WarmPool {
       this.#trim();
     } else if (!this.#isStopped && end.signal.reason !== EVICTED) {
       bucket.cooldownUntilMs = clock.monotonicMs() + COOLDOWN_MS;
-      const { taskId, command } = order;
-      logger.warn({ taskId, command }, 'no process could be pre-warmed for a task: its runs start cold');
+      logger.warn(
+        { taskId: launch.taskId, command: launch.process.command },
+        'no process could be pre-warmed for a task: its runs start cold',
+      );
       end.abort();
     }
     await process?.ended;
@@ -201,8 +206,8 @@ const newBucket = ({ taskId }: LaunchSpec): Bucket => ({
 });
 
 /** Runs with the same key differ only in their input. The task id suffices, because a task's file never changes. */
-const keyOf = ({ taskId, command, cpus, cpuLimit, memoryBytes }: LaunchSpec): string =>
-  JSON.stringify([taskId, command, cpus, cpuLimit, memoryBytes]);
+const keyOf = ({ taskId, cpus, process }: LaunchSpec): string =>
+  JSON.stringify([taskId, cpus, process.command, process.cpuLimit, process.memoryBytes]);
 
 function remove<T>(list: T[], item: T): void {
   const index = list.indexOf(item);

@@ -30,9 +30,9 @@ const EXTRA_FILES = 1_000_000;
 const OPEN_FILES = 16_384;
 
 export const buildStep: StepFactory = (run, services) => {
-  const { order, cwd } = run;
-  const step = order.build;
-  if (step === undefined) return null;
+  const { job, cwd } = run;
+  if (job.kind !== 'build') return null;
+  const { step } = job;
   let proxy: BuildProxy | undefined;
   return {
     async prepare(plan) {
@@ -41,18 +41,18 @@ export const buildStep: StepFactory = (run, services) => {
         return notStarted(
           'dependency builds are turned off on this node; start it with --builds on, or vendor the dependencies',
         );
-      if (order.user.user.uid === 0)
+      if (run.user.user.uid === 0)
         return notStarted(
           'dependency builds never run as root, and this node runs programs as root; start it without --run-as root, or vendor the dependencies',
         );
-      const interpreter = findInterpreter(order, services);
+      const interpreter = findInterpreter(run, services);
       if (!interpreter.ok) return interpreter;
       const installed = interpreter.value?.installed;
       if (interpreter.value === null || installed?.platform !== step.platform)
         return notStarted(
           `the build is for ${step.platform}, but this node has ${installed?.platform}; deploy the function again`,
         );
-      const entry = order.entry ?? order.fileName;
+      const entry = run.process.entry ?? run.process.fileName;
       const isProxied = plan.access.network === false;
       const own = step.stage === 'build' ? commandOf(interpreter.value, plan, run) : null;
       const command = (await builder(installed)).command({
@@ -90,8 +90,8 @@ const sourceOf = ({ directory }: RunContext): string => join(directory, 'source'
  * code will run, because tools such as Next.js and Bundler record absolute paths.
  */
 export const buildTreeStep: StepFactory = (run, { isolator }) => {
-  const { order, directory, owner } = run;
-  if (order.build?.stage !== 'build') return null;
+  const { directory, owner } = run;
+  if (run.job.kind !== 'build' || run.job.step.stage !== 'build') return null;
   return {
     async prepare(plan) {
       const source = sourceOf(run);
@@ -111,26 +111,26 @@ export const buildTreeStep: StepFactory = (run, { isolator }) => {
   };
 };
 
-function commandOf(interpreter: Interpreter, plan: Plan, { order }: RunContext): CommandRequest {
-  const secret = order.secrets.flatMap(({ name, value }) => {
+function commandOf(interpreter: Interpreter, plan: Plan, run: RunContext): CommandRequest {
+  const secret = run.process.secrets.flatMap(({ name, value }) => {
     const variable = variableOf(name);
     return variable === null ? [] : [{ name: variable, value: Buffer.from(value).toString() }];
   });
-  const declared = [...(order.environment ?? []), ...secret].map(({ name, value }) => [name, value]);
+  const declared = [...(run.process.environment ?? []), ...secret].map(({ name, value }) => [name, value]);
   // Node's build tools find their packages in the tree, and must not run under the loader of deployed functions.
   const shell = shellEnvironment(interpreter.installed.runtime === 'node' ? null : interpreter, plan, null);
   return {
-    text: order.command,
+    text: run.process.command,
     treeDirectory: plan.codeDirectory,
     shell,
     variables: Object.fromEntries(declared),
-    ...(hasBehaviour(order, 'platformConventions') && { launcher: LAUNCHER }),
+    ...(hasBehaviour(run.process, 'platformConventions') && { launcher: LAUNCHER }),
   };
 }
 
 /** Refuses code that was built for another architecture or C library. Placement only prefers suitable nodes. */
-export const systemStep: StepFactory = ({ order }, { functions }) => {
-  const built = order.deployment?.built;
+export const systemStep: StepFactory = (run, { functions }) => {
+  const built = run.process.deployment?.built;
   if (built === undefined) return null;
   return {
     async prepare() {

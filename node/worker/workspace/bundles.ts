@@ -1,11 +1,13 @@
 /** Mounts the code and the dependencies of a deployed function. */
+
 import { cp, lstat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { buildsDependencies, ENVIRONMENT_FILE } from '../../../protocols/schema/function.ts';
+import { ENVIRONMENT_FILE } from '../../../protocols/schema/function.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { BundleLease, BundleSource } from '../../code/bundle/types.ts';
 import { invalidRun, type LaunchFailure, type LaunchSpec, notStarted, usesBundle } from '../exec/executor.ts';
 import { type BundleKind, MOUNT_POINTS } from '../isolation/types.ts';
+import { installsDependencies } from '../workload.ts';
 import { showCode, withNodeModules } from './code-layout.ts';
 import { exempt, makeLink } from './directories.ts';
 import { withLayerCopies } from './layer-copies.ts';
@@ -14,10 +16,10 @@ import { findInterpreter } from './runtime.ts';
 import { checkSpace, type Plan, PREPARED, type StepFactory, type WorkspaceServices } from './step.ts';
 
 export const bundlesStep: StepFactory = (run, services) => {
-  const { order, directory, owner, kill } = run;
-  if (!usesBundle(order) || order.deployment?.image !== undefined) return null;
+  const { directory, owner, kill } = run;
+  if (!usesBundle(run) || run.process.deployment?.image !== undefined) return null;
   const { sandboxed } = services.isolator;
-  const hasLayers = isLayered(order, services);
+  const hasLayers = isLayered(run, services);
   const leases: BundleLease[] = [];
   // Without a sandbox, the program uses a link in its run directory. That keeps the bundle cache's path off the
   // command line, which all users can read.
@@ -60,14 +62,14 @@ export const bundlesStep: StepFactory = (run, services) => {
 
   return {
     async prepare(plan) {
-      const environment = chooseEnvironment(order, services);
+      const environment = chooseEnvironment(run, services);
       if (!environment.ok) return environment;
-      let source: BundleSource = { sha256: order.sha256, fileName: order.fileName };
+      let source: BundleSource = { sha256: run.process.sha256, fileName: run.process.fileName };
       if (environment.value !== null) {
         const mounted = await mount('environment', environment.value, plan);
         if (!mounted.ok) return mounted;
         plan.environmentDirectory = visiblePath('environment');
-        const entry = order.deployment?.handler?.file ?? order.entry ?? order.fileName;
+        const entry = run.process.deployment?.handler?.file ?? run.process.entry ?? run.process.fileName;
         if (mounted.value.entries.includes('node_modules'))
           source = withNodeModules(
             source,
@@ -75,17 +77,17 @@ export const bundlesStep: StepFactory = (run, services) => {
             sandboxed ? MOUNT_POINTS.environment : mounted.value.directory,
           );
       }
-      const { layerCopies, built } = order.deployment ?? {};
+      const { layerCopies, built } = run.process.deployment ?? {};
       // Release 0.2.0 resolved a built layer's requirements together with the function's, so the function's pins held.
-      if (layerCopies !== undefined && order.build === undefined)
+      if (layerCopies !== undefined && run.job.kind !== 'build')
         source = withLayerCopies(source, layerCopies, built && plan.access.bundles?.environment);
       const code = await mount('code', hasLayers ? withWritableFiles(source) : source, plan);
       if (!code.ok) return code;
       plan.codeDirectory = visiblePath('code');
       // Inputs and outputs must be in the run directory, so a run that has them cannot start in its code.
-      if (hasLayers && (order.inputs ?? []).length + (order.outputs ?? []).length === 0)
+      if (hasLayers && run.process.inputs.length + run.process.outputs.length === 0)
         plan.access.cwd = plan.codeDirectory;
-      else if (order.build === undefined)
+      else if (run.job.kind !== 'build')
         await showCode(code.value, run, plan, { isSandboxed: sandboxed, isWritable: hasLayers });
       return PREPARED;
     },
@@ -97,12 +99,12 @@ export const bundlesStep: StepFactory = (run, services) => {
 
 /** Returns the dependency bundle for this node's platform, or null if the run needs none. */
 function chooseEnvironment(
-  order: LaunchSpec,
+  run: LaunchSpec,
   services: WorkspaceServices,
 ): Outcome<BundleSource | null, LaunchFailure> {
-  const { deployment } = order;
-  if (buildsDependencies(order) || deployment?.dependencies == null) return succeed(null);
-  const interpreter = findInterpreter(order, services);
+  const { deployment } = run.process;
+  if (installsDependencies(run.job) || deployment?.dependencies == null) return succeed(null);
+  const interpreter = findInterpreter(run, services);
   if (!interpreter.ok) return interpreter;
   const own = interpreter.value?.installed.platform;
   const { environments } = deployment.dependencies;

@@ -46,12 +46,12 @@ export function withNodeModules(code: BundleSource, entry: string, environment: 
  */
 export async function showCode(
   code: BundleLease,
-  { order, cwd, owner, kill }: RunContext,
+  { process, cwd, owner, kill }: RunContext,
   plan: Plan,
   { isSandboxed, isWritable }: { readonly isSandboxed: boolean; readonly isWritable: boolean },
 ): Promise<void> {
-  const inputs = new Set(order.inputs?.map(({ name }) => name));
-  const outputs = new Set(order.outputs);
+  const inputs = new Set(process.inputs.map(({ name }) => name));
+  const outputs = new Set(process.outputs);
   const ancestors = ancestorsOf([...inputs, ...outputs]);
   const list = async (parent: string): Promise<(readonly [string, Dirent])[]> =>
     (await readdir(join(code.directory, parent), { withFileTypes: true })).map((entry) => [
@@ -60,10 +60,10 @@ export async function showCode(
     ]);
   // A Node server starts from the working directory. Mounting its code directories would give a module a second real
   // path, and Node would load that module twice. A mount would also bypass a writable layer.
-  const isNodeServer = isServer(order) && requirementOf(order.deployment)?.runtime === 'node';
+  const isNodeServer = isServer(process) && requirementOf(process.deployment)?.runtime === 'node';
   const showsDirectories =
-    order.deployment?.handler != null &&
-    hasBehaviour(order, 'lambdaConventions') &&
+    process.deployment?.handler != null &&
+    hasBehaviour(process, 'lambdaConventions') &&
     !isNodeServer &&
     !isWritable;
   const links: string[] = [];

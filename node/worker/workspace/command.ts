@@ -11,16 +11,15 @@ import { PREPARED, type StepFactory } from './step.ts';
 const LOOK_UP: Argv = ['/bin/sh', '-c', 'exec "$@"', 'sh'];
 
 export const commandStep: StepFactory = (run, services) => {
-  const { order } = run;
-  const { argv, deployment } = order;
-  if (argv === undefined) return null;
+  const { process, job } = run;
+  if (job.kind !== 'command') return null;
   return {
     async prepare(plan) {
-      const checked = checkArguments(argv);
+      const checked = checkArguments(job.argv);
       if (!checked.ok) return checked;
-      const memoryBytes = services.isolator.memoryLimitBytes(order.memoryBytes);
-      const own = { ...(order.function ?? { name: order.fileName, version: 1 }), memoryBytes };
-      const handler = deployment?.handler;
+      const memoryBytes = services.isolator.memoryLimitBytes(process.memoryBytes);
+      const own = { ...(process.function ?? { name: process.fileName, version: 1 }), memoryBytes };
+      const handler = process.deployment?.handler;
       if (handler)
         plan.runtimeVariables =
           handler.runtime === 'http' ? serverVariables(own) : lambdaVariables({ ...plan, function: own });
@@ -35,13 +34,13 @@ export const commandStep: StepFactory = (run, services) => {
         plan.program = plan.image.program;
         return PREPARED;
       }
-      const interpreter = findInterpreter(order, services);
+      const interpreter = findInterpreter(run, services);
       if (!interpreter.ok) return interpreter;
       const { prefix, ...shell } =
         handler?.runtime === 'http'
           ? serverShell(interpreter.value, plan, memoryBytes)
           : { ...shellEnvironment(interpreter.value, plan, memoryBytes), prefix: [] };
-      plan.program = [...LOOK_UP, ...prefix, ...argv];
+      plan.program = [...LOOK_UP, ...prefix, ...job.argv];
       plan.runtimeVariables = { ...plan.runtimeVariables, ...shell.variables };
       if (shell.aliases !== undefined) await linkAliases(shell.aliases, plan, run);
       return expose({ ...shell, words: plan.program }, plan, run, services);

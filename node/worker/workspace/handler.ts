@@ -21,6 +21,7 @@ import {
 import { RUNTIMES } from '../../code/runtimes/registry.ts';
 import type { HandlerOptions } from '../../code/runtimes/types.ts';
 import { type Collected, invalidRun, notStarted } from '../exec/executor.ts';
+import { type AttemptJob, processTypeOf } from '../workload.ts';
 import { exempt, makeDirectory, makeLink } from './directories.ts';
 import { imageCommand } from './image.ts';
 import { replayFrames } from './replay-frames.ts';
@@ -38,17 +39,17 @@ export const EXITED_EARLY: Collected = {
 };
 
 export const handlerStep: StepFactory = (run, services) => {
-  const { order, directory } = run;
-  const handler = order.deployment?.handler;
-  if (handler == null || (order.build ?? order.argv) !== undefined) return null;
+  const { process, job, directory } = run;
+  const handler = process.deployment?.handler;
+  if (handler == null || job.kind === 'build' || job.kind === 'command') return null;
   return {
     async prepare(plan) {
-      if ((order.args ?? []).length > 0)
+      if ((process.args ?? []).length > 0)
         return invalidRun('a handler takes an event, not arguments; remove the argument template');
-      const interpreter = findInterpreter(order, services);
+      const interpreter = findInterpreter(run, services);
       if (!interpreter.ok) return interpreter;
       const isNetworkShared = services.isolator.sharesNetwork(plan.access);
-      const wantsPrivatePort = isNetworkShared && isServer(order) && hasBehaviour(order, 'privatePort');
+      const wantsPrivatePort = isNetworkShared && isServer(process) && hasBehaviour(process, 'privatePort');
       if (wantsPrivatePort && services.isolator.lacks.privatePort === undefined)
         plan.access.privatePort = handler.port ?? PRIVATE_PORT_ON_NODE;
       const options: HandlerOptions = {
@@ -56,19 +57,19 @@ export const handlerStep: StepFactory = (run, services) => {
         interpreter: interpreter.value,
         isNetworkShared,
         privatePort: plan.access.privatePort,
-        graceMs: hasBehaviour(order, 'gracefulStop') ? order.graceMs : undefined,
-        healthPath: order.healthPath,
-        processType: order.processType,
+        graceMs: hasBehaviour(process, 'gracefulStop') ? process.graceMs : undefined,
+        healthPath: process.healthPath,
+        processType: processTypeOf(run),
         runDirectory: directory,
         codeDirectory: plan.codeDirectory,
         environmentDirectory: plan.environmentDirectory,
         revision: plan.revision,
         virtualEnvironment: plan.virtualEnvironment,
         layers: plan.layers,
-        responsePath: order.resident ? null : join(directory, RESPONSE_FILE),
+        responsePath: run.resident ? null : join(directory, RESPONSE_FILE),
         function: {
-          ...(order.function ?? { name: order.fileName, version: 1 }),
-          memoryBytes: services.isolator.memoryLimitBytes(order.memoryBytes),
+          ...(process.function ?? { name: process.fileName, version: 1 }),
+          memoryBytes: services.isolator.memoryLimitBytes(process.memoryBytes),
         },
       };
       const found = plan.image
@@ -79,13 +80,14 @@ export const handlerStep: StepFactory = (run, services) => {
       plan.program = command.words;
       plan.runtimeVariables = command.variables;
       if (command.aliases !== undefined) await linkAliases(command.aliases, plan, run);
-      if (order.resident) return expose(command, plan, run, services);
+      if (run.resident || !('runId' in job)) return expose(command, plan, run, services);
       plan.allowance.bytes += MAX_SINGLE_USE_BYTES;
       plan.access.fileBytes = MAX_SINGLE_USE_BYTES;
-      plan.input = () => encodeCall(callOf(run), systemMs(services.clock) + order.timeLimitMs).toString();
+      plan.input = () =>
+        encodeCall(callOf(job), systemMs(services.clock) + run.policy.timeLimitMs).toString();
       return expose(command, plan, run, services);
     },
-    ...(order.resident === undefined && {
+    ...(run.resident === undefined && {
       collect: async (wasStopped: boolean) => (wasStopped ? STOPPED : readResponse(run, services)),
     }),
   };
@@ -105,7 +107,8 @@ export async function linkAliases(
   plan.runtimeVariables = { ...plan.runtimeVariables, PATH: [directory, PATH].flat().join(delimiter) };
 }
 
-const callOf = ({ order: { runId, parameters, traceparent, qualifier } }: RunContext): Call => ({
+/** The call that a durable run makes to its handler. */
+export const callOf = ({ runId, parameters, traceparent, qualifier }: AttemptJob): Call => ({
   id: headerField(runId),
   event: Buffer.from(parameters?.trim() || '{}'),
   traceparent,
@@ -113,16 +116,16 @@ const callOf = ({ order: { runId, parameters, traceparent, qualifier } }: RunCon
 });
 
 async function readResponse(
-  { order, directory, kill }: RunContext,
+  { name, user, directory, kill }: RunContext,
   { functions }: WorkspaceServices,
 ): Promise<Collected> {
-  await using file = await UntrustedEntry.open(directory, RESPONSE_FILE, order.user.user.uid);
+  await using file = await UntrustedEntry.open(directory, RESPONSE_FILE, user.user.uid);
   if (file === null || file.isDirectory || file.size === 0) return EXITED_EARLY;
   if (file.size > MAX_SINGLE_USE_BYTES)
     return {
       problem: `the return value is larger than ${formatBytes(MAX_VALUE_BYTES)}; write it to an output file instead`,
     };
-  const response = await replayFrames(file.read(kill), headerField(order.runId));
+  const response = await replayFrames(file.read(kill), headerField(name));
   if (response === null) return EXITED_EARLY;
   return 'value' in response ? storeValue(response.value, { functions }) : response;
 }

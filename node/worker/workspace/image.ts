@@ -29,9 +29,10 @@ import { ENV } from '../profilers/warm-calls.ts';
 import { isLayered } from './layers.ts';
 import { type Plan, PREPARED, type StepFactory } from './step.ts';
 
-export const imageStep: StepFactory = ({ order, cwd, kill }, services) => {
+export const imageStep: StepFactory = (run, services) => {
+  const { cwd, kill } = run;
   const { isolator, functions } = services;
-  const image = order.deployment?.image;
+  const image = run.process.deployment?.image;
   if (image === undefined) return null;
   let root: BundleLease | undefined;
   return {
@@ -43,23 +44,23 @@ export const imageStep: StepFactory = ({ order, cwd, kill }, services) => {
       const variant = image.variants.find(({ architecture }) => architecture === OWN_ARCHITECTURE);
       if (variant === undefined)
         return notStarted(`the image is not built for ${OWN_ARCHITECTURE}, the architecture of this node`);
-      const { sha256, registryCredentials: credentials = null, tenant } = order;
+      const { registryCredentials: credentials = null, tenant } = run.policy;
       const pull = {
         owner: ownerOfImage(tenant?.name ?? DEFAULT_TENANT, image),
         source: image.source,
         variant,
-        sha256,
+        sha256: run.process.sha256,
         credentials,
         stored: storedLayers(image),
       };
       const lease = await functions().images.acquire(pull, kill);
       if (!lease.ok) return notStarted(`the image could not be pulled: ${lease.error.message}`);
       root = lease.value;
-      const program = findStart(order, variant, root.directory);
+      const program = findStart(run, variant, root.directory);
       if (!program.ok) return program;
       const variables = { ...variablesOfImage(variant), FSCHED_WORK_DIR: IMAGE_WORK_DIRECTORY };
       const accounts = readImageAccounts(root.directory);
-      const home = isLayered(order, services) ? { home: homeOfImage(variant, accounts.passwd) } : {};
+      const home = isLayered(run, services) ? { home: homeOfImage(variant, accounts.passwd) } : {};
       plan.image = { program: program.value, variables, accounts, ...home };
       plan.access.image = { root: root.directory, workDirectory: cwd };
       plan.access.cwd = plan.codeDirectory = variant.workingDirectory;
@@ -69,23 +70,24 @@ export const imageStep: StepFactory = ({ order, cwd, kill }, services) => {
   };
 };
 
-function findStart(order: LaunchSpec, variant: ImageVariant, root: string): Outcome<Argv, LaunchFailure> {
-  const { image, handler } = order.deployment ?? {};
+function findStart(run: LaunchSpec, variant: ImageVariant, root: string): Outcome<Argv, LaunchFailure> {
+  const { image, handler } = run.process.deployment ?? {};
+  const argv = run.job.kind === 'command' ? run.job.argv : undefined;
   const isOwn =
-    (handler ?? order.argv) != null || (image !== undefined && order.command === commandOfImage(image));
-  const command = isOwn ? succeed(undefined) : splitCommand(order.command);
+    (handler ?? argv) != null || (image !== undefined && run.process.command === commandOfImage(image));
+  const command = isOwn ? succeed(undefined) : splitCommand(run.process.command);
   if (!command.ok) return command;
   const [name = '', ...rest] =
-    order.argv ??
+    argv ??
     argumentVector(variant, {
       command: command.value,
       serve: handler?.command,
-      args: image?.handler === undefined ? order.args : [image.handler],
+      args: image?.handler === undefined ? run.process.args : [image.handler],
     });
   const { workingDirectory } = variant;
   const found = findProgram(root, name, {
     workingDirectory,
-    searchPath: searchPathOf(variant, order.environment),
+    searchPath: searchPathOf(variant, run.process.environment),
   });
   return found.ok ? succeed([found.value, ...rest]) : invalidRun(found.error);
 }

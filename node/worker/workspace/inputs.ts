@@ -12,8 +12,8 @@ import { giveTo } from './work-directory.ts';
 const CHUNK_BYTES = 1024 ** 2;
 
 export const inputsStep: StepFactory = (run, services) => {
-  const { order, cwd, owner, kill } = run;
-  const { inputs = [] } = order;
+  const { cwd, owner, kill } = run;
+  const { inputs } = run.process;
   if (inputs.length === 0) return null;
   const check = (): void => {
     kill.throwIfAborted();

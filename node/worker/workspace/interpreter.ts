@@ -15,12 +15,13 @@ import type { Plan, RunContext, WorkspaceServices } from './step.ts';
 export async function findSubstitute(
   program: string,
   plan: Plan,
-  { order, cwd }: RunContext,
+  { process, cwd }: RunContext,
   { findProgram }: WorkspaceServices,
 ): Promise<string | null> {
-  const script = plan.file?.source ?? join(plan.access.bundles?.code ?? cwd, order.entry ?? order.fileName);
+  const script =
+    plan.file?.source ?? join(plan.access.bundles?.code ?? cwd, process.entry ?? process.fileName);
   const head = await buffer(createReadStream(script, { end: SHEBANG_BYTES - 1 })).catch(() => null);
-  if (head === null || shebangOf(head) !== order.command) return null;
+  if (head === null || shebangOf(head) !== process.command) return null;
   for (const name of substitutesFor(program)) {
     const found = await findProgram(name);
     if (found.ok) return found.value;

@@ -1,4 +1,5 @@
 /** Shows the bundle's LAYERS_DIRECTORY at /opt, and tells the runtime where the layers' packages are. */
+
 import { lstatSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { LAYERS_DIRECTORY } from '../../../protocols/schema/function.ts';
@@ -7,14 +8,9 @@ import { packageDirectories } from '../../code/runtimes/layers.ts';
 import { PROGRAM_DIRECTORY } from '../../code/runtimes/programs.ts';
 import { usesBundle } from '../exec/executor.ts';
 import { OPT, optMounts } from '../isolation/opt-view.ts';
+import type { Workload } from '../workload.ts';
 import { findInterpreter } from './runtime.ts';
-import {
-  type FunctionServices,
-  PREPARED,
-  type RunContext,
-  type Step,
-  type WorkspaceServices,
-} from './step.ts';
+import { type FunctionServices, PREPARED, type Step, type WorkspaceServices } from './step.ts';
 
 /**
  * Node's `import` ignores NODE_PATH, and before 22.15 no module hook can add to it. It does search these directories,
@@ -27,17 +23,14 @@ export interface LayerServices extends Pick<WorkspaceServices, 'logger'> {
   readonly functions: () => Pick<FunctionServices, 'runtimes'>;
 }
 
-export const lambdaLayersStep = (
-  { order }: { readonly order: Pick<RunContext['order'], 'taskId' | 'deployment' | 'build'> },
-  services: LayerServices,
-): Step | null => {
-  if (!usesBundle(order) || order.build !== undefined) return null;
+export const lambdaLayersStep = (run: Workload, services: LayerServices): Step | null => {
+  if (!usesBundle(run) || run.job.kind === 'build') return null;
   return {
     async prepare(plan) {
       const code = plan.access.bundles?.code;
       const source = code && join(code, LAYERS_DIRECTORY);
       if (!source || !lstatSync(source, { throwIfNoEntry: false })?.isDirectory()) return PREPARED;
-      const interpreter = findInterpreter(order, services);
+      const interpreter = findInterpreter(run, services);
       if (!interpreter.ok) return interpreter;
       const installed = interpreter.value?.installed;
       const needed = [PROGRAM_DIRECTORY, installed?.executable ?? [], installed?.readOnly ?? []].flat();
@@ -45,7 +38,7 @@ export const lambdaLayersStep = (
       const mounts = occupied && optMounts(source, occupied);
       if (occupied !== null && mounts === null)
         services.logger.warn(
-          { taskId: order.taskId, occupied: occupied.filter((path) => path.startsWith(OPT)) },
+          { taskId: run.taskId, occupied: occupied.filter((path) => path.startsWith(OPT)) },
           "the function's layers collide with the node's own files in /opt, so only its search paths find them",
         );
       const directory = mounts === null ? join(plan.codeDirectory, LAYERS_DIRECTORY) : OPT;

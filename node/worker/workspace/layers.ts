@@ -11,11 +11,12 @@ import { PREPARED, type StepFactory, type WorkspaceServices } from './step.ts';
 /** The entries of an unused layer: its directory, four inside it, and overlayfs's own. */
 const ENTRIES_PER_LAYER = 10;
 
-export const isLayered = (order: LaunchSpec, { isolator }: Pick<WorkspaceServices, 'isolator'>): boolean =>
-  wantsLayer(order) && order.build === undefined && isolator.lacks.writableLayer === undefined;
+export const isLayered = (run: LaunchSpec, { isolator }: Pick<WorkspaceServices, 'isolator'>): boolean =>
+  wantsLayer(run.process) && run.job.kind !== 'build' && isolator.lacks.writableLayer === undefined;
 
-export const layersStep: StepFactory = ({ order, directory, owner }, services) => {
-  if (!isLayered(order, services)) return null;
+export const layersStep: StepFactory = (run, services) => {
+  const { directory, owner } = run;
+  if (!isLayered(run, services)) return null;
   return {
     async prepare(plan) {
       plan.access.layers = join(directory, 'layers');

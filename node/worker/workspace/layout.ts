@@ -21,14 +21,14 @@ const MAX_PENDING_LENGTH = 64 * 1024;
 export const temporaryDirectoryOf = ({ directory }: RunContext): string => join(directory, 'tmp');
 
 export const homeOf = (run: RunContext, { image }: Plan): string =>
-  image?.home ?? (usesBundle(run.order) ? temporaryDirectoryOf(run) : run.cwd);
+  image?.home ?? (usesBundle(run) ? temporaryDirectoryOf(run) : run.cwd);
 
 export const layoutStep: StepFactory = (run, services) => ({
   async prepare(plan) {
-    const { directory, cwd, order } = run;
+    const { directory, cwd } = run;
     const { accounts, isolator } = services;
     const { sandboxed } = isolator;
-    const hasLayers = isLayered(order, services);
+    const hasLayers = isLayered(run, services);
     const temporary = {
       '/tmp': temporaryDirectoryOf(run),
       ...(sandboxed && { '/var/tmp': join(directory, 'var-tmp') }),
@@ -40,11 +40,11 @@ export const layoutStep: StepFactory = (run, services) => ({
       ...(sandboxed && { '/dev/shm': join(directory, 'shm') }),
     };
     const files = sandboxed
-      ? Object.entries(accountsFor(plan.image?.accounts ?? accounts, order.user.user, homeOf(run, plan)))
+      ? Object.entries(accountsFor(plan.image?.accounts ?? accounts, run.user.user, homeOf(run, plan)))
       : [];
     const directories = [cwd, ...Object.values(scratch)].map((path) => [basename(path), null] as const);
     const entries = [...directories, ...files];
-    if (isFilledByDriver(order, services)) plan.access.pending = entries;
+    if (isFilledByDriver(run, services)) plan.access.pending = entries;
     else await create(entries, run);
     plan.access.scratch = scratch;
     plan.access.replaced = Object.fromEntries(files.map(([name]) => [`/etc/${name}`, join(directory, name)]));
@@ -57,7 +57,7 @@ export const layoutStep: StepFactory = (run, services) => ({
  * too late for workspace steps that put files into the directory.
  */
 export function isFilledByDriver(
-  { filePath, entry, inputs = [], outputs = [] }: LaunchSpec,
+  { filePath, process: { entry, inputs, outputs } }: LaunchSpec,
   { capabilities, accounts }: WorkspaceServices,
 ): boolean {
   if (!capabilities.has('copy-file') || filePath === null || entry !== undefined) return false;

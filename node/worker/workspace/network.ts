@@ -3,16 +3,17 @@ import { NEEDS_SANDBOX } from '../../code/environments/proxy/build-network.ts';
 import { notStarted } from '../exec/executor.ts';
 import { PREPARED, type StepFactory } from './step.ts';
 
-export const networkStep: StepFactory = ({ order, owner }, { isolator, functions }) => {
-  const isBuild = order.build !== undefined;
-  if (!isBuild && order.network === undefined) return null;
+export const networkStep: StepFactory = (run, { isolator, functions }) => {
+  const { owner } = run;
+  const isBuild = run.job.kind === 'build';
+  if (!isBuild && run.process.network === undefined) return null;
   let endGuard: (() => void) | undefined;
   return {
     async prepare(plan) {
       const proxy = isBuild ? functions().buildProxy.use() : 'off';
       if (proxy === 'required' && !isolator.sandboxed) return notStarted(NEEDS_SANDBOX);
       // A build without network access gets a proxy from the build step.
-      const network = isBuild ? proxy === 'off' || !isolator.sandboxed : order.network === true;
+      const network = isBuild ? proxy === 'off' || !isolator.sandboxed : run.process.network === true;
       if (!network && !isolator.sandboxed)
         return notStarted(
           'the function must run without network access, but this node has no sandbox to enforce that; start the node with --sandbox on, or remove the network setting',

@@ -14,7 +14,7 @@ import { UntrustedEntry } from './untrusted-entry.ts';
 const MAX_DIRECTORIES = 8 * MAX_RUN_FILES;
 
 export const outputsStep: StepFactory = (run, services) => {
-  const { outputs = [] } = run.order;
+  const { outputs } = run.process;
   if (outputs.length === 0) return null;
   return {
     prepare(plan) {
@@ -42,7 +42,7 @@ class Collector {
   }
 
   async collect(outputs: readonly string[]): Promise<Collected> {
-    const { order, directory, cwd } = this.#run;
+    const { user, directory, cwd } = this.#run;
     let problem: string | undefined;
     for (const name of outputs) {
       try {
@@ -50,7 +50,7 @@ class Collector {
         await using entry = await UntrustedEntry.open(
           directory,
           relative(directory, join(cwd, name)),
-          order.user.user.uid,
+          user.user.uid,
         );
         if (entry === null)
           problem ??= `the declared output "${name}" does not exist; write it relative to the working directory`;

@@ -29,13 +29,13 @@ const MAX_ARGUMENT_BYTES = 128 * 1024;
 const MAX_ARGUMENTS_BYTES = 1024 ** 2;
 
 export const programStep: StepFactory = (run, services) => {
-  const { order } = run;
-  if ((order.build ?? order.argv ?? order.deployment?.handler) != null) return null;
+  const { process, job } = run;
+  if ((job.kind !== 'run' && job.kind !== 'benchmark') || process.deployment?.handler != null) return null;
   return {
     async prepare(plan) {
-      const words = splitCommand(order.command);
+      const words = splitCommand(process.command);
       if (!words.ok) return words;
-      const checked = checkArguments(order.args ?? []);
+      const checked = checkArguments(process.args ?? []);
       if (!checked.ok) return checked;
       if (plan.image !== null) {
         plan.program = plan.image.program;
@@ -44,9 +44,9 @@ export const programStep: StepFactory = (run, services) => {
       const [name = '', ...options] = words.value;
       const head = await findHead(name, plan, run, services);
       if (!head.ok) return head;
-      const file = join(plan.codeDirectory, order.entry ?? order.fileName);
+      const file = join(plan.codeDirectory, process.entry ?? process.fileName);
       const command: Argv = [...head.value, ...options];
-      const args = order.args ?? [file, String(order.inputSize)];
+      const args = process.args ?? [file, String(job.inputSize)];
       const start: WarmStart | null = run.isWarm
         ? warmWords(command, file, run.directory)
         : { words: [...command, ...args] };
@@ -77,7 +77,7 @@ async function findHead(
   run: RunContext,
   services: WorkspaceServices,
 ): Promise<Outcome<Argv, LaunchFailure>> {
-  const interpreter = findInterpreter(run.order, services);
+  const interpreter = findInterpreter(run, services);
   if (!interpreter.ok) return interpreter;
   if (interpreter.value !== null) {
     const { language, installed } = interpreter.value;
@@ -108,20 +108,20 @@ async function findHead(
 async function findByPath(
   name: string,
   plan: Plan,
-  { order, directory, cwd }: RunContext,
+  { process, user, directory, cwd }: RunContext,
   { isolator }: WorkspaceServices,
 ): Promise<Outcome<string, LaunchFailure>> {
   const path = resolve(cwd, name);
   const code = plan.access.bundles?.code;
   // The driver may not have copied the task's file yet.
-  if (code === undefined && path === join(cwd, order.entry ?? order.fileName)) return succeed(path);
+  if (code === undefined && path === join(cwd, process.entry ?? process.fileName)) return succeed(path);
   const base = [cwd, MOUNT_POINTS.code].find((place) => isInside(path, place));
   if (
     code === undefined ||
     base === undefined ||
-    order.inputs?.some((input) => join(cwd, input.name) === path)
+    process.inputs.some((input) => join(cwd, input.name) === path)
   )
-    return resolveProgram(name, '', cwd, (each) => isolator.allows(order.user, each, directory));
+    return resolveProgram(name, '', cwd, (each) => isolator.allows(user, each, directory));
   // Look the program up in the bundle itself, because the links in the working directory resolve only inside the
   // sandbox.
   const inside = relative(base, path);

@@ -1,34 +1,39 @@
 /** Selects and exposes this node's language runtimes for handlers, scripts and builds. */
+
 import { existsSync } from 'node:fs';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { chooseInterpreter, requirementOf } from '../../base/lib/interpreter-choice.ts';
 import { isInside } from '../../base/os/installation.ts';
 import { LANGUAGES } from '../../code/runtimes/registry.ts';
 import type { Interpreter, SandboxCommand } from '../../code/runtimes/types.ts';
-import { type LaunchFailure, type LaunchSpec, notStarted } from '../exec/executor.ts';
+import { type LaunchFailure, notStarted } from '../exec/executor.ts';
 import { reach } from '../isolation/reach.ts';
+import type { Workload } from '../workload.ts';
 import {
   type FunctionServices,
   type Plan,
   PREPARED,
   type Preparation,
   type RunContext,
+  type RunRequest,
   type WorkspaceServices,
 } from './step.ts';
 
-/** Adds the runtime revision to a dispatch that was made below feature level 5. */
-export function withRevision(order: LaunchSpec, { functions }: WorkspaceServices): LaunchSpec {
-  const { deployment, taskId } = order;
-  if (deployment === undefined || deployment.revision !== undefined) return order;
-  return { ...order, deployment: { ...deployment, revision: functions().revisionOf(taskId) } };
+/** Adds the runtime revision to a workload that was dispatched below feature level 5. */
+export function withRevision(request: RunRequest, { functions }: WorkspaceServices): RunRequest {
+  const { process, taskId } = request;
+  if (process.deployment === undefined || process.deployment.revision !== undefined) return request;
+  const deployment = { ...process.deployment, revision: functions().revisionOf(taskId) };
+  return { ...request, process: { ...process, deployment } };
 }
 
 /** The interpreter that the function needs; null if it needs none. */
 export function findInterpreter(
-  { deployment, build }: Pick<LaunchSpec, 'deployment' | 'build'>,
+  { process, job }: Workload,
   { functions }: { readonly functions: () => Pick<FunctionServices, 'runtimes'> },
 ): Outcome<Interpreter | null, LaunchFailure> {
-  const requirement = requirementOf(deployment) ?? (build && { runtime: build.runtime, versions: '' });
+  const ofBuild = job.kind === 'build' ? { runtime: job.step.runtime, versions: '' } : undefined;
+  const requirement = requirementOf(process.deployment) ?? ofBuild;
   if (requirement === undefined) return succeed(null);
   const installed = chooseInterpreter(functions().runtimes(), requirement);
   return installed === undefined
@@ -40,14 +45,12 @@ export function findInterpreter(
 export function expose(
   { words, readOnly }: SandboxCommand,
   plan: Plan,
-  { order, directory }: RunContext,
+  { user, directory }: RunContext,
   { isolator }: WorkspaceServices,
 ): Preparation {
   plan.access.readOnly = [words[0], ...readOnly].filter((path) => !isInside(path, directory));
   if (!isolator.isRootOpen) return PREPARED;
-  const closed = plan.access.readOnly.find(
-    (path) => existsSync(path) && reach(path, order.user.user) === null,
-  );
+  const closed = plan.access.readOnly.find((path) => existsSync(path) && reach(path, user.user) === null);
   if (closed === undefined) return PREPARED;
   return notStarted(
     `the run needs ${closed}, which its user cannot reach without a sandbox; install it where all users can read it, or start the node with --sandbox on`,

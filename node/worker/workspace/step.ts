@@ -63,8 +63,7 @@ export interface WorkspaceServices {
   readonly logger: Logger;
 }
 
-export interface RunRequest {
-  readonly order: LaunchSpec;
+export interface RunRequest extends LaunchSpec {
   readonly kill: AbortSignal;
   /** Whether the process is for the warm pool. */
   readonly isWarm: boolean;

@@ -6,8 +6,9 @@ import { invalidRun } from '../exec/executor.ts';
 import { checkSpace, PREPARED, type StepFactory } from './step.ts';
 import { placeTaskFile } from './work-directory.ts';
 
-export const taskFileStep: StepFactory = ({ order, directory, cwd, owner }, services) => {
-  const { entry, filePath: path, fileName, inputs = [], outputs = [] } = order;
+export const taskFileStep: StepFactory = (run, services) => {
+  const { filePath: path, directory, cwd, owner } = run;
+  const { entry, fileName, inputs, outputs } = run.process;
   if (path === null) return null;
   return {
     async prepare(plan) {

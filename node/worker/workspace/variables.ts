@@ -1,10 +1,11 @@
 /** Builds the complete set of environment variables for a run. Nothing else is inherited. */
+
 import { delimiter } from 'node:path';
-import { DEFAULT_SCALING } from '../../../protocols/schema/function.ts';
 import { variableOf } from '../../../protocols/schema/secret.ts';
 import { withLayerPaths } from '../../code/runtimes/layers.ts';
 import { type LaunchSpec, notStarted } from '../exec/executor.ts';
 import { loginName } from '../isolation/accounts.ts';
+import type { AttemptJob, Workload } from '../workload.ts';
 import { homeOf, temporaryDirectoryOf } from './layout.ts';
 import { PREPARED, type StepFactory, type Variables } from './step.ts';
 
@@ -27,17 +28,16 @@ export const variablesStep: StepFactory = (
   { searchPath, lang, capabilities, findProgram, isolator },
 ) => ({
   async prepare(plan) {
-    const { order } = run;
-    const user = loginName(order.user.user);
+    const user = loginName(run.user.user);
     // Prefer the full path over /tmp: it shares a mount with the working directory, so renames between them work.
     const temporary = temporaryDirectoryOf(run);
     const isTooLong = isolator.sandboxed && Buffer.byteLength(temporary) > MAX_TMPDIR_BYTES;
     const usesPath = !isTooLong && plan.access.scratch?.['/tmp'] === temporary;
-    const secret = order.secrets.flatMap((each) => {
+    const secret = run.process.secrets.flatMap((each) => {
       const name = variableOf(each.name);
       return name === null ? [] : [{ name, value: Buffer.from(each.value).toString() }];
     });
-    const declared = order.build === undefined ? [...(order.environment ?? []), ...secret] : [];
+    const declared = run.job.kind !== 'build' ? [...(run.process.environment ?? []), ...secret] : [];
     const ofTask = Object.fromEntries(declared.map(({ name, value }) => [name, value]));
     const ofRuntime = withLayerPaths(plan.runtimeVariables, plan.layers);
     const untrusted = plan.image
@@ -53,7 +53,9 @@ export const variablesStep: StepFactory = (
       LOGNAME: user,
       ...(isDirect && untrusted),
       ...plan.environment,
-      ...(order.resident ? residentVariables(order) : variablesOf(order)),
+      ...(run.resident || !('runId' in run.job)
+        ? residentVariables(run)
+        : variablesOf({ ...run, job: run.job })),
     };
     const assignments = Object.entries(untrusted).map(([name, value]) => `${name}=${value}`);
     if (isDirect || assignments.length === 0) return PREPARED;
@@ -80,22 +82,16 @@ function merge(ofRuntime: Variables, ofTask: Variables): Variables {
  * The variables of a resident process. The run id and attempt let `reaper.ts` recognize the process during cleanup.
  * The variables of each run arrive later, with that run's call.
  */
-const residentVariables = ({ runId, attempt, taskId, scaling = DEFAULT_SCALING }: LaunchSpec): Variables => ({
-  FSCHED_RUN_ID: runId,
+const residentVariables = ({ name, attempt, taskId, process }: LaunchSpec): Variables => ({
+  FSCHED_RUN_ID: name,
   FSCHED_ATTEMPT: String(attempt),
   FSCHED_TASK_ID: taskId,
-  FSCHED_CONCURRENCY: String(scaling.concurrency),
+  FSCHED_CONCURRENCY: String(process.concurrency),
 });
 
 /** The environment variables that describe a run to its program. */
-export function variablesOf({
-  runId,
-  attempt,
-  taskId,
-  inputSize,
-  parameters,
-  traceparent,
-}: Omit<LaunchSpec, 'user'>): Record<string, string> {
+export function variablesOf({ taskId, job }: Workload<AttemptJob>): Record<string, string> {
+  const { runId, attempt, inputSize, parameters, traceparent } = job;
   return {
     // OpenTelemetry's convention for passing the trace context to a child process.
     ...(traceparent !== undefined && { TRACEPARENT: traceparent }),

@@ -3,7 +3,7 @@
 import { readdir, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import pMap from 'p-map';
-import { buildsDependencies, isServer } from '../../../protocols/schema/function.ts';
+import { isServer } from '../../../protocols/schema/function.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { requirementOf } from '../../base/lib/interpreter-choice.ts';
 import { readerOf } from '../../code/bundle/files.ts';
@@ -16,6 +16,7 @@ import {
   type Packages,
   virtualEnvironmentOf,
 } from '../../code/runtimes/python/virtual-environment.ts';
+import { installsDependencies } from '../workload.ts';
 import { ancestorsOf, exempt, makeDirectory, makeFile, makeLink } from './directories.ts';
 import { findInterpreter } from './runtime.ts';
 import { type Plan, PREPARED, type StepFactory } from './step.ts';
@@ -23,38 +24,39 @@ import type { Owner } from './work-directory.ts';
 
 const ENTRIES_AT_A_TIME = 4;
 
-export const virtualEnvironmentStep: StepFactory = ({ order, directory: runDirectory, owner }, services) => {
-  const isPython = requirementOf(order.deployment)?.runtime === 'python';
-  if (!isPython || buildsDependencies(order)) return null;
+export const virtualEnvironmentStep: StepFactory = (run, services) => {
+  const { directory: runDirectory, owner } = run;
+  const isPython = requirementOf(run.process.deployment)?.runtime === 'python';
+  if (!isPython || installsDependencies(run.job)) return null;
   return {
     async prepare(plan) {
-      const layers = order.deployment?.layerCopies === 'all' ? undefined : plan.layers?.packages;
-      if (layers === undefined && !hasBehaviour(order, 'virtualEnvironment')) return PREPARED;
+      const layers = run.process.deployment?.layerCopies === 'all' ? undefined : plan.layers?.packages;
+      if (layers === undefined && !hasBehaviour(run.process, 'virtualEnvironment')) return PREPARED;
       const code = plan.access.bundles?.code;
-      const interpreter = findInterpreter(order, services);
+      const interpreter = findInterpreter(run, services);
       if (code === undefined || !interpreter.ok || interpreter.value === null) return PREPARED;
-      const entry = order.deployment?.handler?.file ?? order.entry ?? order.fileName;
-      const hasConventions = hasBehaviour(order, 'platformConventions');
+      const entry = run.process.deployment?.handler?.file ?? run.process.entry ?? run.process.fileName;
+      const hasConventions = hasBehaviour(run.process, 'platformConventions');
       const [project, packages, kept] = await Promise.all([
         readOwnProject(readerOf(code), entry),
         packagesOf(plan),
-        hasConventions && order.deployment?.built ? keptPackagesOf(code, plan) : null,
+        hasConventions && run.process.deployment?.built ? keptPackagesOf(code, plan) : null,
       ]);
       // A lone handler or script has nothing to put into an environment, and starts faster without one.
       if (
         (project ?? packages ?? kept ?? layers) === undefined &&
-        !isServer(order) &&
-        order.build === undefined
+        !isServer(run.process) &&
+        run.job.kind !== 'build'
       )
         return PREPARED;
       const { installed, language } = interpreter.value;
-      const hasFallbacks = hasBehaviour(order, 'pythonFallbacks');
+      const hasFallbacks = hasBehaviour(run.process, 'pythonFallbacks');
       // The declaration beside a shell program may be for something else, so it does not hide the node's packages.
       const isShellProgram =
         hasFallbacks &&
-        order.deployment?.handler === null &&
-        order.build === undefined &&
-        !language.programNames.includes(order.command.split(' ', 1)[0] ?? '');
+        run.process.deployment?.handler === null &&
+        run.job.kind !== 'build' &&
+        !language.programNames.includes(run.process.command.split(' ', 1)[0] ?? '');
       const directory = join(runDirectory, 'venv');
       const entries = virtualEnvironmentOf({
         directory,
@@ -65,7 +67,8 @@ export const virtualEnvironmentStep: StepFactory = ({ order, directory: runDirec
         hasFallbacks,
         kept,
         codeDirectory: plan.codeDirectory,
-        launcher: hasConventions && (isServer(order) || order.build !== undefined) ? LAUNCHER : undefined,
+        launcher:
+          hasConventions && (isServer(run.process) || run.job.kind === 'build') ? LAUNCHER : undefined,
         baseExecutable: await realpath(installed.executable),
         hasNodePackages: isShellProgram || (packages?.entries.includes(NODE_PACKAGES_FILE) ?? true),
       });

@@ -5,12 +5,12 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { buildsDependencies } from '../../../protocols/schema/function.ts';
 import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { revisionOf } from '../../../protocols/schema/runtime-revision.ts';
 import { variableOf } from '../../../protocols/schema/secret.ts';
 import type { ProcessSpec } from '../exec/driver.ts';
 import { type Collected, KILLED, type LaunchFailure } from '../exec/executor.ts';
+import { installsDependencies } from '../workload.ts';
 import { buildStep, buildTreeStep, systemStep } from './build.ts';
 import { bundlesStep } from './bundles.ts';
 import { commandStep } from './command.ts';
@@ -39,7 +39,7 @@ import { variablesStep } from './variables.ts';
 import { virtualEnvironmentStep } from './virtual-environment.ts';
 import { giveTo, makeWorkDirectory, workDirectoryOf } from './work-directory.ts';
 
-const instrumentStep: StepFactory = ({ order: { instrument }, directory, owner }, { capabilities }) => {
+const instrumentStep: StepFactory = ({ instrument, directory, owner }, { capabilities }) => {
   if (instrument == null) return null;
   return {
     async prepare(plan) {
@@ -52,9 +52,10 @@ const instrumentStep: StepFactory = ({ order: { instrument }, directory, owner }
   };
 };
 
-const secretsStep: StepFactory = ({ order, directory, owner }, { isolator }) => {
-  const files = order.secrets.filter(({ name }) => variableOf(name) === null);
-  if (files.length === 0 || buildsDependencies(order)) return null;
+const secretsStep: StepFactory = (run, { isolator }) => {
+  const { directory, owner } = run;
+  const files = run.process.secrets.filter(({ name }) => variableOf(name) === null);
+  if (files.length === 0 || installsDependencies(run.job)) return null;
   return {
     async prepare(plan) {
       plan.access.secrets = await placeSecrets(directory, files, owner);
@@ -104,17 +105,14 @@ export class Workspace {
 
   /** Creates the empty run directory, unless only the driver needs it. The caller must call `cleanup`. */
   static async create(request: RunRequest, services: WorkspaceServices): Promise<Workspace> {
-    const order = withRevision(request.order, services);
+    const run = withRevision(request, services);
     const { isolator } = services;
-    const directory = workDirectoryOf(isolator.root, order.runId, order.attempt);
-    const isUntouched = !request.isWarm && order.instrument == null && order.secrets.length === 0;
-    if (!isUntouched || !isFilledByDriver(order, services) || existsSync(directory))
-      await makeWorkDirectory(isolator.root, order.runId, order.attempt);
+    const directory = workDirectoryOf(isolator.root, run.name, run.attempt);
+    const isUntouched = !request.isWarm && run.instrument == null && run.process.secrets.length === 0;
+    if (!isUntouched || !isFilledByDriver(run, services) || existsSync(directory))
+      await makeWorkDirectory(isolator.root, run.name, run.attempt);
     const cwd = join(directory, 'work');
-    return new Workspace(
-      { ...request, order, directory, cwd, owner: isolator.ownerOf(order.user) },
-      services,
-    );
+    return new Workspace({ ...run, directory, cwd, owner: isolator.ownerOf(run.user) }, services);
   }
 
   /**
@@ -122,7 +120,7 @@ export class Workspace {
    * @throws file system errors, and the abort reason of `kill`
    */
   async prepare(): Promise<Outcome<Omit<ProcessSpec, 'onExit'>, LaunchFailure>> {
-    const { order, directory, owner, kill, isWarm } = this.#run;
+    const { directory, owner, kill, isWarm } = this.#run;
     const plan = emptyPlan(this.#run);
     for (const create of STEPS) {
       const step = create(this.#run, this.#services);
@@ -134,7 +132,7 @@ export class Workspace {
     }
     if (plan.file === null) await giveTo(owner, directory);
     const mayRemove = this.#steps.every((step) => step.collect === undefined);
-    return succeed({ ...plan, input: plan.input(), order, directory, mayRemove, isWarm });
+    return succeed({ ...plan, input: plan.input(), launch: this.#run, directory, mayRemove, isWarm });
   }
 
   /** Collects the results of all steps. Never rejects. If several steps have a problem, the first is reported. */
@@ -156,20 +154,20 @@ export class Workspace {
       try {
         await step.cleanup?.();
       } catch (error) {
-        logger.error({ err: error, runId: this.#run.order.runId }, 'workspace cleanup failed');
+        logger.error({ err: error, runId: this.#run.name }, 'workspace cleanup failed');
       }
     }
     return isRemoved || leftovers.remove(this.#run.directory);
   }
 }
 
-const emptyPlan = ({ order, cwd }: RunContext): Plan => ({
+const emptyPlan = ({ process, job, resident, cwd }: RunContext): Plan => ({
   program: [''],
   environment: {},
   runtimeVariables: {},
-  input: () => order.parameters,
+  input: () => (resident || !('parameters' in job) ? null : job.parameters),
   codeDirectory: cwd,
-  revision: revisionOf(order),
+  revision: revisionOf(process),
   environmentDirectory: null,
   image: null,
   file: null,

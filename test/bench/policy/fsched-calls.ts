@@ -4,6 +4,7 @@
  * manager writes the masks. This file replaces the call router and the processes. A call that finds no idle process
  * starts one without delay.
  */
+
 import assert from 'node:assert/strict';
 import { sumProcesses } from '../../../node/calls/host/budget.ts';
 import { DomainLoads } from '../../../node/calls/host/domain-loads.ts';
@@ -13,6 +14,7 @@ import { TICK_MS } from '../../../node/calls/routing/policy.ts';
 import type { Lease } from '../../../node/llc/partitions/types.ts';
 import { TRAFFIC_ROUND_MS, TrafficLimit, type TrafficSource } from '../../../node/llc/traffic-limit.ts';
 import { BudgetService } from '../../../node/master/budgets/budget-service.ts';
+import { instanceWorkload } from '../../../node/worker/workload.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import { type FunctionUse, fenceOf } from '../../../protocols/schema/budget.ts';
 import { prng } from '../../model/simulation/prng.ts';
@@ -101,7 +103,11 @@ export const fschedCalls =
         ...answer.dispatch,
         ...(tenant && !ignoresTenants && { tenant: { name: tenant, weights: [1] } }),
       };
-      own.domains = new SiteDomains(own.order, topologyOf(server).domains, { partitions, loads, clock });
+      own.domains = new SiteDomains(instanceWorkload(own.order), topologyOf(server).domains, {
+        partitions,
+        loads,
+        clock,
+      });
       own.domains.measured({ cpuShare: shareOf(own.callee), callMs: cpuMs + waitMs, startMs: START_MS });
     };
     stateStore.onApplied((command) => {
@@ -158,7 +164,7 @@ export const fschedCalls =
       };
       sources.set(job, {
         domain: lease.domain,
-        order: cluster.orders.get(job.id) ?? assert.fail(),
+        policy: cluster.orders.get(job.id) ?? assert.fail(),
         work: 'best-effort',
         isComputing: () => true,
         setPaused: (_reason, isPaused) => {
@@ -201,7 +207,7 @@ export const fschedCalls =
         const order = own.order ?? assert.fail();
         sources.set(usage, {
           domain: domain.id,
-          order,
+          policy: order,
           work: 'call',
           isComputing,
           setPaused: () => assert.fail(),

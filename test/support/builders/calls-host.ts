@@ -9,14 +9,13 @@ import type { ServerConnection, ServerPort } from '../../../node/worker/handlers
 import { fail } from '../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../fake-clock.ts';
 import { SHARED_CACHE, unexpected } from './calls.ts';
-import { dispatchOf } from './entities.ts';
+import { anInstance } from './workloads.ts';
 
 /** A real process object that launches nothing. It waits for its admission forever, or ends with `refusal`. */
 export class UnlaunchedProcess extends HandlerProcess {
   constructor(refusal?: string) {
     super(
-      dispatchOf(),
-      { cpus: [], enter: null },
+      { id: 'p', workload: anInstance(), placement: { cpus: [], enter: null } },
       {
         admit: () => (refusal === undefined ? new Promise(() => {}) : Promise.resolve(fail(refusal))),
         gate: { enter: unexpected, leave() {} },
@@ -80,5 +79,5 @@ export function aSiteDomain(member = aClassMember()): SiteDomain {
   const partitions = { joinClass: () => member, sharedWays: () => null };
   const loads = new DomainLoads({ clock, runTraffic: () => new Map() });
   const domain = { id: 0, cpus: [0, 1], ways: 16, wayBytes: 1 };
-  return new SiteDomain(dispatchOf(), domain, { partitions, loads, clock });
+  return new SiteDomain(anInstance(), domain, { partitions, loads, clock });
 }

@@ -31,7 +31,7 @@ interface Connection {
 }
 
 export async function launchResident(
-  order: LaunchSpec,
+  launch: LaunchSpec,
   listener: ProcessListener,
   kill: AbortSignal,
   services: WorkspaceServices & { readonly driver: Driver; readonly starts: Record<'cold' | 'warm', number> },
@@ -41,12 +41,13 @@ export async function launchResident(
   const state: Connection = { pipes: null, problem: '', group: null, pid: null, unreadBytes: 0 };
   const stop = new AbortController();
   const members = async (): Promise<readonly number[]> =>
-    state.pid === null ? [] : (state.group?.members() ?? listMembers(state.pid, order, isNative));
+    state.pid === null ? [] : (state.group?.members() ?? listMembers(state.pid, launch, isNative));
   const setFrozen = (isFrozen: boolean): boolean => state.group?.setFrozen(isFrozen) ?? false;
   const freezer = new Freezer({ members, setFrozen, clock, onEscape: () => stop.abort() });
   const resident = hooksOf(state, freezer, (paths) => openPipes(paths, listener, clock));
   const request = {
-    order: { ...order, resident },
+    ...launch,
+    resident,
     kill: AbortSignal.any([kill, stop.signal]),
     isWarm: false,
   };
@@ -70,8 +71,10 @@ export async function launchResident(
   void exited?.then(() => {
     state.pid = null;
   });
-  const path = join(workDirectoryOf(isolator.root, order.runId, order.attempt), SOCKET_NAME);
-  const server = isServer(order) ? new PooledServerPort({ path, uid: order.user.user.uid }, clock) : null;
+  const path = join(workDirectoryOf(isolator.root, launch.name, launch.attempt), SOCKET_NAME);
+  const server = isServer(launch.process)
+    ? new PooledServerPort({ path, uid: launch.user.user.uid }, clock)
+    : null;
   return succeed({
     ...launched.value,
     server,

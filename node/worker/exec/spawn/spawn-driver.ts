@@ -57,7 +57,7 @@ async function startProgram(
   prepared: ProcessSpec,
   dependencies: StartDependencies,
 ): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
-  const { order } = prepared;
+  const { launch } = prepared;
   const { isolator, clock } = dependencies;
   const preparedAtMs = clock.nowMs();
   let startedAtMs = preparedAtMs;
@@ -67,7 +67,7 @@ async function startProgram(
   // Attach the listeners in the same turn of the event loop as the spawn, or the exit may be missed.
   const running = supervise(prepared, spawned, dependencies, () => startedAtNs);
   if (latch !== null) {
-    const refused = await enter(order, spawned, dependencies.kill);
+    const refused = await enter(launch, spawned, dependencies.kill);
     if (refused !== null) {
       await latch.discard();
       await running.ended;
@@ -77,8 +77,8 @@ async function startProgram(
     startedAtNs = process.hrtime.bigint();
     latch.release();
   }
-  const cpus = isolator.pins ? order.cpus : [];
-  const isolation = { ...isolator.describe(order.user, prepared.access), pinned: cpus.length > 0 };
+  const cpus = isolator.pins ? launch.cpus : [];
+  const isolation = { ...isolator.describe(launch.user, prepared.access), pinned: cpus.length > 0 };
   return succeed({ pid, cpus, preparedAtMs, startedAtMs, isolation, ...running });
 }
 
@@ -87,24 +87,24 @@ async function startProgram(
  * it first waits in a shell (the start latch).
  */
 async function spawnProgram(
-  { order, directory, program, environment, access, input }: ProcessSpec,
+  { launch, directory, program, environment, access, input }: ProcessSpec,
   { isolator, pipes, shell }: StartDependencies,
 ): Promise<Spawned> {
-  const words = await isolator.wrap(order.user, order.cpus, directory, program, {
+  const words = await isolator.wrap(launch.user, launch.cpus, directory, program, {
     ...access,
-    isResident: order.resident !== undefined,
+    isResident: launch.resident !== undefined,
   });
-  const group = isolator.createGroup(basename(directory), order);
-  const held = group !== null || order.enter != null;
+  const group = isolator.createGroup(basename(directory), launch.process);
+  const held = group !== null || launch.enter != null;
   const [file, ...args] = held ? withLatch(shell, words) : words;
   let streams: ProgramStreams | null = null;
   try {
     streams = await openStreams(pipes, {
       inputPath: `${directory}.in`,
       input,
-      owner: isolator.ownerOf(order.user),
+      owner: isolator.ownerOf(launch.user),
       latched: held,
-      connect: order.resident?.connect,
+      connect: launch.resident?.connect,
       filterFd: isolator.openFilter(),
     });
     const stdio = [...streams.stdio];
@@ -124,13 +124,13 @@ async function spawnProgram(
 
 /** Returns null once the process is in its cgroup and cache partition, or else the launch failure. */
 async function enter(
-  order: LaunchSpec,
+  launch: LaunchSpec,
   { pid, group }: Spawned,
   kill: AbortSignal,
 ): Promise<Outcome<never, LaunchFailure> | null> {
   try {
     group?.enter(pid);
-    await order.enter?.(pid);
+    await launch.enter?.(pid);
     return kill.aborted ? fail(KILLED) : null;
   } catch (error) {
     if (kill.aborted) return fail(KILLED);
@@ -146,8 +146,8 @@ function supervise(
   startedAtNs: () => bigint,
 ): Pick<LaunchedProcess, 'output' | 'priority' | 'ended'> {
   const { isolator, clock, logger } = dependencies;
-  const { order, directory } = spec;
-  const { runId, outputLimitBytes } = order;
+  const { launch, directory } = spec;
+  const { name: runId, outputLimitBytes } = launch;
   const captureOf = (pipe: OutputPipe | null, made: Readable | null): Capture =>
     pipe === null
       ? new Capture(made, outputLimitBytes)

@@ -80,7 +80,7 @@ export class CallProtection {
       const wantedCpus = payer.paidMs / elapsedMs;
       payer.paidMs = 0;
       if (payer.budget.isFull && payer.costCpus === 0) this.#payers.delete(key);
-      return { order: payer.order, cpuClass: payer.cpuClass, usedCpus: 0, wantedCpus };
+      return { policy: payer.policy, cpuClass: payer.cpuClass, usedCpus: 0, wantedCpus };
     });
   }
 
@@ -92,8 +92,8 @@ export class CallProtection {
     return process.cpuClass === 'target' && isUrgent(this.#deps.levels.levelOf(process));
   }
 
-  #tolerance({ order }: ManagedProcess): number {
-    return this.#options.sharesCacheInTime() ? toleratedPressure(order) : Number.POSITIVE_INFINITY;
+  #tolerance({ policy }: ManagedProcess): number {
+    return this.#options.sharesCacheInTime() ? toleratedPressure(policy) : Number.POSITIVE_INFINITY;
   }
 
   #choose(calls: readonly ManagedProcess[]): PauseChoice<ManagedProcess> {
@@ -153,12 +153,12 @@ export class CallProtection {
     this.#review();
   }
 
-  #payerOf({ order, cpuClass }: Owner): Payer {
-    const key = accountOf({ order, cpuClass });
+  #payerOf({ policy, cpuClass }: Owner): Payer {
+    const key = accountOf({ policy, cpuClass });
     let payer = this.#payers.get(key);
     if (payer === undefined) {
       const budget = new PauseBudget((LONGEST_PAUSE_MS * this.#options.cpus) / 2);
-      payer = { order, cpuClass, budget, costCpus: 0, paidMs: 0 };
+      payer = { policy, cpuClass, budget, costCpus: 0, paidMs: 0 };
       this.#payers.set(key, payer);
     }
     return payer;

@@ -5,7 +5,7 @@
 
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import { CallProtection, type ProtectionOptions } from './call-protection.ts';
-import { type ManagedOrder, ManagedProcess } from './managed-process.ts';
+import { type ManagedOptions, ManagedProcess } from './managed-process.ts';
 import type { Owner } from './share-levels.ts';
 import { accountOf, type Load, ShareLevels } from './share-levels.ts';
 import { Turns } from './turns.ts';
@@ -76,10 +76,10 @@ export class CpuDomain {
   }
 
   /** Starts managing a process, which has normal priority until work begins in it. The caller must call `remove`. */
-  add(order: ManagedOrder, control: PriorityControl): ManagedProcess {
+  add(options: ManagedOptions, control: PriorityControl): ManagedProcess {
     // A process is started for direct calls only when a call is waiting, so count the start as a call.
-    if (order.forCalls) this.#lastCallAtMs = this.#deps.clock.monotonicMs();
-    return new ManagedProcess(order, {
+    if (options.forCalls) this.#lastCallAtMs = this.#deps.clock.monotonicMs();
+    return new ManagedProcess(options, {
       control,
       canRaise: this.#options.canRaise,
       clock: this.#deps.clock,
@@ -96,10 +96,10 @@ export class CpuDomain {
   }
 
   /** Counts CPU time that was used outside the account's processes. A domain without work has no shares to keep. */
-  charge({ order, cpuClass }: Owner, cpuMs: number): void {
+  charge({ policy, cpuClass }: Owner, cpuMs: number): void {
     if (this.#active.size === 0) return;
     this.#ended.push((intervalMs) => ({
-      order,
+      policy,
       cpuClass,
       usedCpus: cpuMs / intervalMs,
       wantedCpus: cpuMs / intervalMs,

@@ -1,6 +1,6 @@
 /** Divides CPUs among tenants by hierarchical weighted max-min fairness. Pure. */
 import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
-import type { PriorityOrder } from './types.ts';
+import type { PriorityPolicy } from './types.ts';
 
 /** The weight of work with a slowdown target beside the other work of its tenant. */
 export const TARGET_WEIGHT = 8;
@@ -15,13 +15,13 @@ export interface Claim {
   readonly wantedCpus: number;
 }
 
-export const tenantNameOf = ({ tenant }: PriorityOrder): string => tenant?.name ?? DEFAULT_TENANT;
+export const tenantNameOf = ({ tenant }: PriorityPolicy): string => tenant?.name ?? DEFAULT_TENANT;
 
 /** The path of a part of a tenant's own work. That work has weight 1 beside its sub-tenants, as in the queue. */
-export function claimPath(order: PriorityOrder, part: string, hasTarget: boolean): Claim['path'] {
-  const tenants = tenantNameOf(order)
+export function claimPath(policy: PriorityPolicy, part: string, hasTarget: boolean): Claim['path'] {
+  const tenants = tenantNameOf(policy)
     .split('.')
-    .map((name, index) => ({ name, weight: order.tenant?.weights[index] ?? 1 }));
+    .map((name, index) => ({ name, weight: policy.tenant?.weights[index] ?? 1 }));
   return [...tenants, { name: '', weight: 1 }, { name: part, weight: hasTarget ? TARGET_WEIGHT : 1 }];
 }
 

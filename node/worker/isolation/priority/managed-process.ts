@@ -1,7 +1,8 @@
 /** Tracks the work in one process, and its priority and pauses in the kernel. Deterministic, given a clock. */
-import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
+
 import { PausedTime } from '../../../base/lib/paused-time.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
+import type { WorkloadPolicy } from '../../workload.ts';
 import { LoadMeter } from './load-meter.ts';
 import type { Load } from './share-levels.ts';
 import {
@@ -10,7 +11,7 @@ import {
   type KernelPriority,
   NORMAL,
   type PriorityControl,
-  type PriorityOrder,
+  type PriorityPolicy,
   type ProcessPriority,
   type Work,
 } from './types.ts';
@@ -19,7 +20,9 @@ import {
 const RECHECK_MS = 1000;
 const PROTECTION_MEMORY_MS = 2000;
 
-export interface ManagedOrder extends PriorityOrder, Partial<Pick<Dispatch, 'measure'>> {
+export interface ManagedOptions {
+  readonly policy: PriorityPolicy;
+  readonly isBenchmark?: boolean;
   /** Whether the process is started for direct calls. @default false */
   readonly forCalls?: boolean;
   /** The CPUs of its LLC domain, if the process may be pinned to only some of them. */
@@ -38,11 +41,11 @@ interface ManagedDependencies {
 
 export type PauseReason = 'share' | 'protection' | 'bandwidth';
 
-export const workOf = ({ lowPriority }: Pick<Dispatch, 'lowPriority'>): Work =>
+export const workOf = ({ lowPriority }: Pick<WorkloadPolicy, 'lowPriority'>): Work =>
   lowPriority ? 'best-effort' : 'reserved';
 
 export class ManagedProcess extends PausedTime implements ProcessPriority {
-  order: PriorityOrder;
+  policy: PriorityPolicy;
   /** An idle process keeps the class of its last work, so that a series of calls changes nothing in the kernel. */
   cpuClass: CpuClass = 'normal';
   isStuckLow = false;
@@ -60,11 +63,14 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
   #recheckAtMs = Number.POSITIVE_INFINITY;
   #applying: 'no' | 'yes' | 'outdated' = 'no';
 
-  constructor(order: ManagedOrder, dependencies: ManagedDependencies) {
+  constructor(
+    { policy, forCalls = false, isBenchmark = false }: ManagedOptions,
+    dependencies: ManagedDependencies,
+  ) {
     super(dependencies.clock);
-    this.order = order;
-    this.#servesCalls = order.forCalls === true;
-    this.#isBenchmark = order.measure != null;
+    this.policy = policy;
+    this.#servesCalls = forCalls;
+    this.#isBenchmark = isBenchmark;
     this.#deps = dependencies;
     this.#meter = new LoadMeter(dependencies.clock.monotonicMs());
   }
@@ -93,8 +99,8 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
     return this.#deps.clock.monotonicMs() - this.#protection.atMs < PROTECTION_MEMORY_MS;
   }
 
-  follow(order: PriorityOrder): void {
-    this.order = order;
+  follow(policy: PriorityPolicy): void {
+    this.policy = policy;
   }
 
   begin(work: Work): Cancel {
@@ -140,10 +146,10 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
   /** Stops managing the process, because its pids may be reused from now on. Returns the rest of its load. */
   finish(cpuMs: number): (intervalMs: number) => Load {
     const atMs = this.#deps.clock.monotonicMs();
-    const { order, cpuClass } = this;
+    const { policy, cpuClass } = this;
     this.#life = 'ended';
     this.#rest();
-    return (intervalMs) => ({ order, cpuClass, ...this.#meter.finish(cpuMs, atMs, intervalMs) });
+    return (intervalMs) => ({ policy, cpuClass, ...this.#meter.finish(cpuMs, atMs, intervalMs) });
   }
 
   /** Returns the load since the previous measurement. */
@@ -152,7 +158,7 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
     const reading = { ...sample, atMs: this.#deps.clock.monotonicMs(), pausedMs: this.pausedMs };
     const cpus = this.#meter.measure(reading, intervalMs, this.#jobs);
     this.#jobs = Number(this.work !== null);
-    return { order: this.order, cpuClass: this.cpuClass, ...cpus };
+    return { policy: this.policy, cpuClass: this.cpuClass, ...cpus };
   }
 
   /** The process stays paused until every reason is withdrawn, or until it has no work. */
@@ -177,7 +183,7 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
   }
 
   #classify(): void {
-    if (this.work === 'call' && this.order.maxSlowdown !== undefined) this.cpuClass = 'target';
+    if (this.work === 'call' && this.policy.maxSlowdown !== undefined) this.cpuClass = 'target';
     else this.cpuClass = this.work === 'best-effort' && this.mayLower ? 'best-effort' : 'normal';
   }
 

@@ -8,7 +8,7 @@ import type { CgroupTree } from '../cgroup-tree.ts';
 import { CpuDomain } from './cpu-domain.ts';
 import { DaemonPriority, daemonPriorityFor } from './daemon-priority.ts';
 import { type ControlDependencies, type ControlledProgram, KernelControl } from './kernel-control.ts';
-import type { ManagedOrder, ManagedProcess } from './managed-process.ts';
+import type { ManagedOptions, ManagedProcess } from './managed-process.ts';
 import { idleMsOf } from './process-tree.ts';
 import { ResumeGuard } from './resume-guard.ts';
 import type { Owner } from './share-levels.ts';
@@ -77,12 +77,12 @@ export class NodePriority {
   }
 
   add(
-    order: ManagedOrder & { readonly cpus: readonly number[] },
+    options: ManagedOptions & { readonly cpus: readonly number[] },
     program: ControlledProgram,
   ): PrioritizedProgram {
-    const cpus = order.domainCpus ?? order.cpus;
+    const cpus = options.domainCpus ?? options.cpus;
     const domain = this.#domains.get(cpus.join()) ?? this.#openDomain(cpus);
-    const priority = domain.add(order, new KernelControl(program, this.#tools));
+    const priority = domain.add(options, new KernelControl(program, this.#tools));
     return {
       priority,
       remove: (cpuMs) => {

@@ -1,5 +1,5 @@
 /** Decides which neighbours are paused while calls with a target compute, and for how long they may be. Pure. */
-import type { PriorityOrder } from './types.ts';
+import type { PriorityPolicy } from './types.ts';
 
 /** Measured loads are slightly above or below a whole number of CPUs. */
 const CPU_TOLERANCE = 0.25;
@@ -7,7 +7,7 @@ const CPU_TOLERANCE = 0.25;
 const RESUME_OF_CAPACITY = 0.25;
 
 export interface Neighbour {
-  readonly order: PriorityOrder;
+  readonly policy: PriorityPolicy;
   /** The CPUs that it is expected to use during a call. */
   readonly busyCpus: number;
   /** Whether it has the idle policy, and so gives up a CPU at once. */
@@ -32,7 +32,7 @@ export interface Room {
 
 /** Lets the lightest neighbours run as far as there is room, and pauses the others. */
 export function choosePauses<N extends Neighbour>(neighbours: readonly N[], room: Room): PauseChoice<N> {
-  const pressureOf = ({ order }: N): number => order.pressure ?? 1;
+  const pressureOf = ({ policy }: N): number => policy.pressure ?? 1;
   const paused = new Set<N>();
   const kept = { pressure: 0, cpus: 0, competingCpus: 0 };
   let allCpus = 0;

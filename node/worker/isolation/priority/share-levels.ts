@@ -9,7 +9,7 @@
  *      19 to 32  where weights are not enough, the account's processes take turns and are otherwise paused
  */
 import { type Claim, claimPath, divideCpus, tenantNameOf } from './cpu-shares.ts';
-import { type CpuClass, IDLE, type KernelPriority, type PriorityOrder } from './types.ts';
+import { type CpuClass, IDLE, type KernelPriority, type PriorityPolicy } from './types.ts';
 
 export const HIGHEST_NICE = -20;
 const LOWEST_NICE = IDLE.nice;
@@ -40,7 +40,7 @@ const MIN_OWN_CPUS = 0.75;
 const IDLE_EXCUSE = 8;
 
 export interface Owner {
-  readonly order: PriorityOrder;
+  readonly policy: PriorityPolicy;
   readonly cpuClass: CpuClass;
 }
 
@@ -65,7 +65,7 @@ interface Division {
   readonly idleCpus: number;
 }
 
-export const accountOf = ({ order, cpuClass }: Owner): string => `${cpuClass} ${tenantNameOf(order)}`;
+export const accountOf = ({ policy, cpuClass }: Owner): string => `${cpuClass} ${tenantNameOf(policy)}`;
 export const isUrgent = (level: number): boolean => level <= HIGHEST_NICE / 2;
 /** The fraction of an account's processes that may run at a time. */
 export const runningShare = (level: number): number => WEIGHT_PER_LEVEL ** -Math.max(0, level - LOWEST_NICE);
@@ -176,11 +176,11 @@ export class ShareLevels {
 /** The last load of an account has its newest weights. */
 function accountsOf(loads: readonly Load[]): Account[] {
   return [...Map.groupBy(loads, accountOf).values()].map((members) => {
-    const { order, cpuClass } = members.at(-1) as Load;
+    const { policy, cpuClass } = members.at(-1) as Load;
     return {
-      order,
+      policy,
       cpuClass,
-      path: claimPath(order, cpuClass, cpuClass === 'target'),
+      path: claimPath(policy, cpuClass, cpuClass === 'target'),
       usedCpus: sum(members, 'usedCpus'),
       wantedCpus: sum(members, 'wantedCpus'),
     };

@@ -5,24 +5,25 @@
  * level    an account's priority, on the scale of nice(1); it rises while the account exceeds its share
  * urgent   calls with a slowdown target whose account is well within its share
  */
-import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
+
 import type { PausedTime } from '../../../base/lib/paused-time.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
+import type { WorkloadPolicy } from '../../workload.ts';
 
 /** `reserved` is any other work than calls and best-effort runs, such as a guaranteed run, a build or a cold start. */
 export type Work = 'call' | 'best-effort' | 'reserved';
 
 export type CpuClass = 'target' | 'normal' | 'best-effort';
 
-export type PriorityOrder = Pick<
-  Dispatch,
+export type PriorityPolicy = Pick<
+  WorkloadPolicy,
   'tenant' | 'maxSlowdown' | 'sensitivity' | 'pressure' | 'bandwidthBytesPerSecond'
 >;
 
 /** The CPU priority of one process and its descendants, which is derived from the work in that process. */
 export interface ProcessPriority extends Pick<PausedTime, 'pausedMs' | 'watchPauses'> {
   /** Sets the weights, target and predictions of the work that begins from now on. */
-  follow(order: PriorityOrder): void;
+  follow(policy: PriorityPolicy): void;
   /** Registers work until the returned function is called. A process is paused only while it has work. */
   begin(work: Work): Cancel;
   /** Whether the process has a runnable thread, or is paused. */

@@ -31,14 +31,14 @@ export class SimulatedPrograms {
   launch: Executor['launch'] = async (order, kill) => {
     if (kill.aborted) return fail(KILLED);
     const program = new FakeProgram(order, kill);
-    const words = `${order.runId} ${order.attempt} on ${this.#node} at ${this.#clock.monotonicMs()}`;
+    const words = `${order.name} ${order.attempt} on ${this.#node} at ${this.#clock.monotonicMs()}`;
     const random = this.#random;
     const takesMs = random.chance(STRAGGLER_CHANCE)
       ? random.between(...STRAGGLER_MS)
-      : random.between(1, order.deployment ? 10 : LONGEST_MS);
+      : random.between(1, order.process.deployment ? 10 : LONGEST_MS);
     this.#clock.after(takesMs, () => {
       if (this.#isStopped || kill.aborted) return;
-      if (order.inputSize === POISON) return this.#onPoison();
+      if (order.job.inputSize === POISON) return this.#onPoison();
       this.outputs.add(words);
       program.finish({ stdout: { bytes: Buffer.from(words), truncated: false } });
     });

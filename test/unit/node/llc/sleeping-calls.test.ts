@@ -1,4 +1,5 @@
 /** Guaranteed calls that sleep, from a site's domains down to the masks of the emulated kernel. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DomainLoads } from '../../../../node/calls/host/domain-loads.ts';
@@ -6,7 +7,7 @@ import { SiteDomains } from '../../../../node/calls/host/site-domains.ts';
 import { PROBATION_CALLS, SLEEP_POLL_MS } from '../../../../node/llc/classes/sleeping-calls.ts';
 import { popCount } from '../../../../node/llc/masks.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
-import { dispatchOf } from '../../../support/builders/entities.ts';
+import { anInstance } from '../../../support/builders/workloads.ts';
 import { settled } from '../../../support/fake-clock.ts';
 import { SENSITIVE } from './classes-rig.ts';
 import { Rig, take } from './partitions-rig.ts';
@@ -20,7 +21,7 @@ async function setUp(rig: Rig, order: Partial<Dispatch> = {}, isSaturated = () =
   const partitions = await rig.node();
   const loads = new DomainLoads({ clock, isSaturated, runTraffic: () => partitions.runTraffic() });
   const open = (own: Partial<Dispatch>) =>
-    new SiteDomains(dispatchOf({ domain: 0, ...own }), topology.domains, { partitions, loads, clock });
+    new SiteDomains(anInstance({ domain: 0, ...own }), topology.domains, { partitions, loads, clock });
   const site = open({ guaranteedWays: 8, ...order });
   const other = open({});
   const neighbour = other.enter(other.at(0), {});

@@ -15,12 +15,12 @@ type Source = Omit<TrafficSource, 'setPaused'> & { readonly domain: number };
 
 const run = (gigabytes: number, changes: Partial<Source> = {}): Source => ({
   domain: 1,
-  order: { bandwidthBytesPerSecond: gigabytes * 1e9 },
+  policy: { bandwidthBytesPerSecond: gigabytes * 1e9 },
   work: 'best-effort',
   isComputing: () => true,
   ...changes,
 });
-const TARGET = run(0, { domain: 0, work: 'call', order: { maxSlowdown: 1.1 } });
+const TARGET = run(0, { domain: 0, work: 'call', policy: { maxSlowdown: 1.1 } });
 const ASLEEP = { isComputing: () => false };
 
 function setUp(sources: readonly Source[], peak: number | 'auto' = 'auto') {
@@ -55,7 +55,7 @@ test('the heaviest best-effort runs are paused until the traffic of their socket
     [[run(25), run(32, ASLEEP)], []],
     [[run(25), run(32, { work: null })], []],
     [[run(25), run(32, { work: 'reserved' })], [0]],
-    [[heavyCall, run(3), run(0, { order: {} }), run(0, { order: { pressure: 1 } })], [3]],
+    [[heavyCall, run(3), run(0, { policy: {} }), run(0, { policy: { pressure: 1 } })], [3]],
     [
       [heavyCall, ...Array<Source>(9).fill(run(4))],
       [1, 2, 3, 4, 5],
@@ -66,7 +66,7 @@ test('the heaviest best-effort runs are paused until the traffic of their socket
 });
 
 test('no run is paused for memory traffic unless a call with a target computes on its socket', () => {
-  for (const changes of [ASLEEP, { domain: 2 }, { order: {} }, { work: 'reserved' }] as const)
+  for (const changes of [ASLEEP, { domain: 2 }, { policy: {} }, { work: 'reserved' }] as const)
     assert.deepEqual(setUp([run(99), { ...TARGET, ...changes }]).round(), []);
 });
 

@@ -1,4 +1,5 @@
 /** The parts of admission with real handler processes, whose programs are fakes. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { NO_USERS } from '../../../../node/worker/exec/executor.ts';
@@ -10,14 +11,14 @@ import { LoadGate } from '../../../../node/worker/handlers/load-gate.ts';
 import { ScarceResource } from '../../../../node/worker/handlers/scarce-resource.ts';
 import { UseMeter } from '../../../../node/worker/handlers/use-meter.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../../support/builders/entities.ts';
+import { anInstance } from '../../../support/builders/workloads.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { FakeResident } from '../../../support/fake-resident.ts';
 
 const MIB = 1024 ** 2;
 const USER = { user: { name: 'a', uid: 1, gid: 1 }, own: true, release: async () => {} };
 const SAMPLE = { cpuMs: 0, queuedMs: 0, memoryBytes: 0, isRunnable: false };
-const path = (name: string) => pathOf({ taskId: name, tenant: { name, weights: [1] } });
+const path = (name: string) => pathOf(name, { tenant: { name, weights: [1] } });
 const applicant = (key: string, changes = {}) => ({
   key,
   taskId: key,
@@ -37,8 +38,7 @@ function programOf(process: HandlerProcess | undefined): FakeResident {
 /** Starts a process of the function `big`. Even if it is killed, its program exits only when the test says so. */
 async function processOf(kind: string, clock = new FakeClock()) {
   const process = new HandlerProcess(
-    dispatchOf({ taskId: 'big' }),
-    { cpus: [0], enter: null },
+    { id: 'p', workload: anInstance({ taskId: 'big' }), placement: { cpus: [0], enter: null } },
     {
       clock,
       gate: new LoadGate(clock),
@@ -69,7 +69,7 @@ async function familyOf(taskId: string, mib: number | null, domain = 0): Promise
   if (mib !== null) programOf(process).sample = () => ({ ...SAMPLE, memoryBytes: mib * MIB });
   const meter = new UseMeter();
   meter.add(process, 0);
-  const processes = new Map([[process, { secrets: '', settings: '' }]]);
+  const processes = new Set([process]);
   return { taskId, domain, cpus: 1, concurrency: 1, path: path(taskId), meter, processes };
 }
 
@@ -322,7 +322,7 @@ test('a loading process keeps its turn while it computes or waits for a CPU half
     const resident = sample && programOf(await processOf('loading'));
     if (resident) resident.sample = sample;
     const processes = [resident, null, null].map((each) => ({
-      order: dispatchOf(),
+      workload: anInstance(),
       cpus: [],
       resident: each,
     }));
@@ -341,7 +341,7 @@ test('turns to load go by the total wait of calls, last 2 s, and leave no timer'
   const entered: number[] = [];
   const gate = new LoadGate(clock);
   const enter = (queued: number) => {
-    const process = { order: dispatchOf(), cpus: [0], resident: null };
+    const process = { workload: anInstance(), cpus: [0], resident: null };
     void gate.enter(process, () => queued).then(() => entered.push(queued));
     return process;
   };
@@ -358,16 +358,16 @@ test('turns to load go by the total wait of calls, last 2 s, and leave no timer'
 
 test("a function with a target does not wait to load behind its tenant's others, and is evicted after them", async () => {
   const orders = [{}, {}, {}, { maxSlowdown: 1.1 }].map((each, at) =>
-    dispatchOf({ ...each, taskId: `${at}` }),
+    anInstance({ ...each, taskId: `${at}` }),
   );
   const gate = new LoadGate(new FakeClock());
   const entered: string[] = [];
   for (const order of orders)
-    void gate.enter({ order, cpus: [0], resident: null }).then(() => entered.push(order.taskId));
+    void gate.enter({ workload: order, cpus: [0], resident: null }).then(() => entered.push(order.taskId));
   await settled();
   assert.deepEqual(entered, ['0', '1', '3']);
   const holders = orders.map((order, at) => ({
-    path: pathOf(order),
+    path: pathOf(order.taskId, order.policy),
     size: 1 + at,
     idleMs: null,
     isLoading: false,

@@ -1,4 +1,5 @@
 /** Tests which processes a pool starts, holds back and stops when its node is short of room. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Executor, NO_USERS } from '../../../../node/worker/exec/executor.ts';
@@ -6,11 +7,12 @@ import { pathOf } from '../../../../node/worker/handlers/fair-share.ts';
 import type { HandlerProcess } from '../../../../node/worker/handlers/handler-process.ts';
 import { ProcessPool } from '../../../../node/worker/handlers/process-pool.ts';
 import { ScarceResource } from '../../../../node/worker/handlers/scarce-resource.ts';
+import type { Workload } from '../../../../node/worker/workload.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../../../../protocols/schema/function.ts';
 import { configOf, toSettings } from '../../../../protocols/schema/function-config.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../../support/builders/entities.ts';
+import { anInstance } from '../../../support/builders/workloads.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { FakeResident } from '../../../support/fake-resident.ts';
 import { FakeExecutor } from './fakes.ts';
@@ -19,8 +21,8 @@ const MIB = 1024 ** 2;
 const PROCESS_BYTES = 100 * MIB;
 const FOUR_PROCESSES = { users: { users: 4 }, slots: { slots: 4 }, memory: { memoryBytes: 480 * MIB } };
 
-const orderOf = (tenant: string, changes: Partial<Dispatch> = {}): Dispatch =>
-  dispatchOf({ taskId: `${tenant}-f`, domain: 0, tenant: { name: tenant, weights: [1] }, ...changes });
+const orderOf = (tenant: string, changes: Partial<Dispatch> = {}) =>
+  anInstance({ taskId: `${tenant}-f`, domain: 0, tenant: { name: tenant, weights: [1] }, ...changes });
 
 function setUp(changes = {}) {
   const machine = {
@@ -62,7 +64,7 @@ function setUp(changes = {}) {
   let ids = 0;
   const pool = new ProcessPool({ executor, clock, random: { next: () => 0, id: () => `i${++ids}` } });
   /** Starts processes one after another. Each has a call in progress. */
-  async function start(order: Dispatch, count = 1): Promise<HandlerProcess[]> {
+  async function start(order: Workload, count = 1): Promise<HandlerProcess[]> {
     const started: HandlerProcess[] = [];
     while (started.length < count) {
       started.push(pool.start(order, { cpus: [0], enter: null, forCalls: true }));
@@ -232,9 +234,15 @@ test('waiting requests each get a process retired, and reserve it against larger
   await using node = setUp();
   const big = orderOf('big');
   const processes = await node.start(big, 6);
-  const holders = () => processes.map((process) => ({ process, path: pathOf(big), size: 1 }));
+  const holders = () =>
+    processes.map((process) => ({ process, path: pathOf(big.taskId, big.policy), size: 1 }));
   const resource = new ScarceResource({ holders, clock: node.clock });
-  const requestOf = (key: string) => ({ key, path: pathOf(orderOf(key)), isEssential: true, validMs: 500 });
+  const requestOf = (key: string) => ({
+    key,
+    path: pathOf(`${key}-f`, orderOf(key).policy),
+    isEssential: true,
+    validMs: 500,
+  });
   const retiredAfter = (key: string): number => {
     assert.equal(resource.reclaim(requestOf(key), 1, 1), 'retiring');
     return processes.filter(({ state }) => state === 'retired').length;

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { type AttemptContext, attemptReport } from '../../../../node/worker/attempt-report.ts';
 import type { ProcessEnd } from '../../../../node/worker/exec/executor.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
-import { dispatchOf } from '../../../support/builders/entities.ts';
+import { aLaunch } from '../../../support/builders/workloads.ts';
 
 const output = (text: string, truncated = false) => ({ bytes: Buffer.from(text), truncated });
 const KILLED = { exitStatus: 137, signal: 'SIGKILL', killed: true };
@@ -38,7 +38,7 @@ function errorOf(
     atMs: 0,
     llc: { ways: 1, wayBytes: 1, cpuModel: 'c' },
   };
-  return attemptReport(dispatchOf(dispatch), { launched, end }, context).error ?? '';
+  return attemptReport(aLaunch(dispatch), { launched, end }, context).error ?? '';
 }
 
 test('a failure refers to standard error only if the program wrote to it', () => {

@@ -7,7 +7,7 @@ const WEIGHTS: Readonly<Record<string, number>> = { heavy: 3 };
 /** Parses `TENANT/FUNCTION`. */
 function path(text: string) {
   const [name = '', taskId = ''] = text.split('/');
-  return pathOf({ taskId, tenant: { name, weights: name.split('.').map((level) => WEIGHTS[level] ?? 1) } });
+  return pathOf(taskId, { tenant: { name, weights: name.split('.').map((level) => WEIGHTS[level] ?? 1) } });
 }
 
 /**

@@ -8,6 +8,7 @@ import type {
   ProcessEnd,
 } from '../../../../node/worker/exec/executor.ts';
 import type { UidLease } from '../../../../node/worker/isolation/types.ts';
+import type { AttemptJob } from '../../../../node/worker/workload.ts';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Isolation, ProgramUsage } from '../../../../protocols/schema/run.ts';
 
@@ -32,14 +33,14 @@ export class FakeProgram implements LaunchedProcess {
   readonly preparedAtMs = 1_699_999_999_998;
   readonly startedAtMs = 1_700_000_000_000;
   readonly isolation = FAKE_ISOLATION;
-  readonly order: LaunchSpec;
+  readonly order: LaunchSpec<AttemptJob>;
   readonly ended: Promise<ProcessEnd>;
   readonly kill: AbortSignal;
   readonly #exit = Promise.withResolvers<void>();
   readonly exited = this.#exit.promise;
   readonly #end = Promise.withResolvers<ProcessEnd>();
 
-  constructor(order: LaunchSpec, kill: AbortSignal) {
+  constructor(order: LaunchSpec<AttemptJob>, kill: AbortSignal) {
     this.order = order;
     this.cpus = order.cpus;
     this.kill = kill;
@@ -100,7 +101,10 @@ export class FakeExecutor implements Executor {
     return succeed({ user: { name: 'nobody', uid: 65_534, gid: 65_534 }, own: false, release });
   }
 
-  async launch(order: LaunchSpec, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
+  async launch(
+    order: LaunchSpec<AttemptJob>,
+    kill: AbortSignal,
+  ): Promise<Outcome<LaunchedProcess, LaunchFailure>> {
     if (kill.aborted) return fail({ code: 'KILLED', message: 'killed' });
     if (this.failure !== null) return fail(this.failure);
     const program = new FakeProgram(order, kill);

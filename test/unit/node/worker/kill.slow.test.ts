@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { systemClock } from '../../../../node/base/os/adapters.ts';
 import { ProcessExecutor } from '../../../../node/worker/exec/process-executor.ts';
+import { aLaunch } from '../../../support/builders/workloads.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { isAlive, LaunchBench, livingOf } from './launch-bench.ts';
 
@@ -146,20 +147,10 @@ test('a run is killed and its directory removed even if the kill helper cannot b
     const user = { user: { name: 'none', uid: 3_000_000_000, gid: 0 }, own: true, release: async () => {} };
     const kill = new AbortController();
     const order = {
-      runId: 'unkillable',
-      attempt: 1,
-      taskId: 'task',
-      fileName: 'file',
+      ...aLaunch({ runId: 'unkillable', fileName: 'file', command: 'sh' }),
       filePath,
-      command: 'sh',
-      inputSize: 1,
-      parameters: null,
-      sha256: '0'.repeat(64),
-      timeLimitMs: 60_000,
-      secrets: [],
       user,
       cpus: [0],
-      outputLimitBytes: 100,
     };
     const launched = await executor.launch(order, kill.signal);
     assert.ok(launched.ok);

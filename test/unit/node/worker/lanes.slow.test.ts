@@ -4,7 +4,7 @@ import { MAX_LANE_WAIT_MS, MAX_TURN_MS } from '../../../../node/worker/lanes.ts'
 import { settled } from '../../../support/fake-clock.ts';
 import { WorkerBench } from './worker-bench.ts';
 
-const started = (bench: WorkerBench) => bench.executor.programs.map(({ order }) => order.runId);
+const started = (bench: WorkerBench) => bench.executor.programs.map(({ order }) => order.name);
 const send = (bench: WorkerBench, ...ids: string[]) =>
   ids.map((runId) => bench.dispatch({ runId, lane: 'l' }));
 

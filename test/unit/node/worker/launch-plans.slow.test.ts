@@ -2,14 +2,15 @@
  * The recorded launch plans of every kind of workload and every runtime revision: what the driver is told to start.
  * Deployed functions depend on them. After an intended change, rewrite them with FSCHED_REWRITE=1 and review the diff.
  */
+
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { workerOrder } from '../../../../node/calls/host/worker-order.ts';
 import { OWN_ARCHITECTURE } from '../../../../node/code/images/start.ts';
 import type { Installation } from '../../../../node/code/runtimes/types.ts';
 import { notStarted } from '../../../../node/worker/exec/executor.ts';
+import { instanceWorkload, workerWorkload } from '../../../../node/worker/workload.ts';
 import { Workspace } from '../../../../node/worker/workspace/workspace.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { DEFAULT_SCALING, type Deployment } from '../../../../protocols/schema/function.ts';
@@ -119,7 +120,8 @@ test('each kind of workload gets its recorded launch plan in each runtime revisi
     planned = Promise.withResolvers();
     if (kind === 'instance' || kind === 'worker') {
       const task = { settings: { processes: [{ type: 'clock', value: 'python clock.py' }] } };
-      const workload = kind === 'worker' ? workerOrder(dispatch, task, 'clock') : dispatch;
+      const workload =
+        kind === 'worker' ? workerWorkload(dispatch, task, 'clock') : instanceWorkload(dispatch);
       const site = openSite(node.bench.sites, workload, undefined, { loaded: 1 });
       await planned.promise.finally(() => site.close());
     } else await Promise.all([node.run(dispatch), planned.promise]);

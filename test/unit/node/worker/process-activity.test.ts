@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HandlerProcess } from '../../../../node/worker/handlers/handler-process.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../../support/builders/entities.ts';
+import { anInstance } from '../../../support/builders/workloads.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { FakeResident } from '../../../support/fake-resident.ts';
 import { FakeExecutor } from './fakes.ts';
@@ -11,8 +11,7 @@ test('a handler process counts as busy from a call to its response, and not duri
   const clock = new FakeClock(0);
   const launched = Promise.withResolvers<FakeResident>();
   const process = new HandlerProcess(
-    dispatchOf(),
-    { cpus: [0], enter: null },
+    { id: 'p', workload: anInstance(), placement: { cpus: [0], enter: null } },
     {
       clock,
       onReady: () => undefined,

@@ -5,6 +5,7 @@ import { randomUUID } from 'node:crypto';
 import type { FunctionSite } from '../../../../node/calls/host/function-site.ts';
 import type { SiteSet } from '../../../../node/calls/host/site-set.ts';
 import type { Budget, LogChunk } from '../../../../node/calls/host/types.ts';
+import { instanceWorkload, type Workload } from '../../../../node/worker/workload.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { DEFAULT_SCALING, type Scaling } from '../../../../protocols/schema/function.ts';
 import { NO_INSTANCE } from '../../../../protocols/schema/invocation.ts';
@@ -36,7 +37,7 @@ export const scaled = (changes: Partial<Scaling>) => ({ scaling: { ...DEFAULT_SC
 /** Opens a site (a function's call queue and processes) that may run one process. */
 export function openSite(
   sites: SiteSet,
-  order: Dispatch,
+  workload: Workload,
   onLog = (_chunk: LogChunk): void => undefined,
   changes: Partial<Budget> = {},
 ): FunctionSite {
@@ -49,11 +50,11 @@ export function openSite(
       sizeOf: () => null,
       passTo: unexpected,
     },
-    [order.domain],
+    [workload.domain],
   );
-  const concurrency = order.scaling?.concurrency ?? 1;
+  const { concurrency } = workload.process;
   site.setBudget({ processes: 1, busy: 1, loaded: 0, concurrency, mostWays: 0, ...changes });
-  site.setOrder(order);
+  site.setWorkload(workload);
   return site;
 }
 
@@ -81,7 +82,7 @@ export async function residentBench(options: LaunchBenchOptions) {
 
   async function open(order: Dispatch) {
     const logs: LogChunk[] = [];
-    const site = openSite(node.bench.sites, order, (chunk) => logs.push(chunk));
+    const site = openSite(node.bench.sites, instanceWorkload(order), (chunk) => logs.push(chunk));
     let isOpen = true;
     const close = (): Promise<void> => {
       isOpen = false;

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { FrameReader } from '../../../../node/code/runtimes/protocol.ts';
 import { type Executor, NO_USERS } from '../../../../node/worker/exec/executor.ts';
+import { instanceWorkload } from '../../../../node/worker/workload.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { DEFAULT_SCALING, lastIdleTimeoutMs } from '../../../../protocols/schema/function.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
@@ -48,7 +49,7 @@ async function setUp(loaded = 0, order = ORDER) {
     enter: async (pid) => void moves.push(`+${pid}`),
     leave: (pid) => void moves.push(`-${pid}`),
   });
-  const site = openSite(bench.sites, order, undefined, { loaded });
+  const site = openSite(bench.sites, instanceWorkload(order), undefined, { loaded });
   await settled();
   return {
     bench,

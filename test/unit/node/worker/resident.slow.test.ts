@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { listProcesses, readEnvironment } from '../../../../node/base/os/procfs.ts';
+import { instanceWorkload } from '../../../../node/worker/workload.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { LAUNCHER_PATH } from '../../../support/launcher.ts';
 import { sandboxed } from './function-bench.ts';
@@ -146,7 +147,9 @@ describe('resident processes', () => {
     });
     const read = '[n, open(os.environ["FSCHED_SECRETS_DIR"] + "/KEY").read(), sys.stdin.read()]';
     assert.deepEqual(await instance.value(read), [2, 'one', '']);
-    instance.site.setOrder({ ...order, secrets: [{ name: 'KEY', value: Buffer.from('two') }] });
+    instance.site.setWorkload(
+      instanceWorkload({ ...order, secrets: [{ name: 'KEY', value: Buffer.from('two') }] }),
+    );
     assert.deepEqual(await instance.value(read), [1, 'two', '']);
     await instance.close();
     assert.deepEqual(await processesOf(order.taskId), []);

@@ -1,21 +1,20 @@
 /** Tests the warm pool's size, expiry and eviction, with fake processes. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { LaunchSpec } from '../../../../node/worker/exec/executor.ts';
 import type { NativeProcess } from '../../../../node/worker/exec/native-driver.ts';
 import { WarmPool, type WarmPoolOptions } from '../../../../node/worker/warm/warm-pool.ts';
-import { dispatchOf } from '../../../support/builders/entities.ts';
+import type { AttemptJob } from '../../../../node/worker/workload.ts';
+import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
+import { aLaunch } from '../../../support/builders/workloads.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 
 const settled = () => new Promise<void>((resolve) => setImmediate(resolve));
-const orderOf = (taskId: string, changes: Partial<LaunchSpec> = {}): LaunchSpec => ({
-  ...dispatchOf({ taskId, warm: 2 }),
+const orderOf = (taskId: string, changes: Partial<Dispatch> = {}): LaunchSpec<AttemptJob> => ({
+  ...aLaunch({ taskId, warm: 2, ...changes }),
   user: null as unknown as LaunchSpec['user'],
-  filePath: '/shelf/file',
-  cpus: [0],
-  outputLimitBytes: 100,
-  ...changes,
 });
 
 function setUp(options: WarmPoolOptions = {}) {
@@ -40,13 +39,13 @@ function setUp(options: WarmPoolOptions = {}) {
       };
       return { pid, program, ended: ended.promise } as unknown as NativeProcess;
     },
-    variablesOf: ({ runId }) => ({ RUN: runId }),
+    variablesOf: ({ name }) => ({ RUN: name }),
     readMemoryBytes: () => 10,
     clock,
     logger: silentLogger,
   });
   const tasks = () => [...living.values()].map(({ taskId }) => taskId);
-  const refill = async (order: LaunchSpec) => {
+  const refill = async (order: LaunchSpec<AttemptJob>) => {
     pool.refill(order);
     await settled();
   };
@@ -78,7 +77,7 @@ test('a pre-warmed process that cannot enter its cache partition is killed, and 
   const enter = async () => {
     throw new Error('no way');
   };
-  const launched = await pool.launch(orderOf('a', { enter }), new AbortController().signal);
+  const launched = await pool.launch({ ...orderOf('a'), enter }, new AbortController().signal);
   assert.match(launched?.ok === false ? launched.error.message : '', /no way/);
   assert.equal(living.size, 0);
 });

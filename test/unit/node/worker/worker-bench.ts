@@ -29,7 +29,7 @@ export class WorkerBench implements AsyncDisposable {
   changes = 0;
   answer: (report: AttemptReport) => Promise<Delivery> = async () => 'accepted';
   shortage: string | null = null;
-  taskFile: (dispatch: Dispatch) => Promise<string | null> = async () => '/shelf/file';
+  taskFile: () => Promise<string | null> = async () => '/shelf/file';
   readEvent: (blob: { sha256: string }) => Promise<string | null> = async () => null;
   readonly partitions = new UnenforcedPartitions({ reason: 'no CAT here' }, { topology: TOPOLOGY });
   readonly worker = new Worker(
@@ -43,7 +43,7 @@ export class WorkerBench implements AsyncDisposable {
       executor: this.executor,
       instrument: () => fail('It measures nothing.'),
       shortage: () => this.shortage,
-      taskFile: (dispatch) => this.taskFile(dispatch),
+      taskFile: () => this.taskFile(),
       readEvent: (blob) => this.readEvent(blob),
       onChange: () => {
         this.changes++;

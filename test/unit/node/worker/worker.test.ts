@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { START_NOTICE_DELAY_MS } from '../../../../node/worker/attempt.ts';
 import type { Delivery } from '../../../../node/worker/outbox.ts';
-import { dispatchOf } from '../../../support/builders/entities.ts';
+import { aLaunch } from '../../../support/builders/workloads.ts';
 import { settled } from '../../../support/fake-clock.ts';
 import { FAKE_ISOLATION, USAGE } from './fakes.ts';
 import { WorkerBench } from './worker-bench.ts';
@@ -58,7 +58,7 @@ describe('Worker', () => {
     await using bench = await WorkerBench.create();
     assert.equal(await bench.dispatch({ domain: 16, parameters: '{"a":1}' }), 'ok');
     assert.deepEqual(bench.executor.last.order, {
-      ...dispatchOf({ domain: 16, parameters: '{"a":1}' }),
+      ...aLaunch({ domain: 16, parameters: '{"a":1}' }),
       user: bench.executor.last.order.user,
       filePath: '/shelf/file',
       cpus: [2],
@@ -198,7 +198,7 @@ describe('Worker', () => {
     assert.deepEqual([await bench.dispatch(large), bench.free()], ['NO_TASK_FILE', [8, 4]]);
     bench.readEvent = async ({ sha256 }) => `"${sha256[0]}"`;
     assert.equal(await bench.dispatch(large), 'ok');
-    assert.equal(bench.executor.last.order.parameters, '"e"');
+    assert.equal(bench.executor.last.order.job.parameters, '"e"');
   });
 
   test('the worker executes a repeated dispatch only once, whether it is running or finished', async () => {
@@ -246,7 +246,8 @@ describe('Worker', () => {
   test('the worker abandons a dispatch that is superseded while it waits for its file', async () => {
     await using bench = await WorkerBench.create();
     const file = Promise.withResolvers<string>();
-    bench.taskFile = (dispatch) => (dispatch.attempt === 1 ? file.promise : Promise.resolve('/shelf/file'));
+    const files = [file.promise];
+    bench.taskFile = async () => files.shift() ?? '/shelf/file';
     const first = bench.dispatch({ attempt: 1 });
     await settled();
     const second = bench.dispatch({ attempt: 2 });

@@ -1,4 +1,5 @@
 /** The plans that workspace steps make. No process is started. */
+
 import assert from 'node:assert/strict';
 import {
   chmodSync,
@@ -21,6 +22,7 @@ import type {
 } from '../../../../node/worker/workspace/step.ts';
 import { virtualEnvironmentStep } from '../../../../node/worker/workspace/virtual-environment.ts';
 import { scratch } from '../../../support/builders/directories.ts';
+import { aLaunch } from '../../../support/builders/workloads.ts';
 
 const deployed = (handler: object | null, more = {}) => ({ deployment: { handler, revision: 3, ...more } });
 const HANDLER = deployed({ runtime: 'python', file: 'app/main.py' });
@@ -57,7 +59,11 @@ async function prepare(
   };
   const python = { runtime: 'python', version: '3.13.1', platform: 'cpython-313', executable: at('python') };
   const step = factory(
-    { order: { fileName: 'main.py', ...order }, directory: at('run'), owner: null } as RunContext,
+    {
+      ...aLaunch({ fileName: 'main.py', ...order }),
+      directory: at('run'),
+      owner: null,
+    } as unknown as RunContext,
     {
       isolator: { lacks, memoryLimitBytes: () => 64 * 1024 ** 2 },
       functions: () => ({ runtimes: () => [python] }),

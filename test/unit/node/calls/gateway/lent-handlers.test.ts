@@ -4,6 +4,7 @@ import { GRID_MS } from '../../../../../node/base/lib/grid.ts';
 import { CALLS_PER_REPORT, REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
 import { LONG_REPORT } from '../../../../../node/calls/gateway/loans/loan-tally.ts';
 import { LOAN_IDLE_MS } from '../../../../../node/calls/host/types.ts';
+import { instanceWorkload } from '../../../../../node/worker/workload.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { lendingSite, TIME_LIMIT_MS } from '../../../../support/lending-site.ts';
 
@@ -162,7 +163,7 @@ test('a loan is recalled when the need of its function changes', async () => {
     [4, 1],
     [6, 0],
   ] as const) {
-    rig.site.setOrder({ ...rig.dispatch, guaranteedWays });
+    rig.site.setWorkload(instanceWorkload({ ...rig.dispatch, guaranteedWays }));
     await settled();
     assert.equal(loans.size, count);
   }

@@ -1,4 +1,5 @@
 /** The daemon's books of its loans: in the lender of a gateway, and in the site of a function. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PausedTime } from '../../../../../node/base/lib/paused-time.ts';
@@ -21,6 +22,7 @@ import {
   UnlaunchedProcess,
 } from '../../../../support/builders/calls-host.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';
+import { aLaunch, anInstance } from '../../../../support/builders/workloads.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
@@ -156,7 +158,7 @@ function siteOf(busy: number, concurrency: number) {
     watchTimeSharing: unexpected,
   });
   const user = { user: { name: 'run', uid: 1, gid: 1 }, own: false, release: unexpected };
-  const spec = { ...dispatchOf(), cpus: [], enter: null, user, filePath: null, outputLimitBytes: 0 };
+  const spec = { ...aLaunch(), user };
   const listener = { onResponse: unexpected, onOutput: unexpected };
   const resident = Object.assign(new FakeResident(spec, listener, new AbortController().signal), {
     priority,
@@ -216,7 +218,7 @@ function siteOf(busy: number, concurrency: number) {
     },
   });
   const grant = (beforeMs = Number.POSITIVE_INFINITY) => {
-    loans.grant(dispatchOf({ timeLimitMs: 5 }), { ...NO_BUDGET, busy, concurrency }, beforeMs);
+    loans.grant(anInstance({ timeLimitMs: 5 }), { ...NO_BUDGET, busy, concurrency }, beforeMs);
     return settled();
   };
   /** The result's `loan` is undefined while the request waits. */

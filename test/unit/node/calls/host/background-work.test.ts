@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MAX_LOG_BYTES } from '../../../../../node/calls/host/call-log.ts';
-import { workerOrder } from '../../../../../node/calls/host/worker-order.ts';
 import { versionsInRelease } from '../../../../../node/cluster/state/releases.ts';
+import { instanceWorkload, workerWorkload } from '../../../../../node/worker/workload.ts';
 import { toSettings } from '../../../../../protocols/schema/function-config.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { settled } from '../../../../support/fake-clock.ts';
@@ -13,12 +13,12 @@ import { BUDGET, createSite, ORDER } from './site-fixture.ts';
 const handler = { runtime: 'http', file: 'a', name: 'server', command: 'serve' } as const;
 const SERVER = { ...ORDER, deployment: { handler, dependencies: null, revision: 2 } };
 const TASK = { settings: toSettings({ processes: { clock: 'tick', worker: 'work' } }) };
-const WORKER = workerOrder(SERVER, TASK, 'worker');
+const WORKER = workerWorkload(SERVER, TASK, 'worker');
 
 async function started(order = WORKER) {
   const all = createSite();
   all.site.setBudget({ ...BUDGET, processes: 1, busy: 1, loaded: 1 });
-  all.site.setOrder(order);
+  all.site.setWorkload(order);
   await all.clock.pass(50);
   /** The work that the first process has registered with the CPU scheduler. */
   const work: string[] = [];
@@ -43,22 +43,22 @@ async function started(order = WORKER) {
 }
 
 test("a worker has its own command and grace period, and nothing of its server's target or health path", () => {
-  const order = workerOrder(
+  const order = workerWorkload(
     { ...SERVER, maxSlowdown: 1.1, guaranteedWays: 4, healthPath: '/up' },
     TASK,
     'worker',
   );
   assert.deepEqual(order, WORKER);
-  assert.deepEqual([order.deployment?.handler?.command, order.graceMs], ['work', 30_000]);
-  assert.equal(workerOrder({ ...SERVER, graceMs: 5 }, TASK, 'clock').graceMs, 5);
+  assert.deepEqual([order.process.deployment?.handler?.command, order.process.graceMs], ['work', 30_000]);
+  assert.equal(workerWorkload({ ...SERVER, graceMs: 5 }, TASK, 'clock').process.graceMs, 5);
 });
 
 test('an idle process that is always on is background work, and is not frozen', async () => {
   for (const [order, expected] of [
-    [ORDER, ['frozen', []]],
-    [{ ...ORDER, alwaysOn: true }, ['running', ['best-effort']]],
+    [instanceWorkload(ORDER), ['frozen', []]],
+    [instanceWorkload({ ...ORDER, alwaysOn: true }), ['running', ['best-effort']]],
     [WORKER, ['running', ['best-effort']]],
-    [{ ...WORKER, cpuLimit: 1 }, ['running', ['reserved']]],
+    [workerWorkload({ ...SERVER, cpuLimit: 1 }, TASK, 'worker'), ['running', ['reserved']]],
   ] as const) {
     const { last, work, seconds } = await started(order);
     await seconds(3);
@@ -67,7 +67,7 @@ test('an idle process that is always on is background work, and is not frozen', 
 });
 
 test('a call ends the background work, so that it alone decides the priority', async () => {
-  const { work, seconds, call, clock } = await started({ ...ORDER, alwaysOn: true });
+  const { work, seconds, call, clock } = await started(instanceWorkload({ ...ORDER, alwaysOn: true }));
   await seconds(2);
   void call();
   await clock.pass(1);
@@ -106,7 +106,7 @@ test('a worker is asked to stop at any revision, and its replacement waits until
 });
 
 test('an always-on instance is replaced without a call, but not while a durable run has it', async () => {
-  const order = { ...ORDER, alwaysOn: true };
+  const order = instanceWorkload({ ...ORDER, alwaysOn: true });
   const { pool, launched, last, seconds, after } = await started(order);
   for (let crashes = 0; crashes < 5; crashes++) {
     last().exit();
@@ -124,10 +124,10 @@ test('an always-on instance is replaced without a call, but not while a durable 
 
 test('no durable run gets a worker', async () => {
   const { pool } = await started(
-    workerOrder(SERVER, { settings: toSettings({ processes: { a: 'serve' } }) }, 'a'),
+    workerWorkload(SERVER, { settings: toSettings({ processes: { a: 'serve' } }) }, 'a'),
   );
   assert.equal(
-    pool.find(SERVER, () => true),
+    pool.find(instanceWorkload(SERVER), () => true),
     null,
   );
 });
@@ -154,7 +154,7 @@ test('the processes of a function run while a version with a release command is 
     ]).size,
     0,
   );
-  const { pool, last, seconds, work } = await started(ORDER);
+  const { pool, last, seconds, work } = await started(instanceWorkload(ORDER));
   await seconds(2);
   pool.holdAwake(new Set([live.id]));
   await seconds(2);

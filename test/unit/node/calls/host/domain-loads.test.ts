@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DomainLoads } from '../../../../../node/calls/host/domain-loads.ts';
-import { dispatchOf } from '../../../../support/builders/entities.ts';
+import { anInstance } from '../../../../support/builders/workloads.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
 const CALL = { cpus: 1, pressure: 0, sensitivity: 0, callMs: 10 };
@@ -25,9 +25,9 @@ test('a site that the last division of the CPUs did not include gets an equal sh
   const loads = setUp();
   const first = {};
   const second = {};
-  loads.busySites.set(first, dispatchOf());
+  loads.busySites.set(first, anInstance());
   assert.deepEqual([loads.shareOf(first), loads.shareOf(second)], [1, 1 / 2]);
-  loads.busySites.set(second, dispatchOf());
+  loads.busySites.set(second, anInstance());
   assert.equal(loads.shareOf(second), 1 / 2);
 });
 

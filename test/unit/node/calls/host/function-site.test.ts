@@ -1,13 +1,15 @@
 /** How a site follows the master's dispatch and budget, with fake processes. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { instanceWorkload } from '../../../../../node/worker/workload.ts';
 import { BUDGET, createSite, ORDER } from './site-fixture.ts';
 
 /** A site with two loaded processes. */
 async function setUp() {
   const rig = createSite();
   rig.site.setBudget(BUDGET);
-  assert.equal(await rig.after(rig.site.setOrder(ORDER)), 'idle idle');
+  assert.equal(await rig.after(rig.site.setWorkload(instanceWorkload(ORDER))), 'idle idle');
   return rig;
 }
 
@@ -23,9 +25,9 @@ test('a loan is recalled exactly when its terms change or it exceeds the budget'
   ] as const) {
     const { site, seen, lend } = await setUp();
     assert.ok(await lend());
-    site.setOrder({ ...ORDER, ...order });
+    site.setWorkload(instanceWorkload({ ...ORDER, ...order }));
     site.setBudget({ ...BUDGET, ...budget });
-    assert.deepEqual([seen.recalled, site.order], [expected, { ...ORDER, ...order }]);
+    assert.deepEqual([seen.recalled, site.workload], [expected, instanceWorkload({ ...ORDER, ...order })]);
   }
 });
 
@@ -67,15 +69,18 @@ test('a stopped process of the minimum is replaced, and a closed site starts non
   assert.deepEqual([await after(site.review()), launched.length], ['idle idle', 3]);
   await after([site.close(), site.close()]);
   site.setBudget(BUDGET);
-  assert.deepEqual([await after(site.setOrder(ORDER)), launched.length, seen.closed], ['', 3, 1]);
+  assert.deepEqual(
+    [await after(site.setWorkload(instanceWorkload(ORDER))), launched.length, seen.closed],
+    ['', 3, 1],
+  );
 });
 
 test('a site does nothing until it has a dispatch, and then covers all its domains', async () => {
   const { site, launched, after } = createSite([0, 2]);
   site.setBudget(BUDGET);
   assert.deepEqual([await after(site.review()), launched.length, site.takeSamples()], ['', 0, []]);
-  assert.deepEqual([site.hasDomain(0), site.usefulProcesses(), site.order], [false, 1, null]);
-  await after(site.setOrder(ORDER));
+  assert.deepEqual([site.hasDomain(0), site.usefulProcesses(), site.workload], [false, 1, null]);
+  await after(site.setWorkload(instanceWorkload(ORDER)));
   assert.deepEqual(
     [0, 1, 2].map((id) => site.hasDomain(id)),
     [true, false, true],

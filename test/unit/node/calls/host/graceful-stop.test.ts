@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HandlerProcess } from '../../../../../node/worker/handlers/handler-process.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
-import { dispatchOf } from '../../../../support/builders/entities.ts';
+import { anInstance } from '../../../../support/builders/workloads.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
 
@@ -16,8 +16,7 @@ async function frozen({
   const deployment = { handler: { runtime, file: 'a', name: 'a' }, dependencies: null, revision };
   const user = { user: { name: 'a', uid: 1, gid: 1 }, own: true, release: async () => {} };
   const process = new HandlerProcess(
-    dispatchOf({ deployment, graceMs }),
-    { cpus: [0], enter: null },
+    { id: 'p', workload: anInstance({ deployment, graceMs }), placement: { cpus: [0], enter: null } },
     {
       clock,
       admit: async () => succeed(user),

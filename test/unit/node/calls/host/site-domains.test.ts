@@ -10,7 +10,7 @@ import { ProcessPool } from '../../../../../node/worker/handlers/process-pool.ts
 import type { Dispatch } from '../../../../../protocols/schema/attempt.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
-import { dispatchOf } from '../../../../support/builders/entities.ts';
+import { anInstance } from '../../../../support/builders/workloads.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
 import { Rig } from '../../llc/partitions-rig.ts';
@@ -71,7 +71,7 @@ async function setUp(domains = DOMAINS, hasResctrl = true) {
       mostWays: Number.POSITIVE_INFINITY,
       ...budget,
     });
-    site.setOrder(dispatchOf({ taskId, domain: 0, timeLimitMs: 600_000, ...order }));
+    site.setWorkload(anInstance({ taskId, domain: 0, timeLimitMs: 600_000, ...order }));
     /** Starts a call. `domain` is undefined if it has to wait. */
     const begin = async () => {
       const requestId = random.id();

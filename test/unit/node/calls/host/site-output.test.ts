@@ -1,13 +1,15 @@
 /** Where a site ends the lines of its processes' output. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { instanceWorkload } from '../../../../../node/worker/workload.ts';
 import { BUDGET, createSite, ORDER } from './site-fixture.ts';
 
 async function setUp(runtime: 'node' | 'http' = 'node') {
   const rig = createSite([0]);
   const deployment = { handler: { runtime, file: 'a', name: 'a' }, dependencies: null };
   rig.site.setBudget({ ...BUDGET, processes: 1, loaded: 1, concurrency: 3 });
-  await rig.after(rig.site.setOrder({ ...ORDER, deployment }));
+  await rig.after(rig.site.setWorkload(instanceWorkload({ ...ORDER, deployment })));
   const process = rig.launched[0] ?? assert.fail();
   const entries = () =>
     rig.logs.splice(0).map(({ requestId, text }) => `${requestId ? 'call' : '-'}: ${text}`);

@@ -1,4 +1,5 @@
 /** The queue of a site, with fake processes, loans and scaler. */
+
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 import { RestartPolicy } from '../../../../../node/calls/host/restart-policy.ts';
@@ -9,7 +10,7 @@ import { NO_MEMORY } from '../../../../../node/worker/handlers/admission.ts';
 import { type CallResult, NO_INSTANCE, notStarted } from '../../../../../protocols/schema/invocation.ts';
 import { A_CALL, A_FAULT } from '../../../../support/builders/calls.ts';
 import { UnlaunchedProcess } from '../../../../support/builders/calls-host.ts';
-import { dispatchOf } from '../../../../support/builders/entities.ts';
+import { anInstance } from '../../../../support/builders/workloads.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 const PROCESS = new UnlaunchedProcess();
@@ -39,7 +40,7 @@ function setUp({
   };
   const scaler = { isShortOfMemory, grow: mock.fn(), noteWait: mock.fn(), forgetWaits: mock.fn() };
   const loans = { slots: lent, waitingSinceMs: undefined, grant() {}, recallFor: mock.fn() };
-  const running = { order: dispatchOf(), runner, processes, scaler, loans };
+  const running = { workload: anInstance(), runner, processes, scaler, loans };
   const listener = { onUnfit: mock.fn(), onCallEnd: mock.fn() };
   const budget = { ...NO_BUDGET, busy: 2, concurrency: 3 };
   const health = { record: mock.fn(), isEjectedFor: async () => isEjected };

@@ -1,4 +1,5 @@
 /** Tests how many processes a node starts for a function, and when the node starts them. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { processesToStart, type Situation } from '../../../../../node/calls/host/local-scaling.ts';
@@ -6,11 +7,11 @@ import { RestartPolicy } from '../../../../../node/calls/host/restart-policy.ts'
 import { SiteScaler } from '../../../../../node/calls/host/site-scaler.ts';
 import { NO_BUDGET } from '../../../../../node/calls/host/types.ts';
 import { aSiteDomain } from '../../../../support/builders/calls-host.ts';
-import { dispatchOf } from '../../../../support/builders/entities.ts';
+import { anInstance } from '../../../../support/builders/workloads.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
 const WAITING = { cpuShare: 0.01, callMs: 100, startMs: 100, startShare: 1, memoryBytes: null };
-const ORDER = dispatchOf();
+const ORDER = anInstance();
 const DOMAIN = aSiteDomain();
 
 test('the scaler limits new processes by queue length, process budget, CPU count and startup cost', () => {
@@ -105,7 +106,7 @@ test('the scaler reuses idle processes before starting new ones, and takes no mo
   assert.deepEqual(setUp({ spare: 20, loading: 1 }).grow(50, 100, { busy: 5 }), [4, 1]);
   assert.deepEqual(setUp({ spare: 20 }).grow(50), [8, 0]);
   assert.deepEqual(setUp({ spare: 1 }).grow(50), [2, 4]);
-  assert.deepEqual(setUp({ spare: 10 }).grow(50, 0, {}, { ...ORDER, cpuLimit: 1 }), [11, 9]);
+  assert.deepEqual(setUp({ spare: 10 }).grow(50, 0, {}, anInstance({ cpuLimit: 1 })), [11, 9]);
   assert.deepEqual(setUp({ delayMs: 1 }).grow(50), [1, 0]);
 });
 

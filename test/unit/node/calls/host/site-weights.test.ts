@@ -1,4 +1,5 @@
 /** What the calls of a site add to the loads of LLC domains, and ask of their cache classes. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DomainLoads } from '../../../../../node/calls/host/domain-loads.ts';
@@ -6,7 +7,7 @@ import { SiteDomains } from '../../../../../node/calls/host/site-domains.ts';
 import type { ClassRequest, GuaranteeRoom } from '../../../../../node/llc/classes/types.ts';
 import { SHARED_CACHE } from '../../../../support/builders/calls.ts';
 import { aClassMember } from '../../../../support/builders/calls-host.ts';
-import { dispatchOf } from '../../../../support/builders/entities.ts';
+import { anInstance } from '../../../../support/builders/workloads.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
 const DOMAINS = [0, 1, 2].map((id) => ({ id, cpus: [0, 1, 2, 3], ways: 12, wayBytes: 1 }));
@@ -33,7 +34,7 @@ function setUp(room: GuaranteeRoom | null = null) {
   };
   const partitions = { joinClass, sharedWays: (id: number) => (id === 2 ? 3 : null) };
   const open = (order = {}) =>
-    new SiteDomains(dispatchOf({ domain: 0, ...order }), DOMAINS, { partitions, loads, clock });
+    new SiteDomains(anInstance({ domain: 0, ...order }), DOMAINS, { partitions, loads, clock });
   return { clock, traffic, loads, classes, allowed, open };
 }
 
@@ -66,7 +67,7 @@ test('a new prediction keeps the measured CPU share, and reaches only the classe
     [null, 1, null, null],
   );
   site.update(
-    dispatchOf({
+    anInstance({
       taskId: 'f',
       ways: 3,
       slowdowns: [2, 1],

@@ -8,7 +8,7 @@ import { detectBootstrap } from '../../../../../node/code/runtimes/provided/dete
 import { type LayerServices, lambdaLayersStep } from '../../../../../node/worker/workspace/lambda-layers.ts';
 import type { Plan } from '../../../../../node/worker/workspace/step.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
-import { dispatchOf } from '../../../../support/builders/entities.ts';
+import { aLaunch } from '../../../../support/builders/workloads.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { bundleOf, detect } from '../environments/detection.ts';
 
@@ -54,7 +54,7 @@ const deploymentOf = (runtime: 'node' | 'python' | null) => ({
 
 test('only a real directory is mounted, because the mount of a link would follow it on the node', async (t) => {
   async function mountsOf(code: string) {
-    const request = { order: dispatchOf({ deployment: deploymentOf(null) }) };
+    const request = aLaunch({ deployment: deploymentOf(null) });
     const plan = { access: { bundles: { code } } } as Plan;
     await lambdaLayersStep(request, SERVICES)?.prepare(plan);
     return plan.access.opt?.map(({ path }) => path);
@@ -71,7 +71,7 @@ test("a runtime gets the layers' directories that have packages, and Node also f
     '.fsched-layers/python/lib/python3.9/x': '',
   });
   async function prepared(runtime: 'node' | 'python', executable = '/usr/bin/x') {
-    const request = { order: dispatchOf({ deployment: deploymentOf(runtime) }) };
+    const request = aLaunch({ deployment: deploymentOf(runtime) });
     const warn = t.mock.fn();
     const services: LayerServices = {
       isolator: { nodePaths: (needed) => needed.slice(1) },
@@ -92,8 +92,8 @@ test('layers are not mounted for a build, without a sandbox, or if the code has 
   const services = { ...SERVICES, isolator: { nodePaths: () => null } };
   async function prepared(code: string | undefined, changes = {}) {
     const plan = { access: { bundles: { code } }, codeDirectory: '/task' } as Plan;
-    const order = dispatchOf({ deployment: deploymentOf(null), ...changes });
-    const outcome = await lambdaLayersStep({ order }, services)?.prepare(plan);
+    const order = aLaunch({ deployment: deploymentOf(null), ...changes });
+    const outcome = await lambdaLayersStep(order, services)?.prepare(plan);
     return [outcome?.ok, plan.layers?.directory, plan.access.opt].filter((each) => each !== undefined);
   }
   assert.deepEqual(await prepared(layered), [true, '/task/.fsched-layers', []]);

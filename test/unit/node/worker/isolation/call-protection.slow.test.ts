@@ -131,13 +131,13 @@ test('where priorities cannot be raised, just enough neighbours are paused to fr
 
 test('the heaviest neighbours are paused first, and those without a CPU put no pressure on the cache', () => {
   const neighbours = [1, 0.2, 0.1, 0.3].map((pressure) => ({
-    order: { pressure },
+    policy: { pressure },
     busyCpus: 1,
     isStuckLow: false,
   }));
   const choose = (cpus: number) => {
     const { paused, costCpus } = choosePauses(neighbours, { pressure: 0.35, cpus, hasWeights: true });
-    return [[...paused].map(({ order }) => order.pressure), costCpus];
+    return [[...paused].map(({ policy }) => policy.pressure), costCpus];
   };
   assert.deepEqual([7, 1, 0].map(choose), [
     [[0.3, 1], 2],
@@ -167,7 +167,7 @@ test('a time limit excludes the pauses since it began, and may exceed the range 
 
 test('a benchmark is not paused', () => {
   const { start } = modelNode();
-  const benchmark = start('reserved', 1, { measure: { profiler: 'resctrl', ways: 3, wayBytes: 1 } });
+  const benchmark = start('reserved', 1, { isBenchmark: true });
   const build = start('reserved', 1);
   start('call', 1, SENSITIVE);
   assert.deepEqual([benchmark.isPaused, build.isPaused], [false, true]);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { assertNear, modelNode, tenant } from './model-kernel.ts';
 
-const RED = { order: tenant('red', 1), cpuClass: 'normal' } as const;
+const RED = { policy: tenant('red', 1), cpuClass: 'normal' } as const;
 
 test("a tenant's processes get less by what its traffic takes", async () => {
   const { clock, domain, many, addProgram, cpusOf } = modelNode();

@@ -2,10 +2,12 @@
  * `latch.slow.test.ts` starts this process and kills it while a program waits in the start latch, the shell that
  * delays its start.
  */
+
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { ProcessExecutor } from '../../../../../node/worker/exec/process-executor.ts';
+import { aLaunch } from '../../../../support/builders/workloads.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 
 const directory = process.argv[2] as string;
@@ -22,20 +24,9 @@ const user = await executor.allocateUser('latched', 1);
 if (!user.ok) throw new Error(user.error);
 await executor.launch(
   {
-    runId: 'latched',
-    attempt: 1,
+    ...aLaunch({ runId: 'latched', fileName: 'f', command: '/bin/sh' }),
     user: user.value,
-    taskId: 't',
-    fileName: 'f',
     filePath,
-    command: '/bin/sh',
-    inputSize: 1,
-    parameters: null,
-    sha256: '0'.repeat(64),
-    timeLimitMs: 60_000,
-    secrets: [],
-    cpus: [],
-    outputLimitBytes: 1000,
     enter: (pid) => {
       process.stdout.write(`${pid}\n`);
       return new Promise(() => undefined);

@@ -2,6 +2,7 @@
  * Tests the start latch, a shell that holds a program back until it is in its cache partition. No such shell may be
  * left waiting.
  */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,6 +16,7 @@ import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { readProcess } from '../../../../../node/base/os/procfs.ts';
 import type { LaunchSpec } from '../../../../../node/worker/exec/executor.ts';
 import { ProcessExecutor } from '../../../../../node/worker/exec/process-executor.ts';
+import { aLaunch } from '../../../../support/builders/workloads.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { isAlive } from '../launch-bench.ts';
 
@@ -45,20 +47,9 @@ async function withExecutor(
       assert.ok(user.ok);
       return executor.launch(
         {
-          runId: 'latched',
-          attempt: 1,
+          ...aLaunch({ runId: 'latched', fileName: 'f', command }),
           user: user.value,
-          taskId: 't',
-          fileName: 'f',
           filePath,
-          command,
-          inputSize: 1,
-          parameters: null,
-          sha256: '0'.repeat(64),
-          timeLimitMs: 60_000,
-          secrets: [],
-          cpus: [],
-          outputLimitBytes: 1000,
           enter: enter ?? null,
         },
         kill,

@@ -1,8 +1,12 @@
 /** A `CpuDomain` on a fake clock, above a model of the kernel that shares CPUs among threads by weight. */
+
 import assert from 'node:assert/strict';
 import { CpuDomain } from '../../../../../node/worker/isolation/priority/cpu-domain.ts';
-import type { ManagedOrder } from '../../../../../node/worker/isolation/priority/managed-process.ts';
-import { NORMAL, type Work } from '../../../../../node/worker/isolation/priority/types.ts';
+import {
+  NORMAL,
+  type PriorityPolicy,
+  type Work,
+} from '../../../../../node/worker/isolation/priority/types.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 const STEP_MS = 10;
@@ -42,10 +46,14 @@ export function modelNode({ cpus = 2, canRaise = true, canRaiseDaemon = true } =
     programs.add(program);
     return program;
   }
-  function start(work: Work | null, demand: number, order: ManagedOrder = {}) {
+  function start(
+    work: Work | null,
+    demand: number,
+    { isBenchmark = false, ...policy }: PriorityPolicy & { isBenchmark?: boolean } = {},
+  ) {
     const program = addProgram(demand);
     const process = domain.add(
-      { ...order, forCalls: work === 'call' },
+      { policy, isBenchmark, forCalls: work === 'call' },
       {
         async sample() {
           program.samples++;

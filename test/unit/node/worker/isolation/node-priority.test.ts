@@ -23,7 +23,7 @@ test('a node is urgent for a while after it has passed on a call with a target',
     },
     { clock },
   );
-  const charge = (cpuClass: 'target' | 'normal') => priority.charge({ order: {}, cpuClass }, 1);
+  const charge = (cpuClass: 'target' | 'normal') => priority.charge({ policy: {}, cpuClass }, 1);
   charge('normal');
   assert.deepEqual(policies, []);
   charge('target');

@@ -2,6 +2,7 @@
  * Checks the scheduling policy and autogroup that the kernel reports for real programs. The programs sleep, so their
  * priority is never raised to give them their minimum CPU share.
  */
+
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
@@ -9,11 +10,10 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { orNull } from '../../../../../node/base/lib/or-null.ts';
-import type { LaunchSpec } from '../../../../../node/worker/exec/executor.ts';
 import { readThreads, sampleThreads } from '../../../../../node/worker/isolation/priority/process-tree.ts';
 import { canRaisePriority } from '../../../../../node/worker/isolation/priority/thread-priority.ts';
 import type { IsolationOptions } from '../../../../../node/worker/isolation/types.ts';
-import { dispatchOf } from '../../../../support/builders/entities.ts';
+import { aLaunch } from '../../../../support/builders/workloads.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { HAS_LAUNCHER, LaunchBench, livingOf } from '../launch-bench.ts';
 import { NEEDS_ROOT, NO_SANDBOX, rangeOf } from './machine.ts';
@@ -55,7 +55,7 @@ async function expectPriority(runId: string, expected: typeof LOW): Promise<void
 }
 
 /** Starts a program and registers a direct call in progress on it. */
-async function beginCall(bench: LaunchBench, changes: Partial<LaunchSpec> = {}) {
+async function beginCall(bench: LaunchBench) {
   const runId = `call${process.hrtime.bigint()}`;
   const filePath = join(bench.directory, runId);
   await writeFile(filePath, 'exec sleep 600');
@@ -63,12 +63,12 @@ async function beginCall(bench: LaunchBench, changes: Partial<LaunchSpec> = {}) 
   assert.ok(user.ok);
   const kill = new AbortController();
   const order = {
-    ...dispatchOf({ runId, command: 'sh' }),
+    ...aLaunch({ runId, command: 'sh' }),
     filePath,
     user: user.value,
     cpus: bench.domain.cpus,
   };
-  const launched = await bench.executor.launch({ ...order, outputLimitBytes: 0, ...changes }, kill.signal);
+  const launched = await bench.executor.launch(order, kill.signal);
   assert.ok(launched.ok && launched.value.priority);
   launched.value.priority.begin('call');
   return {
