@@ -19,8 +19,8 @@ import { ProjectError } from './reading/document.ts';
 import {
   type Api,
   IN_REGISTRY,
-  type Plan,
   type PlannedSource,
+  type ProjectPlan,
   referenceTo,
   type Unit,
 } from './reading/plan.ts';
@@ -62,7 +62,7 @@ const ProjectFile = Type.Object({
   functions: anyByName,
 });
 
-export function readNative(document: unknown, reading: Reading): Plan {
+export function readNative(document: unknown, reading: Reading): ProjectPlan {
   const { inputs } = reading;
   const {
     name,

@@ -10,7 +10,7 @@ import { asServer, detectWebAdapter } from './aws/web-adapter.ts';
 import { readNative } from './native.ts';
 import { withLayerBuilds, withRecipe } from './packaging/builds.ts';
 import { fieldOf, ProjectError } from './reading/document.ts';
-import { type Plan, type PlannedFunction, referenceTo } from './reading/plan.ts';
+import { type PlannedFunction, type ProjectPlan, referenceTo } from './reading/plan.ts';
 import { treeOf } from './reading/project-tree.ts';
 import { type Finding, type Inputs, type Question, Reading } from './reading/reading.ts';
 import { parseYaml } from './reading/yaml.ts';
@@ -19,7 +19,7 @@ import { readServerless } from './serverless/read.ts';
 
 export interface ProjectReading {
   /** The plan. While `questions` is not empty, the plan has placeholders and may be incomplete or null. */
-  readonly plan: Plan | null;
+  readonly plan: ProjectPlan | null;
   readonly questions: readonly Question[];
   readonly findings: readonly Finding[];
   /** Every name that the file accepts for `--param`. */
@@ -47,7 +47,7 @@ export function readProject(inputs: Inputs): ProjectReading {
 }
 
 /** Applies the command line's settings, and then what does not depend on the file's format. */
-function complete(planned: PlannedFunction, { http }: Plan, reading: Reading): PlannedFunction {
+function complete(planned: PlannedFunction, { http }: ProjectPlan, reading: Reading): PlannedFunction {
   const tree = treeOf(reading.inputs);
   const amended = reading.inputs.amend?.(planned) ?? planned;
   // The file's values may still be placeholders.
@@ -61,7 +61,7 @@ function complete(planned: PlannedFunction, { http }: Plan, reading: Reading): P
   );
 }
 
-function readPlan(bytes: Uint8Array, reading: Reading): Plan {
+function readPlan(bytes: Uint8Array, reading: Reading): ProjectPlan {
   const { file, stage, region } = reading.inputs;
   const isNative = /^fsched\.(?:.*\.)?json$/i.test(file);
   const document = isNative ? null : parseYaml(bytes, file, '1.2', () => {});
@@ -83,7 +83,7 @@ function readPlan(bytes: Uint8Array, reading: Reading): Plan {
 }
 
 /** Validates the plan locally. The master does the same checks, but only after the uploads, and never in a dry run. */
-function checkPlan({ name, functions, schedules, http }: Plan, reading: Reading): void {
+function checkPlan({ name, functions, schedules, http }: ProjectPlan, reading: Reading): void {
   if (functions.length === 0) {
     const reasons = reading.findings
       .filter(({ effect }) => /^(?:not deployed|left out)\b/.test(effect))

@@ -57,7 +57,7 @@ export interface Pace {
   readonly pauseMs: number;
 }
 
-export interface Plan extends Pace {
+export interface ExperimentPlan extends Pace {
   readonly cases: readonly Case[];
   readonly neighbours: readonly Neighbour[];
 }
@@ -130,7 +130,7 @@ async function whileBusy(neighbour: Neighbour, measure: () => Promise<Block[]>):
 }
 
 /** Measures every condition once. A neighbour is slow to start and stop, so its blocks follow each other. */
-export async function measureRound(plan: Plan, rig: Rig, random: () => number): Promise<Round> {
+export async function measureRound(plan: ExperimentPlan, rig: Rig, random: () => number): Promise<Round> {
   const measure = async (beside: string, cases: readonly (Case | null)[]): Promise<Block[]> => {
     const blocks: Block[] = [];
     for (const which of shuffled(cases, random)) blocks.push(await measureBlock(plan, rig, beside, which));

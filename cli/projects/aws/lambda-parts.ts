@@ -6,7 +6,7 @@ import type { Cors } from '../../../protocols/schema/cors.ts';
 import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import { DEFAULT_ROUTE, type Route } from '../../../protocols/schema/route-set.ts';
 import { ProjectError } from '../reading/document.ts';
-import { type Api, defined, type Plan, type PlannedFunction, type Unit } from '../reading/plan.ts';
+import { type Api, defined, type PlannedFunction, type ProjectPlan, type Unit } from '../reading/plan.ts';
 import type { Reading } from '../reading/reading.ts';
 import type { Section } from '../reading/section.ts';
 import { NEEDS_TOKEN, nameAuthorizers } from './authorizers.ts';
@@ -164,7 +164,7 @@ export const readCorsList = (section: Section): string[] | undefined =>
   );
 
 /** Combines a file's functions into one plan, which serves all of the file's APIs under one host name. */
-export function assemble(name: string, units: readonly Unit[], reading: Reading): Plan {
+export function assemble(name: string, units: readonly Unit[], reading: Reading): ProjectPlan {
   const planned = units.flatMap((unit) => unit.routes);
   const apis = planned.map((route) => route.api);
   const cors = apis[0]?.cors;

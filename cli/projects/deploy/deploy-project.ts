@@ -35,7 +35,7 @@ import {
   type ProjectFiles,
 } from '../packaging/bundles.ts';
 import { ProjectError } from '../reading/document.ts';
-import { defined, type Plan, type PlannedFunction } from '../reading/plan.ts';
+import { defined, type PlannedFunction, type ProjectPlan } from '../reading/plan.ts';
 import type { Finding, Inputs, Question } from '../reading/reading.ts';
 import { deployedOf } from './deployed.ts';
 import { loadProject } from './load.ts';
@@ -170,7 +170,11 @@ async function run(
 const BLAME = /^nothing was deployed because of (\S+): /;
 
 /** Returns the name of a refused optional function, and the reason. One that the project has deployed is required. */
-function optionalRejection(error: unknown, plan: Plan, stored: Project | null): [string, string] | null {
+function optionalRejection(
+  error: unknown,
+  plan: ProjectPlan,
+  stored: Project | null,
+): [string, string] | null {
   if (!(error instanceof ApiFailure) || (error.code !== 'BAD_REQUEST' && error.code !== 'UNPROCESSABLE'))
     return null;
   // Masters up to 0.3.0 name the function only in the message.
@@ -183,7 +187,7 @@ function optionalRejection(error: unknown, plan: Plan, stored: Project | null): 
 /** Plans each function, sends the request and reports its result. */
 async function send(
   client: ApiClient,
-  plan: Plan,
+  plan: ProjectPlan,
   request: ProjectRequest,
   { report, warn, asks, onStart }: Required<DeployOptions> & Output,
 ): Promise<ProjectDeployment> {
@@ -213,7 +217,7 @@ async function send(
   return deployed;
 }
 
-const storedProject = (client: ApiClient, { name }: Plan): Promise<Project | null> =>
+const storedProject = (client: ApiClient, { name }: ProjectPlan): Promise<Project | null> =>
   ifFound(client.get('/projects/{name}', { path: { name } }));
 
 /** Returns the event sources of the project's tenant. A list also has those of its sub-tenants. */
@@ -223,7 +227,7 @@ async function triggersBeside(client: ApiClient, stored: Project | null): Promis
 }
 
 /** Functions with the same code are inspected once. */
-async function inspectAll({ functions }: Plan, root: string): Promise<Finding[]> {
+async function inspectAll({ functions }: ProjectPlan, root: string): Promise<Finding[]> {
   const findings = [];
   for (const each of new Map(
     functions.map((each) => [JSON.stringify([each.code, each.config.image]), each]),
@@ -247,7 +251,7 @@ function override(
 }
 
 function showPlan(
-  plan: Plan | null,
+  plan: ProjectPlan | null,
   findings: readonly Finding[],
   questions: readonly Question[],
   flags: ApiFlags,
@@ -269,7 +273,7 @@ function unanswered(questions: readonly Question[], file: string): CliError {
 }
 
 /** Functions with the same code share one upload. */
-async function upload(client: ApiClient, plan: Plan, project: ProjectFiles, { report, warn }: Output) {
+async function upload(client: ApiClient, plan: ProjectPlan, project: ProjectFiles, { report, warn }: Output) {
   const scratch = await mkdtemp(join(tmpdir(), 'fsched-deploy-'));
   process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
   const uploaded = new Map<string, Pick<DeployRequest, 'image' | 'sha256' | 'file_name'>>();
@@ -300,7 +304,12 @@ async function upload(client: ApiClient, plan: Plan, project: ProjectFiles, { re
 }
 
 /** Whether the plan has layers or recipes, and the cluster's feature level is too low for them. */
-async function lacksLayers(client: ApiClient, { functions }: Plan, { root }: ProjectFiles, warn: Report) {
+async function lacksLayers(
+  client: ApiClient,
+  { functions }: ProjectPlan,
+  { root }: ProjectFiles,
+  warn: Report,
+) {
   const affected = functions.filter(({ code }) => code.layers.length > 0 || 'recipe' in code);
   if (affected.length === 0) return false;
   const { feature_level: level = BASE_LEVEL } = await client.get('/cluster');
@@ -315,7 +324,11 @@ async function lacksLayers(client: ApiClient, { functions }: Plan, { root }: Pro
 }
 
 /** On a cluster whose feature level is too low for authorizers, their routes take only fsched's own credentials. */
-async function withSupportedAuthorizers(client: ApiClient, plan: Plan, warn: Report): Promise<Plan> {
+async function withSupportedAuthorizers(
+  client: ApiClient,
+  plan: ProjectPlan,
+  warn: Report,
+): Promise<ProjectPlan> {
   if (plan.http?.authorizers === undefined) return plan;
   const { feature_level: level = BASE_LEVEL } = await client.get('/cluster');
   if (supports(level, 'authorizers')) return plan;
@@ -329,7 +342,11 @@ async function withSupportedAuthorizers(client: ApiClient, plan: Plan, warn: Rep
   };
 }
 
-async function withSupportedSources(client: ApiClient, plan: Plan, warn: Report): Promise<Plan> {
+async function withSupportedSources(
+  client: ApiClient,
+  plan: ProjectPlan,
+  warn: Report,
+): Promise<ProjectPlan> {
   const { sources, ...rest } = plan;
   if (sources === undefined) return plan;
   const { feature_level: level = BASE_LEVEL } = await client.get('/cluster');

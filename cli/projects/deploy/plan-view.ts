@@ -7,11 +7,11 @@ import { toCorsFields } from '../../../protocols/schema/cors.ts';
 import { describeBroker } from '../../../protocols/schema/event-source-fields.ts';
 import { routeKeyOf } from '../../../protocols/schema/route-set.ts';
 import { formatPairs, type Pair, wrap } from '../../table.ts';
-import { defined, type Plan, type PlannedFunction, referenceTo } from '../reading/plan.ts';
+import { defined, type PlannedFunction, type ProjectPlan, referenceTo } from '../reading/plan.ts';
 import type { Finding } from '../reading/reading.ts';
 
 /** Returns the plan's routes, schedules and event sources as REST request fields. */
-export function eventFieldsOf({ http, schedules, sources }: Plan) {
+export function eventFieldsOf({ http, schedules, sources }: ProjectPlan) {
   const routes = http?.routes.map(({ functionName, preflight, scopes, ...route }) => ({
     ...route,
     function_name: functionName,
@@ -34,7 +34,7 @@ export function eventFieldsOf({ http, schedules, sources }: Plan) {
   };
 }
 
-export const planAsJson = (plan: Plan) => ({
+export const planAsJson = (plan: ProjectPlan) => ({
   name: plan.name,
   functions: plan.functions.map(({ name, alias, code, config, secretEnvironment }) => ({
     name,
@@ -48,7 +48,7 @@ export const planAsJson = (plan: Plan) => ({
   ...eventFieldsOf(plan),
 });
 
-export const describePlan = (plan: Plan): readonly string[] => [
+export const describePlan = (plan: ProjectPlan): readonly string[] => [
   `Project ${plan.name}`,
   ...plan.functions.flatMap((each) => [
     '',
@@ -61,7 +61,7 @@ export const describePlan = (plan: Plan): readonly string[] => [
   ]),
 ];
 
-function pairsOf(planned: PlannedFunction, { http, schedules, sources = [] }: Plan): Pair[] {
+function pairsOf(planned: PlannedFunction, { http, schedules, sources = [] }: ProjectPlan): Pair[] {
   const { code, alias, config, secretEnvironment } = planned;
   const { environment = {}, ...settings } = config;
   const isOwn = ({ functionName }: { readonly functionName: string }) =>
@@ -98,7 +98,7 @@ function pairsOf(planned: PlannedFunction, { http, schedules, sources = [] }: Pl
   ];
 }
 
-export const openEndpointsOf = ({ http, functions }: Plan): string[] => [
+export const openEndpointsOf = ({ http, functions }: ProjectPlan): string[] => [
   ...(http?.routes ?? []).flatMap((route) =>
     route.access === 'public' || route.authorizer
       ? `${routeKeyOf(route)} (${route.authorizer ?? 'public'})`

@@ -2,7 +2,7 @@
 import type { EventSource } from '../../../client/index.ts';
 import { queueParameterOf } from '../aws/event-sources.ts';
 import { ProjectError } from '../reading/document.ts';
-import type { Plan } from '../reading/plan.ts';
+import type { ProjectPlan } from '../reading/plan.ts';
 
 /**
  * Returns the triggers whose events are gone from the file.
@@ -10,7 +10,7 @@ import type { Plan } from '../reading/plan.ts';
  * @throws ProjectError if an event is still in the file, but is no longer connected
  */
 export function removedTriggers(
-  plan: Pick<Plan, 'name' | 'sources'>,
+  plan: Pick<ProjectPlan, 'name' | 'sources'>,
   parameters: ReadonlySet<string>,
   running: readonly Pick<EventSource, 'name' | 'project'>[],
 ): string[] {

@@ -2,7 +2,7 @@
 import { BASE_LEVEL, supports } from '../../../protocols/schema/features.ts';
 import { type FunctionConfig, settingsIn } from '../../../protocols/schema/function-config.ts';
 import type { ApiClient } from '../../api-client.ts';
-import type { Plan } from '../reading/plan.ts';
+import type { ProjectPlan } from '../reading/plan.ts';
 
 const newKeysIn = (config: FunctionConfig): string[] =>
   settingsIn(config).flatMap(([key, { feature }]) => (feature === 'asyncEvents' ? key : []));
@@ -10,9 +10,9 @@ const newKeysIn = (config: FunctionConfig): string[] =>
 /** Leaves out the settings of asynchronous events if the cluster's feature level is too low for them. */
 export async function withSupportedSettings(
   client: Pick<ApiClient, 'get'>,
-  plan: Plan,
+  plan: ProjectPlan,
   warn: (warning: string) => void,
-): Promise<Plan> {
+): Promise<ProjectPlan> {
   const keys = new Set(plan.functions.flatMap(({ config }) => newKeysIn(config)));
   if (keys.size === 0) return plan;
   const { feature_level: level = BASE_LEVEL } = await client.get('/cluster');

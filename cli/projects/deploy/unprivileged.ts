@@ -1,10 +1,10 @@
 /** Lets a token without the scope `operate` deploy a project whose aliases and triggers were never created. Pure. */
 import type { Alias, EventSource } from '../../../client/index.ts';
-import { type Plan, referenceTo } from '../reading/plan.ts';
+import { type ProjectPlan, referenceTo } from '../reading/plan.ts';
 
 /** Returns the aliases and triggers to leave out. Returns none if one of them exists, or if something calls an alias. */
 export function dispensableParts(
-  { name, functions, schedules, http, sources = [] }: Plan,
+  { name, functions, schedules, http, sources = [] }: ProjectPlan,
   aliases: readonly Pick<Alias, 'reference'>[],
   triggers: readonly Pick<EventSource, 'project'>[],
 ): string[] {

@@ -117,7 +117,7 @@ export interface PlannedRoute extends Route {
   readonly guard?: Guard;
 }
 
-export interface Plan {
+export interface ProjectPlan {
   readonly name: string;
   readonly functions: readonly PlannedFunction[];
   readonly schedules: readonly PlannedSchedule[];

@@ -11,9 +11,9 @@ import { readTiming } from '../cloudformation/schedules.ts';
 import { SAM_FUNCTION, Template } from '../cloudformation/template.ts';
 import { type Data, fieldOf } from '../reading/document.ts';
 import {
-  type Plan,
   type PlannedSchedule,
   type PlannedSource,
+  type ProjectPlan,
   referenceTo,
   type Unit,
 } from '../reading/plan.ts';
@@ -28,7 +28,7 @@ import { SAM_RESOURCES, SAM_SECTIONS } from './verdicts.ts';
 
 const TRANSFORMS = ['AWS::Serverless-2016-10-31', 'AWS::LanguageExtensions'];
 
-export function readTemplate(document: Data, reading: Reading): Plan {
+export function readTemplate(document: Data, reading: Reading): ProjectPlan {
   const template = openTemplate(document, reading);
   const { root, resources } = template;
   for (const transform of root.get('Transform').items())

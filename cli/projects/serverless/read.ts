@@ -4,7 +4,7 @@ import { toCorsFields } from '../../../protocols/schema/cors.ts';
 import { imageFor, imageSettings, UNBUILT_IMAGE } from '../aws/image-settings.ts';
 import { assemble, labelOf, readLimits, readVariables } from '../aws/lambda-parts.ts';
 import { type Data, isMapping } from '../reading/document.ts';
-import { defined, IN_REGISTRY, type Plan, type Unit } from '../reading/plan.ts';
+import { defined, IN_REGISTRY, type ProjectPlan, type Unit } from '../reading/plan.ts';
 import type { Reading } from '../reading/reading.ts';
 import type { Section } from '../reading/section.ts';
 import { judge } from '../reading/verdicts.ts';
@@ -21,7 +21,7 @@ import { logicalNameOf, Service } from './service.ts';
 import { judgeServiceValues } from './values.ts';
 import { serviceVerdicts } from './verdicts.ts';
 
-export function readServerless(document: Data, reading: Reading): Plan {
+export function readServerless(document: Data, reading: Reading): ProjectPlan {
   const service = new Service(document, reading);
   const { root, provider } = service;
   if (provider.get('name').required() !== 'aws')

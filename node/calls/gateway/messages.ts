@@ -19,7 +19,7 @@ import type { NodeLinksOptions } from '../routing/node-links.ts';
 import type { Refusal } from '../routing/types.ts';
 import type { FromHolder, ToBorrower, ToHolder, ToLender } from './loans/messages.ts';
 import type { IssuedPass, LinkOffer } from './peers/link-passes.ts';
-import type { PeerReport, Placement } from './peers/placements.ts';
+import type { PeerReport, RemotePlacement } from './peers/placements.ts';
 
 /** The REST listener, or the listener for function URLs. */
 export type ListenerName = 'api' | 'urls';
@@ -81,7 +81,7 @@ export interface Queries {
     reply: Credits;
   };
   claim: { query: Attempt; reply: InvokeResult | null };
-  placement: { query: PeerReport; reply: Placement | null };
+  placement: { query: PeerReport; reply: RemotePlacement | null };
   linkPass: { query: { readonly node: NodeId; readonly kind: LinkKind }; reply: LinkOffer | null };
   hosted: { query: { readonly taskId: string }; reply: Hosted | null };
 }

@@ -17,7 +17,7 @@ import {
   listenTimedOut,
   logFlood,
 } from '../../worker/handlers/faults.ts';
-import type { HandlerProcess, Owner, Placement } from '../../worker/handlers/handler-process.ts';
+import type { HandlerProcess, Owner, ProcessPlacement } from '../../worker/handlers/handler-process.ts';
 import type { ProcessPool } from '../../worker/handlers/process-pool.ts';
 import { processTypeOf } from '../../worker/workload.ts';
 import { CallLog, MAX_LOG_BYTES } from './call-log.ts';
@@ -293,7 +293,7 @@ export class SiteProcesses implements Owner {
     this.#held.delete(process);
   }
 
-  #placement({ pids, domain: { cpuList: cpus, member } }: Held): Placement {
+  #placement({ pids, domain: { cpuList: cpus, member } }: Held): ProcessPlacement {
     const { enter } = member;
     const enterClass = (pid: number): Promise<void> => {
       pids.add(pid);

@@ -4,7 +4,7 @@ import { TRAITS } from '../../llc/profiler-traits.ts';
 import type { NodeId } from '../consensus/types.ts';
 import { baseCpus, type CpuDemand, roundCpus } from './cpus.ts';
 
-export interface Placement {
+export interface WayPlacement {
   readonly node: NodeId;
   readonly domain: number;
   readonly ways: number;
@@ -21,7 +21,7 @@ export interface Placement {
 }
 
 /** A run or a budget block that holds cache ways. */
-export interface Holder extends Placement {
+export interface Holder extends WayPlacement {
   /**
    * False if the holder gains nothing from dedicated ways, and so uses the shared pool.
    * @default true
@@ -35,7 +35,7 @@ export interface Holder extends Placement {
 
 export const holderOf = (
   spec: Pick<RunSpec, 'sensitive' | 'yields' | 'measure'> & CpuDemand,
-  { node, domain, ways, lane, cpus }: Placement,
+  { node, domain, ways, lane, cpus }: WayPlacement,
 ): Holder => ({
   node,
   domain,

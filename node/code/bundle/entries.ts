@@ -9,8 +9,8 @@ import {
   ArchiveError,
   type ArchiveFormat,
   type ArchiveLimits,
+  type ArchiveMember,
   MAX_PATH_LENGTH,
-  type Member,
   quoted,
   tooLarge,
 } from './member.ts';
@@ -19,7 +19,7 @@ import { readTar } from './read-tar.ts';
 import { readZip } from './read-zip.ts';
 import { readSignature } from './signature.ts';
 
-export interface FileEntry extends Pick<Member, 'isExecutable' | 'mtime' | 'content'> {
+export interface FileEntry extends Pick<ArchiveMember, 'isExecutable' | 'mtime' | 'content'> {
   readonly kind: 'file';
   readonly path: string;
 }
@@ -54,7 +54,7 @@ const normalized = (name: string): string => name.replace(/^(?:\.\/+)+/, '').rep
 
 class Tree {
   readonly links = new Map<string, string>();
-  readonly #kinds = new Map<string, Member['kind']>();
+  readonly #kinds = new Map<string, ArchiveMember['kind']>();
   readonly #limits: ArchiveLimits;
   #bytes = 0;
   #members = 0;
@@ -63,7 +63,7 @@ class Tree {
     this.#limits = limits;
   }
 
-  *add(member: Member): Generator<ArchiveEntry> {
+  *add(member: ArchiveMember): Generator<ArchiveEntry> {
     // Directory entries may repeat, so they need a limit too.
     if (++this.#members > 2 * this.#limits.maxMembers) throw this.#tooMany();
     const { kind } = member;
@@ -85,7 +85,7 @@ class Tree {
     } else if (kind !== 'directory') yield* this.#link(path, member);
   }
 
-  *#link(path: string, member: Member): Generator<ArchiveEntry> {
+  *#link(path: string, member: ArchiveMember): Generator<ArchiveEntry> {
     const target = normalized(member.target);
     // A hard link to a symbolic link is another symbolic link, which resolves from its own directory.
     const symbolic = member.kind === 'symlink' ? member.target : this.links.get(target);
@@ -114,7 +114,7 @@ class Tree {
     yield { kind: 'directory', path };
   }
 
-  #claim(path: string, kind: Member['kind']): void {
+  #claim(path: string, kind: ArchiveMember['kind']): void {
     if (this.#kinds.has(path)) throw new ArchiveError(`${quoted(path)} is in the archive twice`);
     if (this.#kinds.size === this.#limits.maxMembers) throw this.#tooMany();
     this.#kinds.set(path, kind);

@@ -9,7 +9,7 @@ export function formatOf(fileName: string): ArchiveFormat | null {
 }
 
 /** A member before validation. Its content must be read before the next member is requested. */
-export interface Member {
+export interface ArchiveMember {
   readonly name: string;
   readonly kind: 'file' | 'directory' | 'symlink' | 'hardlink' | 'special';
   readonly isExecutable: boolean;

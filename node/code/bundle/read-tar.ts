@@ -3,11 +3,11 @@ import { createReadStream } from 'node:fs';
 import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { createTarDecoder } from 'modern-tar';
-import { ArchiveError, type ArchiveLimits, type Member, quoted, tooLarge } from './member.ts';
+import { ArchiveError, type ArchiveLimits, type ArchiveMember, quoted, tooLarge } from './member.ts';
 
 const CHUNK_BYTES = 256 * 1024;
 const BLOCK_BYTES = 512;
-const KINDS: Readonly<Record<string, Member['kind']>> = {
+const KINDS: Readonly<Record<string, ArchiveMember['kind']>> = {
   file: 'file',
   directory: 'directory',
   symlink: 'symlink',
@@ -18,7 +18,7 @@ export async function* readTar(
   path: string,
   isCompressed: boolean,
   limits: ArchiveLimits,
-): AsyncGenerator<Member> {
+): AsyncGenerator<ArchiveMember> {
   const file = createReadStream(path, { highWaterMark: CHUNK_BYTES });
   const tar = isCompressed ? pipeline(file, createGunzip({ chunkSize: CHUNK_BYTES }), () => undefined) : file;
   try {
@@ -31,7 +31,7 @@ export async function* readTar(
 export async function* readTarStream(
   tar: AsyncIterable<Buffer>,
   limits: ArchiveLimits,
-): AsyncGenerator<Member> {
+): AsyncGenerator<ArchiveMember> {
   const members = ReadableStream.from(inspected(tar, limits)).pipeThrough(createTarDecoder({ strict: true }));
   for await (const { header, body } of members) {
     const { name, type = 'file', mode = 0, mtime = new Date(0), linkname = '', pax = {} } = header;

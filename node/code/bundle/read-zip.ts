@@ -3,11 +3,11 @@ import { isUtf8 } from 'node:buffer';
 import { text } from 'node:stream/consumers';
 import { crc32 } from 'node:zlib';
 import { type Entry, getFileNameLowLevel, openPromise, validateFileName, type ZipFile } from 'yauzl';
-import { ArchiveError, MAX_PATH_LENGTH, type Member, quoted } from './member.ts';
+import { ArchiveError, type ArchiveMember, MAX_PATH_LENGTH, quoted } from './member.ts';
 
 const UTF8_FLAG = 0x800;
 const FILE_TYPE = 0o170000;
-const KINDS = new Map<number, Member['kind']>([
+const KINDS = new Map<number, ArchiveMember['kind']>([
   [0, 'file'],
   [0o100000, 'file'],
   [0o040000, 'directory'],
@@ -22,7 +22,7 @@ const METHODS: readonly number[] = [0, 8];
  */
 const MISREAD_NAME = /[^ -~À-ÖØ-öø-ÿªº°]|[^ -~]{4}|â.â/;
 
-export async function* readZip(path: string): AsyncGenerator<Member> {
+export async function* readZip(path: string): AsyncGenerator<ArchiveMember> {
   const zip = await openPromise(path, { lazyEntries: true, decodeStrings: false });
   try {
     for await (const entry of zip.eachEntry()) {

@@ -18,7 +18,7 @@ import { pipeline, type Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { createGunzip, createZstdDecompress } from 'node:zlib';
 import type { ImageLayer } from '../../../protocols/schema/oci-image.ts';
-import { ArchiveError, type Member, quoted, tooLarge } from '../bundle/member.ts';
+import { ArchiveError, type ArchiveMember, quoted, tooLarge } from '../bundle/member.ts';
 import { readTarStream } from '../bundle/read-tar.ts';
 import { checkDigest } from './errors.ts';
 import { type LayerEntry, MAX_ENTRIES, partsOf } from './tree.ts';
@@ -125,7 +125,7 @@ async function* readZstd(request: LayerRequest): AsyncGenerator<Buffer> {
   }
 }
 
-function checkNames({ name, kind, target }: Member): void {
+function checkNames({ name, kind, target }: ArchiveMember): void {
   const fault = (problem: string) => new ArchiveError(`${quoted(name)} in a layer ${problem}`);
   if (partsOf(name).includes('..')) throw fault('leaves the root of the image');
   if (kind === 'symlink' && target === '') throw fault('is a link without a target');
@@ -140,7 +140,11 @@ function checkNames({ name, kind, target }: Member): void {
  * Writes one file of a layer. The function's user owns no files, so every file is made world-readable. Owners, setuid
  * bits and attributes are dropped.
  */
-async function writeContent(path: string, member: Member, onUsage: (bytes: number) => void): Promise<void> {
+async function writeContent(
+  path: string,
+  member: ArchiveMember,
+  onUsage: (bytes: number) => void,
+): Promise<void> {
   const file = openSync(path, 'wx', 0o600);
   try {
     let size = 0;

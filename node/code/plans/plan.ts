@@ -28,7 +28,7 @@ const UNREAD = [
 ];
 const MAX_LISTED = 8;
 
-export interface Plan {
+export interface BuildPlan {
   readonly serve?: Choice;
   readonly builds: readonly Choice[];
   readonly notes: readonly string[];
@@ -43,7 +43,7 @@ const describe = ({ serve, build }: Finding): string =>
   `${build ? `--build ${singleQuoted(build.command)} ` : ''}--serve ${singleQuoted(serve?.command ?? '')} (${serve?.source})`;
 
 /** The value is null if no rule recognizes the project. A failure lists the candidates, or says what is missing. */
-export async function planProject(project: Project): Promise<Outcome<Plan | null, string>> {
+export async function planProject(project: Project): Promise<Outcome<BuildPlan | null, string>> {
   const findings: Finding[] = [];
   for (const rule of RULES) findings.push(...(await rule(project)));
   const servers = findings.filter(({ serve }) => serve !== undefined);
@@ -65,7 +65,7 @@ export async function planProject(project: Project): Promise<Outcome<Plan | null
 }
 
 /** Plans the build for a Procfile's commands. A bundle that already holds a build's result is not built again. */
-export async function planBuild(project: Project, commands: readonly string[]): Promise<Plan> {
+export async function planBuild(project: Project, commands: readonly string[]): Promise<BuildPlan> {
   const [ofNode] = await node(project);
   const startsOwnFile = commands.some((command) =>
     wordsOf(command).some((word) => !word.endsWith('.sh') && project.has(word.replace(/^\.\//, ''))),

@@ -6,13 +6,13 @@
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { popCount } from '../masks.ts';
 import { allocatableMask, holdersOf, nominalSpan, unreservedWays } from './domain.ts';
-import { type Placement, place, settle } from './place.ts';
+import { place, type SpanPlacement, settle } from './place.ts';
 import { hasMemberYielded, poolCapacity, poolDemand } from './pool.ts';
 import {
   type Allocation,
+  type AllocationPlan,
   DEFAULT_POOL_LIMITS,
   type DomainState,
-  type Plan,
   type PoolLimits,
   type PoolMember,
   type Refusal,
@@ -43,7 +43,7 @@ export function partitionsLeft(state: WayState, domainId: number): number {
  * Makes all best-effort partitions of a domain share the unreserved cache ways. This is needed once additional runs
  * (guests) have joined those partitions.
  */
-export function shareAll(state: WayState, domainId: number): Plan {
+export function shareAll(state: WayState, domainId: number): AllocationPlan {
   const before = state.domains.find(({ id }) => id === domainId);
   if (before === undefined) return { state, steps: [] };
   const { domain, steps } = reclaim(before, state.limits);
@@ -122,7 +122,7 @@ function addYielded(state: WayState, domain: DomainState, newcomer: YieldedParti
  * Releases the cache ways of the run `id`, and resizes the shared pool for its remaining members. No other run's
  * partition is moved, and no pool member is given a partition.
  */
-export function release(state: WayState, id: string): Plan {
+export function release(state: WayState, id: string): AllocationPlan {
   const domain = state.domains.find((each) => holdersOf(each).includes(id));
   if (domain === undefined) return { state, steps: [] };
   const from = nominalSpan(domain, id);
@@ -227,7 +227,7 @@ function joinPool(
   return succeed(allocation({ ...state, nextTicket: nextTicket + 1 }, id, { ...found, steps }));
 }
 
-function allocation(state: WayState, id: string, { domain, steps, span }: Placement): Allocation {
+function allocation(state: WayState, id: string, { domain, steps, span }: SpanPlacement): Allocation {
   return { state: withDomain(state, domain), steps, id, span };
 }
 

@@ -7,7 +7,7 @@ import { type Span, sameSpan, spanMask } from './spans.ts';
 import { type Holder, orderMoves } from './transition.ts';
 import type { DomainState, Partition, PoolLimits, PoolMember, Step } from './types.ts';
 
-export interface Placement {
+export interface SpanPlacement {
   readonly domain: DomainState;
   readonly steps: readonly Step[];
   readonly span: Span | null;
@@ -25,7 +25,7 @@ export interface Change {
  * Makes room for the new partition, and for a pool if the domain has members, with as little movement as possible.
  * `after` is the domain with its new members, but with its partitions and pool still in their current positions.
  */
-export function place(after: DomainState, limits: PoolLimits, change: Change): Placement | null {
+export function place(after: DomainState, limits: PoolLimits, change: Change): SpanPlacement | null {
   const allocatable = allocatableMask(after);
   // Use the cache ways that I/O devices also fill only as a last resort.
   const withoutIo = without(allocatable, after.ioMask);
@@ -49,7 +49,7 @@ export function place(after: DomainState, limits: PoolLimits, change: Change): P
 }
 
 /** Resizes the pool for its members without moving any partition. Returns null if that is impossible. */
-export function settle(after: DomainState, limits: PoolLimits): Placement | null {
+export function settle(after: DomainState, limits: PoolLimits): SpanPlacement | null {
   return buildPlan(after, limits, { newcomer: null }, after.partitions, null);
 }
 
@@ -72,7 +72,7 @@ function buildPlan(
   change: Change,
   partitions: readonly Partition[],
   span: Span | null,
-): Placement | null {
+): SpanPlacement | null {
   const { newcomer } = change;
   const all =
     newcomer === null || span === null

@@ -5,14 +5,14 @@ import { allocatableMask } from './domain.ts';
 import { positions } from './place.ts';
 import { placesIn, type Span, spanMask } from './spans.ts';
 import { type Holder, orderMoves } from './transition.ts';
-import type { DomainState, Plan, WayState } from './types.ts';
+import type { AllocationPlan, DomainState, WayState } from './types.ts';
 
 /**
  * Packs the exclusive partitions at the end farthest from the reserve (the cache ways that are never allocated), so
  * that all other ways adjoin the reserve and fit into one mask. Returns null if no order of safe moves reaches that
  * layout.
  */
-export function compact(state: WayState, domain: DomainState): Plan | null {
+export function compact(state: WayState, domain: DomainState): AllocationPlan | null {
   const distance = ({ start }: Span): number => Math.abs(start - domain.reserve.start);
   const isExclusive = (holder: Holder): boolean =>
     domain.partitions.some(({ id, wanted }) => id === holder && wanted === undefined);
@@ -49,7 +49,7 @@ export function compact(state: WayState, domain: DomainState): Plan | null {
   return { state: withDomain(state, after), steps: steps.map((step) => ({ domain: id, ...step })) };
 }
 
-function planTo(state: WayState, after: DomainState): Plan | null {
+function planTo(state: WayState, after: DomainState): AllocationPlan | null {
   const before = state.domains.find(({ id }) => id === after.id) ?? after;
   const from = positions(before.partitions, before.pool);
   const moves = orderMoves(

@@ -3,10 +3,10 @@ import { intersect } from '../masks.ts';
 import { holdersOf } from './domain.ts';
 import { place } from './place.ts';
 import { spanMask } from './spans.ts';
-import type { DomainState, Plan, PoolLimits, Step, WayState } from './types.ts';
+import type { AllocationPlan, DomainState, PoolLimits, Step, WayState } from './types.ts';
 import { reclaim } from './yielding.ts';
 
-export interface Rebase extends Plan {
+export interface Rebase extends AllocationPlan {
   /** The ids of the runs that lost their cache ways because the domain had no room left. */
   readonly lost: readonly string[];
 }

@@ -119,12 +119,12 @@ export interface Step {
   readonly to: Span | null;
 }
 
-export interface Plan {
+export interface AllocationPlan {
   readonly state: WayState;
   readonly steps: readonly Step[];
 }
 
-export interface Allocation extends Plan {
+export interface Allocation extends AllocationPlan {
   readonly id: string;
   /** The run's partition, or null if the run joined the pool. */
   readonly span: Span | null;

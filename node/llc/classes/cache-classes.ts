@@ -10,7 +10,7 @@ import { isAbsent } from '../groups/survey.ts';
 import type { Topology } from '../types.ts';
 import { cacheOf } from './call-cache.ts';
 import { DomainCalls } from './domain-calls.ts';
-import { type Home, Member, type MemberHost } from './member.ts';
+import { ClassMembership, type Home, type MemberHost } from './member.ts';
 import type { ClassMount, MountAccess } from './mount-port.ts';
 import { findStrays, groupOf, moveFamilies, moveInto, type PlacementParts } from './placement.ts';
 import { classOf, guaranteeKey } from './plan.ts';
@@ -33,7 +33,7 @@ const IDLE_VERIFY_ROUNDS = 10;
 export class CacheClasses implements Functions, MemberHost {
   readonly #isEmulated: boolean;
   readonly #deps: CacheClassesDependencies;
-  readonly #members = new Set<Member>();
+  readonly #members = new Set<ClassMembership>();
   readonly #domains = new Map<number, DomainCalls>();
   #rounds = 0;
 
@@ -43,14 +43,14 @@ export class CacheClasses implements Functions, MemberHost {
   }
 
   join(request: ClassRequest): ClassMember {
-    const member = new Member(request, this);
+    const member = new ClassMembership(request, this);
     this.#members.add(member);
     const applied = this.apply(member);
     if (request.guarantee !== null || classOf(request.curve) !== 'shared') member.delayCalls(applied);
     return member;
   }
 
-  apply(member: Member): Promise<void> {
+  apply(member: ClassMembership): Promise<void> {
     return this.#deps.monitor().alone(
       (mount) => this.#settle(mount, member),
       () => {
@@ -60,7 +60,7 @@ export class CacheClasses implements Functions, MemberHost {
     );
   }
 
-  async enter(member: Member, pid: number): Promise<void> {
+  async enter(member: ClassMembership, pid: number): Promise<void> {
     if (member.isClosed) return;
     member.pids.add(pid);
     member.entering.add(pid);
@@ -84,7 +84,7 @@ export class CacheClasses implements Functions, MemberHost {
     for (const member of this.#members) member.leave(pid);
   }
 
-  wake(member: Member): Promise<void> | null {
+  wake(member: ClassMembership): Promise<void> | null {
     const monitor = this.#deps.monitor();
     const { domain } = member.request;
     const calls = this.#callsOn(domain);
@@ -100,7 +100,7 @@ export class CacheClasses implements Functions, MemberHost {
     return lacksGroup ? this.apply(member) : calls.written;
   }
 
-  claim(member: Member, occupant: Occupant): ReturnType<MemberHost['claim']> {
+  claim(member: ClassMembership, occupant: Occupant): ReturnType<MemberHost['claim']> {
     const monitor = this.#deps.monitor();
     const { domain, guarantee } = member.request;
     const calls = this.#callsOn(domain);
@@ -121,32 +121,32 @@ export class CacheClasses implements Functions, MemberHost {
     return { claim, written: fits && before >= claim.need ? null : calls.written };
   }
 
-  trim({ request }: Member): void {
+  trim({ request }: ClassMembership): void {
     const calls = this.#callsOn(request.domain);
     calls.claims.get(guaranteeKey(request) ?? '')?.trim();
     void calls.waitFor(this.#deps.monitor().alone((mount) => mount.refit()));
   }
 
-  onStart(member: Member): void {
+  onStart(member: ClassMembership): void {
     const sharers = this.sharersOf(member);
     for (const each of this.#callsOn(member.request.domain).active)
       if (each.home === member.home) each.refresh(sharers);
   }
 
-  sharersOf({ request }: Member): number {
+  sharersOf({ request }: ClassMembership): number {
     return (
       (this.#callsOn(request.domain).claims.get(guaranteeKey(request) ?? '')?.started.processes ?? 1) - 1
     );
   }
 
-  cacheOf(member: Member): CallCache {
+  cacheOf(member: ClassMembership): CallCache {
     const { mount } = this.#deps.monitor();
     const need = this.#callsOn(member.request.domain).claims.get(member.home?.key ?? '')?.started.need ?? 0;
     const cache = mount && cacheOf(member, need, mount.unowned, this.#isEmulated);
     return cache ?? unenforcedCache(member.request, this.#deps.topology);
   }
 
-  roomOf(member: Member): GuaranteeRoom | null {
+  roomOf(member: ClassMembership): GuaranteeRoom | null {
     const { mount } = this.#deps.monitor();
     const { domain, guarantee } = member.request;
     if (mount === null || guarantee === null) return null;
@@ -199,16 +199,16 @@ export class CacheClasses implements Functions, MemberHost {
     return this.#domains.get(domain) as DomainCalls;
   }
 
-  #guaranteedGroup({ home }: Member): Home {
+  #guaranteedGroup({ home }: ClassMembership): Home {
     return home?.class === 'guaranteed' && home.state === 'intact' ? home : null;
   }
 
-  #remove(member: Member): void {
+  #remove(member: ClassMembership): void {
     this.#members.delete(member);
     this.#callsOn(member.request.domain).active.delete(member);
   }
 
-  async #homeOf(mount: ClassMount, { request, isActive, isClosed }: Member): Promise<Home> {
+  async #homeOf(mount: ClassMount, { request, isActive, isClosed }: ClassMembership): Promise<Home> {
     if (isClosed) return null;
     const key = guaranteeKey(request);
     const own =
@@ -221,7 +221,7 @@ export class CacheClasses implements Functions, MemberHost {
     return new Set(active.map(({ request }) => guaranteeKey(request)));
   }
 
-  async #settle(mount: ClassMount, member: Member): Promise<void> {
+  async #settle(mount: ClassMount, member: ClassMembership): Promise<void> {
     const { domain } = member.request;
     const home = await this.#homeOf(mount, member);
     if (home === member.home && !member.hasStrays && !member.isClosed) return;

@@ -4,7 +4,7 @@
  */
 import type { CacheClass, CallCache } from '../../../protocols/schema/invocation.ts';
 import { intersect, popCount } from '../masks.ts';
-import { type Home, least, type Member } from './member.ts';
+import { type ClassMembership, type Home, least } from './member.ts';
 import type { UnownedWays } from './unowned-ways.ts';
 
 /**
@@ -13,7 +13,7 @@ import type { UnownedWays } from './unowned-ways.ts';
  * @param need the summed need of the calls in progress in the function's guaranteed class
  */
 export function cacheOf(
-  member: Pick<Member, 'request' | 'home' | 'leaving' | 'hasStrays'>,
+  member: Pick<ClassMembership, 'request' | 'home' | 'leaving' | 'hasStrays'>,
   need: number,
   unowned: UnownedWays,
   isEmulated: boolean,

@@ -1,13 +1,13 @@
 /** The functions that are being called on one LLC domain, and the claims of their guaranteed classes. Pure. */
 
 import { Claim } from './claim.ts';
-import type { Member } from './member.ts';
+import type { ClassMembership } from './member.ts';
 import type { Curve } from './plan.ts';
 import type { CallDemand } from './unowned-ways.ts';
 
 export class DomainCalls implements CallDemand {
   /** The functions that have been called within the last `IDLE_MS`. */
-  readonly active = new Set<Member>();
+  readonly active = new Set<ClassMembership>();
   /** By `guaranteeKey`, oldest first. */
   readonly claims = new Map<string, Claim>();
   /** The latest mask writes that calls wait for, until they have finished. */

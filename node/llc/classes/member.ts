@@ -11,30 +11,30 @@ import type { CallSpan, ClassMember, ClassRequest, GuaranteeRoom, Occupant } fro
 /** The resctrl group that contains a function's processes: that of a cache class, or the root group (null). */
 export type Home = ClassGroup | null;
 
-/** The operations that a `Member` needs from the owner of the cache classes. No method rejects. */
+/** The operations that a `ClassMembership` needs from the owner of the cache classes. No method rejects. */
 export interface MemberHost {
-  enter(member: Member, pid: number): Promise<void>;
+  enter(member: ClassMembership, pid: number): Promise<void>;
   /**
    * Applies the function's current cache request, or removes the function from its cache class if `member` has been
    * closed.
    */
-  apply(member: Member): Promise<void>;
+  apply(member: ClassMembership): Promise<void>;
   /**
    * Marks an idle function as active. Returns a promise if masks must be written before the function's call starts.
    */
-  wake(member: Member): Promise<void> | null;
+  wake(member: ClassMembership): Promise<void> | null;
   /** Adds a guaranteed call to its class's claim. `written` is the mask write that the call must wait for. */
   claim(
-    member: Member,
+    member: ClassMembership,
     occupant: Occupant,
   ): { readonly claim: Claim; readonly written: Promise<void> | null };
-  trim(member: Member): void;
+  trim(member: ClassMembership): void;
   /** Updates the calls of the function's class, after a guaranteed call has started. */
-  onStart(member: Member): void;
+  onStart(member: ClassMembership): void;
   /** How many other processes have a call in the function's guaranteed class, if the function has one. */
-  sharersOf(member: Member): number;
-  cacheOf(member: Member): CallCache;
-  roomOf(member: Member): GuaranteeRoom | null;
+  sharersOf(member: ClassMembership): number;
+  cacheOf(member: ClassMembership): CallCache;
+  roomOf(member: ClassMembership): GuaranteeRoom | null;
   /** Resolves when `work` has finished or the maximum delay of a call has passed, whichever is first. */
   bounded(work: Promise<void>): Promise<void>;
 }
@@ -72,7 +72,7 @@ export const withSharers = (cache: CallCache, sharers: number): FinishedCache =>
 export const unclaimed = (cache: CallCache): CallCache =>
   cache.class === 'guaranteed' ? least(cache, { ...cache, class: 'shared', enforcement: 'shared' }) : cache;
 
-export class Member implements ClassMember {
+export class ClassMembership implements ClassMember {
   request: ClassRequest;
   readonly pids = new Set<number>();
   /** The processes among `pids` that wait for the resctrl lock to be moved. They have no calls yet. */

@@ -5,7 +5,7 @@
 import { unlessVanished } from '../groups/survey.ts';
 import { type ListFamilies, moveProcess, strayThreads, type ThreadsOf } from '../groups/tasks.ts';
 import type { ResctrlFs } from '../resctrl/port.ts';
-import type { Home, Member } from './member.ts';
+import type { ClassMembership, Home } from './member.ts';
 
 export interface PlacementParts {
   readonly fs: ResctrlFs;
@@ -39,7 +39,7 @@ export async function moveInto(home: Home, pids: readonly number[], parts: Place
  * thread is still outside the group.
  */
 export async function moveFamilies(
-  member: Pick<Member, 'home' | 'pids'>,
+  member: Pick<ClassMembership, 'home' | 'pids'>,
   parts: PlacementParts,
 ): Promise<boolean> {
   if (member.pids.size === 0) return true;
@@ -54,14 +54,14 @@ export async function moveFamilies(
 }
 
 /** Marks the functions that have threads outside their resctrl group, and forgets processes that have ended. */
-export async function findStrays(members: readonly Member[], parts: PlacementParts): Promise<void> {
+export async function findStrays(members: readonly ClassMembership[], parts: PlacementParts): Promise<void> {
   const { fs, threadsOf, listFamilies } = parts;
   for (const { pids } of members)
     for (const pid of [...pids]) if ((await threadsOf(pid)).length === 0) pids.delete(pid);
   const occupied = members.filter(({ pids }) => pids.size > 0);
   if (occupied.length === 0) return;
   const familyOf = await listFamilies();
-  const pidsOf = ({ pids, entering, isInTransit }: Member): number[] => {
+  const pidsOf = ({ pids, entering, isInTransit }: ClassMembership): number[] => {
     const moved = [...pids.difference(entering)];
     return isInTransit ? moved : moved.flatMap(familyOf);
   };

@@ -12,7 +12,7 @@ import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
 import { sumProcesses } from '../../calls/host/budget.ts';
 import { type Policy, policyOf } from '../../calls/routing/policy.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
-import type { Placement } from '../../cluster/state/allocated-ways.ts';
+import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Demands } from '../runs/demands.ts';
 import { type DomainOffer, waysOn } from '../scheduler/capacity/offers.ts';
@@ -114,7 +114,7 @@ export class FunctionBudget {
    * The cache ways that one process needs on the domain for the function's slowdown target. Null means best effort. A
    * node without partitions uses the limit only to choose domains, which takes a curve.
    */
-  guaranteedWays(where: Pick<Placement, 'node' | 'domain'>): number | null {
+  guaranteedWays(where: Pick<WayPlacement, 'node' | 'domain'>): number | null {
     if (this.task.settings?.maxSlowdown === undefined) return null;
     const offer = this.#offerAt(where);
     const call = this.typicalCall();
@@ -122,7 +122,7 @@ export class FunctionBudget {
     return this.#deps.planner.guaranteedWays(this.task, call, offer);
   }
 
-  #offerAt(where: Pick<Placement, 'node' | 'domain'>): DomainOffer | undefined {
+  #offerAt(where: Pick<WayPlacement, 'node' | 'domain'>): DomainOffer | undefined {
     return this.#deps.domains().find(({ node, domain }) => node === where.node && domain === where.domain);
   }
 
@@ -130,7 +130,7 @@ export class FunctionBudget {
    * The placement of an unreserved block, with the ways that its calls are charged and its processes count as.
    * @param replaced an active block that this placement is for
    */
-  counted(placement: Placement, replaced?: BudgetBlock): Placement {
+  counted(placement: WayPlacement, replaced?: BudgetBlock): WayPlacement {
     if (this.task.settings?.maxSlowdown === undefined) return placement;
     const now = this.#deps.demands.wayRoom(tenantOf(this.task));
     const room = now && { ...now, free: now.free + (replaced?.assignment.ways ?? 0) };
@@ -231,7 +231,7 @@ export class FunctionBudget {
     return { ...this.typicalCall(), id, createdAtMs };
   }
 
-  assignment(placement: Placement): Assignment {
+  assignment(placement: WayPlacement): Assignment {
     return { ...placement, term: this.#deps.term(), attempt: 1, atMs: this.#deps.clock.nowMs() };
   }
 

@@ -3,7 +3,7 @@ import { PROCFILE } from '../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { revisionHas } from '../../../protocols/schema/runtime-revision.ts';
 import type { BundleFiles } from '../../code/bundle/types.ts';
-import { type Plan, planBuild, planProject } from '../../code/plans/plan.ts';
+import { type BuildPlan, planBuild, planProject } from '../../code/plans/plan.ts';
 import { Project } from '../../code/plans/project.ts';
 import type { Configured } from './procfile.ts';
 
@@ -14,7 +14,10 @@ export interface Derived {
   readonly source: string;
 }
 
-function withPlan({ config, warnings, derived }: Configured, { serve, builds, notes }: Plan): Configured {
+function withPlan(
+  { config, warnings, derived }: Configured,
+  { serve, builds, notes }: BuildPlan,
+): Configured {
   const chosen = config.build === undefined ? builds : [];
   const build = chosen.map(({ command }) => command).join(' && ');
   const isRelevant = (note: string): boolean =>

@@ -37,7 +37,7 @@ export interface Recommendation {
   readonly notes: readonly string[];
 }
 
-type Plan = Pick<WayPlan, 'mode' | 'choice' | 'prediction' | 'evidence' | 'geometry'>;
+type PlannedWays = Pick<WayPlan, 'mode' | 'choice' | 'prediction' | 'evidence' | 'geometry'>;
 
 export interface RecommendationInput {
   readonly task: Pick<Task, 'name' | 'deployment' | 'settings' | 'needs' | 'tenant'>;
@@ -48,7 +48,7 @@ export interface RecommendationInput {
   /** The predicted slowdown beside heavy neighbours; null if unknown. */
   readonly sensitivity: number | null;
   readonly enforced: boolean;
-  readonly plan: (maxSlowdown: number) => Plan;
+  readonly plan: (maxSlowdown: number) => PlannedWays;
 }
 
 export function recommend(input: RecommendationInput): Recommendation {
@@ -100,7 +100,7 @@ export function recommend(input: RecommendationInput): Recommendation {
 }
 
 /** A limit helps the calls of every handler. It helps the runs of a plain program only in a partition. */
-function adviseTarget(input: RecommendationInput, plan: Plan, limit: number, matters: boolean) {
+function adviseTarget(input: RecommendationInput, plan: PlannedWays, limit: number, matters: boolean) {
   const { task, enforced } = input;
   // Some cache ways are reserved for the system, so even the largest partition can miss the slowdown target.
   const best = enforced ? (plan.choice?.expected ?? limit) : limit;

@@ -8,7 +8,7 @@ import { MAX_WAYS } from '../../../protocols/schema/fields.ts';
 import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
-import type { Placement } from '../../cluster/state/allocated-ways.ts';
+import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import type { DomainOffer } from '../scheduler/capacity/offers.ts';
 import type { PendingPlacements } from '../scheduler/capacity/pending-placements.ts';
 import type { Demand } from '../scheduler/demand.ts';
@@ -179,7 +179,7 @@ export class Demands {
   }
 
   /** Finds free capacity within the limits of tenant and function. Reserve the result before the next `await`. */
-  place(demand: Demand): Placement | null {
+  place(demand: Demand): WayPlacement | null {
     const { scheduler, kept, changed } = this.#deps;
     if (this.#obstacle(demand) !== null) return null;
     const queue = [{ spec: demand }];
@@ -198,7 +198,7 @@ export class Demands {
   }
 
   /** The emptiest domain that could ever hold the demand, ignoring free capacity and tenant limits. */
-  feasible(demand: Demand, except?: ReadonlySet<NodeId>): Placement | null {
+  feasible(demand: Demand, except?: ReadonlySet<NodeId>): WayPlacement | null {
     return this.#deps.scheduler.feasible(demand, except);
   }
 
@@ -208,7 +208,7 @@ export class Demands {
    * them
    * @param runs how many runs the demand counts as against concurrency limits
    */
-  reserve(demand: Demand, placement: Placement, state: 'pending' | 'committed', runs = 1): void {
+  reserve(demand: Demand, placement: WayPlacement, state: 'pending' | 'committed', runs = 1): void {
     const { scheduler, shares, pending, changed } = this.#deps;
     if (state === 'pending') pending.add({ spec: demand, assignment: placement, isNew: true });
     else pending.delete(demand.id);
@@ -226,7 +226,7 @@ export class Demands {
    * reserve no CPU.
    * @param waysEach the cache ways that each process counts as
    */
-  reserveProcesses(demand: Demand, { node }: Placement, processes: number, waysEach = 1): void {
+  reserveProcesses(demand: Demand, { node }: WayPlacement, processes: number, waysEach = 1): void {
     this.unreserve(demand.id);
     this.#deps.shares.hold(demand, 0, 0, processes, processes * waysEach);
     this.#deps.limits.hold(demand, processes);

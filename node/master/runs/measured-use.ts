@@ -9,7 +9,7 @@ import type { FunctionUse } from '../../../protocols/schema/budget.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
-import { type Allocated, NOTHING_ALLOCATED, type Placement } from '../../cluster/state/allocated-ways.ts';
+import { type Allocated, NOTHING_ALLOCATED, type WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import { reservedCpus, roundCpus } from '../../cluster/state/cpus.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { keyOf } from '../scheduler/capacity/offers.ts';
@@ -38,7 +38,7 @@ interface Estimate {
 /** Runs in progress with the same reservation. `demand` is any one of them. */
 interface Group {
   readonly demand: Demand;
-  readonly placement: Placement;
+  readonly placement: WayPlacement;
   count: number;
 }
 
@@ -108,7 +108,7 @@ export class MeasuredUse implements Measurements {
     return this.#callLoads.size > 0;
   }
 
-  callCpus({ node, domain }: Pick<Placement, 'node' | 'domain'>): number {
+  callCpus({ node, domain }: Pick<WayPlacement, 'node' | 'domain'>): number {
     return this.#callLoads.get(node)?.cpus.get(domain) ?? 0;
   }
 
@@ -139,7 +139,7 @@ export class MeasuredUse implements Measurements {
   }
 
   /** Tracks a placed run that has its own reservation (is not in a lane), replacing the run's earlier placement. */
-  hold(demand: Demand, placement: Placement): void {
+  hold(demand: Demand, placement: WayPlacement): void {
     this.release(demand.id);
     if (!this.#isEligible(demand)) return;
     const { node, domain, cpus } = placement;

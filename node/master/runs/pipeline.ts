@@ -11,7 +11,7 @@ import { supports } from '../../../protocols/schema/features.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
-import type { Placement } from '../../cluster/state/allocated-ways.ts';
+import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { minimumWays } from '../scheduler/capacity/offers.ts';
 import { Tally } from '../scheduler/capacity/tally.ts';
@@ -45,7 +45,7 @@ const UNKNOWN_PROGRAM_MS = 1000;
 
 interface Lane {
   readonly demand: Demand;
-  readonly placement: Placement;
+  readonly placement: WayPlacement;
   readonly shape: string;
   /** The lane's runs, including runs whose assignment is only proposed. */
   readonly runs: Set<string>;
@@ -106,7 +106,7 @@ export class Pipeline {
    * Opens a lane (a queue of short runs that share one reservation) at a new placement if other runs could follow this
    * run. Returns the placement to use.
    */
-  open(run: Run, placement: Placement): Placement {
+  open(run: Run, placement: WayPlacement): WayPlacement {
     return this.#depth(run) > 1 ? { ...placement, lane: this.#deps.random.id() } : placement;
   }
 
@@ -114,7 +114,7 @@ export class Pipeline {
    * Yields the queued runs that join a lane (a worker's queue of short runs). Call it after planning, and `hold` each
    * run before taking the next.
    */
-  *fill(queue: Queue<Run>): Generator<{ readonly run: Run; readonly placement: Placement }, void> {
+  *fill(queue: Queue<Run>): Generator<{ readonly run: Run; readonly placement: WayPlacement }, void> {
     const { scheduler, demands, clock } = this.#deps;
     // A block with priority over the queued runs needs a free CPU, so old lanes (queues of short runs) are closed
     // while such a block is waiting.
@@ -139,7 +139,7 @@ export class Pipeline {
   }
 
   /** Returns a placement in the shortest open lane (queue of short runs) that has room for the run, or null. */
-  find(run: Run): Placement | null {
+  find(run: Run): WayPlacement | null {
     const depth = this.#open.length === 0 ? 0 : this.#depth(run);
     if (depth < 2) return null;
     const { scheduler, kept, clock } = this.#deps;
@@ -157,7 +157,7 @@ export class Pipeline {
   }
 
   /** Counts a run in its lane (a worker's queue of short runs). Returns false if the placement has no lane. */
-  hold(spec: Demand, { lane: id, node, domain, ways }: Placement, isCommitted: boolean): boolean {
+  hold(spec: Demand, { lane: id, node, domain, ways }: WayPlacement, isCommitted: boolean): boolean {
     if (id === undefined) return false;
     const nowMs = this.#deps.clock.monotonicMs();
     const lane: Lane = this.#lanes.get(id) ?? {

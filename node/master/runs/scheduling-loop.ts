@@ -20,7 +20,7 @@ import {
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
-import type { Placement } from '../../cluster/state/allocated-ways.ts';
+import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import { createRun } from '../../cluster/state/run-lifecycle.ts';
 import { keyOfFunction } from '../../cluster/state/task-versions.ts';
 import type { ApplyResult } from '../../cluster/state/types.ts';
@@ -259,7 +259,7 @@ export class SchedulingLoop {
     this.pump(true);
   }
 
-  #fenced(run: Run, placement: Placement, offers = this.#state.offers.current()): Assignment {
+  #fenced(run: Run, placement: WayPlacement, offers = this.#state.offers.current()): Assignment {
     const choice =
       supports(this.#deps.stateStore.featureLevel, 'cachePlacement') &&
       this.#state.scheduler.choiceOf({ demand: run.spec, offers, placement });

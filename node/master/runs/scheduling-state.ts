@@ -3,7 +3,7 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
 import type { Consensus, NodeId } from '../../cluster/consensus/types.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
-import type { Placement } from '../../cluster/state/allocated-ways.ts';
+import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { ApplyResult } from '../../cluster/state/types.ts';
 import type { Propose } from '../propose.ts';
@@ -172,7 +172,7 @@ export class SchedulingState {
   }
 
   /** Counts a placed run against its node, its tenant and its function. */
-  hold(spec: Demand, placement: Placement, isCommitted: boolean): void {
+  hold(spec: Demand, placement: WayPlacement, isCommitted: boolean): void {
     if (this.pipeline.hold(spec, placement, isCommitted)) return;
     this.measured.hold(spec, placement);
     this.shares.hold(spec, placement.ways);

@@ -3,7 +3,7 @@
  * cache. Guaranteed work reclaims ways from best-effort work. On a node that does not enforce cache partitions,
  * waiting for ways would gain nothing, so a guaranteed run takes any free CPU too.
  */
-import { isAlone, type Placement } from '../../cluster/state/allocated-ways.ts';
+import { isAlone, type WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import type { Offers } from './capacity/offer-index.ts';
 import {
   costOn,
@@ -28,7 +28,7 @@ export function overcommit(
   offers: Offers,
   accepts: Accepts,
   scores: readonly Ranking[],
-): Placement | null {
+): WayPlacement | null {
   if (isAlone(demand) || (!isBestEffort(demand) && offers.counts.reclaimable === 0)) return null;
   const sample = (passes: Accepts): DomainOffer[] =>
     offers.withFreeCpu(

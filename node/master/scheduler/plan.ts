@@ -1,6 +1,6 @@
 /** One pass over a queue: which waiting demands start now, and where. */
 
-import type { Placement } from '../../cluster/state/allocated-ways.ts';
+import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import type { Offers } from './capacity/offer-index.ts';
 import { type Demand, demandOf, type Queued } from './demand.ts';
 import { reservationKey } from './filters/basic.ts';
@@ -29,7 +29,7 @@ export type Queue<T extends Queued> = Iterable<T, unknown, Unschedulable | undef
 
 export interface Step<T extends Queued = Queued> {
   readonly run: T;
-  readonly placement: Placement;
+  readonly placement: WayPlacement;
   /** The inputs of the decision, for its explanation. */
   readonly demand: Demand;
   readonly offers: Offers;

@@ -7,7 +7,7 @@ import { MAX_WAYS } from '../../../protocols/schema/fields.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { Heap, type HeapItem } from '../../base/lib/heap.ts';
-import type { Placement } from '../../cluster/state/allocated-ways.ts';
+import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import { Offers } from './capacity/offer-index.ts';
 import { type DomainOffer, minimumWays } from './capacity/offers.ts';
 import { ConcurrencyLimits, type ConcurrencyLimitsDependencies } from './queue/concurrency-limits.ts';
@@ -56,7 +56,7 @@ export interface Replay {
 interface Ending extends HeapItem {
   readonly atMs: number;
   readonly past: PastRun;
-  readonly placement: Placement;
+  readonly placement: WayPlacement;
 }
 
 /** @param past in order of arrival */

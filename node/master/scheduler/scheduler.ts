@@ -4,7 +4,7 @@
 import type { Explanation } from '../../../protocols/schema/explanation.ts';
 import type { RunChoice } from '../../../protocols/schema/run.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
-import type { Placement } from '../../cluster/state/allocated-ways.ts';
+import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import { type DomainOffer, rangeOn, waysOn } from './capacity/offers.ts';
 import { ResourceReservations } from './capacity/resources.ts';
 import type { Demand, Queued } from './demand.ts';
@@ -41,7 +41,7 @@ export class Scheduler implements Reserver {
     this.#stack = new Stack({ ...cluster, resources: this.#resources }, disabledScores);
   }
 
-  reserve(demand: Demand, placement: Placement): void {
+  reserve(demand: Demand, placement: WayPlacement): void {
     this.#resources.reserve(demand, placement);
     for (const reserver of this.#stack.reservers) reserver.reserve(demand, placement);
   }
@@ -87,7 +87,7 @@ export class Scheduler implements Reserver {
   }
 
   /** The emptiest domain that could hold the demand if nothing else ran there. Soft filters are never relaxed here. */
-  feasible(demand: Demand, except?: ReadonlySet<NodeId>): Placement | null {
+  feasible(demand: Demand, except?: ReadonlySet<NodeId>): WayPlacement | null {
     const accepts = passing(this.#stack.filters(demand), 'static', 'soft');
     const found = this.#cluster
       .offers()
@@ -106,7 +106,7 @@ export class Scheduler implements Reserver {
     demand: Demand,
     kinds: readonly Filter['kind'][],
     kept?: Reserved,
-  ): (placement: Placement) => boolean {
+  ): (placement: WayPlacement) => boolean {
     const passes = passing(this.#stack.filters(demand, kept), ...kinds);
     return ({ node, domain }) =>
       this.#cluster

@@ -1,5 +1,5 @@
 /** Chooses a domain for one demand by its scores, through the offer index. */
-import type { Placement } from '../../cluster/state/allocated-ways.ts';
+import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import type { Offers } from './capacity/offer-index.ts';
 import type { DomainOffer } from './capacity/offers.ts';
 import type { Demand } from './demand.ts';
@@ -18,7 +18,7 @@ export function select(
   offers: Offers,
   accepts: Accepts,
   scores: readonly Ranking[],
-): Placement | null {
+): WayPlacement | null {
   let placement = offers.place(demand, accepts);
   if (placement === null || scores.length === 0 || demand.pinnedTo !== null) return placement;
   const exact = scores.filter(({ plugin }) => plugin.kind === 'exact');

@@ -5,7 +5,7 @@ import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Profile } from '../../../protocols/schema/task.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
-import type { Placement } from '../../cluster/state/allocated-ways.ts';
+import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import type { Offers } from './capacity/offer-index.ts';
 import type { DomainOffer } from './capacity/offers.ts';
 import type { ResourceReservations } from './capacity/resources.ts';
@@ -21,7 +21,7 @@ export interface Measurements {
   heldOn(node: NodeId): { readonly runs: number; readonly memoryBytes: number };
   readonly hasCallLoad: boolean;
   /** The CPUs that direct calls used recently. */
-  callCpus(domain: Pick<Placement, 'node' | 'domain'>): number;
+  callCpus(domain: Pick<WayPlacement, 'node' | 'domain'>): number;
 }
 
 /**
@@ -57,7 +57,7 @@ export type Reserved = ReadonlySet<string>;
 
 export interface Reserver {
   /** Records a demand's placement, replacing any earlier reservation with the same id. */
-  reserve(demand: Demand, placement: Placement): void;
+  reserve(demand: Demand, placement: WayPlacement): void;
   /** Removes a reservation. An unknown id is ignored. */
   unreserve(id: string): void;
 }

@@ -10,7 +10,7 @@ import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { resolveFunction } from '../names.ts';
 import { type CredentialDependencies, credentialsOf, toSecrets } from './credentials.ts';
-import { concurrencyOf, type Placement, place, placedOn } from './placement.ts';
+import { concurrencyOf, place, placedOn, type SourcePlacement } from './placement.ts';
 import { addReport, NO_TOTALS, type SourceStatus, statusOf, type Totals } from './status.ts';
 
 /** A node that has not reported for this long loses its sources. A new master waits as long for running consumers. */
@@ -35,7 +35,7 @@ export class SourceCoordinator {
   readonly #deps: CoordinatorDependencies;
   readonly #nodes = new Map<NodeId, Node>();
   readonly #totals = new Map<string, Totals>();
-  #placements = new Map<string, Placement>();
+  #placements = new Map<string, SourcePlacement>();
   /** The sources that the previous master may have placed. */
   readonly #inherited: ReadonlySet<string>;
   readonly #startedAtMs: number;
@@ -116,7 +116,7 @@ export class SourceCoordinator {
       for (const node of nodes) if (loads.has(node)) loads.set(node, (loads.get(node) ?? 0) + change);
     };
     for (const { nodes } of this.#placements.values()) count(nodes, 1);
-    const placements = new Map<string, Placement>();
+    const placements = new Map<string, SourcePlacement>();
     for (const { id, settings } of sources) {
       const previous = this.#placements.get(id) ?? placedOn([], nowMs);
       const reportOf = (node: NodeId): ConsumerReport | undefined => this.#nodes.get(node)?.reports.get(id);

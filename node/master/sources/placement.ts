@@ -8,7 +8,7 @@ import { sumOf } from '../../../protocols/schema/statistics.ts';
 export const NODE_CONCURRENCY = 64;
 export const PLACEMENT_MS = { grow: 4000, shrink: 60_000, move: 30_000 };
 
-export interface Placement {
+export interface SourcePlacement {
   /** Oldest first. */
   readonly nodes: readonly NodeId[];
   readonly changedAtMs: number;
@@ -25,7 +25,7 @@ export interface PlacementView {
   readonly nowMs: number;
 }
 
-export const placedOn = (nodes: readonly NodeId[], nowMs: number): Placement => ({
+export const placedOn = (nodes: readonly NodeId[], nowMs: number): SourcePlacement => ({
   nodes,
   changedAtMs: nowMs,
   busyAtMs: nowMs,
@@ -34,9 +34,9 @@ export const placedOn = (nodes: readonly NodeId[], nowMs: number): Placement => 
 
 /** A source has one node, gains one at a time while that shortens its backlog, and loses one at a time when quiet. */
 export function place(
-  previous: Placement,
+  previous: SourcePlacement,
   { settings, candidates, reportOf, nowMs }: PlacementView,
-): Placement {
+): SourcePlacement {
   const nodes = previous.nodes.filter((node) => candidates.includes(node));
   const spare = candidates.find((node) => !nodes.includes(node));
   const reports = nodes.map(reportOf);
@@ -68,7 +68,7 @@ export function place(
  */
 export function concurrencyOf(
   node: NodeId,
-  { nodes }: Pick<Placement, 'nodes'>,
+  { nodes }: Pick<SourcePlacement, 'nodes'>,
   maxConcurrency: number | null,
   heldByOthers: number,
 ): number {

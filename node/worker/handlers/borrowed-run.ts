@@ -24,7 +24,7 @@ import { workOf } from '../isolation/priority/managed-process.ts';
 import type { AttemptJob, Workload } from '../workload.ts';
 import { callOf, EXITED_EARLY, STOPPED } from '../workspace/handler.ts';
 import { variablesOf } from '../workspace/variables.ts';
-import type { HandlerProcess, Placement, Use } from './handler-process.ts';
+import type { HandlerProcess, ProcessPlacement, Use } from './handler-process.ts';
 import type { ProcessPool } from './process-pool.ts';
 import type { ResidentProcess } from './process-port.ts';
 import { RunOutput } from './run-output.ts';
@@ -64,7 +64,7 @@ export function mayBorrow({ process, policy, job }: Workload<AttemptJob>): boole
 
 export class BorrowedRun {
   readonly #process: HandlerProcess;
-  readonly #placement: Placement;
+  readonly #placement: ProcessPlacement;
   readonly #clock: Clock;
   readonly #isNew: boolean;
   readonly #isWarm: boolean;
@@ -76,7 +76,7 @@ export class BorrowedRun {
   #hasEnded = false;
 
   /** Reserves a process, and starts one if none is free. The caller must call `release`. */
-  constructor(workload: Workload<AttemptJob>, placement: Placement, pool: ProcessPool, clock: Clock) {
+  constructor(workload: Workload<AttemptJob>, placement: ProcessPlacement, pool: ProcessPool, clock: Clock) {
     const { policy, job } = workload;
     // A process can be in only one cache partition, so a cache-sensitive run with enforced cache ways needs its own
     // process. So do a retried run and a benchmark.

@@ -28,7 +28,7 @@ const FREEZE_AFTER_MS = { runs: 50, calls: 1000 };
 /** A worker's bridge decides which of its processes get SIGTERM. */
 const STOP_WORKER = encodeCall({ id: 'stop', event: new Uint8Array() }, 0);
 
-export interface Placement extends Pick<ManagedOptions, 'domainCpus'> {
+export interface ProcessPlacement extends Pick<ManagedOptions, 'domainCpus'> {
   readonly cpus: readonly number[];
   /** Moves a process into its cache partition or cache class. Null if no cache ways are enforced. */
   readonly enter: ((pid: number) => Promise<void>) | null;
@@ -84,7 +84,7 @@ export interface Activity {
 interface ProcessOptions {
   readonly id: string;
   readonly workload: Workload;
-  readonly placement: Placement;
+  readonly placement: ProcessPlacement;
 }
 
 /** The name of a resident process's directory. */
@@ -340,7 +340,7 @@ export class HandlerProcess {
   }
 
   /** Moves the process and its descendants into a cache partition. Returns the reason for a failure, or null. */
-  async place({ enter }: Pick<Placement, 'enter'>): Promise<string | null> {
+  async place({ enter }: Pick<ProcessPlacement, 'enter'>): Promise<string | null> {
     const started = await this.started;
     if (!started.ok) return started.error.message;
     if (enter === null) return null;
@@ -447,7 +447,7 @@ export class HandlerProcess {
   }
 
   async #start(
-    placement: Placement,
+    placement: ProcessPlacement,
     { executor, gate }: ProcessDependencies,
   ): Promise<Outcome<ResidentProcess, LaunchFailure>> {
     const user = await this.user;
@@ -471,7 +471,7 @@ export class HandlerProcess {
     );
   }
 
-  async #supervise(gate: ProcessDependencies['gate'], { forCalls }: Placement): Promise<void> {
+  async #supervise(gate: ProcessDependencies['gate'], { forCalls }: ProcessPlacement): Promise<void> {
     const started = await this.started;
     if (started.ok) {
       this.#resident = started.value;

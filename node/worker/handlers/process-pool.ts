@@ -12,7 +12,7 @@ import { isEqual, isInterchangeable, type Workload } from '../workload.ts';
 import { Admission, type AdmissionDependencies, type Applicant } from './admission.ts';
 import { pathOf } from './fair-share.ts';
 import { Families, type Family, type Where } from './families.ts';
-import { HandlerProcess, type Placement } from './handler-process.ts';
+import { HandlerProcess, type ProcessPlacement } from './handler-process.ts';
 import { LoadGate } from './load-gate.ts';
 import { UseMeter } from './use-meter.ts';
 
@@ -94,7 +94,7 @@ export class ProcessPool {
   }
 
   /** Starts a process. If the node cannot make room for it, the process gets no user id and ends. */
-  start(workload: Workload, placement: Placement): HandlerProcess {
+  start(workload: Workload, placement: ProcessPlacement): HandlerProcess {
     const { executor, clock, random } = this.#deps;
     const { taskId, domain } = workload;
     const applicant = this.#applicant(workload, placement.forCalls === true);

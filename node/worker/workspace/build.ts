@@ -18,7 +18,7 @@ import { MOUNT_POINTS } from '../isolation/types.ts';
 import { makeDirectory, makeLink } from './directories.ts';
 import { temporaryDirectoryOf } from './layout.ts';
 import { expose, findInterpreter } from './runtime.ts';
-import { type Plan, PREPARED, type RunContext, type StepFactory } from './step.ts';
+import { type LaunchPlan, PREPARED, type RunContext, type StepFactory } from './step.ts';
 
 /**
  * A build needs disk space for two working copies besides its output archive: the installer's cache and the installed
@@ -111,7 +111,7 @@ export const buildTreeStep: StepFactory = (run, { isolator }) => {
   };
 };
 
-function commandOf(interpreter: Interpreter, plan: Plan, run: RunContext): CommandRequest {
+function commandOf(interpreter: Interpreter, plan: LaunchPlan, run: RunContext): CommandRequest {
   const secret = run.process.secrets.flatMap(({ name, value }) => {
     const variable = variableOf(name);
     return variable === null ? [] : [{ name: variable, value: Buffer.from(value).toString() }];

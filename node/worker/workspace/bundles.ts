@@ -13,7 +13,7 @@ import { exempt, makeLink } from './directories.ts';
 import { withLayerCopies } from './layer-copies.ts';
 import { isLayered, withWritableFiles } from './layers.ts';
 import { findInterpreter } from './runtime.ts';
-import { checkSpace, type Plan, PREPARED, type StepFactory, type WorkspaceServices } from './step.ts';
+import { checkSpace, type LaunchPlan, PREPARED, type StepFactory, type WorkspaceServices } from './step.ts';
 
 export const bundlesStep: StepFactory = (run, services) => {
   const { directory, owner, kill } = run;
@@ -28,7 +28,7 @@ export const bundlesStep: StepFactory = (run, services) => {
   async function mount(
     kind: BundleKind,
     source: BundleSource,
-    plan: Plan,
+    plan: LaunchPlan,
   ): Promise<Outcome<BundleLease, LaunchFailure>> {
     const lease = await services.functions().bundles.acquire(source, kill);
     if (!lease.ok) {
@@ -45,7 +45,7 @@ export const bundlesStep: StepFactory = (run, services) => {
     return lease;
   }
 
-  function copyCode(source: string, plan: Plan): Promise<void> {
+  function copyCode(source: string, plan: LaunchPlan): Promise<void> {
     const filter = async (path: string): Promise<boolean> => {
       kill.throwIfAborted();
       checkSpace(services);

@@ -11,7 +11,7 @@ import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { requirementOf } from '../../base/lib/interpreter-choice.ts';
 import type { BundleLease, BundleSource } from '../../code/bundle/types.ts';
 import { ancestorsOf, exempt, makeDirectory, makeLink } from './directories.ts';
-import type { Plan, RunContext } from './step.ts';
+import type { LaunchPlan, RunContext } from './step.ts';
 
 const LINKS_AT_A_TIME = 4;
 /** These limits bound the cost of starting a run. Directories beyond the limits become symbolic links. */
@@ -47,7 +47,7 @@ export function withNodeModules(code: BundleSource, entry: string, environment: 
 export async function showCode(
   code: BundleLease,
   { process, cwd, owner, kill }: RunContext,
-  plan: Plan,
+  plan: LaunchPlan,
   { isSandboxed, isWritable }: { readonly isSandboxed: boolean; readonly isWritable: boolean },
 ): Promise<void> {
   const inputs = new Set(process.inputs.map(({ name }) => name));

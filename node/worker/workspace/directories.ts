@@ -2,7 +2,7 @@
 import { lchown, lstat, mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { invalidRun } from '../exec/executor.ts';
-import { type Plan, PREPARED, type Preparation, type RunContext } from './step.ts';
+import { type LaunchPlan, PREPARED, type Preparation, type RunContext } from './step.ts';
 import { giveTo, type Owner } from './work-directory.ts';
 
 /** NAME_MAX of Linux file systems. */
@@ -11,7 +11,7 @@ const MAX_NAME_BYTES = 255;
 const BLOCK_BYTES = 4096;
 
 /** Exempts entries that the node created from the disk limits of the run. */
-export function exempt(plan: Plan, files: number, bytes = 0): void {
+export function exempt(plan: LaunchPlan, files: number, bytes = 0): void {
   plan.bytes += bytes;
   plan.allowance.files += files;
   plan.allowance.bytes += bytes + files * BLOCK_BYTES;
@@ -41,7 +41,7 @@ export function ancestorsOf(names: readonly string[]): ReadonlySet<string> {
 export async function makeParents(
   names: readonly string[],
   { cwd, owner }: RunContext,
-  plan: Plan,
+  plan: LaunchPlan,
 ): Promise<Preparation> {
   const long = names.find((name) => name.split('/').some((part) => Buffer.byteLength(part) > MAX_NAME_BYTES));
   if (long !== undefined)

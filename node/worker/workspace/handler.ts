@@ -26,7 +26,7 @@ import { exempt, makeDirectory, makeLink } from './directories.ts';
 import { imageCommand } from './image.ts';
 import { replayFrames } from './replay-frames.ts';
 import { expose, findInterpreter } from './runtime.ts';
-import type { Plan, RunContext, StepFactory, WorkspaceServices } from './step.ts';
+import type { LaunchPlan, RunContext, StepFactory, WorkspaceServices } from './step.ts';
 import { UntrustedEntry } from './untrusted-entry.ts';
 
 /** The name of the file for response frames. It is in the run directory, outside the working directory and /tmp. */
@@ -95,7 +95,7 @@ export const handlerStep: StepFactory = (run, services) => {
 
 export async function linkAliases(
   aliases: Readonly<Record<string, string>>,
-  plan: Plan,
+  plan: LaunchPlan,
   run: RunContext,
 ): Promise<void> {
   const directory = join(run.directory, 'bin');

@@ -27,7 +27,7 @@ import { invalidRun, type LaunchFailure, type LaunchSpec, notStarted } from '../
 import { SHOWN_PROGRAMS } from '../isolation/image-view.ts';
 import { ENV } from '../profilers/warm-calls.ts';
 import { isLayered } from './layers.ts';
-import { type Plan, PREPARED, type StepFactory } from './step.ts';
+import { type LaunchPlan, PREPARED, type StepFactory } from './step.ts';
 
 export const imageStep: StepFactory = (run, services) => {
   const { cwd, kill } = run;
@@ -103,7 +103,7 @@ export function imageCommand(options: HandlerOptions, program: Argv): Outcome<Sa
 }
 
 /** A profiler sets its variable through env(1), which an image may lack. */
-export function replaceEnvProgram(plan: Plan, unwrapped: Argv): void {
+export function replaceEnvProgram(plan: LaunchPlan, unwrapped: Argv): void {
   if (plan.image === null || plan.program === unwrapped || plan.program[0] !== ENV) return;
   const assignments = plan.program.slice(1, -unwrapped.length).map((word) => word.split(/=(.*)/s, 2));
   plan.environment = { ...plan.environment, ...Object.fromEntries(assignments) };

@@ -6,7 +6,7 @@ import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { SHEBANG_BYTES, shebangOf, substitutesFor } from '../../code/runtimes/shebang.ts';
-import type { Plan, RunContext, WorkspaceServices } from './step.ts';
+import type { LaunchPlan, RunContext, WorkspaceServices } from './step.ts';
 
 /**
  * Returns a substitute interpreter. Returns null if there is none, or if the command did not come from the `#!` line:
@@ -14,7 +14,7 @@ import type { Plan, RunContext, WorkspaceServices } from './step.ts';
  */
 export async function findSubstitute(
   program: string,
-  plan: Plan,
+  plan: LaunchPlan,
   { process, cwd }: RunContext,
   { findProgram }: WorkspaceServices,
 ): Promise<string | null> {

@@ -13,14 +13,20 @@ import { accountsFor } from '../isolation/accounts.ts';
 import type { DirectoryEntry } from '../launcher/frames.ts';
 import { makeDirectory, makeFile } from './directories.ts';
 import { isLayered } from './layers.ts';
-import { type Plan, PREPARED, type RunContext, type StepFactory, type WorkspaceServices } from './step.ts';
+import {
+  type LaunchPlan,
+  PREPARED,
+  type RunContext,
+  type StepFactory,
+  type WorkspaceServices,
+} from './step.ts';
 
 /** Keeps the message to the launcher within its size limit on a node with very many users. */
 const MAX_PENDING_LENGTH = 64 * 1024;
 
 export const temporaryDirectoryOf = ({ directory }: RunContext): string => join(directory, 'tmp');
 
-export const homeOf = (run: RunContext, { image }: Plan): string =>
+export const homeOf = (run: RunContext, { image }: LaunchPlan): string =>
   image?.home ?? (usesBundle(run) ? temporaryDirectoryOf(run) : run.cwd);
 
 export const layoutStep: StepFactory = (run, services) => ({

@@ -12,7 +12,7 @@ import { makeFile } from './directories.ts';
 import { findSubstitute } from './interpreter.ts';
 import { expose, findInterpreter } from './runtime.ts';
 import {
-  type Plan,
+  type LaunchPlan,
   PREPARED,
   type Preparation,
   type RunContext,
@@ -73,7 +73,7 @@ export function checkArguments(args: readonly string[]): Preparation {
 /** Returns the words that replace the command's first word. It also sets the variables that locate dependencies. */
 async function findHead(
   name: string,
-  plan: Plan,
+  plan: LaunchPlan,
   run: RunContext,
   services: WorkspaceServices,
 ): Promise<Outcome<Argv, LaunchFailure>> {
@@ -107,7 +107,7 @@ async function findHead(
 
 async function findByPath(
   name: string,
-  plan: Plan,
+  plan: LaunchPlan,
   { process, user, directory, cwd }: RunContext,
   { isolator }: WorkspaceServices,
 ): Promise<Outcome<string, LaunchFailure>> {

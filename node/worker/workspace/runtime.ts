@@ -11,7 +11,7 @@ import { reach } from '../isolation/reach.ts';
 import type { Workload } from '../workload.ts';
 import {
   type FunctionServices,
-  type Plan,
+  type LaunchPlan,
   PREPARED,
   type Preparation,
   type RunContext,
@@ -44,7 +44,7 @@ export function findInterpreter(
 /** Lets the run read the files of the node that the command needs. */
 export function expose(
   { words, readOnly }: SandboxCommand,
-  plan: Plan,
+  plan: LaunchPlan,
   { user, directory }: RunContext,
   { isolator }: WorkspaceServices,
 ): Preparation {

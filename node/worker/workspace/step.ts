@@ -88,7 +88,7 @@ export interface ImagePlan {
 }
 
 /** The process to start. Each step reads what earlier steps have set and adds its own part. */
-export interface Plan {
+export interface LaunchPlan {
   program: Argv;
   /** The environment variables that the node sets. A task cannot override them. */
   environment: Variables;
@@ -120,7 +120,7 @@ export type Preparation = Outcome<void, LaunchFailure>;
 export const PREPARED: Preparation = succeed(undefined);
 
 export interface Step {
-  prepare(plan: Plan): Promise<Preparation>;
+  prepare(plan: LaunchPlan): Promise<Preparation>;
   /** Runs after the last process has exited. Everything in the run directory is untrusted by then. */
   collect?(wasStopped: boolean): Promise<Collected>;
   /** Runs once if `prepare` was called, even if that failed. */

@@ -19,7 +19,7 @@ import {
 import { installsDependencies } from '../workload.ts';
 import { ancestorsOf, exempt, makeDirectory, makeFile, makeLink } from './directories.ts';
 import { findInterpreter } from './runtime.ts';
-import { type Plan, PREPARED, type StepFactory } from './step.ts';
+import { type LaunchPlan, PREPARED, type StepFactory } from './step.ts';
 import type { Owner } from './work-directory.ts';
 
 const ENTRIES_AT_A_TIME = 4;
@@ -79,7 +79,7 @@ export const virtualEnvironmentStep: StepFactory = (run, services) => {
   };
 };
 
-async function packagesOf({ access, environmentDirectory }: Plan): Promise<Packages | null> {
+async function packagesOf({ access, environmentDirectory }: LaunchPlan): Promise<Packages | null> {
   const unpacked = access.bundles?.environment;
   if (unpacked === undefined || environmentDirectory === null) return null;
   const list = (path: string): Promise<string[]> => readdir(join(unpacked, path)).catch(() => []);
@@ -87,7 +87,7 @@ async function packagesOf({ access, environmentDirectory }: Plan): Promise<Packa
   return { directory: join(environmentDirectory, 'site-packages'), entries, commands };
 }
 
-async function keptPackagesOf(code: string, { codeDirectory }: Plan): Promise<Packages | null> {
+async function keptPackagesOf(code: string, { codeDirectory }: LaunchPlan): Promise<Packages | null> {
   const commands = await readdir(join(code, KEPT_DIRECTORY, 'bin')).catch(() => []);
   const entries = await readdir(join(code, KEPT_DIRECTORY)).catch(() => null);
   return entries && { directory: join(codeDirectory, KEPT_DIRECTORY), entries, commands };

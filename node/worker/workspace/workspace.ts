@@ -26,7 +26,7 @@ import { programStep } from './program.ts';
 import { withRevision } from './runtime.ts';
 import { placeSecrets, removeSecrets } from './secret-files.ts';
 import {
-  type Plan,
+  type LaunchPlan,
   PREPARED,
   type RunContext,
   type RunRequest,
@@ -161,7 +161,7 @@ export class Workspace {
   }
 }
 
-const emptyPlan = ({ process, job, resident, cwd }: RunContext): Plan => ({
+const emptyPlan = ({ process, job, resident, cwd }: RunContext): LaunchPlan => ({
   program: [''],
   environment: {},
   runtimeVariables: {},

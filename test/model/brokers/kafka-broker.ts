@@ -10,7 +10,7 @@ import {
   type Committed,
   type Fetched,
   type Generation,
-  type Member,
+  type GroupMember,
   NO_LEADER,
   type Position,
   type TopicClient,
@@ -170,7 +170,7 @@ export class ModelClient implements TopicClient {
     });
   }
 
-  join(member: Member): void {
+  join(member: GroupMember): void {
     const node = this.#node;
     const rejoin = async (): Promise<void> => {
       await member.onRevoke();

@@ -17,7 +17,7 @@ import { linkKindOf } from '../call-links.ts';
 import type { Reports } from '../child/reports.ts';
 import { ShortQueue, type Supply } from '../short-queue.ts';
 import type { PeerLinks } from './peer-links.ts';
-import type { Placement } from './placements.ts';
+import type { RemotePlacement } from './placements.ts';
 
 /** The most calls of one function version that a gateway sends by itself at once. The others queue in the daemon. */
 export const MAX_PEER_CALLS = 64;
@@ -62,7 +62,7 @@ export class PeerRoute {
     return this.#calls;
   }
 
-  follow(placement: Placement | null): void {
+  follow(placement: RemotePlacement | null): void {
     this.isPlaced = placement !== null;
     if (placement === null) this.#queue.forwardAll();
     else {

@@ -6,7 +6,7 @@ import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import { CALLS_PER_REPORT, LONGEST_REPORT_MS, reportPeriodMs } from '../call-groups.ts';
 import { PeerRoute, type PeerRouteDependencies } from './peer-route.ts';
-import type { PeerReport, Placement } from './placements.ts';
+import type { PeerReport, RemotePlacement } from './placements.ts';
 
 /** A version is busy until it has had no call on another node for this long. */
 export const BUSY_MS = 10_000;
@@ -14,7 +14,7 @@ export const BUSY_MS = 10_000;
 export const MAX_ROUTES = 512;
 
 interface Dependencies extends PeerRouteDependencies {
-  readonly review: (report: PeerReport) => Promise<Placement | null>;
+  readonly review: (report: PeerReport) => Promise<RemotePlacement | null>;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after' | 'every'>;
 }
 

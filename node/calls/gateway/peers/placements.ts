@@ -15,7 +15,7 @@ export interface PeerReport {
 }
 
 /** The reply to a report. It is valid until the next reply. */
-export interface Placement {
+export interface RemotePlacement {
   readonly records: readonly BudgetBlock[];
   readonly policy: Policy;
 }
@@ -35,7 +35,7 @@ export class Placements {
   }
 
   /** Returns null if the gateway must leave new calls to the daemon. */
-  review({ taskId, tenant, calls, isBusy }: PeerReport): Placement | null {
+  review({ taskId, tenant, calls, isBusy }: PeerReport): RemotePlacement | null {
     const { invocations, gatewayCalls } = this.#deps;
     const found = invocations.resolveId(taskId, tenant);
     const placement = found.ok && isBusy ? gatewayCalls.remotePlacement(found.value) : null;

@@ -17,7 +17,7 @@ import {
   type Committed,
   type Fetched,
   type Generation,
-  type Member,
+  type GroupMember,
   NO_LEADER,
   type Position,
   type TopicClient,
@@ -40,7 +40,7 @@ export class KafkaClient implements TopicClient {
   /** A broker answers the requests of a connection in order, so a waiting fetch would delay commits. */
   readonly #fetchPool: ConnectionPool;
   readonly #connections = new Set<Connection>();
-  #member: Member | null = null;
+  #member: GroupMember | null = null;
 
   constructor(topic: KafkaTopic, credentials: BrokerCredentials, clock: Pick<Clock, 'monotonicMs'>) {
     const options = clientOptions(topic, credentials);
@@ -158,7 +158,7 @@ export class KafkaClient implements TopicClient {
       });
   }
 
-  join(member: Member): void {
+  join(member: GroupMember): void {
     const consumer = this.#consumer;
     let sentAtMs = Number.NEGATIVE_INFINITY;
     this.#member = member;

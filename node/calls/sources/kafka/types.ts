@@ -31,7 +31,7 @@ export type Fetched = { readonly partition: number } & (
   | { readonly problem: string }
 );
 
-export interface Member {
+export interface GroupMember {
   /** The client awaits this before each join. */
   onRevoke(): Promise<void>;
   onAssign(generation: Generation, partitions: readonly number[]): void;
@@ -55,7 +55,7 @@ export interface TopicClient {
     offsets: ReadonlyMap<number, bigint>,
     waitMs: number,
   ): Promise<readonly Fetched[]>;
-  join(member: Member): void;
+  join(member: GroupMember): void;
   checkDeadLetterTopic(): Promise<void>;
   sendDeadLetter(record: FetchedRecord, headers: Readonly<Record<string, string>>): Promise<void>;
   /** Keeps the membership. */

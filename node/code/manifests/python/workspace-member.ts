@@ -7,7 +7,7 @@ import { readPythonDeclaration } from './declaration.ts';
 import { findWorkspace, readToml } from './sources.ts';
 import { parseRequirement } from './specifiers.ts';
 
-export interface Member {
+export interface WorkspaceMember {
   readonly directory: string;
   readonly scripts: readonly string[];
   readonly dependencies: readonly string[];
@@ -22,10 +22,10 @@ const orElse =
   };
 
 /** The members of the workspace at the bundle's root, without the root itself. */
-export function readMembers(files: BundleFiles): Promise<Member[]> {
+export function readMembers(files: BundleFiles): Promise<WorkspaceMember[]> {
   const inputs = new BuildInputs(files);
-  const read = async (): Promise<Member[]> => {
-    const members: Member[] = [];
+  const read = async (): Promise<WorkspaceMember[]> => {
+    const members: WorkspaceMember[] = [];
     for (const directory of (await findWorkspace(inputs, '.'))?.members.values() ?? []) {
       if (directory === '.') continue;
       const project = tableAt(await readToml(inputs, join(directory, 'pyproject.toml')), 'project');
@@ -53,7 +53,7 @@ export const declaresPackages = (files: BundleFiles, entry: string): Promise<boo
  * dependencies. A command that is known to start Python also gets the only member with dependencies.
  */
 export function chooseMember(
-  members: readonly Member[],
+  members: readonly WorkspaceMember[],
   words: readonly string[],
   isPython: boolean,
 ): Outcome<string | null, string> {

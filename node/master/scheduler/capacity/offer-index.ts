@@ -5,7 +5,7 @@
 
 import type { CacheGeometry } from '../../../../predictor/types.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
-import { isSharing, type Placement } from '../../../cluster/state/allocated-ways.ts';
+import { isSharing, type WayPlacement } from '../../../cluster/state/allocated-ways.ts';
 import type { WayDemand, WayRange } from '../demand.ts';
 import { OfferCounts } from './offer-counts.ts';
 import { Level, type Slot } from './offer-level.ts';
@@ -101,7 +101,7 @@ export class Offers {
   }
 
   /** Returns the offer of the domain that a placement from this index names. */
-  at({ node, domain }: Pick<Placement, 'node' | 'domain'>): DomainOffer {
+  at({ node, domain }: Pick<WayPlacement, 'node' | 'domain'>): DomainOffer {
     const offer = this.on(node).find((each) => each.domain === domain);
     if (offer === undefined) throw new Error(`node ${node} offers no LLC domain ${domain}`);
     return offer;
@@ -122,12 +122,12 @@ export class Offers {
   }
 
   /** Subtracts a placement from its offer, until `release` undoes it or `put` replaces the node's offers. */
-  allocate(demand: WayDemand, placement: Placement): void {
+  allocate(demand: WayDemand, placement: WayPlacement): void {
     this.#change(placement, (offer) => afterAllocation(offer, demand, placement.ways));
   }
 
   /** Adds a finished run's placement back to its offer. */
-  release(demand: WayDemand, placement: Placement): void {
+  release(demand: WayDemand, placement: WayPlacement): void {
     this.#change(placement, (offer) => afterRelease(offer, demand, placement.ways));
   }
 
@@ -136,7 +136,7 @@ export class Offers {
    * If no domain has the wanted number of ways, a domain with at least the needed minimum grants all of its free ways.
    * @param isOpen whether the run may use a domain
    */
-  place(demand: WayDemand, isOpen: IsOpen = ALL): Placement | null {
+  place(demand: WayDemand, isOpen: IsOpen = ALL): WayPlacement | null {
     const best = this.#find(demand, 'wanted', isOpen);
     if (best !== null)
       return { node: best.node, domain: best.domain, ways: waysOn(best, rangeOn(best, demand).wanted) };
@@ -229,7 +229,7 @@ export class Offers {
     return best;
   }
 
-  #change({ node, domain }: Placement, changed: (offer: DomainOffer) => DomainOffer): void {
+  #change({ node, domain }: WayPlacement, changed: (offer: DomainOffer) => DomainOffer): void {
     const nodeOffers = this.#byNode.get(node);
     const at = nodeOffers?.offers.findIndex((offer) => offer.domain === domain) ?? -1;
     const offer = nodeOffers?.offers[at];

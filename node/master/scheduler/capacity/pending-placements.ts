@@ -4,13 +4,13 @@
  */
 
 import { isWithin, tenantOf } from '../../../../protocols/schema/tenant.ts';
-import { AllocatedWays, holderOf, type Placement } from '../../../cluster/state/allocated-ways.ts';
+import { AllocatedWays, holderOf, type WayPlacement } from '../../../cluster/state/allocated-ways.ts';
 import type { Demand } from '../demand.ts';
 
 export interface Pending {
   readonly spec: Demand;
   /** The proposed placement. Null if the proposal only queues the run. */
-  readonly assignment: Placement | null;
+  readonly assignment: WayPlacement | null;
   /** Whether the run is not yet in the replicated state. */
   readonly isNew: boolean;
 }

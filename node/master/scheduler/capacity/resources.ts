@@ -3,7 +3,7 @@
  */
 
 import type { NodeId } from '../../../cluster/consensus/types.ts';
-import type { Placement } from '../../../cluster/state/allocated-ways.ts';
+import type { WayPlacement } from '../../../cluster/state/allocated-ways.ts';
 import { MILLI, reservedCpus, roundCpus } from '../../../cluster/state/cpus.ts';
 import type { Demand } from '../demand.ts';
 import type { ClusterView } from '../types.ts';
@@ -24,7 +24,7 @@ export class ResourceReservations {
   }
 
   /** Records a committed or pending placement. */
-  reserve(demand: Demand, placement: Omit<Placement, 'ways'>): void {
+  reserve(demand: Demand, placement: Omit<WayPlacement, 'ways'>): void {
     const { id, needs } = demand;
     if (needs === undefined) return;
     const { memoryBytes = 0 } = needs;

@@ -10,7 +10,7 @@ import type { LlcDomain } from '../../../llc/types.ts';
 import type { Executor } from '../../exec/executor.ts';
 import { readUsage } from '../../exec/resident/usage.ts';
 import type { Repetition } from '../../handlers/borrowed-run.ts';
-import type { Placement } from '../../handlers/handler-process.ts';
+import type { ProcessPlacement } from '../../handlers/handler-process.ts';
 import type { Instrument } from '../types.ts';
 import { Experiment, MAX_CALL_MS, type Neighbours, TrialError } from './experiment.ts';
 import { MAX_NEIGHBOURS, type Neighbour, readCores, startNeighbour, type Totals } from './neighbour.ts';
@@ -23,7 +23,7 @@ const RESPONSE_MS = 10_000;
 /** USER_HZ is 100 on x86-64 and arm64. */
 const TICK_MS = 10;
 
-interface TrialsOptions extends Pick<Placement, 'enter'> {
+interface TrialsOptions extends Pick<ProcessPlacement, 'enter'> {
   readonly maxCalls: number;
   readonly domain: LlcDomain;
 }

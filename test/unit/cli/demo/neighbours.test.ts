@@ -6,9 +6,9 @@ import {
   CASES,
   type Case,
   calibrate,
+  type ExperimentPlan,
   IDLE,
   measureRound,
-  type Plan,
   type Rig,
   type Round,
 } from '../../../../cli/demo/neighbours/experiment.ts';
@@ -20,7 +20,7 @@ import { missedGoals, summarize } from '../../../bench/neighbours/report.ts';
  * A node with known slowdowns. A step takes 1 ms with a target and 3 ms without one, and the client waits 10 ms more.
  * The neighbour finishes one unit of work each millisecond, except during time-shared calls.
  */
-function fakeNode(): { rig: Rig; plan: Plan } {
+function fakeNode(): { rig: Rig; plan: ExperimentPlan } {
   let nowMs = 0;
   let sharesTime = true;
   let work: number[] | null = null;

@@ -7,7 +7,7 @@ import { buildSettingOf, bundleCode } from '../../../../cli/projects/packaging/b
 import { layerBuildOf } from '../../../../cli/projects/packaging/layer-builds.ts';
 import { gradleRecipe, mavenRecipe } from '../../../../cli/projects/packaging/recipes.ts';
 import { unpack } from '../../../../cli/projects/packaging/staging.ts';
-import type { Plan } from '../../../../cli/projects/reading/plan.ts';
+import type { ProjectPlan } from '../../../../cli/projects/reading/plan.ts';
 import { projectTree, treeOf } from '../../../../cli/projects/reading/project-tree.ts';
 import { directoryWith } from '../../../support/builders/directories.ts';
 import { planOf, read, refusal, serverless, warningsOf } from './read.ts';
@@ -20,7 +20,7 @@ const template = (runtime: string, metadata = '', uri = 'src') => `Resources:
     Metadata: {${metadata}}
     Properties: {Runtime: ${runtime}, Handler: hello, CodeUri: ${uri}}`;
 
-function recipeIn({ functions: [first] }: Plan) {
+function recipeIn({ functions: [first] }: ProjectPlan) {
   return first?.code.type === 'path' ? first.code.recipe : undefined;
 }
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { describePlan, eventFieldsOf } from '../../../../cli/projects/deploy/plan-view.ts';
-import type { Plan } from '../../../../cli/projects/reading/plan.ts';
+import type { ProjectPlan } from '../../../../cli/projects/reading/plan.ts';
 import { aRoute } from '../../../support/builders/routes.ts';
 import { planOf, sam } from './read.ts';
 
@@ -9,14 +9,15 @@ const BARE = planOf(sam([]));
 const functionName = BARE.functions[0]?.name ?? '';
 const cors = { allowOrigins: ['*'] };
 const route = aRoute('GET /', { functionName });
-const linesOf = (changes: Partial<Plan>, label: string) =>
+const linesOf = (changes: Partial<ProjectPlan>, label: string) =>
   describePlan({ ...BARE, ...changes })
     .map((line) => line.trim().replace(/ +/, ' '))
     .filter((line) => line.startsWith(`${label} `));
 
 test("a plan's request has the settings of its routes in the API's spelling, and nothing that it lacks", () => {
   assert.deepEqual(eventFieldsOf(BARE), { schedules: [] });
-  const sent = (http: Plan['http']) => JSON.parse(JSON.stringify(eventFieldsOf({ ...BARE, http }).http));
+  const sent = (http: ProjectPlan['http']) =>
+    JSON.parse(JSON.stringify(eventFieldsOf({ ...BARE, http }).http));
   const plain = { method: 'GET', path: '/', payload: '2.0', access: 'public', function_name: functionName };
   assert.deepEqual(sent({ routes: [route] }), { routes: [plain] });
   assert.deepEqual(

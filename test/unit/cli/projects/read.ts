@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { warningsIn } from '../../../../cli/projects/deploy/plan-view.ts';
 import { type ProjectReading, readProject } from '../../../../cli/projects/read-project.ts';
-import type { Plan } from '../../../../cli/projects/reading/plan.ts';
+import type { ProjectPlan } from '../../../../cli/projects/reading/plan.ts';
 import type { Inputs } from '../../../../cli/projects/reading/reading.ts';
 
 interface Options extends Partial<Omit<Inputs, 'answers'>> {
@@ -36,7 +36,7 @@ export function inputsOf(
   };
 }
 
-export function planOf(text: string | Buffer, options?: Options): Plan {
+export function planOf(text: string | Buffer, options?: Options): ProjectPlan {
   const { plan, questions } = read(text, options);
   assert.deepEqual(questions, []);
   assert.ok(plan);

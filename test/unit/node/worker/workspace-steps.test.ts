@@ -15,7 +15,7 @@ import type { BundleSource } from '../../../../node/code/bundle/types.ts';
 import { commandStep } from '../../../../node/worker/workspace/command.ts';
 import { layersStep, withWritableFiles } from '../../../../node/worker/workspace/layers.ts';
 import type {
-  Plan,
+  LaunchPlan,
   RunContext,
   StepFactory,
   WorkspaceServices,
@@ -42,7 +42,7 @@ async function prepare(
   t.after(remove);
   mkdirSync(at('run'));
   const hasPackages = Object.keys(files).some((name) => name.startsWith('env/'));
-  const plan: Plan = {
+  const plan: LaunchPlan = {
     program: ['unset'],
     environment: {},
     runtimeVariables: {},

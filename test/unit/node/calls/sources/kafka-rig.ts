@@ -4,7 +4,11 @@ import { COMMIT_DELAY_MS } from '../../../../../node/calls/sources/kafka/members
 import { RETRY } from '../../../../../node/calls/sources/kafka/partition.ts';
 import type { FetchedRecord } from '../../../../../node/calls/sources/kafka/records.ts';
 import { KafkaSource } from '../../../../../node/calls/sources/kafka/source.ts';
-import { type Member, NO_LEADER, type TopicClient } from '../../../../../node/calls/sources/kafka/types.ts';
+import {
+  type GroupMember,
+  NO_LEADER,
+  type TopicClient,
+} from '../../../../../node/calls/sources/kafka/types.ts';
 import type { Failure } from '../../../../../node/calls/sources/types.ts';
 import type { KafkaTopic } from '../../../../../protocols/schema/event-source.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
@@ -44,7 +48,7 @@ function fakeBroker() {
     leaders: [7, 7],
     topicId: 'c/1',
     generationId: 0,
-    member: null as Member | null,
+    member: null as GroupMember | null,
     assign(...partitions: number[]) {
       broker.member?.onAssign({ memberId: 'm', generationId: ++broker.generationId }, partitions);
       return settled();

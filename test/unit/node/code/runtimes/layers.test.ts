@@ -6,7 +6,7 @@ import { layerPackages } from '../../../../../node/code/manifests/aws-sdk.ts';
 import { packageDirectories, withLayerPaths } from '../../../../../node/code/runtimes/layers.ts';
 import { detectBootstrap } from '../../../../../node/code/runtimes/provided/detect.ts';
 import { type LayerServices, lambdaLayersStep } from '../../../../../node/worker/workspace/lambda-layers.ts';
-import type { Plan } from '../../../../../node/worker/workspace/step.ts';
+import type { LaunchPlan } from '../../../../../node/worker/workspace/step.ts';
 import { directoryWith } from '../../../../support/builders/directories.ts';
 import { aLaunch } from '../../../../support/builders/workloads.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
@@ -55,7 +55,7 @@ const deploymentOf = (runtime: 'node' | 'python' | null) => ({
 test('only a real directory is mounted, because the mount of a link would follow it on the node', async (t) => {
   async function mountsOf(code: string) {
     const request = aLaunch({ deployment: deploymentOf(null) });
-    const plan = { access: { bundles: { code } } } as Plan;
+    const plan = { access: { bundles: { code } } } as LaunchPlan;
     await lambdaLayersStep(request, SERVICES)?.prepare(plan);
     return plan.access.opt?.map(({ path }) => path);
   }
@@ -78,7 +78,7 @@ test("a runtime gets the layers' directories that have packages, and Node also f
       logger: { ...silentLogger, warn },
       functions: () => ({ runtimes: () => [{ runtime, version: '24.0.0', platform: 'test', executable }] }),
     };
-    const plan = { access: { bundles: { code } }, codeDirectory: '/task' } as Plan;
+    const plan = { access: { bundles: { code } }, codeDirectory: '/task' } as LaunchPlan;
     await lambdaLayersStep(request, services)?.prepare(plan);
     return [plan.layers?.packages, plan.access.opt?.map(({ path }) => path), warn.mock.callCount()];
   }
@@ -91,7 +91,7 @@ test('layers are not mounted for a build, without a sandbox, or if the code has 
   const layered = directoryWith(t, { '.fsched-layers/a': '' });
   const services = { ...SERVICES, isolator: { nodePaths: () => null } };
   async function prepared(code: string | undefined, changes = {}) {
-    const plan = { access: { bundles: { code } }, codeDirectory: '/task' } as Plan;
+    const plan = { access: { bundles: { code } }, codeDirectory: '/task' } as LaunchPlan;
     const order = aLaunch({ deployment: deploymentOf(null), ...changes });
     const outcome = await lambdaLayersStep(order, services)?.prepare(plan);
     return [outcome?.ok, plan.layers?.directory, plan.access.opt].filter((each) => each !== undefined);

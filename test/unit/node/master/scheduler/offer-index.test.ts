@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import type { Placement } from '../../../../../node/cluster/state/allocated-ways.ts';
+import type { WayPlacement } from '../../../../../node/cluster/state/allocated-ways.ts';
 import { Offers } from '../../../../../node/master/scheduler/capacity/offer-index.ts';
 import {
   afterAllocation,
@@ -103,7 +103,7 @@ test("releasing all runs, in any order, restores a domain's original free capaci
   fc.assert(
     fc.property(fc.array(fc.tuple(demand, fc.nat(5)), { maxLength: 30, size: 'max' }), (runs) => {
       const index = new Offers([quiet]);
-      const there: { readonly wanted: WayDemand; readonly placement: Placement }[] = [];
+      const there: { readonly wanted: WayDemand; readonly placement: WayPlacement }[] = [];
       for (const [any, ending] of runs) {
         const wanted = {
           ...any,
