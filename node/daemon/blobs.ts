@@ -5,7 +5,7 @@ import type { BlobStatistics } from '../api/rest/backend.ts';
 import { BlobCache } from '../cluster/store/blobs/blob-cache.ts';
 import { BlobSync } from '../cluster/store/blobs/blob-sync.ts';
 import { Buckets } from '../cluster/store/blobs/buckets.ts';
-import { connectS3 } from '../cluster/store/blobs/object-store.ts';
+import { connectS3 } from '../cluster/store/blobs/connect-s3.ts';
 import { PendingOutputs } from '../cluster/store/blobs/pending-outputs.ts';
 import { QuorumBackend } from '../cluster/store/blobs/quorum-backend.ts';
 import { BlobService, type BlobServiceDependencies } from '../master/files/blob-service.ts';

@@ -11,7 +11,7 @@ import { DEFAULT_POOL_LIMITS } from '../llc/allocation/types.ts';
 import { type ChosenPartitions, choosePartitions, partitionFiles } from '../llc/choose-partitions.ts';
 import { discoverTopology } from '../llc/topology.ts';
 import { TRAFFIC_ROUND_MS, TrafficLimit } from '../llc/traffic-limit.ts';
-import { COMMON_INTERPRETERS } from '../master/runs/submission.ts';
+import { COMMON_INTERPRETERS } from '../master/inputs/submission.ts';
 import { Interpreters } from '../worker/interpreters.ts';
 import { CachegrindProfiler } from '../worker/profilers/cachegrind.ts';
 import { ProfilerSet, resctrlProfiler, wallclockProfiler } from '../worker/profilers/profiler-set.ts';

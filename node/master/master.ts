@@ -33,11 +33,11 @@ import { SecretService } from './access/secret-service.ts';
 import { TenantService } from './access/tenant-service.ts';
 import { TokenService } from './access/token-service.ts';
 import { Archiver, type ArchiverOptions } from './archive/archiver.ts';
+import { Retention } from './archive/retention.ts';
 import { ArchiveWriter } from './archive/writer.ts';
 import { ArrayController } from './arrays/controller.ts';
 import { ArrayService } from './arrays/service.ts';
 import type { CourierDependencies } from './async-events/courier.ts';
-import { EventStore } from './async-events/event-store.ts';
 import { type AsyncEvents, createAsyncEvents } from './async-events/index.ts';
 import { BudgetService } from './budgets/budget-service.ts';
 import type { LoadOptions } from './budgets/version-loader.ts';
@@ -54,18 +54,18 @@ import type { BuildServiceOptions } from './functions/build-service.ts';
 import { type DeletedTask, deleteTask, requireNoAlias } from './functions/delete-task.ts';
 import { DomainService } from './functions/domain-service.ts';
 import { ImageKeeper } from './functions/image-keeper.ts';
-import { createFunctions, type Functions } from './functions/index.ts';
 import { RouteService } from './functions/route-service.ts';
 import { TaskService } from './functions/task-service.ts';
 import { LambdaService } from './lambda/service.ts';
 import { BackgroundProfiler, type BackgroundProfilerOptions } from './profiling/background-profiler.ts';
 import { BenchmarkService } from './profiling/benchmark-service.ts';
+import { createFunctions, type Functions } from './projects/deploy-services.ts';
 import { type Propose, proposeTo, unavailable } from './propose.ts';
 import type { AuditEvent } from './requests.ts';
 import { Dispatcher, type DispatcherDependencies } from './runs/dispatcher.ts';
+import { EventStore } from './runs/event-store.ts';
 import { Reconciler } from './runs/reconciler.ts';
 import { ReportHandler } from './runs/report-handler.ts';
-import { Retention } from './runs/retention.ts';
 import { RunService } from './runs/run-service.ts';
 import { RunTraces } from './runs/run-traces.ts';
 import { SchedulingLoop, type SchedulingLoopDependencies } from './runs/scheduling-loop.ts';
@@ -123,20 +123,13 @@ export interface MasterDependencies
 export class Master {
   readonly #deps: MasterDependencies;
   readonly #propose: Propose;
+  /** They start in this order, and stop in reverse. */
+  readonly #services: readonly { start(): void; stop?(): void }[];
   readonly #reportHandler: ReportHandler;
   readonly budgets: BudgetService;
-  readonly #reconciler: Reconciler;
-  readonly #traces: RunTraces | null;
-  readonly #autopilot: Autopilot;
-  readonly #levelRaiser: LevelRaiser;
-  readonly #retention: Retention;
-  readonly #clockRepair: ClockRepair;
   readonly archiver: Archiver;
-  readonly #speculation: Speculation;
   readonly leaderTransfer: LeaderTransfer;
-  readonly #putFoundingToken: () => Promise<void>;
   readonly joinHandler: JoinHandler;
-  readonly #secrets: SecretService;
   readonly scheduler: SchedulingLoop;
   readonly tasks: TaskService;
   readonly aliases: AliasService;
@@ -146,15 +139,12 @@ export class Master {
   readonly logins: RegistryLoginService;
   readonly files: FileService;
   readonly blobs: Blobs;
-  readonly #imageKeeper: ImageKeeper;
   readonly functions: Functions;
   readonly planner: WayPlanner;
   readonly runs: RunService;
   readonly arrays: ArrayService;
-  readonly #arrayController: ArrayController;
   readonly benchmarks: BenchmarkService;
   readonly trainer: Trainer;
-  readonly #backgroundProfiler: BackgroundProfiler;
   readonly tokens: TokenService;
   readonly tenants: TenantService;
   readonly cronRunner: CronRunner;
@@ -188,7 +178,6 @@ export class Master {
       call,
       propose,
     });
-    this.#secrets = secretService;
     const slowdowns: DispatcherDependencies['slowdowns'] = (...run) => this.planner.slowdowns(...run);
     const expected: SchedulingLoopDependencies['expected'] = (...run) => this.planner.expected(...run);
     const dispatcher = new Dispatcher({
@@ -239,7 +228,6 @@ export class Master {
     });
     const forArrays = { ...dependencies, runs: this.runs, scheduler: this.scheduler, secretService, propose };
     this.arrays = new ArrayService(forArrays);
-    this.#arrayController = new ArrayController(forArrays);
     const forBenchmarks = {
       ...dependencies,
       domains: () => this.scheduler.domains(),
@@ -250,15 +238,14 @@ export class Master {
       propose,
     };
     this.benchmarks = new BenchmarkService(options, forBenchmarks);
-    this.#backgroundProfiler = new BackgroundProfiler(options, forBenchmarks);
     this.logins = new RegistryLoginService({ ...dependencies, secretService, propose });
     const forImages = { files: this.files, secretService, replicate, propose };
-    this.#imageKeeper = new ImageKeeper(options, { ...dependencies, ...forImages });
+    const imageKeeper = new ImageKeeper(options, { ...dependencies, ...forImages });
     this.sources = new SourceService({ ...dependencies, secretService, propose });
     this.functions = createFunctions(options, {
       ...forBenchmarks,
       sources: this.sources,
-      imageKeeper: this.#imageKeeper,
+      imageKeeper: imageKeeper,
       files: this.files,
       tasks: this.tasks,
       secretService,
@@ -266,7 +253,7 @@ export class Master {
       neededWays: (task) => this.planner.typicalNeed(task),
       admit: (spec) => this.scheduler.admit(spec),
       discard: (taskId) => this.deleteTask(taskId, true),
-      isExecuting: (node, runId) => this.#reconciler.isExecuting(node, runId),
+      isExecuting: (node, runId) => reconciler.isExecuting(node, runId),
     });
     this.lambda = new LambdaService({
       ...dependencies,
@@ -299,17 +286,10 @@ export class Master {
       specOf: (task, inputSize) => this.runs.typicalCall(task, inputSize),
       awaitsBuild: (spec) => this.functions.awaitsBuild(spec),
     });
-    this.#reconciler = new Reconciler({ ...dependencies, dispatcher, call, term });
-    this.#speculation = new Speculation({ ...dependencies, scheduler: this.scheduler, secretService });
+    const reconciler = new Reconciler({ ...dependencies, dispatcher, call, term });
     const { tracing } = dependencies;
-    this.#traces = tracing === undefined ? null : new RunTraces({ ...dependencies, tracing });
-    this.#autopilot = new Autopilot(options, dependencies);
-    this.#retention = new Retention(options, { ...dependencies, propose });
-    this.#clockRepair = new ClockRepair({ ...dependencies, propose });
-    this.#levelRaiser = new LevelRaiser({ ...dependencies, self: mesh.id, propose });
     this.leaderTransfer = new LeaderTransfer(dependencies);
     this.joinHandler = new JoinHandler({ ...dependencies, propose });
-    this.#putFoundingToken = () => putFoundingToken(options, { ...dependencies, self: mesh.id, propose });
     this.tokens = new TokenService({ ...dependencies, propose });
     this.tenants = new TenantService({ ...dependencies, scheduler: this.scheduler, propose });
     this.cronRunner = new CronRunner({ ...dependencies, runs: this.runs, propose });
@@ -331,62 +311,42 @@ export class Master {
       propose,
     });
     this.trainer = new Trainer({}, { ...dependencies, self: mesh.id, replicate, propose });
+    this.#services = [
+      ...(tracing === undefined ? [] : [new RunTraces({ ...dependencies, tracing })]),
+      new LevelRaiser({ ...dependencies, self: mesh.id, propose }),
+      { start: () => this.#announce() },
+      { start: () => void putFoundingToken(options, { ...dependencies, self: mesh.id, propose }) },
+      this.budgets,
+      this.scheduler,
+      reconciler,
+      new Speculation({ ...dependencies, scheduler: this.scheduler, secretService }),
+      new Autopilot(options, dependencies),
+      new Retention(options, { ...dependencies, propose }),
+      new ClockRepair({ ...dependencies, propose }),
+      this.archiver,
+      this.leaderTransfer,
+      secretService,
+      this.trainer,
+      new BackgroundProfiler(options, forBenchmarks),
+      this.cronRunner,
+      this.webhookSender,
+      this.asyncEvents.deliveries,
+      this.blobs,
+      this.files,
+      imageKeeper,
+      this.functions,
+      this.lambda,
+      new ArrayController(forArrays),
+      this.triggers,
+    ];
   }
 
   start(): void {
-    this.#traces?.start();
-    this.#levelRaiser.start();
-    this.#announce();
-    void this.#putFoundingToken();
-    this.budgets.start();
-    this.scheduler.start();
-    this.#reconciler.start();
-    this.#speculation.start();
-    this.#autopilot.start();
-    this.#retention.start();
-    this.#clockRepair.start();
-    this.archiver.start();
-    this.leaderTransfer.start();
-    this.#secrets.start();
-    this.trainer.start();
-    this.#backgroundProfiler.start();
-    this.cronRunner.start();
-    this.webhookSender.start();
-    this.asyncEvents.deliveries.start();
-    this.blobs.start();
-    this.files.start();
-    this.#imageKeeper.start();
-    this.functions.start();
-    this.lambda.start();
-    this.#arrayController.start();
-    this.triggers.start();
+    for (const service of this.#services) service.start();
   }
 
   stop(): void {
-    this.triggers.stop();
-    this.#arrayController.stop();
-    this.lambda.stop();
-    this.functions.stop();
-    this.#imageKeeper.stop();
-    this.files.stop();
-    this.blobs.stop();
-    this.asyncEvents.deliveries.stop();
-    this.webhookSender.stop();
-    this.cronRunner.stop();
-    this.#backgroundProfiler.stop();
-    this.trainer.stop();
-    this.#secrets.stop();
-    this.leaderTransfer.stop();
-    this.archiver.stop();
-    this.#clockRepair.stop();
-    this.#retention.stop();
-    this.#autopilot.stop();
-    this.#speculation.stop();
-    this.#reconciler.stop();
-    this.scheduler.stop();
-    this.budgets.stop();
-    this.#levelRaiser.stop();
-    this.#traces?.stop();
+    for (const service of this.#services.toReversed()) service.stop?.();
   }
 
   /**

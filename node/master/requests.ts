@@ -13,7 +13,7 @@ import type { QualifiedName } from '../../protocols/schema/tenant.ts';
 import type { AuditEntry, MemberRole, Scope } from '../../protocols/schema/token.ts';
 import type { TraceParent } from '../../protocols/schema/trace.ts';
 import type { Webhook } from '../../protocols/schema/webhook.ts';
-import type { CallRequest } from './functions/function-call.ts';
+import type { CallRequest } from './inputs/function-call.ts';
 
 export interface UploadFields {
   readonly name: string | null;

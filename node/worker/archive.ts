@@ -8,7 +8,7 @@ import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { type ArchiveEntry, type FileEntry, readEntries } from '../code/bundle/entries.ts';
 import { ArchiveError, type ArchiveLimits, archiveFaultOf, formatOf } from '../code/bundle/member.ts';
 import { resolveLinks } from '../code/bundle/paths.ts';
-import type { Owner } from './workspace/work-directory.ts';
+import type { Owner } from './isolation/work-directory.ts';
 
 export const LIMITS: ArchiveLimits = { maxBytes: 512 * 1024 ** 2, maxMembers: 10_000, maxDepth: 32 };
 /** How much of the entry file is searched for a `#!` line and for handlers. */

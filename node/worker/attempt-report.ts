@@ -7,7 +7,7 @@ import type { HandlerException } from '../../protocols/schema/function.ts';
 import type { Outcome } from '../../protocols/schema/outcome.ts';
 import type { CacheUse, Llc, Measurement } from '../../protocols/schema/run.ts';
 import type { EnforcementStatus } from '../llc/partitions/types.ts';
-import type { LaunchedProcess, LaunchFailure, ProcessEnd } from './exec/executor.ts';
+import type { LaunchedProcess, LaunchFailure, ProcessEnd } from './process/launch.ts';
 import type { AttemptJob, Workload } from './workload.ts';
 
 export type StopCause = 'cancelled' | 'timed_out';

@@ -12,12 +12,13 @@ import type { Allocation } from './allocation.ts';
 import { type AttemptEnding, attemptReport, type StopCause, withReading } from './attempt-report.ts';
 import { AttemptTrace, type AttemptTraceDependencies } from './attempt-trace.ts';
 import type { CoRunnerTracker } from './co-runners.ts';
-import type { Executor, LaunchedProcess, LaunchSpec, ProcessEnd } from './exec/executor.ts';
 import { BorrowedRun, mayBorrow } from './handlers/borrowed-run.ts';
 import type { ProcessPool } from './handlers/process-pool.ts';
 import type { Turn } from './lanes.ts';
+import type { Executor } from './process/executor.ts';
+import type { Instrument } from './process/instrument.ts';
+import type { LaunchedProcess, LaunchSpec, ProcessEnd } from './process/launch.ts';
 import { Trials } from './profilers/trials/trials.ts';
-import type { Instrument } from './profilers/types.ts';
 import type { AttemptJob, Workload } from './workload.ts';
 
 /** Why a worker rejects a dispatch. The master requeues the run, except after `STALE`. */

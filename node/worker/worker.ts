@@ -20,12 +20,13 @@ import { Attempt, type DispatchRefusal } from './attempt.ts';
 import { ensureValid } from './attempt-report.ts';
 import { describeCapacity, type WorkerCapacity } from './capacity.ts';
 import { CoRunnerTracker } from './co-runners.ts';
-import { type Executor, usesBundle } from './exec/executor.ts';
 import { Fences, isNewer } from './fences.ts';
 import { ProcessPool } from './handlers/process-pool.ts';
 import { Lanes } from './lanes.ts';
 import { type Delivery, Outbox, unlessAborted } from './outbox.ts';
-import type { Instrument } from './profilers/types.ts';
+import type { Executor } from './process/executor.ts';
+import type { Instrument } from './process/instrument.ts';
+import { usesBundle } from './process/launch.ts';
 import { attemptWorkload, type ProcessSettings } from './workload.ts';
 
 export interface WorkerOptions {

@@ -18,7 +18,7 @@ import { FIXED_DEFAULTS as NODE } from '../../node/daemon/config/config.ts';
 import { MAX_TENANTS } from '../../node/master/access/tenant-service.ts';
 import { MAX_LIVE_TOKENS } from '../../node/master/access/token-service.ts';
 import { KEEP_FINISHED_MS, TENANT_ARRAYS, TENANT_MIB } from '../../node/master/arrays/limits.ts';
-import { MAX_RECORD_BYTES } from '../../node/master/async-events/event-store.ts';
+import { MAX_RECORD_BYTES } from '../../node/master/runs/event-store.ts';
 import { MAX_TRIGGERS } from '../../node/master/triggers/queue/service.ts';
 import { MAX_SCHEDULES } from '../../node/master/triggers/schedule-service.ts';
 import { MAX_WEBHOOKS } from '../../node/master/triggers/webhook-service.ts';

@@ -1,4 +1,5 @@
 /** A cluster that stores its files in SeaweedFS. The tests share the cluster and build on each other. */
+
 import assert from 'node:assert/strict';
 import { hash, randomBytes } from 'node:crypto';
 import { readdirSync, statSync, writeFileSync } from 'node:fs';
@@ -10,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { systemRandom } from '../../node/base/os/adapters.ts';
 import { UNREFERENCED_MS } from '../../node/cluster/store/blobs/backend.ts';
 import { Bucket } from '../../node/cluster/store/blobs/bucket.ts';
-import { connectS3 } from '../../node/cluster/store/blobs/object-store.ts';
+import { connectS3 } from '../../node/cluster/store/blobs/connect-s3.ts';
 import { S3Backend } from '../../node/cluster/store/blobs/s3-backend.ts';
 import { BucketCounters } from '../../node/cluster/store/blobs/statistics.ts';
 import { NO_CONDA } from '../support/conda.ts';

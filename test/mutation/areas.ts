@@ -382,7 +382,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       sources: [
         'node/calls/host/{direct-call,site-processes}.ts',
         'node/calls/logs/history.ts',
-        'node/worker/handlers/session.ts',
+        'node/worker/process/session.ts',
       ],
       mentioning: /endLines|lineOwner|lineEnd|#deliver|resetLimits|MAX_LOG_TEXT|splitsPair|\brest\b/,
     },

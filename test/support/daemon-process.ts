@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import { formatHostPort, hostOf, portOf } from '../../node/base/net/addresses.ts';
 import { removeTree } from '../../node/base/os/remove-tree.ts';
 import { FIXED_DEFAULTS } from '../../node/daemon/config/config.ts';
-import { tagOf } from '../../node/worker/workspace/work-directory.ts';
+import { tagOf } from '../../node/worker/isolation/work-directory.ts';
 import { eventually, HANG_MS } from './eventually.ts';
 import { ownPort } from './own-port.ts';
 

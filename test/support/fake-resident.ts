@@ -1,11 +1,11 @@
 /** A deterministic fake of a resident process, for a fake `Executor.launchResident` to return. */
-import type { Collected, LaunchSpec, ProcessEnd } from '../../node/worker/exec/executor.ts';
+import type { Collected, LaunchSpec, ProcessEnd } from '../../node/worker/process/launch.ts';
 import type {
   ProcessListener,
   ProcessSample,
   ResidentProcess,
   ServerPort,
-} from '../../node/worker/handlers/process-port.ts';
+} from '../../node/worker/process/process-port.ts';
 
 const NO_OUTPUT = { bytes: new Uint8Array(), truncated: false };
 

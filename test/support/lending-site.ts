@@ -22,10 +22,10 @@ import { CallSampler } from '../../node/calls/host/sampling/call-sampler.ts';
 import type { LoanUse, LogChunk } from '../../node/calls/host/types.ts';
 import { unenforcedMember } from '../../node/llc/classes/unenforced.ts';
 import { CoRunnerTracker } from '../../node/worker/co-runners.ts';
-import type { Executor } from '../../node/worker/exec/executor.ts';
 import { PooledServerPort } from '../../node/worker/exec/resident/server-port.ts';
 import { ProcessPool } from '../../node/worker/handlers/process-pool.ts';
-import type { ProcessListener } from '../../node/worker/handlers/process-port.ts';
+import type { Executor } from '../../node/worker/process/executor.ts';
+import type { ProcessListener } from '../../node/worker/process/process-port.ts';
 import { instanceWorkload } from '../../node/worker/workload.ts';
 import type { Dispatch } from '../../protocols/schema/attempt.ts';
 import type {

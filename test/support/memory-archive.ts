@@ -8,7 +8,7 @@ import { encodeCommand } from '../../node/cluster/state/commands.ts';
 import type { StateStore } from '../../node/cluster/state/state-store.ts';
 import { RunHistory } from '../../node/cluster/store/history/run-history.ts';
 import { ArchiveWriter } from '../../node/master/archive/writer.ts';
-import { EventStore } from '../../node/master/async-events/event-store.ts';
+import { EventStore } from '../../node/master/runs/event-store.ts';
 import type { Command } from '../../protocols/schema/command.ts';
 import { type Answer, succeed } from '../../protocols/schema/outcome.ts';
 

@@ -1,17 +1,16 @@
 /** A `LogStore` in memory for tests and the simulator. It can lose what isn't synced, as a crash would. */
 
 import { ORIGIN } from '../../node/cluster/consensus/configuration.ts';
+import type { LostLog } from '../../node/cluster/consensus/core-state.ts';
 import {
   INITIAL_HARD_STATE,
   type LogStart,
   type LogStore,
   LogStoreError,
   type LogWrite,
-  type Snapshot,
   type StoredLog,
 } from '../../node/cluster/consensus/log-store.ts';
-import type { LostLog } from '../../node/cluster/consensus/lost-log.ts';
-import type { Entry, HardState } from '../../node/cluster/consensus/types.ts';
+import type { Entry, HardState, Snapshot } from '../../node/cluster/consensus/types.ts';
 
 /** The durable state, which survives a crash. */
 export class MemoryDisk {

@@ -1,11 +1,13 @@
 /** SeaweedFS from conda-forge as an S3 store on loopback. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
-import { connectS3, type ObjectStore } from '../../node/cluster/store/blobs/object-store.ts';
+import { connectS3 } from '../../node/cluster/store/blobs/connect-s3.ts';
+import type { ObjectStore } from '../../node/cluster/store/blobs/object-store.ts';
 import { condaPrefix } from './conda.ts';
 import { eventually } from './eventually.ts';
 import { ownPort } from './own-port.ts';

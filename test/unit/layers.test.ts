@@ -61,7 +61,7 @@ test('an import may point down, but not up or against a restriction', () => {
     ['node/api/rest/a.ts', 'node/cluster/state/b.ts', false],
     ['node/api/ui/a.ts', 'node:fs', false],
     ['node/api/ui/shared/a.ts', 'node/api/ui/b.ts', false],
-    ['node/master/runs/submission.ts', 'node/calls/host/b.ts', false],
+    ['node/master/inputs/submission.ts', 'node/calls/host/b.ts', false],
     ['node/calls/http/a.ts', 'node/cluster/state/b.ts', false],
     ['node/cluster/mesh/a.ts', 'node/llc/b.ts', false],
     ['node/cluster/mesh/a.ts', 'node/cluster/state/b.ts', false],

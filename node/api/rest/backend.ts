@@ -25,9 +25,9 @@ import type { QualifiedName, Tenant } from '../../../protocols/schema/tenant.ts'
 import type { AuditEntry, TokenId } from '../../../protocols/schema/token.ts';
 import type { ClusterView, ConsensusView, DriftView } from '../../../protocols/schema/views.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
-import type { DiskStatus } from '../../base/os/disk-reserve.ts';
+import type { DiskStatus } from '../../base/os/disk-space.ts';
 import type { Principals } from '../../calls/http/principal.ts';
-import type { DirectInvocations } from '../../calls/routing/types.ts';
+import type { DirectInvocations } from '../../calls/routing/activity.ts';
 import type { ArrayView } from '../../cluster/state/array-view.ts';
 import type { RegistryLoginService } from '../../master/access/registry-login-service.ts';
 import type { TenantView } from '../../master/access/tenant-service.ts';
@@ -41,10 +41,10 @@ import type { DeletedTask } from '../../master/functions/delete-task.ts';
 import type { DomainService } from '../../master/functions/domain-service.ts';
 import type { DomainView } from '../../master/functions/domain-targets.ts';
 import type { FailedDeploy } from '../../master/functions/failed-deploys.ts';
-import type { Functions } from '../../master/functions/index.ts';
 import type { RouteService } from '../../master/functions/route-service.ts';
 import type { LambdaService } from '../../master/lambda/service.ts';
 import type { Recommendation } from '../../master/profiling/recommendation.ts';
+import type { Functions } from '../../master/projects/deploy-services.ts';
 import type { ProjectView } from '../../master/projects/types.ts';
 import type {
   AuditEvent,

@@ -18,7 +18,7 @@ import { drainRest } from './linger.ts';
 import type { NextMaster } from './next-master.ts';
 import { upgradeNeeded } from './older-master.ts';
 import { type RelayOutcome, relay } from './relay.ts';
-import { clientSignal } from './routes/context.ts';
+import { clientSignal } from './request-state.ts';
 import { waitLimitHeader } from './wait-limit.ts';
 
 type Other = Extract<Authority, { kind: 'other' }>;

@@ -2,12 +2,13 @@
  * Holds requests during an election, which is normally short enough that a delay is better than an error. After
  * `electionGraceMs` without a master, requests fail immediately.
  */
+
 import type { FastifyReply } from 'fastify';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { RestOptions } from '../../calls/http/options.ts';
 import type { Authority, RestBackend } from './backend.ts';
-import { clientSignal } from './routes/context.ts';
+import { clientSignal } from './request-state.ts';
 
 export interface NextMasterDependencies {
   readonly backend: Pick<RestBackend, 'authority' | 'onAuthority'>;

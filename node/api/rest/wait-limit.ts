@@ -3,11 +3,12 @@
  * request that needs longer is redirected to itself with its idempotency key, so that the redirected request continues
  * to wait for the same run.
  */
+
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { RestOptions } from '../../calls/http/options.ts';
-import { idempotencyKey } from './routes/context.ts';
+import { idempotencyKey } from './request-state.ts';
 import { documented } from './schemas/fields.ts';
 
 /**

@@ -63,7 +63,7 @@ function InstanceTable({
   const last = useRef<CpuReading | null>(null);
   const rates = useMemo(() => {
     const before = last.current;
-const reading = { atMs: performance.now(), instances };
+    const reading = { atMs: performance.now(), instances };
     last.current = reading;
     return cpuRates(before, reading);
   }, [instances]);

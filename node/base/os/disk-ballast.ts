@@ -2,13 +2,13 @@
  * The ballast is a placeholder file that is deleted to free space when a write to the Raft log finds the disk full.
  * The file is recreated once there is enough free space again.
  */
+
 import { randomBytes } from 'node:crypto';
 import { open, rm, stat, unlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { succeeds } from '../lib/or-null.ts';
 import type { Logger } from '../lib/ports.ts';
-import type { DiskStatus } from './disk-reserve.ts';
-import type { ReadSpace } from './disk-space.ts';
+import type { DiskStatus, ReadSpace } from './disk-space.ts';
 
 /** Enough for LevelDB to rewrite its 4 MiB log as a table when it opens, and to compact tables afterwards. */
 export const BALLAST_BYTES = 16 * 1024 ** 2;

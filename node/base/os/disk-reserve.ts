@@ -3,9 +3,10 @@
  * uploads, but serves direct calls until the space is critical. Free space is polled, because programs and other users
  * also write to the disk.
  */
+
 import type { Cancel, Clock, Logger } from '../lib/ports.ts';
 import type { Ballast } from './disk-ballast.ts';
-import { type DiskSpace, mebibytes, type ReadSpace } from './disk-space.ts';
+import { type DiskSpace, type DiskStatus, mebibytes, type ReadSpace } from './disk-space.ts';
 
 export interface ReserveSize {
   /** The reserve as a fraction of the file system's size, from 0 to 1. */
@@ -25,14 +26,6 @@ export interface DiskReserveDependencies {
   readonly onChange: () => void;
   readonly clock: Clock;
   readonly logger: Logger;
-}
-
-/** The status of the file system with the least free space relative to its reserve. */
-export interface DiskStatus {
-  readonly directory: string;
-  readonly freeBytes: number;
-  readonly reserveBytes: number;
-  readonly isLow: boolean;
 }
 
 const PERIOD_MS = 1_000;

@@ -25,3 +25,11 @@ export const isFull = (error: unknown): boolean =>
   error instanceof Error && 'code' in error && (error.code === 'ENOSPC' || error.code === 'EDQUOT');
 
 export const mebibytes = (bytes: number): string => `${Math.floor(bytes / 1024 ** 2)} MiB`;
+
+/** The status of the file system with the least free space relative to its reserve. */
+export interface DiskStatus {
+  readonly directory: string;
+  readonly freeBytes: number;
+  readonly reserveBytes: number;
+  readonly isLow: boolean;
+}

@@ -1,6 +1,6 @@
 /** File descriptors of this process. */
 
-import { readFileSync } from 'node:fs';
+import { constants, openSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs';
 import { orNull } from '../lib/or-null.ts';
 
 /** Pins an inode without opening it, so FIFOs and devices see nothing (open(2)). Node has no constant for it. */
@@ -11,4 +11,15 @@ export function readOpenFilesLimit(): number {
   const limits = orNull(() => readFileSync('/proc/self/limits', 'latin1')) ?? '';
   const hard = /^Max open files\s+\S+\s+(\S+)/m.exec(limits)?.[1];
   return hard === undefined || hard === 'unlimited' ? Number.MAX_SAFE_INTEGER : Number(hard);
+}
+
+/** Returns a read-only descriptor of an unlinked file with this content. */
+export function openUnnamed(path: string, content: string | Uint8Array): number {
+  try {
+    writeFileSync(path, content, { mode: 0o600 });
+    return openSync(path, constants.O_RDONLY);
+  } finally {
+    // On a full disk the file may exist although the write failed.
+    orNull(() => unlinkSync(path));
+  }
 }

@@ -17,28 +17,8 @@ import type { OpenResponses } from '../http/open-responses.ts';
 import type { RateCounter } from '../http/rate-limits.ts';
 import type { Refusal, ResolvedTask } from '../routing/types.ts';
 import type { Authorizers } from './authorizers/authorizers.ts';
-import type { SigningKey } from './authorizers/key-set.ts';
-import type { KeySource } from './authorizers/signing-keys.ts';
 import type { Retries } from './lambda/retry-guard.ts';
-import type { Host } from './urls/host.ts';
-
-/**
- * Questions to the daemon, with plain data in and out. A gateway caches each successful answer until the cluster
- * state changes, and for 30 s at most. Lookups of the state fail with UNAVAILABLE once the lease for `calls` has ended.
- */
-export interface Lookups {
-  /** See `Invoker.resolve`. */
-  function(reference: string, tenant: string): Promise<Answer<ResolvedTask>>;
-  /** Describes what the function URL listener serves under a name, in lower case and without a port. */
-  host(hostName: string): Promise<Answer<Host>>;
-  /** See `SigningKeys.find`. */
-  signingKeys(source: KeySource, kid: string): Promise<Answer<readonly SigningKey[]>>;
-}
-
-export type LookUp = <Name extends keyof Lookups>(
-  name: Name,
-  ...query: Parameters<Lookups[Name]>
-) => ReturnType<Lookups[Name]>;
+import type { LookUp } from './lookups.ts';
 
 /** Who pays for a piece of work. */
 export interface Payer {

@@ -18,6 +18,7 @@ import {
   STREAM_VARIABLES,
   type StreamFrameKind,
 } from '../../code/runtimes/protocol.ts';
+import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
 import {
   type Fault,
   faultOf,
@@ -25,9 +26,8 @@ import {
   invalidFunction,
   logFlood,
   timedOut,
-} from '../../worker/handlers/faults.ts';
-import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
-import type { Exchange } from '../../worker/handlers/session.ts';
+} from '../../worker/process/faults.ts';
+import type { Exchange } from '../../worker/process/session.ts';
 import { CallLog, MAX_LOG_BYTES } from './call-log.ts';
 import { HandlerStream } from './handler-stream.ts';
 import type { LogChunk } from './types.ts';

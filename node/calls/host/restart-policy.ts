@@ -1,6 +1,6 @@
 /** Decides when a function may start its next process after a crash or a load failure. */
 import { backOff } from '../../base/lib/back-off.ts';
-import type { Fault } from '../../worker/handlers/faults.ts';
+import type { Fault } from '../../worker/process/faults.ts';
 
 /**
  * This many consecutive crashed processes are replaced without backoff, so that one bad event does not delay the next

@@ -10,15 +10,15 @@ import { type CallResult, notStarted, STREAMED_VALUE } from '../../../protocols/
 import { afterUnpaused } from '../../base/lib/paused-time.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { Pace } from '../../base/lib/turns.ts';
+import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
 import {
   type Fault,
   faultOf,
   serverDisconnected,
   serverFailed,
   timedOut,
-} from '../../worker/handlers/faults.ts';
-import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
-import type { ResponseListener, ServerConnection, ServerPort } from '../../worker/handlers/process-port.ts';
+} from '../../worker/process/faults.ts';
+import type { ResponseListener, ServerConnection, ServerPort } from '../../worker/process/process-port.ts';
 import { type CallContext, type CallProcess, isColdStart } from './direct-call.ts';
 import { CANCEL_GRACE_MS } from './handler-stream.ts';
 

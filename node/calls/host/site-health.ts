@@ -4,7 +4,7 @@
  */
 import type { SiteCondition } from '../../../protocols/schema/budget.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import type { Fault } from '../../worker/handlers/faults.ts';
+import type { Fault } from '../../worker/process/faults.ts';
 
 /** Failures in a row count once they are this unlikely at the function's usual failure rate. */
 const CHANCE = 1e-6;

@@ -8,6 +8,8 @@ import { isServer } from '../../../protocols/schema/function.ts';
 import { LOG_TAIL_BYTES } from '../../../protocols/schema/invocation.ts';
 import { afterUnpaused } from '../../base/lib/paused-time.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import type { HandlerProcess, Owner, ProcessPlacement } from '../../worker/handlers/handler-process.ts';
+import type { ProcessPool } from '../../worker/handlers/process-pool.ts';
 import {
   describeWorkerEnd,
   EVICTED,
@@ -16,9 +18,7 @@ import {
   initTimedOut,
   listenTimedOut,
   logFlood,
-} from '../../worker/handlers/faults.ts';
-import type { HandlerProcess, Owner, ProcessPlacement } from '../../worker/handlers/handler-process.ts';
-import type { ProcessPool } from '../../worker/handlers/process-pool.ts';
+} from '../../worker/process/faults.ts';
 import { processTypeOf } from '../../worker/workload.ts';
 import { CallLog, MAX_LOG_BYTES } from './call-log.ts';
 import { initFaultOf } from './direct-call.ts';

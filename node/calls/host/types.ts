@@ -6,9 +6,9 @@ import type { LogEntry } from '../../../protocols/schema/function-activity.ts';
 import type { Call, CallCache, CallResult, FinishedCache } from '../../../protocols/schema/invocation.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import type { Fault } from '../../worker/handlers/faults.ts';
 import type { Activity, PipeUser, ProcessBorrower } from '../../worker/handlers/handler-process.ts';
-import type { PipeReference, ServerAddress } from '../../worker/handlers/process-port.ts';
+import type { Fault } from '../../worker/process/faults.ts';
+import type { PipeReference, ServerAddress } from '../../worker/process/process-port.ts';
 import type { SampledProcess } from './sampling/measurement.ts';
 
 export type { LoanEnd } from '../../worker/handlers/handler-process.ts';

@@ -2,6 +2,7 @@
  * Stores the logs and statistics of direct calls on this node's disk. Records are queued here, and `Writer` writes
  * them.
  */
+
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
@@ -23,8 +24,8 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import { keyOfFunction } from '../../cluster/state/task-versions.ts';
 import type { LogWriter } from '../host/types.ts';
 import { countCall, emptyInterval } from '../routing/call-interval.ts';
-import { CallStats } from '../routing/call-stats.ts';
-import type { CallHistory, DroppedLogs, FinishedCall } from '../routing/types.ts';
+import { type CallHistory, CallStats } from '../routing/call-stats.ts';
+import type { DroppedLogs, FinishedCall } from '../routing/types.ts';
 import { Catalog } from './catalog.ts';
 import { FunctionFiles } from './function-files.ts';
 import type { OtlpLogs } from './otlp-logs.ts';

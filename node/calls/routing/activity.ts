@@ -1,4 +1,5 @@
 /** Collects logs, statistics and instance lists from all members. This works without a master. */
+
 import pMap from 'p-map';
 import type { CallOverview, InstanceList, ListedInstance } from '../../../protocols/schema/call-overview.ts';
 import { supports } from '../../../protocols/schema/features.ts';
@@ -14,7 +15,7 @@ import type { Member } from '../../../protocols/schema/member.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Clock } from '../../base/lib/ports.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { keyOfFunction } from '../../cluster/state/task-versions.ts';
@@ -25,7 +26,15 @@ import { summarize } from './call-stats.ts';
 import { summarizeTimings, sumTimings } from './latency-split.ts';
 import { combineLogs, cursorKey, NOT_STORED, parseCursor, sumGaps } from './log-pages.ts';
 import { sumRefusals } from './refusal-log.ts';
-import type { LogQuery, ResolvedTask, TimeRange } from './types.ts';
+import type {
+  DroppedLogs,
+  FinishedCall,
+  Invoker,
+  Leases,
+  LogQuery,
+  ResolvedTask,
+  TimeRange,
+} from './types.ts';
 
 const TIMEOUT_MS = 2_000;
 /** The timeout for statistics of a time range, which nodes read from disk. */
@@ -243,4 +252,12 @@ export class ClusterActivity {
       { concurrency: PARALLEL_REQUESTS },
     );
   }
+}
+
+export interface DirectInvocations extends Invoker {
+  readonly lease: Leases;
+  readonly activity: ClusterActivity;
+  readonly droppedLogs?: DroppedLogs | undefined;
+
+  onCall(listener: (call: FinishedCall) => void): Cancel;
 }

@@ -2,8 +2,10 @@
  * Counts and latencies of the calls that this node received from clients. The statistics are stored in intervals that
  * can be summed across nodes. Pure.
  */
+
 import { LRUCache } from 'lru-cache';
 import type { NodeOverview } from '../../../protocols/schema/call-overview.ts';
+import type { LogSelection, NodeLog, StatsRange } from '../../../protocols/schema/function-activity.ts';
 import {
   type CallInterval,
   type CallSummary,
@@ -16,6 +18,7 @@ import {
 import type { Task } from '../../../protocols/schema/task.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { type FunctionKey, keyOfFunction } from '../../cluster/state/task-versions.ts';
+import type { LogWriter } from '../host/types.ts';
 import { sumByInterval, sumCounts, sumGuarantees } from './call-counts.ts';
 import {
   addInterval,
@@ -27,7 +30,7 @@ import {
   toCallInterval,
   totalsOf,
 } from './call-interval.ts';
-import type { FinishedCall } from './types.ts';
+import type { DroppedLogs, FinishedCall } from './types.ts';
 
 /** The maximum number of functions whose recent statistics a node keeps in memory. */
 export const MAX_FUNCTIONS = 1024;
@@ -166,4 +169,20 @@ export function summarize(intervals: readonly CallInterval[]): CallSummary {
     p95Ms: percentile(0.95),
     p99Ms: percentile(0.99),
   };
+}
+
+/** This node's stored logs and statistics. Recording never blocks. Queries for an unknown task return no data. */
+export interface CallHistory {
+  /**
+   * The statistics of the last 15 minutes, including calls before a restart. The caller adds new calls to these
+   * statistics.
+   */
+  readonly recent: CallStats;
+  readonly dropped: DroppedLogs;
+  writerFor(task: Task): LogWriter;
+  record(call: FinishedCall, nowMs: number): void;
+  /** Brings `recent` up to date with the functions that still exist after a restart or a snapshot. */
+  confirm(): void;
+  logs(task: Task | undefined, selection: LogSelection): Promise<NodeLog>;
+  stats(task: Task | undefined, range: StatsRange, only?: readonly string[]): Promise<NodeStats>;
 }

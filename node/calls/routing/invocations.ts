@@ -27,8 +27,8 @@ import { FunctionHost, type HostDependencies, type HostedProcesses } from '../ho
 import type { CallMaster } from '../host/placed-site.ts';
 import type { SiteSet } from '../host/site-set.ts';
 import type { RoutedCall } from '../host/types.ts';
-import { ClusterActivity } from './activity.ts';
-import { CallStats } from './call-stats.ts';
+import { ClusterActivity, type DirectInvocations } from './activity.ts';
+import { type CallHistory, CallStats } from './call-stats.ts';
 import { GatewayCalls } from './gateway-calls.ts';
 import { HostedWork } from './hosted-work.ts';
 import { Lease, type LeaseDependencies, type LeaseOptions, NEWS_WAIT_MS, POLL_MS } from './lease.ts';
@@ -39,14 +39,7 @@ import { RefusalLog } from './refusal-log.ts';
 import { Relays } from './relays.ts';
 import { onlyWorkers, Resolver } from './resolver.ts';
 import { Router, type RouterDependencies } from './router.ts';
-import type {
-  CallHistory,
-  DirectInvocations,
-  DroppedLogs,
-  FinishedCall,
-  Refusal,
-  ResolvedTask,
-} from './types.ts';
+import type { DroppedLogs, FinishedCall, Refusal, ResolvedTask } from './types.ts';
 import { UsableBlocks, type UsableBlocksDependencies } from './usable-blocks.ts';
 
 const PRELOAD = { waitMs: 1_000, pollMs: 5 };

@@ -13,10 +13,9 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import { keyOfFunction } from '../../cluster/state/task-versions.ts';
 import { incarnationOf } from '../../cluster/state/tenants.ts';
 import type { HostedProcesses } from '../host/host.ts';
-import type { CallStats } from './call-stats.ts';
+import type { CallHistory, CallStats } from './call-stats.ts';
 import { withUsage } from './instance-usage.ts';
 import type { RefusalLog } from './refusal-log.ts';
-import type { CallHistory } from './types.ts';
 
 export type ActivityRequest = Extract<
   ControlRequest,

@@ -1,17 +1,7 @@
 /** The types for invoking functions directly, and for querying their logs and statistics. */
-import type {
-  LogSelection,
-  NodeLog,
-  NodeStats,
-  StatsRange,
-} from '../../../protocols/schema/function-activity.ts';
 import type { Call, ExecutedCall } from '../../../protocols/schema/invocation.ts';
 import type { Answer, ApiFailure } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import type { Cancel } from '../../base/lib/ports.ts';
-import type { LogWriter } from '../host/types.ts';
-import type { ClusterActivity } from './activity.ts';
-import type { CallStats } from './call-stats.ts';
 
 /** The versions that NAME@VERSION or NAME@ALIAS resolves to. */
 export interface Selection {
@@ -84,22 +74,6 @@ export interface CallGroup
 /** The number of log records that this node has dropped since startup, by cause. */
 export type DroppedLogs = Readonly<Record<'overload' | 'disk' | 'export', number>>;
 
-/** This node's stored logs and statistics. Recording never blocks. Queries for an unknown task return no data. */
-export interface CallHistory {
-  /**
-   * The statistics of the last 15 minutes, including calls before a restart. The caller adds new calls to these
-   * statistics.
-   */
-  readonly recent: CallStats;
-  readonly dropped: DroppedLogs;
-  writerFor(task: Task): LogWriter;
-  record(call: FinishedCall, nowMs: number): void;
-  /** Brings `recent` up to date with the functions that still exist after a restart or a snapshot. */
-  confirm(): void;
-  logs(task: Task | undefined, selection: LogSelection): Promise<NodeLog>;
-  stats(task: Task | undefined, range: StatsRange, only?: readonly string[]): Promise<NodeStats>;
-}
-
 export interface TimeRange {
   readonly sinceMs?: number;
   /** The end of the time range, exclusive. */
@@ -114,14 +88,6 @@ export interface LogQuery extends TimeRange {
   readonly cursor?: string | undefined;
   /** A request id, or a prefix of the id. */
   readonly requestId?: string | undefined;
-}
-
-export interface DirectInvocations extends Invoker {
-  readonly lease: Leases;
-  readonly activity: ClusterActivity;
-  readonly droppedLogs?: DroppedLogs | undefined;
-
-  onCall(listener: (call: FinishedCall) => void): Cancel;
 }
 
 /** A request to a function's URL or route that was not admitted, or that a handler's return value failed. */

@@ -28,18 +28,12 @@
  * its log, the voters that it knew before. It keeps trusting them until its log reaches a configuration that includes
  * the node itself, because the configurations that it replays before that may name no surviving voter.
  */
+
 import { isMember, isVoter } from './configuration.ts';
-import type { CoreState } from './core-state.ts';
+import type { CoreState, ReportedVoters } from './core-state.ts';
 import type { Message, MessageOf } from './messages.ts';
 import type { ViolationKind } from './protocol-violations.ts';
 import type { Configuration, NodeId } from './types.ts';
-
-/** A configuration's voters and log position. Positions are ordered by term, then by index. */
-export interface ReportedVoters {
-  readonly index: number;
-  readonly term: number;
-  readonly voters: readonly NodeId[];
-}
 
 /**
  * How many terms past its demotion a former voter's response may raise this node's term. The former voter may have

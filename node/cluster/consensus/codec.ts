@@ -3,11 +3,12 @@
  * bypasses the schema library. The protocol id (`/fsched/link/1.0.0`) versions the messages, and the on-disk log
  * format (`level-log-store.ts`) versions entries and hard state. Decoding never throws; it returns an error value.
  */
+
 import { isValid } from '../../../protocols/schema/check.ts';
 import { MAX_MEMBERS, NodeId as NodeIdSchema } from '../../../protocols/schema/fields.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { ByteReader, ByteWriter, MalformedError } from './byte-buffer.ts';
-import type { LostLog } from './lost-log.ts';
+import type { LostLog } from './core-state.ts';
 import type { Message } from './messages.ts';
 import type { Checkpoint, Entry, HardState, NodeId } from './types.ts';
 

@@ -2,16 +2,13 @@
  * The core's state and its primitive mutations. The Raft rules that use them are in `roles.ts`, `elections.ts`,
  * `replication.ts`, `following.ts` and `proposals.ts`.
  */
-import type { ReportedVoters } from './admission.ts';
 import { ConfigurationHistory, ORIGIN } from './configuration.ts';
 import { Durability } from './durability.ts';
 import { ConsensusError } from './errors.ts';
 import { entryBytes, RaftLog } from './log.ts';
-import type { LostLog } from './lost-log.ts';
 import type { Behind, Effects, Message, MessageBody, Outgoing, Persist, Proposed } from './messages.ts';
 import type { Progress } from './progress.ts';
 import type { DroppedMessage, ViolationKind } from './protocol-violations.ts';
-import type { Transfer } from './transfer.ts';
 import type { Checkpoint, Entry, HardState, NodeId } from './types.ts';
 
 export interface CoreOptions {
@@ -247,4 +244,29 @@ function needsDurability(message: Message): boolean {
     default:
       return false;
   }
+}
+
+/** A configuration's voters and log position. Positions are ordered by term, then by index. */
+export interface ReportedVoters {
+  readonly index: number;
+  readonly term: number;
+  readonly voters: readonly NodeId[];
+}
+
+export interface LostLog {
+  /** The last term in which the node voted or acknowledged entries. */
+  readonly term: number;
+  /** An upper bound on the indexes that the node acknowledged in `term`. */
+  readonly index: number;
+  /** The nodes to trust if the remaining log names no voters. */
+  readonly voters: readonly NodeId[];
+}
+
+/** The leader's state for a transfer in progress. */
+export interface Transfer {
+  readonly to: NodeId;
+  /** The tick at which the transfer began. */
+  readonly since: number;
+  /** Whether `to` was told to campaign. */
+  readonly sentTimeoutNow: boolean;
 }

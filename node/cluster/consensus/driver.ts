@@ -24,7 +24,7 @@ import {
 } from './protocol-violations.ts';
 import { ReadIndexQueue } from './read-index-queue.ts';
 import { Replica } from './replica.ts';
-import { type FetchChunk, type SnapshotChunk, Snapshotter } from './snapshotter.ts';
+import { type FetchChunk, Snapshotter } from './snapshotter.ts';
 import { emptyStatus, inactiveStatus, type StatusHead, sameHead } from './status-view.ts';
 import { isPlausibleTerm, withPlausibleTerm } from './terms.ts';
 import { Ticker } from './ticker.ts';
@@ -38,6 +38,7 @@ import type {
   Handover,
   NodeId,
   ProposalFailure,
+  SnapshotChunk,
   StateMachine,
   TransferFailure,
 } from './types.ts';

@@ -2,7 +2,8 @@
  * Storage for the log, the hard state and a few per-node values, such as the cluster's identity. `level-log-store.ts`
  * implements it on disk, and `test/support/memory-log-store.ts` in memory with injectable crashes.
  */
-import type { Checkpoint, Entry, HardState } from './types.ts';
+
+import type { Checkpoint, Entry, HardState, Snapshot } from './types.ts';
 
 export interface StoredLog {
   readonly hardState: HardState;
@@ -12,13 +13,6 @@ export interface StoredLog {
   readonly entries: readonly Entry[];
   /** The snapshot, taken at `base` or later; null if the log was never compacted. */
   readonly image: Snapshot | null;
-}
-
-/** A stored snapshot of the state after entry `at`. */
-export interface Snapshot {
-  readonly at: Checkpoint;
-  readonly chunks: number;
-  readonly bytes: number;
 }
 
 export interface LogWrite {

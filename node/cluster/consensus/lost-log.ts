@@ -4,16 +4,6 @@
  * (Raft, section 5.4.1). The node therefore abstains from elections until a leader has sent it those entries again.
  */
 import type { CoreState } from './core-state.ts';
-import type { NodeId } from './types.ts';
-
-export interface LostLog {
-  /** The last term in which the node voted or acknowledged entries. */
-  readonly term: number;
-  /** An upper bound on the indexes that the node acknowledged in `term`. */
-  readonly index: number;
-  /** The nodes to trust if the remaining log names no voters. */
-  readonly voters: readonly NodeId[];
-}
 
 /**
  * Ends the abstention once the log is restored. Call whenever the durable index advances. A leader's entries follow

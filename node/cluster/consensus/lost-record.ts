@@ -1,8 +1,9 @@
 /** Persists the record of how far a damaged log had been acknowledged (`lost-log.ts`). */
+
 import { MalformedError } from './byte-buffer.ts';
 import { decodeLost, encodeLost } from './codec.ts';
+import type { LostLog } from './core-state.ts';
 import { type LogStore, LogStoreError } from './log-store.ts';
-import type { LostLog } from './lost-log.ts';
 
 const NAME = 'lost';
 

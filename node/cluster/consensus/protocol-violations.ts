@@ -2,7 +2,7 @@
  * Protocol violations by other members. The offending frame is dropped and reported to the operator, with no other
  * effect. A misbehaving peer must never terminate this process.
  */
-import type { NodeId } from './types.ts';
+import type { NodeId } from '../../../protocols/schema/fields.ts';
 
 /**
  * The kinds of violation. `says` is the message text that follows the peer's name. A correct member can briefly cause

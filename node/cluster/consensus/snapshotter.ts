@@ -3,18 +3,14 @@
  * entries continue to be applied. It then replaces the log's prefix, except for a tail retained for followers that lag
  * slightly. A follower that lags further fetches another member's snapshot.
  */
+
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { RaftCore } from './core.ts';
 import { entryBytes } from './log.ts';
-import { type LogStore, LogStoreError, type Snapshot } from './log-store.ts';
+import { type LogStore, LogStoreError } from './log-store.ts';
 import type { Behind } from './messages.ts';
-import type { Checkpoint, Entry, NodeId, StateMachine } from './types.ts';
-
-/** One snapshot chunk, as sent over the wire. */
-export interface SnapshotChunk extends Snapshot {
-  readonly chunk: Uint8Array;
-}
+import type { Checkpoint, Entry, NodeId, Snapshot, SnapshotChunk, StateMachine } from './types.ts';
 
 /** Resolves to null if the member does not have that chunk. A null `index` selects its newest snapshot. */
 export type FetchChunk = (

@@ -13,15 +13,6 @@ import type { Refusal } from './messages.ts';
 import { isStalled } from './roles.ts';
 import type { ConsensusStatus, NodeId } from './types.ts';
 
-/** The leader's state for a transfer in progress. */
-export interface Transfer {
-  readonly to: NodeId;
-  /** The tick at which the transfer began. */
-  readonly since: number;
-  /** Whether `to` was told to campaign. */
-  readonly sentTimeoutNow: boolean;
-}
-
 export function beginTransfer(s: CoreState, to: NodeId): void {
   const refusal = transferRefusal(s, to);
   if (refusal === null) s.transfer = { to, since: s.now, sentTimeoutNow: false };

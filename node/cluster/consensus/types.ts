@@ -13,7 +13,6 @@
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { PeerViolation } from './protocol-violations.ts';
-import type { SnapshotChunk } from './snapshotter.ts';
 
 /** A libp2p peer id in its text form. */
 export type NodeId = string;
@@ -178,4 +177,16 @@ export interface Consensus<Result> extends AsyncDisposable {
    * add it as a learner.
    */
   reset(): Promise<void>;
+}
+
+/** One snapshot chunk, as sent over the wire. */
+export interface SnapshotChunk extends Snapshot {
+  readonly chunk: Uint8Array;
+}
+
+/** A stored snapshot of the state after entry `at`. */
+export interface Snapshot {
+  readonly at: Checkpoint;
+  readonly chunks: number;
+  readonly bytes: number;
 }

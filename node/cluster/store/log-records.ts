@@ -4,6 +4,7 @@
  * Each entry's checksum is chained to that of the previous entry. This detects an entry that is missing, is left over
  * from an earlier write at the same index, or differs from the other members' copies.
  */
+
 import { crc32 } from 'node:zlib';
 import { ByteReader, ByteWriter, MalformedError } from '../consensus/byte-buffer.ts';
 import {
@@ -14,8 +15,7 @@ import {
   encodeEntry,
   encodeHardState,
 } from '../consensus/codec.ts';
-import type { Snapshot } from '../consensus/log-store.ts';
-import type { Checkpoint, Entry, HardState } from '../consensus/types.ts';
+import type { Checkpoint, Entry, HardState, Snapshot } from '../consensus/types.ts';
 
 const CHECK_BYTES = 4;
 

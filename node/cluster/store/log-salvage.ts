@@ -9,8 +9,8 @@ import { Level } from 'level';
 import { orNull } from '../../base/lib/or-null.ts';
 import { MalformedError } from '../consensus/byte-buffer.ts';
 import { ORIGIN } from '../consensus/configuration.ts';
-import { LogStoreError, type Snapshot } from '../consensus/log-store.ts';
-import type { HardState, NodeId } from '../consensus/types.ts';
+import { LogStoreError } from '../consensus/log-store.ts';
+import type { HardState, NodeId, Snapshot } from '../consensus/types.ts';
 import { openLevelLogStore } from './level-log-store.ts';
 import { damaged, openFailure } from './log-errors.ts';
 import {

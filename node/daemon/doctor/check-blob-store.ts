@@ -1,9 +1,10 @@
 /** Checks that the `--blob-store` bucket is accessible with the credentials of this process. */
+
 import { QUORUM } from '../../../protocols/schema/blob-storage.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { systemRandom } from '../../base/os/adapters.ts';
 import { Bucket } from '../../cluster/store/blobs/bucket.ts';
-import { connectS3 } from '../../cluster/store/blobs/object-store.ts';
+import { connectS3 } from '../../cluster/store/blobs/connect-s3.ts';
 import { BucketCounters } from '../../cluster/store/blobs/statistics.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { SILENT } from './check-isolation.ts';

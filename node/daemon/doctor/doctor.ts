@@ -12,7 +12,7 @@ import { describeUnusedWays } from '../../llc/partitions/leftovers.ts';
 import { detectResctrl } from '../../llc/resctrl/detect.ts';
 import { RealResctrl } from '../../llc/resctrl/real.ts';
 import { resolveProgram } from '../../worker/command.ts';
-import { detectExecChain } from '../../worker/exec/spawn/exec-chain.ts';
+import { detectExecChain } from '../../worker/isolation/exec-chain.ts';
 import type { LauncherClient } from '../../worker/launcher/launcher-client.ts';
 import { openLauncher } from '../../worker/launcher/open-launcher.ts';
 import { findValgrind } from '../../worker/profilers/valgrind.ts';

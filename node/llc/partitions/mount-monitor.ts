@@ -10,6 +10,7 @@ import { readIfThere } from '../resctrl/port.ts';
 import { readResctrlTopology } from '../resctrl/resctrl-topology.ts';
 import type { Topology } from '../types.ts';
 import { Mount, type MountParts } from './mount.ts';
+import { redistribute } from './rebalance.ts';
 
 export interface MountMonitorOptions extends Pick<MountParts, 'reserveWays' | 'limits' | 'runBandwidth'> {
   readonly emulated: boolean;
@@ -131,7 +132,14 @@ export class MountMonitor {
             `resctrl has ${ways} ways, more than this node detected at startup: restart it`,
           );
         const parts = { fs, logger, topology: read.value, names, note, runBandwidth, functions };
-        const mount = await Mount.open({ ...parts, threadsOf, listFamilies, limits, reserveWays });
+        const mount = await Mount.open({
+          ...parts,
+          threadsOf,
+          listFamilies,
+          limits,
+          reserveWays,
+          redistribute,
+        });
         this.#phase = { name: 'holding', mount };
         const fields = { domains: read.value.domains.length, ways };
         logger.info(fields, `cache partitions are ${emulated ? 'emulated' : 'enforced'}`);

@@ -22,10 +22,10 @@ import { ResctrlError, type ResctrlFs } from '../resctrl/port.ts';
 import type { ResctrlTopology } from '../resctrl/resctrl-topology.ts';
 import { enforceableLimits, OwnGroups, type OwnGroupsParts } from './groups.ts';
 import { type HeldLease, updateMasks } from './held-lease.ts';
-import { distributeSpare, unconfine } from './rebalance.ts';
 import { unenforced } from './types.ts';
 
 export interface MountParts extends Pick<OwnGroupsParts, 'runBandwidth'> {
+  readonly redistribute: (mount: Mount, domain: number) => Promise<void>;
   readonly fs: ResctrlFs;
   readonly logger: Logger;
   readonly topology: ResctrlTopology;
@@ -150,8 +150,7 @@ export class Mount {
   async rebalance(domain: number): Promise<void> {
     // If this node has no leases, let the other fsched node on this machine manage the root group.
     if (this.unowned.hasSiblingNode && this.leaseById.size === 0) return;
-    await unconfine(this, domain);
-    await distributeSpare(this, domain);
+    await this.parts.redistribute(this, domain);
   }
 
   /** Removes all of this node's groups and restores the root group's mask. */

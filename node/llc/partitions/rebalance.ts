@@ -63,3 +63,8 @@ async function widen(mount: Mount, lease: HeldLease, wide: Span | null): Promise
     mount.parts.logger.warn({ err: error, group: lease.group }, 'a run gets no spare ways');
   }
 }
+
+export async function redistribute(mount: Mount, id: number): Promise<void> {
+  await unconfine(mount, id);
+  await distributeSpare(mount, id);
+}

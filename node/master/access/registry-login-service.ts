@@ -1,4 +1,5 @@
 /** Stores each tenant's registry credentials, encrypted like secrets. */
+
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import {
   type LoginKey,
@@ -12,7 +13,7 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { type SecretService, STALE_KEY } from './secret-service.ts';
-import { isTenant, unknownTenant } from './tenant-service.ts';
+import { isTenant, unknownTenant } from './tenants.ts';
 
 export interface LoginReader {
   readonly stateStore: Pick<StateStore, 'registryLogins'>;

@@ -10,11 +10,11 @@ import {
   tenantOf,
 } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { dayOf, incarnationOf } from '../../cluster/state/tenants.ts';
+import { dayOf } from '../../cluster/state/tenants.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
-import { storedBytes } from '../files/storage-quota.ts';
 import { unavailable } from '../propose.ts';
-import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
+import { storedBytes } from './storage-quota.ts';
+import { isTenant, unknownTenant } from './tenants.ts';
 
 /** A tenant and its usage, including that of its sub-tenants. */
 export interface TenantView {
@@ -34,7 +34,9 @@ export interface TenantView {
 export const MAX_TENANTS = 1_000;
 
 export interface TenantServiceDependencies extends ServiceDependencies {
-  readonly scheduler: Pick<SchedulingLoop, 'usageOf'>;
+  readonly scheduler: {
+    usageOf(tenant: string): Pick<TenantView, 'running' | 'ways' | 'queued' | 'wayMsToday'>;
+  };
 }
 
 export class TenantService {
@@ -161,20 +163,4 @@ function hasLeftovers(stateStore: StateStore, name: string): boolean {
   const specs = [...stateStore.runs(), ...stateStore.pinnedRuns()].map(({ spec }) => spec);
   const rows = [...specs, ...stateStore.archive.segments, ...stateStore.tasks(), ...stateStore.files.all()];
   return rows.some((row) => isWithin(tenantOf(row), name));
-}
-
-/** The default tenant always exists. */
-export const isTenant = ({ tenants }: Pick<StateStore, 'tenants'>, name: string): boolean =>
-  name === DEFAULT_TENANT || tenants.get(name) !== undefined;
-
-export const unknownTenant = (name: string): Answer<never> =>
-  fail({ code: 'NOT_FOUND', message: `there is no tenant ${name}; GET /tenants lists them` });
-
-/**
- * Returns a check of whether the tenant has been deleted since this call, even if its name is in use again. Work that
- * lasts as long as a client or a registry likes must check it before writing.
- */
-export function watchDeletion({ tenants }: Pick<StateStore, 'tenants'>, name: string): () => boolean {
-  const incarnation = incarnationOf(tenants, name);
-  return () => incarnationOf(tenants, name) !== incarnation;
 }

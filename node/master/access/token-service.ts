@@ -1,4 +1,5 @@
 /** Creates, rotates and revokes tokens. A token's text is returned once to the caller, and is never stored. */
+
 import { type AccessKey, issueAccessKey } from '../../../protocols/proof/access-keys.ts';
 import { apiTokenHash, joinKey, tokenId } from '../../../protocols/proof/token-keys.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
@@ -12,7 +13,7 @@ import type { TokenFault } from '../../cluster/state/types.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
 import { unavailable } from '../propose.ts';
 import type { TokenRequest } from '../requests.ts';
-import { isTenant, unknownTenant } from './tenant-service.ts';
+import { isTenant, unknownTenant } from './tenants.ts';
 
 /** The maximum number of valid tokens of each kind. Reaching it suggests a program that never revokes its tokens. */
 export const MAX_LIVE_TOKENS = 1_000;

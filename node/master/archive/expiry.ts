@@ -11,7 +11,7 @@ import { lineageOf, type TenantRetention } from '../../../protocols/schema/tenan
 import { hashOf, unpackHashes } from '../../cluster/state/hash-list.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { hashIds, retainedBytes } from '../../cluster/store/history/segment.ts';
-import type { RetentionOptions } from '../runs/retention.ts';
+import type { RetentionOptions } from './retention.ts';
 import type { Edit } from './writer.ts';
 
 export interface ExpiryOptions extends RetentionOptions {

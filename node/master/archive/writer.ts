@@ -18,7 +18,7 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import { asUnavailable, expiredRun } from '../../cluster/store/history/lookup.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import { describeSegment, encodeSegment } from '../../cluster/store/history/segment.ts';
-import type { InputRequest } from '../files/run-inputs.ts';
+import type { InputRequest } from '../inputs/run-inputs.ts';
 import { type Propose, unavailable } from '../propose.ts';
 
 const PINS_AT_ONCE = 50;

@@ -16,7 +16,7 @@ import { Mutex } from '../../base/lib/mutex.ts';
 import { pause } from '../../base/lib/pause.ts';
 import { type ArrayView, bytesOf, rangeItem, specBytes } from '../../cluster/state/array-view.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
-import { isTenant, unknownTenant } from '../access/tenant-service.ts';
+import { isTenant, unknownTenant } from '../access/tenants.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { resolveFunction } from '../names.ts';
 import { unavailable } from '../propose.ts';

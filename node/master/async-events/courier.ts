@@ -16,10 +16,10 @@ import { eventSettingsOf, referenceOfOutlet } from '../../cluster/state/event-se
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import type { SecretService } from '../access/secret-service.ts';
+import { type EventStore, MAX_RECORD_BYTES } from '../runs/event-store.ts';
 import { resolveTenantKey } from '../runs/idempotency-keys.ts';
 import type { RunService } from '../runs/run-service.ts';
 import { variablesOf } from '../sources/credentials.ts';
-import { type EventStore, MAX_RECORD_BYTES } from './event-store.ts';
 import { deadLetterOf, messageOfJson, type Outcome, recordOf } from './records.ts';
 
 export interface CourierDependencies {

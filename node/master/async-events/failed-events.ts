@@ -12,10 +12,10 @@ import { countFailedIn, isFailedEventOf } from '../../cluster/store/history/fail
 import { asUnavailable } from '../../cluster/store/history/lookup.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import type { ArchiveWriter } from '../archive/writer.ts';
+import { replayKeyOf, replayOf } from '../runs/event-spec.ts';
+import type { EventStore } from '../runs/event-store.ts';
 import { resolveTenantKey } from '../runs/idempotency-keys.ts';
 import type { RunService } from '../runs/run-service.ts';
-import { replayKeyOf, replayOf } from './event-spec.ts';
-import type { EventStore } from './event-store.ts';
 
 /** The submissions that share a commit. Each may hold a large event in memory. */
 const CONCURRENCY = 32;

@@ -9,7 +9,7 @@ import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { changesFunctions } from '../../cluster/state/references.ts';
-import { isTenant } from '../access/tenant-service.ts';
+import { isTenant } from '../access/tenants.ts';
 import type { FunctionScalerDependencies } from './function-budget.ts';
 import { describeSickNodes } from './function-ejector.ts';
 import { type Contention, FunctionScaler } from './function-scaler.ts';

@@ -9,7 +9,7 @@ import type { ControlRequest, ControlResponse } from '../../../protocols/schema/
 import type { Cancel, Logger } from '../../base/lib/ports.ts';
 import { UsageBatch } from '../../calls/routing/usage-batch.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
-import { isTenant } from '../access/tenant-service.ts';
+import { isTenant } from '../access/tenants.ts';
 import type { Dispatcher } from '../runs/dispatcher.ts';
 import { Autoscaler, type AutoscalerDependencies } from './autoscaler.ts';
 import { CallEvidence, type CallEvidenceDependencies } from './call-evidence.ts';

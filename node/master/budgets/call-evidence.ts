@@ -8,7 +8,7 @@ import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { predictedSize } from '../functions/input-size.ts';
+import { predictedSize } from '../inputs/input-size.ts';
 import type { Propose } from '../propose.ts';
 
 export const BATCH_MS = 30_000;

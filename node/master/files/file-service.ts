@@ -1,15 +1,16 @@
 /** Uploaded input files and the output files of runs: quota, replication to a quorum, expiry and deletion. */
+
 import type { IngestFailure, WritableBlobStore } from '../../../protocols/blob/index.ts';
 import { type BlobRef, type StoredFile, UPLOAD_RETENTION_MS } from '../../../protocols/schema/files.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { isWithin, lineageOf } from '../../../protocols/schema/tenant.ts';
 import { type Cancel, certainMs } from '../../base/lib/ports.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
-import { isTenant, unknownTenant, watchDeletion } from '../access/tenant-service.ts';
+import { overQuota } from '../access/storage-quota.ts';
+import { isTenant, unknownTenant, watchDeletion } from '../access/tenants.ts';
 import type { ArchiveWriter } from '../archive/writer.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
 import { unavailable } from '../propose.ts';
-import { overQuota } from './storage-quota.ts';
 
 const EXPIRY_PERIOD_MS = 600_000;
 /** The number of uploads is limited, because every node holds a row for each upload in memory. */

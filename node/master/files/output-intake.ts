@@ -15,8 +15,8 @@ import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { UNREFERENCED_MS } from '../../cluster/store/blobs/backend.ts';
+import { isBelow } from '../inputs/run-inputs.ts';
 import type { FileService, FileServiceOptions } from './file-service.ts';
-import { isBelow } from './run-inputs.ts';
 
 /** A run fails once the transfer of its outputs has kept failing for this long, for example on a full disk. */
 const RETRY_FOR_MS = 120_000;

@@ -1,11 +1,12 @@
 /** The second step of a deployment: finds or builds the dependencies of the future version. */
+
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Dependencies } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { BuildOrder, BuildService } from './build-service.ts';
-import type { Draft } from './deploy-draft.ts';
+import type { Draft } from './draft-types.ts';
 import { platformsFor } from './platform-builds.ts';
 
 export interface DeployBuildDependencies extends ClusterState {

@@ -1,4 +1,5 @@
 /** The step of a deployment that runs its build command, unless the same inputs have been built before. */
+
 import { createHmac, randomUUID } from 'node:crypto';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
@@ -11,7 +12,7 @@ import { hashOf } from './build-products.ts';
 import type { BuildOrder, BuildService } from './build-service.ts';
 import { type BuildOptions, buildDependencies, type DeployBuildDependencies } from './deploy-build.ts';
 import { isNamed } from './deploy-changes.ts';
-import type { Draft, DraftDependencies } from './deploy-draft.ts';
+import type { Draft, DraftDependencies } from './draft-types.ts';
 import { platformsFor } from './platform-builds.ts';
 import { withBuiltCode } from './sketch-code.ts';
 

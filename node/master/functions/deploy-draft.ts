@@ -2,76 +2,35 @@
  * The first step of a deployment: works out the future version from a request, and validates it. It changes nothing.
  */
 
-import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
-import type { Dependencies } from '../../../protocols/schema/function.ts';
 import { isHostLabel } from '../../../protocols/schema/function-url.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { defaultRevision, hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { type Secret, variableOf } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Clock, Random } from '../../base/lib/ports.ts';
-import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
-import type { StateStore } from '../../cluster/state/state-store.ts';
-import type { SecretService } from '../access/secret-service.ts';
 import { destinationProblem } from '../async-events/check-destinations.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
-import { findUpload } from '../files/run-inputs.ts';
-import { inheritedLambdaMetadata } from '../lambda/versions.ts';
+import { findUpload } from '../inputs/run-inputs.ts';
 import {
   changesBuild,
   changesStart,
   checkSecrets,
   droppedSince,
+  inheritedLambdaMetadata,
   isNamed,
   keptSecrets,
   needlessRemovals,
   patchConfig,
   withoutShadowed,
 } from './deploy-changes.ts';
-import type { CodeDependencies, PendingBuild, RevisionFor } from './deploy-code.ts';
-import { type FoundImage, findImage, type ImageDependencies, imageFields } from './deploy-image.ts';
+import type { RevisionFor } from './deploy-code.ts';
+import { type FoundImage, findImage, imageFields } from './deploy-image.ts';
 import { impliedRevision, revisionWarnings, withRevision } from './deploy-revision.ts';
 import type { Code, DeployRequest, UpdateRequest, VersionRequest } from './deploy-types.ts';
-import type { Derived } from './derive-config.ts';
-import type { Inspection } from './inspect-bundle.ts';
+import type { Draft, DraftDependencies, Sketch } from './draft-types.ts';
 import { checkSettings } from './read-config.ts';
 import { serverSettingsProblem } from './server-settings.ts';
 import { sketchCode } from './sketch-code.ts';
-import type { TaskService } from './task-service.ts';
-
-export interface DraftDependencies extends CodeDependencies, ImageDependencies {
-  readonly stateStore: StateStore;
-  readonly statusCache: Pick<NodeStatusCache, 'get'>;
-  /** The nodes that accept runs. */
-  readonly nodes: () => readonly CapacityNotice[];
-  readonly tasks: Pick<TaskService, 'validate'>;
-  readonly secretService: Pick<SecretService, 'open'>;
-  readonly clock: Clock;
-  readonly random: Random;
-}
-
-export interface Sketch {
-  /** The future version, without its secrets and dependencies. */
-  readonly task: Task;
-  readonly secrets: readonly Secret[];
-  readonly declared: Inspection['declared'];
-  /** The dependencies of the version that an update starts from. */
-  readonly inherited: Dependencies | null;
-  readonly warnings: readonly string[];
-  /** An image that was resolved for this version. */
-  readonly newImage?: FoundImage;
-  /** Present if `task` still has the source as its code, and no handler. */
-  readonly pendingBuild?: PendingBuild | undefined;
-  /** Likely causes if the version does not start. */
-  readonly advice?: readonly string[];
-  readonly derived?: readonly Derived[];
-}
-
-export interface Draft extends Sketch {
-  readonly previous: Task | undefined;
-  readonly dropped: readonly string[];
-}
 
 const badRequest = (message: string) => fail({ code: 'BAD_REQUEST', message } as const);
 

@@ -32,10 +32,10 @@ import {
 } from '../../code/images/start.ts';
 import { splitCommand } from '../../worker/command.ts';
 import { type LoginReader, openLogin } from '../access/registry-login-service.ts';
-import { unknownTenant, watchDeletion } from '../access/tenant-service.ts';
+import { unknownTenant, watchDeletion } from '../access/tenants.ts';
 import type { FileService } from '../files/file-service.ts';
-import { findUpload } from '../files/run-inputs.ts';
-import { functionNameOf } from '../runs/submission.ts';
+import { findUpload } from '../inputs/run-inputs.ts';
+import { functionNameOf } from '../inputs/submission.ts';
 import type { Code } from './deploy-types.ts';
 import { type ImageKeeper, mainVariant, notPulled } from './image-keeper.ts';
 import { checkSettings } from './read-config.ts';

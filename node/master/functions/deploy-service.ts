@@ -13,16 +13,16 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { KeyedMutex } from '../../base/lib/mutex.ts';
 import { type FunctionKey, keyOfFunction } from '../../cluster/state/task-versions.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
-import { unknownTenant, watchDeletion } from '../access/tenant-service.ts';
+import { unknownTenant, watchDeletion } from '../access/tenants.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { findProfileSource } from '../profiling/carry-over.ts';
-import { urlChanges } from '../projects/access-changes.ts';
 import { unavailable } from '../propose.ts';
+import { urlChanges } from './access-changes.ts';
 import { type BuildOptions, buildDependencies } from './deploy-build.ts';
 import { haveSameCode } from './deploy-code.ts';
 import { buildCode, type CodeBuildDependencies } from './deploy-code-build.ts';
 import { type CommitDependencies, isUnchanged, OUTDATED, VersionCommitter } from './deploy-commit.ts';
-import { type Draft, draftVersion, openSecrets } from './deploy-draft.ts';
+import { draftVersion, openSecrets } from './deploy-draft.ts';
 import { admitImage } from './deploy-image.ts';
 import { ALL_COPIED, withLayerCopies } from './deploy-layers.ts';
 import { baseOf } from './deploy-revision.ts';
@@ -37,6 +37,7 @@ import type {
   WriteVersions,
 } from './deploy-types.ts';
 import { type Verdict, type VerificationDependencies, verifyVersion } from './deploy-verification.ts';
+import type { Draft } from './draft-types.ts';
 import type { ReleaseService, ReleaseServiceDependencies } from './release-service.ts';
 import { withAdvice } from './unused-builds.ts';
 

@@ -6,7 +6,6 @@ import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { CarryOver, ProfileSource } from '../profiling/carry-over.ts';
-import type { Derived } from './derive-config.ts';
 
 /** An uploaded bundle. */
 export interface Code {
@@ -123,4 +122,11 @@ export interface Deployed extends Findings {
   readonly isNew: boolean;
   /** The result of copying an earlier version's profiles; null if no earlier version has profiles to offer. */
   readonly carryOver: CarryOver | null;
+}
+
+/** A setting that no flag and no fsched.json gave, and the file that it follows from. */
+export interface Derived {
+  readonly setting: 'build' | 'serve' | 'release';
+  readonly value: string;
+  readonly source: string;
 }

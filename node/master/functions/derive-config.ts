@@ -1,18 +1,13 @@
 /** Completes the settings of a deployment with what its project declares, unless they or the code say what to run. */
+
 import { PROCFILE } from '../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { revisionHas } from '../../../protocols/schema/runtime-revision.ts';
 import type { BundleFiles } from '../../code/bundle/types.ts';
 import { type BuildPlan, planBuild, planProject } from '../../code/plans/plan.ts';
 import { Project } from '../../code/plans/project.ts';
+import type { Derived } from './deploy-types.ts';
 import type { Configured } from './procfile.ts';
-
-/** A setting that no flag and no fsched.json gave, and the file that it follows from. */
-export interface Derived {
-  readonly setting: 'build' | 'serve' | 'release';
-  readonly value: string;
-  readonly source: string;
-}
 
 function withPlan(
   { config, warnings, derived }: Configured,

@@ -1,4 +1,5 @@
 /** Stores and deletes custom domains and their grants. Names and patterns arrive normalised. */
+
 import {
   type Domain,
   type DomainGrant,
@@ -9,7 +10,7 @@ import {
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { isTenant, unknownTenant } from '../access/tenant-service.ts';
+import { isTenant, unknownTenant } from '../access/tenants.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
 import { resolveFunction, unknownName } from '../names.ts';
 import { type Propose, unavailable } from '../propose.ts';

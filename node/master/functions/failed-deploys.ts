@@ -11,8 +11,8 @@ import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { incarnationOf } from '../../cluster/state/tenants.ts';
-import { isTenant } from '../access/tenant-service.ts';
-import { functionNameOf } from '../runs/submission.ts';
+import { isTenant } from '../access/tenants.ts';
+import { functionNameOf } from '../inputs/submission.ts';
 import { OUTDATED } from './deploy-commit.ts';
 import { DeployService, type DeployServiceDependencies } from './deploy-service.ts';
 import type {

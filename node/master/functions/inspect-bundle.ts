@@ -18,7 +18,7 @@ import { KEPT_VERSION_FILE } from '../../code/runtimes/python/kept-packages.ts';
 import { LANGUAGES, RUNTIMES } from '../../code/runtimes/registry.ts';
 import { usualNameOf } from '../../code/runtimes/shebang.ts';
 import { splitCommand } from '../../worker/command.ts';
-import { commandFor, encodingProblem, functionNameOf } from '../runs/submission.ts';
+import { commandFor, encodingProblem, functionNameOf } from '../inputs/submission.ts';
 import type { Configured } from './procfile.ts';
 import { checkSettings, readConfig } from './read-config.ts';
 import { chooseRuntime, type RuntimeChoice } from './runtime-choice.ts';

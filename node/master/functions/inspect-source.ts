@@ -5,7 +5,7 @@ import { LANGUAGE_IDS, parseRuntimeName, type Runtime } from '../../../protocols
 import type { BundleFiles } from '../../code/bundle/types.ts';
 import { detectDependencies } from '../../code/environments/detect.ts';
 import { detectServer } from '../../code/runtimes/http/detect.ts';
-import { functionNameOf } from '../runs/submission.ts';
+import { functionNameOf } from '../inputs/submission.ts';
 import { type Inspection, type InspectOptions, inspectBundle } from './inspect-bundle.ts';
 import { checkSettings } from './read-config.ts';
 import { chooseRuntime } from './runtime-choice.ts';

@@ -7,7 +7,7 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import { MAX_PROCESS_TYPES } from '../../../protocols/schema/process-types.ts';
 import { revisionHas } from '../../../protocols/schema/runtime-revision.ts';
 import { decodeText } from '../../code/bundle/text.ts';
-import type { Derived } from './derive-config.ts';
+import type { Derived } from './deploy-types.ts';
 
 export interface Configured {
   readonly config: FunctionConfig;

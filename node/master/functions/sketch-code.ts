@@ -1,4 +1,5 @@
 /** Turns an inspected bundle into a future version, before and after its build command. */
+
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import { CODE_FILE, type CodeBuild } from '../../../protocols/schema/function.ts';
 import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
@@ -9,8 +10,8 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { inspectCode, type PendingBuild, type RevisionFor } from './deploy-code.ts';
-import type { Draft, DraftDependencies, Sketch } from './deploy-draft.ts';
 import type { Code } from './deploy-types.ts';
+import type { Draft, DraftDependencies, Sketch } from './draft-types.ts';
 import { admitChoice } from './runtime-choice.ts';
 import { layerWarnings } from './sandbox-warnings.ts';
 

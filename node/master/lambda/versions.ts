@@ -101,25 +101,6 @@ export function lambdaMetadataOf(
   };
 }
 
-/**
- * Returns the Lambda metadata that a version inherits when fsched derives it from another version. The new version
- * counts as published, and replaces no other version.
- * @param kept the secrets that the new version inherits unchanged. Only these stay visible as Lambda variables,
- * because Lambda's API must not show a secret that fsched has replaced.
- */
-export function inheritedLambdaMetadata(
-  { lambda }: Task,
-  changesHandler: boolean,
-  kept: readonly Pick<Secret, 'name'>[],
-): Pick<Task, 'lambda'> {
-  if (lambda === undefined) return {};
-  const { role, description, handler } = lambda;
-  const variables = lambda.variables.filter((each) => kept.some(({ name }) => variableOf(name) === each));
-  return {
-    lambda: { role, description, variables, ...(handler !== undefined && !changesHandler && { handler }) },
-  };
-}
-
 export const hasSourceHandler = ({ deployment }: Task): boolean =>
   deployment?.handler?.runtime === 'python' || deployment?.handler?.runtime === 'node';
 

@@ -23,7 +23,6 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { LlcGeometry } from '../../llc/geometry.ts';
 import { measuredGeometry, TRAITS } from '../../llc/profiler-traits.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
-import { halveRequest, type SizedBenchmark, sizeBenchmark } from '../functions/benchmark-sizes.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import type { BenchmarkRequest } from '../requests.ts';
 import { logTail } from '../runs/run-log-tail.ts';
@@ -31,6 +30,7 @@ import { findVisibleTask, type RunService, unknownTask } from '../runs/run-servi
 import type { DomainOffer } from '../scheduler/capacity/offers.ts';
 import { canRun } from '../scheduler/filters/platform.ts';
 import { programOf } from '../scheduler/filters/runtime.ts';
+import { halveRequest, type SizedBenchmark, sizeBenchmark } from './benchmark-sizes.ts';
 import { describeCensus, describeColdCalls, keepMeasured } from './profile-notes.ts';
 import {
   chooseHardwareProfiler,

@@ -7,7 +7,7 @@ import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { plural } from '../../base/lib/format.ts';
 import { singleQuoted } from '../../base/lib/shell-quote.ts';
-import { profilesFor } from '../functions/input-size.ts';
+import { profilesFor } from '../inputs/input-size.ts';
 import type { WayPlan } from '../sizing/way-planner.ts';
 import { curveFinding, measuredFinding, percent, type Verdict, verdictOf } from './findings.ts';
 import { adviseResources } from './resource-advice.ts';

@@ -2,7 +2,7 @@
 import { CONDITIONS } from '../../../protocols/schema/interference.ts';
 import type { ProfilerName, Task } from '../../../protocols/schema/task.ts';
 import { TRAITS } from '../../llc/profiler-traits.ts';
-import { outputsOf } from '../functions/function-call.ts';
+import { outputsOf } from '../inputs/function-call.ts';
 import type { BenchmarkRequest } from '../requests.ts';
 
 /** An execution under a cache profiler calls a handler at most this often. Any other execution calls it once. */

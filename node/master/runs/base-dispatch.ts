@@ -9,7 +9,7 @@ import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { openLogin } from '../access/registry-login-service.ts';
 import type { SecretService } from '../access/secret-service.ts';
-import { dispatchFields } from '../functions/function-call.ts';
+import { dispatchFields } from '../inputs/function-call.ts';
 import { isBestEffort } from '../scheduler/demand.ts';
 
 interface Dependencies {

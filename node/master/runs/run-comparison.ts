@@ -5,8 +5,8 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { hasParameters, hasSecrets } from '../../cluster/state/inputs.ts';
-import { type CallRequest, outputsOf } from '../functions/function-call.ts';
-import { sizeCall } from '../functions/input-size.ts';
+import { type CallRequest, outputsOf } from '../inputs/function-call.ts';
+import { sizeCall } from '../inputs/input-size.ts';
 import type { RunRequest } from '../requests.ts';
 import { slowdownLimit } from '../sizing/guarantee-needs.ts';
 

@@ -6,6 +6,7 @@ import type { NodeStatusCache } from '../../cluster/membership/node-status-cache
 import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { ApplyResult } from '../../cluster/state/types.ts';
+import { COMMON_INTERPRETERS } from '../inputs/submission.ts';
 import type { Propose } from '../propose.ts';
 import { OfferCache } from '../scheduler/capacity/offer-cache.ts';
 import { PendingPlacements } from '../scheduler/capacity/pending-placements.ts';
@@ -22,7 +23,6 @@ import { Demands } from './demands.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import { MeasuredUse } from './measured-use.ts';
 import { Pipeline } from './pipeline.ts';
-import { COMMON_INTERPRETERS } from './submission.ts';
 
 export interface SchedulingStateDependencies {
   readonly self: NodeId;

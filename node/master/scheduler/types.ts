@@ -10,8 +10,6 @@ import type { Offers } from './capacity/offer-index.ts';
 import type { DomainOffer } from './capacity/offers.ts';
 import type { ResourceReservations } from './capacity/resources.ts';
 import type { Demand, MeasuredNeed } from './demand.ts';
-import type { PoisonRunDetector } from './filters/poison-runs.ts';
-import type { NodeHealth } from './node-health.ts';
 
 /** The resource use of handlers, as measured by nodes. */
 export interface Measurements {
@@ -23,6 +21,8 @@ export interface Measurements {
   /** The CPUs that direct calls used recently. */
   callCpus(domain: Pick<WayPlacement, 'node' | 'domain'>): number;
 }
+
+type NodesFor = (demand: Demand) => ReadonlySet<NodeId>;
 
 /**
  * What plugins may read about the cluster. A replay or a simulation omits the optional members that it cannot supply.
@@ -41,8 +41,13 @@ export interface ClusterView {
   /** How many more dispatches a node may be sent before it acknowledges earlier ones. */
   readonly credit?: (id: NodeId) => number;
   readonly measurements?: Measurements;
-  readonly health?: Pick<NodeHealth, 'platforms' | 'runtimes' | 'slow' | 'contention'>;
-  readonly poison?: Pick<PoisonRunDetector, 'excludedNodes'>;
+  readonly health?: {
+    readonly platforms: { unfitFor: NodesFor };
+    readonly runtimes: { lacking: NodesFor; failing: NodesFor };
+    readonly slow: { readonly isEmpty: boolean; has(node: NodeId): boolean };
+    readonly contention: { limitsFor(demand: Demand): ((node: NodeId) => number) | null };
+  };
+  readonly poison?: { excludedNodes: NodesFor };
 }
 
 export interface PluginContext extends ClusterView {

@@ -25,10 +25,9 @@ import { type TtlCache, ttlCache } from '../../base/lib/ttl-cache.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { MIN_GAIN } from '../../llc/allocation/spare.ts';
-import { predictedSize, profilesFor } from '../functions/input-size.ts';
-import type { SchedulingLoop } from '../runs/scheduling-loop.ts';
+import { predictedSize, profilesFor } from '../inputs/input-size.ts';
 import { ClusterCapacity } from '../scheduler/capacity/cluster-capacity.ts';
-import { geometryKey, geometryOf } from '../scheduler/capacity/offers.ts';
+import { type DomainOffer, geometryKey, geometryOf } from '../scheduler/capacity/offers.ts';
 import { neededBandwidth } from '../scheduler/scores/bandwidth.ts';
 import { type CallCurve, callCurveOf, countedWaiting, type Expected, neededWays } from './call-curve.ts';
 
@@ -68,7 +67,7 @@ export interface WayPlannerDependencies {
   /** This node, the master. */
   readonly self: NodeId;
   readonly stateStore: StateStore;
-  readonly scheduler: Pick<SchedulingLoop, 'domains'>;
+  readonly scheduler: { domains(): readonly DomainOffer[] };
   readonly predictor: Predictor;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -14,7 +14,7 @@ import { isRate, parseCron } from '../../base/lib/cron.ts';
 import type { Random } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
-import { prepareCall } from '../functions/function-call.ts';
+import { prepareCall } from '../inputs/function-call.ts';
 import { resolveFunction, resolveSchedule, unknownName } from '../names.ts';
 import { unavailable } from '../propose.ts';
 import type { ScheduleRequest } from '../requests.ts';

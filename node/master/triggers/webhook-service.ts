@@ -6,7 +6,7 @@ import type { WebhookState } from '../../../protocols/schema/webhook.ts';
 import type { Random } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
-import { isTenant, unknownTenant } from '../access/tenant-service.ts';
+import { isTenant, unknownTenant } from '../access/tenants.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
 import { resolveFunction, resolveWebhook } from '../names.ts';
 import { unavailable } from '../propose.ts';

@@ -3,9 +3,7 @@ import { isValid } from '../../../protocols/schema/check.ts';
 import { FileName } from '../../../protocols/schema/fields.ts';
 import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { isFull } from '../../base/os/disk-space.ts';
-import type { RunRequest, WorkspaceServices } from '../workspace/step.ts';
-import { Workspace } from '../workspace/workspace.ts';
-import type { Driver, ProcessExit } from './driver.ts';
+import type { Driver, ProcessExit } from '../process/driver.ts';
 import {
   type Collected,
   invalidRun,
@@ -13,7 +11,9 @@ import {
   type LaunchedProcess,
   type LaunchFailure,
   notStarted,
-} from './executor.ts';
+} from '../process/launch.ts';
+import type { RunRequest, WorkspaceServices } from '../workspace/step.ts';
+import { Workspace } from '../workspace/workspace.ts';
 
 type Launch = Outcome<LaunchedProcess, LaunchFailure>;
 

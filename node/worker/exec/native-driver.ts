@@ -1,13 +1,14 @@
 /** The driver that starts, watches and kills programs through the native launcher (`node/worker/launcher/`). */
+
 import { constants } from 'node:os';
 import { basename } from 'node:path';
-import { getSystemErrorMessage } from 'node:util';
 import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { isOnNoExecMount } from '../../base/os/no-exec.ts';
+import { countsFileOf } from '../isolation/work-directory.ts';
 import type { ProgramExit, StartFailure } from '../launcher/frames.ts';
 import type { LauncherClient, NativeProgram } from '../launcher/launcher-client.ts';
-import { countsFileOf } from '../workspace/work-directory.ts';
-import type { Driver, ProcessSpec } from './driver.ts';
+import { describeStartFailure } from '../launcher/start-failure.ts';
+import type { Driver, ProcessSpec } from '../process/driver.ts';
 import {
   KILLED,
   type LaunchedProcess,
@@ -15,7 +16,7 @@ import {
   type LaunchSpec,
   notStarted,
   type ProcessEnd,
-} from './executor.ts';
+} from '../process/launch.ts';
 import { ProcessSupervisor, type SupervisorDependencies } from './supervisor.ts';
 
 /** A shell's exit statuses for a command that is missing and for one that is not executable (POSIX, 2.8.2). */
@@ -149,32 +150,11 @@ export async function enterPartition(
   }
 }
 
-const STEP_FAILURES: Readonly<Record<Exclude<StartFailure['step'], 'killed'>, string>> = {
-  directory: 'its directory could not be filled',
-  fork: 'fork failed',
-  group: 'it could not be put into its cgroup',
-  namespaces: 'it could not be given namespaces',
-  view: 'its sandbox could not be built',
-  layer: 'its writable layer could not be mounted',
-  ports: 'its ports could not be made private',
-  cpus: 'it could not be pinned to the CPUs of its domain',
-  limits: 'its limits could not be set',
-  user: 'it could not become its user',
-  exec: 'it could not be executed',
-};
-
 function explain(refusal: StartFailure): LaunchFailure {
   const { step, errno } = refusal;
   if (step === 'killed') return KILLED;
   const code = ['directory', 'layer'].includes(step) && NO_SPACE.includes(errno) ? 'NO_ROOM' : 'NOT_STARTED';
   return { code, message: `the program could not be started: ${describeStartFailure(refusal)}` };
-}
-
-/** Describes why a program failed to start. The returned clause refers to the program as "it". */
-export function describeStartFailure({ step, errno, path }: StartFailure): string {
-  if (step === 'killed') return 'it was killed';
-  const reason = errno === 0 ? 'a process of the node was killed' : getSystemErrorMessage(-errno);
-  return `${STEP_FAILURES[step]} (${path === undefined ? '' : `${path}: `}${reason})`;
 }
 
 /** Supervises the program from its start until it is cleaned up. */

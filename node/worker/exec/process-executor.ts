@@ -14,40 +14,34 @@ import { readNodeMemory } from '../../base/os/node-memory.ts';
 import { openProcessSlots } from '../../base/os/process-slots.ts';
 import { readMemoryBytes } from '../../base/os/procfs.ts';
 import { type CommandFailure, resolveProgram } from '../command.ts';
-import type { ProcessListener, ResidentProcess } from '../handlers/process-port.ts';
 import { readAccounts } from '../isolation/accounts.ts';
 import { openIsolation } from '../isolation/open-isolation.ts';
 import type { PriorityPolicy } from '../isolation/priority/types.ts';
+import { killAttempt } from '../isolation/reaper.ts';
 import { recoverClaims } from '../isolation/run-users.ts';
+import { clearSecrets } from '../isolation/secret-files.ts';
 import { type IsolationOptions, PLAIN, type UidLease } from '../isolation/types.ts';
 import { CLAIMS_DIRECTORY, UidClaims } from '../isolation/uid-claims.ts';
 import { userSweep } from '../isolation/user-sweep.ts';
+import { findLeftovers, tagOf, workDirectoryOf } from '../isolation/work-directory.ts';
 import type { LauncherClient } from '../launcher/launcher-client.ts';
+import type { Driver } from '../process/driver.ts';
+import { type Executor, NO_USERS } from '../process/executor.ts';
+import { type LaunchedProcess, type LaunchFailure, type LaunchSpec, usesBundle } from '../process/launch.ts';
+import type { ProcessListener, ResidentProcess } from '../process/process-port.ts';
 import type { DiskWatch } from '../quota/disk-watch.ts';
 import { loadsCode } from '../warm/shims.ts';
-import { WarmPool } from '../warm/warm-pool.ts';
 import type { AttemptJob } from '../workload.ts';
 import { CleanupRetry } from '../workspace/cleanup-retry.ts';
-import { clearSecrets } from '../workspace/secret-files.ts';
 import type { FunctionServices, WorkspaceServices } from '../workspace/step.ts';
 import { variablesOf } from '../workspace/variables.ts';
-import { findLeftovers, tagOf, workDirectoryOf } from '../workspace/work-directory.ts';
-import type { Driver } from './driver.ts';
 import { execute } from './execute.ts';
-import {
-  type Executor,
-  type LaunchedProcess,
-  type LaunchFailure,
-  type LaunchSpec,
-  NO_USERS,
-  usesBundle,
-} from './executor.ts';
 import { type NativeProcess, nativeDriver } from './native-driver.ts';
-import { killAttempt } from './reaper.ts';
 import { launchResident } from './resident/launch-resident.ts';
 import { PipePool } from './spawn/pipe-pool.ts';
 import { spawnDriver } from './spawn/spawn-driver.ts';
 import { findLatchShell } from './spawn/start-latch.ts';
+import { WarmPool } from './warm-pool.ts';
 
 export interface ProcessExecutorOptions {
   /** The parent of the run directories. It contains nothing else. */

@@ -5,10 +5,10 @@ import type { Isolator } from '../isolation/isolator.ts';
 import { layersOf } from '../isolation/layer-view.ts';
 import { type ManagedProcess, workOf } from '../isolation/priority/managed-process.ts';
 import type { PrioritizedProgram } from '../isolation/priority/node-priority.ts';
+import { type AttemptMarks, killAttempt } from '../isolation/reaper.ts';
 import type { RunCgroup } from '../isolation/run-cgroup.ts';
+import type { ProcessExit, ProcessSpec } from '../process/driver.ts';
 import type { DiskWatch } from '../quota/disk-watch.ts';
-import type { ProcessExit, ProcessSpec } from './driver.ts';
-import { type AttemptMarks, killAttempt } from './reaper.ts';
 
 export interface SupervisedProgram extends ProcessSpec {
   readonly pid: number;

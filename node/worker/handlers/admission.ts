@@ -2,11 +2,12 @@
  * Admits new processes while the node has memory, process slots and user ids for them. If one of these runs short,
  * other processes give way in fair-share order, and a health warning names the resource.
  */
+
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
-import { type Executor, NO_USERS } from '../exec/executor.ts';
 import type { UidLease } from '../isolation/types.ts';
+import { type Executor, NO_USERS } from '../process/executor.ts';
 import type { Families } from './families.ts';
 import type { HandlerProcess } from './handler-process.ts';
 import { type Progress, type Request, ScarceResource } from './scarce-resource.ts';

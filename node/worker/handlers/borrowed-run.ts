@@ -12,6 +12,7 @@ import type { ProgramUsage } from '../../../protocols/schema/run.ts';
 import { afterUnpaused } from '../../base/lib/paused-time.ts';
 import { type Cancel, type Clock, systemMs } from '../../base/lib/ports.ts';
 import type { HandlerResponse } from '../../code/runtimes/protocol.ts';
+import { workOf } from '../isolation/priority/managed-process.ts';
 import {
   KILLED,
   type LaunchedProcess,
@@ -19,14 +20,13 @@ import {
   type LaunchSpec,
   notStarted,
   type ProcessEnd,
-} from '../exec/executor.ts';
-import { workOf } from '../isolation/priority/managed-process.ts';
+} from '../process/launch.ts';
+import type { ResidentProcess } from '../process/process-port.ts';
 import type { AttemptJob, Workload } from '../workload.ts';
 import { callOf, EXITED_EARLY, STOPPED } from '../workspace/handler.ts';
 import { variablesOf } from '../workspace/variables.ts';
 import type { HandlerProcess, ProcessPlacement, Use } from './handler-process.ts';
 import type { ProcessPool } from './process-pool.ts';
-import type { ResidentProcess } from './process-port.ts';
 import { RunOutput } from './run-output.ts';
 
 type RunLaunch = Omit<LaunchSpec<AttemptJob>, 'user'>;

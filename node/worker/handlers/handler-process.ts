@@ -9,15 +9,16 @@ import { messageOf, type Outcome } from '../../../protocols/schema/outcome.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { encodeCall } from '../../code/runtimes/protocol.ts';
-import { type Executor, type LaunchFailure, notStarted, type ProcessEnd } from '../exec/executor.ts';
 import type { ManagedOptions } from '../isolation/priority/managed-process.ts';
 import type { UidLease } from '../isolation/types.ts';
+import type { Executor } from '../process/executor.ts';
+import { explainAbort, type Fault } from '../process/faults.ts';
+import { type LaunchFailure, notStarted, type ProcessEnd } from '../process/launch.ts';
+import type { PipeReference, ResidentProcess, ServerPort } from '../process/process-port.ts';
+import { Session } from '../process/session.ts';
 import type { Workload } from '../workload.ts';
-import { explainAbort, type Fault } from './faults.ts';
 import type { LoadGate } from './load-gate.ts';
-import type { PipeReference, ResidentProcess, ServerPort } from './process-port.ts';
 import { LOADING, type ProcessEvent, type ProcessState, transition } from './process-state.ts';
-import { Session } from './session.ts';
 
 /**
  * How long a process must be unused before it is frozen. The delay avoids a freeze and a thaw between closely spaced

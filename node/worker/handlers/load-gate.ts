@@ -4,7 +4,8 @@
  * of the others, and loaded functions and the daemon still get CPU time.
  */
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
-import type { HandlerProcess } from './handler-process.ts';
+import type { ResidentProcess } from '../process/process-port.ts';
+import type { Workload } from '../workload.ts';
 
 /** How many processes may load at the same time, per CPU. More would only delay each other. */
 export const LOADING_PER_CPU = 2;
@@ -12,7 +13,11 @@ const CHECK_MS = 50;
 /** A process that takes longer than this to load stops holding up the others. */
 const MAX_TURN_MS = 2000;
 
-type Loading = Pick<HandlerProcess, 'workload' | 'cpus' | 'resident'>;
+interface Loading {
+  readonly workload: Workload;
+  readonly cpus: readonly number[];
+  readonly resident: ResidentProcess | null;
+}
 
 interface Waiting {
   readonly sinceMs: number;

@@ -6,8 +6,8 @@
 import { lastIdleTimeoutMs } from '../../../protocols/schema/function.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Cancel, Clock, Random } from '../../base/lib/ports.ts';
-import type { Executor } from '../exec/executor.ts';
 import type { UidLease } from '../isolation/types.ts';
+import type { Executor } from '../process/executor.ts';
 import { isEqual, isInterchangeable, type Workload } from '../workload.ts';
 import { Admission, type AdmissionDependencies, type Applicant } from './admission.ts';
 import { pathOf } from './fair-share.ts';

@@ -1,6 +1,7 @@
 /** The states of a handler process, and the only transitions between them. Pure. */
-import type { LaunchFailure, ProcessEnd } from '../exec/executor.ts';
-import type { Fault } from './faults.ts';
+
+import type { Fault } from '../process/faults.ts';
+import type { LaunchFailure, ProcessEnd } from '../process/launch.ts';
 
 export interface ProcessState {
   /** `loading` and `serving` take new work. A `retired` process finishes its calls, and is then killed. */

@@ -3,8 +3,8 @@
  * wait for the resource, so that a function that has just given up a process cannot take the resource back first.
  */
 import type { Clock } from '../../base/lib/ports.ts';
+import { EVICTED } from '../process/faults.ts';
 import { type Claim, type Holder, type Path, Shares } from './fair-share.ts';
-import { EVICTED } from './faults.ts';
 import type { HandlerProcess } from './handler-process.ts';
 
 export interface Request extends Omit<Claim, 'size'> {

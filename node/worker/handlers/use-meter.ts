@@ -2,8 +2,8 @@
  * Estimates the CPU and memory usage of one function version's processes on one LLC domain, from the kernel's totals.
  */
 import { longestStallMs } from '../../base/os/loop-delay.ts';
+import type { ProcessSample } from '../process/process-port.ts';
 import type { Activity, HandlerProcess } from './handler-process.ts';
-import type { ProcessSample } from './process-port.ts';
 
 /** Measurements decay over this much busy time, so that the estimate follows changes in a function's behaviour. */
 const MEMORY_MS = 2000;

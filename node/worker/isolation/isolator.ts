@@ -14,11 +14,10 @@ import { readOpenFilesLimit } from '../../base/os/open-files.ts';
 import { countTasks } from '../../base/os/procfs.ts';
 import { formatUidRange } from '../../base/os/uid-range.ts';
 import { formatCpuList } from '../../llc/cpu-list.ts';
-import type { ExecChain } from '../exec/spawn/exec-chain.ts';
 import type { ProgramSpec } from '../launcher/frames.ts';
 import type { LauncherClient } from '../launcher/launcher-client.ts';
-import { giveTo } from '../workspace/work-directory.ts';
 import type { CgroupTree } from './cgroup-tree.ts';
+import type { ExecChain } from './exec-chain.ts';
 import { SHOWN_SECRETS } from './image-view.ts';
 import { statusWithCgroups, statusWithoutCgroups } from './limit-status.ts';
 import type { MemoryWatch } from './memory-watch.ts';
@@ -29,6 +28,7 @@ import type { Identity } from './run-user.ts';
 import type { RunUsers } from './run-users.ts';
 import type { Sandbox, SandboxView } from './sandbox.ts';
 import { type IsolationOptions, type RunAccess, type RunUser, type UidLease, UNLIMITED } from './types.ts';
+import { giveTo } from './work-directory.ts';
 
 export interface IsolationParts {
   /** The native launcher. If it is null, a chain of util-linux tools isolates programs. */

@@ -8,9 +8,9 @@ import { fail, messageOf, type Outcome } from '../../../protocols/schema/outcome
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { formatUidRange } from '../../base/os/uid-range.ts';
 import { resolveProgram } from '../command.ts';
-import { detectExecChain } from '../exec/spawn/exec-chain.ts';
 import type { LauncherClient } from '../launcher/launcher-client.ts';
 import { CgroupTree } from './cgroup-tree.ts';
+import { detectExecChain } from './exec-chain.ts';
 import { type IsolationParts, Isolator } from './isolator.ts';
 import { MemoryWatch } from './memory-watch.ts';
 import { probeIsolation, probeLacks } from './probe.ts';

@@ -1,4 +1,5 @@
 /** Runs test programs, to learn which isolation works on this machine. */
+
 import { chown, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { SandboxLacks } from '../../../protocols/schema/capacity.ts';
@@ -7,13 +8,13 @@ import type { Logger } from '../../base/lib/ports.ts';
 import { isFull } from '../../base/os/disk-space.ts';
 import { removeTree } from '../../base/os/remove-tree.ts';
 import { resolveProgram } from '../command.ts';
-import { describeStartFailure } from '../exec/native-driver.ts';
-import { succeeds } from '../exec/spawn/exec-chain.ts';
-import { makeDirectory } from '../workspace/directories.ts';
+import { describeStartFailure } from '../launcher/start-failure.ts';
+import { succeeds } from './exec-chain.ts';
 import type { IsolationParts, Isolator } from './isolator.ts';
 import { layersOf } from './layer-view.ts';
 import type { Identity } from './run-user.ts';
 import { MOUNT_POINTS, type RunAccess, type UidLease } from './types.ts';
+import { makeDirectory } from './work-directory.ts';
 
 export interface ProbeContext {
   readonly place: { readonly searchPath: string };

@@ -6,9 +6,9 @@
 import pMap from 'p-map';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { removeTree } from '../../base/os/remove-tree.ts';
-import { killUser } from '../exec/reaper.ts';
-import { removeSecrets } from '../workspace/secret-files.ts';
-import { SharedDirectories } from './shared-directories.ts';
+import { SharedDirectories } from '../quota/shared-directories.ts';
+import { killUser } from './reaper.ts';
+import { removeSecrets } from './secret-files.ts';
 import type { Orphan } from './uid-claims.ts';
 
 /**

@@ -25,10 +25,10 @@ import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schem
 import { Measurement } from '../../../protocols/schema/run.ts';
 import type { Measure } from '../../../protocols/schema/task.ts';
 import { printable } from '../../../protocols/schema/text.ts';
-import type { Owner } from '../workspace/work-directory.ts';
+import type { Owner } from '../isolation/work-directory.ts';
+import type { Instrument, Profiler } from '../process/instrument.ts';
 import { OnePassInstrument } from './one-pass.ts';
 import { readEnds } from './read-ends.ts';
-import type { Instrument, Profiler } from './types.ts';
 import { findValgrind } from './valgrind.ts';
 
 /** The directory for Valgrind's files, inside the run directory. */

@@ -21,9 +21,10 @@ import { MAX_WAYS } from '../../../protocols/schema/fields.ts';
 import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { Measurement } from '../../../protocols/schema/run.ts';
 import type { Measure } from '../../../protocols/schema/task.ts';
-import { countsFileOf, type Owner } from '../workspace/work-directory.ts';
-import type { Instrument } from './types.ts';
-import { ENV, repeatVariable, withoutBackgroundJit } from './warm-calls.ts';
+import { countsFileOf, type Owner } from '../isolation/work-directory.ts';
+import type { Instrument } from '../process/instrument.ts';
+import { ENV } from '../process/instrument.ts';
+import { repeatVariable, withoutBackgroundJit } from './warm-calls.ts';
 
 /** The tool is copied here, inside the run directory, because the program cannot access the node's directory. */
 const FOLDER = '.fsched-onepass';

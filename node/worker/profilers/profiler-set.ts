@@ -3,7 +3,7 @@
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { type Measure, PROFILERS, type ProfilerName } from '../../../protocols/schema/task.ts';
 import type { Logger } from '../../base/lib/ports.ts';
-import type { Instrument, Profiler } from './types.ts';
+import type { Instrument, Profiler } from '../process/instrument.ts';
 import { callStopwatch } from './warm-calls.ts';
 
 export class ProfilerSet {

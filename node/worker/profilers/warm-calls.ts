@@ -2,14 +2,14 @@
  * Measures a handler without its runtime's start-up. When FSCHED_PROFILE_FILE is set, the Python and Node runtimes
  * repeat the call, mark each call for the Valgrind tool, and write each call's duration in seconds to that file.
  */
+
 import { basename, join } from 'node:path';
 import { typicalCall } from '../../../predictor/onepass/calls.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
+import type { Instrument } from '../process/instrument.ts';
+import { ENV } from '../process/instrument.ts';
 import { readEnds } from './read-ends.ts';
-import type { Instrument } from './types.ts';
 
-/** POSIX does not specify the location of env(1), but `#!` lines rely on this path. */
-export const ENV = '/usr/bin/env';
 const DURATIONS_FILE = '.fsched-calls';
 
 export const repeatVariable = (directory: string): string =>

@@ -18,10 +18,10 @@ import type { Signal } from '../../base/lib/signal.ts';
 import { type DiskReserve, isCritical } from '../../base/os/disk-reserve.ts';
 import { mebibytes, type ReadSpace } from '../../base/os/disk-space.ts';
 import { readWrittenBytes } from '../../base/os/procfs.ts';
-import { SHARED_DIRECTORIES } from '../isolation/shared-directories.ts';
 import { measureShared, type RunOwner } from './disk-usage.ts';
 import { type MeasuredRun, type RunUsage, RunUsageMeter } from './run-usage.ts';
 import { chooseScans } from './scan-schedule.ts';
+import { SHARED_DIRECTORIES } from './shared-directories.ts';
 import { SharedUsageMeter } from './shared-usage.ts';
 
 export interface DiskLimits {

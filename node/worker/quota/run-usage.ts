@@ -4,8 +4,8 @@ import { setImmediate as breathe } from 'node:timers/promises';
 import pMap from 'p-map';
 import { orNull } from '../../base/lib/or-null.ts';
 import { listProcesses, readOwner, readWrittenBytes } from '../../base/os/procfs.ts';
-import { SHARED_DIRECTORIES } from '../isolation/shared-directories.ts';
 import { type Bounds, type Count, type DiskUsage, measureTree, measureUnlinked } from './disk-usage.ts';
+import { SHARED_DIRECTORIES } from './shared-directories.ts';
 import type { SharedUsageMeter } from './shared-usage.ts';
 
 /** The space that a run occupies, and the bytes that its processes have written anywhere. */

@@ -5,8 +5,14 @@ import { join } from 'node:path';
 import { ENVIRONMENT_FILE } from '../../../protocols/schema/function.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { BundleLease, BundleSource } from '../../code/bundle/types.ts';
-import { invalidRun, type LaunchFailure, type LaunchSpec, notStarted, usesBundle } from '../exec/executor.ts';
 import { type BundleKind, MOUNT_POINTS } from '../isolation/types.ts';
+import {
+  invalidRun,
+  type LaunchFailure,
+  type LaunchSpec,
+  notStarted,
+  usesBundle,
+} from '../process/launch.ts';
 import { installsDependencies } from '../workload.ts';
 import { showCode, withNodeModules } from './code-layout.ts';
 import { exempt, makeLink } from './directories.ts';

@@ -8,7 +8,7 @@ import { backOff } from '../../base/lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { isFull } from '../../base/os/disk-space.ts';
 import { removeTree } from '../../base/os/remove-tree.ts';
-import { countsFileOf } from './work-directory.ts';
+import { countsFileOf } from '../isolation/work-directory.ts';
 
 export interface CleanupRetryDependencies {
   readonly clock: Clock;

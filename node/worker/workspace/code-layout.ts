@@ -2,6 +2,7 @@
  * Reproduces the layout that a function has on its author's machine: the code is in the working directory, and
  * `node_modules` is inside the code directory.
  */
+
 import type { Dirent } from 'node:fs';
 import { lstat, readdir, stat, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,7 +11,8 @@ import { isServer } from '../../../protocols/schema/function.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { requirementOf } from '../../base/lib/interpreter-choice.ts';
 import type { BundleLease, BundleSource } from '../../code/bundle/types.ts';
-import { ancestorsOf, exempt, makeDirectory, makeLink } from './directories.ts';
+import { makeDirectory } from '../isolation/work-directory.ts';
+import { ancestorsOf, exempt, makeLink } from './directories.ts';
 import type { LaunchPlan, RunContext } from './step.ts';
 
 const LINKS_AT_A_TIME = 4;

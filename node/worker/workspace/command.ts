@@ -1,7 +1,7 @@
 /** Runs a release command or a one-off command in place of the function, with the function's environment. */
 import { lambdaVariables } from '../../code/runtimes/command.ts';
 import { serverShell, serverVariables, shellEnvironment } from '../../code/runtimes/http/runtime.ts';
-import type { Argv } from '../exec/driver.ts';
+import type { Argv } from '../process/driver.ts';
 import { linkAliases } from './handler.ts';
 import { checkArguments } from './program.ts';
 import { expose, findInterpreter } from './runtime.ts';

@@ -1,9 +1,10 @@
 /** Creates directories and links in a run directory before the run can reach it. They belong to the run's user. */
-import { lchown, lstat, mkdir, symlink, writeFile } from 'node:fs/promises';
+
+import { lchown, lstat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { invalidRun } from '../exec/executor.ts';
+import { giveTo, makeDirectory, type Owner } from '../isolation/work-directory.ts';
+import { invalidRun } from '../process/launch.ts';
 import { type LaunchPlan, PREPARED, type Preparation, type RunContext } from './step.ts';
-import { giveTo, type Owner } from './work-directory.ts';
 
 /** NAME_MAX of Linux file systems. */
 const MAX_NAME_BYTES = 255;
@@ -15,11 +16,6 @@ export function exempt(plan: LaunchPlan, files: number, bytes = 0): void {
   plan.bytes += bytes;
   plan.allowance.files += files;
   plan.allowance.bytes += bytes + files * BLOCK_BYTES;
-}
-
-export async function makeDirectory(path: string, owner: Owner): Promise<void> {
-  await mkdir(path, { mode: 0o700 });
-  await giveTo(owner, path);
 }
 
 export async function makeFile(path: string, text: string, owner: Owner, mode = 0o400): Promise<void> {

@@ -20,9 +20,10 @@ import {
 } from '../../code/runtimes/protocol.ts';
 import { RUNTIMES } from '../../code/runtimes/registry.ts';
 import type { HandlerOptions } from '../../code/runtimes/types.ts';
-import { type Collected, invalidRun, notStarted } from '../exec/executor.ts';
+import { makeDirectory } from '../isolation/work-directory.ts';
+import { type Collected, invalidRun, notStarted } from '../process/launch.ts';
 import { type AttemptJob, processTypeOf } from '../workload.ts';
-import { exempt, makeDirectory, makeLink } from './directories.ts';
+import { exempt, makeLink } from './directories.ts';
 import { imageCommand } from './image.ts';
 import { replayFrames } from './replay-frames.ts';
 import { expose, findInterpreter } from './runtime.ts';

@@ -1,4 +1,5 @@
 /** Makes a container image the root of a run, and finds what to start in it. */
+
 import { basename, join } from 'node:path';
 import {
   commandOfImage,
@@ -22,10 +23,10 @@ import { serverCommand } from '../../code/runtimes/http/runtime.ts';
 import { bridgeCommand } from '../../code/runtimes/provided/runtime.ts';
 import type { HandlerOptions, SandboxCommand } from '../../code/runtimes/types.ts';
 import { splitCommand } from '../command.ts';
-import type { Argv } from '../exec/driver.ts';
-import { invalidRun, type LaunchFailure, type LaunchSpec, notStarted } from '../exec/executor.ts';
 import { SHOWN_PROGRAMS } from '../isolation/image-view.ts';
-import { ENV } from '../profilers/warm-calls.ts';
+import type { Argv } from '../process/driver.ts';
+import { ENV } from '../process/instrument.ts';
+import { invalidRun, type LaunchFailure, type LaunchSpec, notStarted } from '../process/launch.ts';
 import { isLayered } from './layers.ts';
 import { type LaunchPlan, PREPARED, type StepFactory } from './step.ts';
 

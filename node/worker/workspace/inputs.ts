@@ -2,11 +2,11 @@
 import { constants, createReadStream } from 'node:fs';
 import { chmod, copyFile, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { invalidRun, notStarted } from '../exec/executor.ts';
+import { giveTo } from '../isolation/work-directory.ts';
 import { unlessAborted } from '../outbox.ts';
+import { invalidRun, notStarted } from '../process/launch.ts';
 import { ancestorsOf, exempt, makeParents } from './directories.ts';
 import { checkSpace, PREPARED, type StepFactory } from './step.ts';
-import { giveTo } from './work-directory.ts';
 
 /** The most that is copied between two checks for cancellation and free space. */
 const CHUNK_BYTES = 1024 ** 2;

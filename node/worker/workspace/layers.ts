@@ -1,11 +1,13 @@
 /** Gives a server or an image a throwaway writable layer. It is in the run directory, so it counts as disk use. */
+
 import { chmod, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { wantsLayer } from '../../../protocols/schema/function.ts';
 import type { BundleSource } from '../../code/bundle/types.ts';
-import type { LaunchSpec } from '../exec/executor.ts';
 import { layersOf } from '../isolation/layer-view.ts';
-import { exempt, makeDirectory } from './directories.ts';
+import { makeDirectory } from '../isolation/work-directory.ts';
+import type { LaunchSpec } from '../process/launch.ts';
+import { exempt } from './directories.ts';
 import { PREPARED, type StepFactory, type WorkspaceServices } from './step.ts';
 
 /** The entries of an unused layer: its directory, four inside it, and overlayfs's own. */

@@ -7,11 +7,13 @@
  *     run/, layers/    /run and the writable layers (layers.ts) of a server
  *     passwd, group    /etc/passwd and /etc/group in a sandbox
  */
+
 import { basename, join } from 'node:path';
-import { type LaunchSpec, usesBundle } from '../exec/executor.ts';
 import { accountsFor } from '../isolation/accounts.ts';
+import { makeDirectory } from '../isolation/work-directory.ts';
 import type { DirectoryEntry } from '../launcher/frames.ts';
-import { makeDirectory, makeFile } from './directories.ts';
+import { type LaunchSpec, usesBundle } from '../process/launch.ts';
+import { makeFile } from './directories.ts';
 import { isLayered } from './layers.ts';
 import {
   type LaunchPlan,

@@ -1,6 +1,6 @@
 /** Sets up network access for a run that overrides the node's default. */
 import { NEEDS_SANDBOX } from '../../code/environments/proxy/build-network.ts';
-import { notStarted } from '../exec/executor.ts';
+import { notStarted } from '../process/launch.ts';
 import { PREPARED, type StepFactory } from './step.ts';
 
 export const networkStep: StepFactory = (run, { isolator, functions }) => {

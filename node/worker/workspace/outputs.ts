@@ -5,7 +5,7 @@ import { MAX_RUN_FILES, type RunFile, RunPath } from '../../../protocols/schema/
 import { messageOf } from '../../../protocols/schema/outcome.ts';
 import { printable } from '../../../protocols/schema/text.ts';
 import { formatBytes } from '../../base/lib/format.ts';
-import type { Collected } from '../exec/executor.ts';
+import type { Collected } from '../process/launch.ts';
 import { makeParents } from './directories.ts';
 import type { RunContext, StepFactory, WorkspaceServices } from './step.ts';
 import { UntrustedEntry } from './untrusted-entry.ts';

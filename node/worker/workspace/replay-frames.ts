@@ -3,7 +3,7 @@
  * process.
  */
 import { type HandlerResponse, invalid } from '../../code/runtimes/protocol.ts';
-import { protocolError, Session } from '../handlers/session.ts';
+import { protocolError, Session } from '../process/session.ts';
 
 /**
  * The limit on frames other than the response, which bounds the work for a forged file. A runtime with one call sends

@@ -6,8 +6,8 @@ import { chooseInterpreter, requirementOf } from '../../base/lib/interpreter-cho
 import { isInside } from '../../base/os/installation.ts';
 import { LANGUAGES } from '../../code/runtimes/registry.ts';
 import type { Interpreter, SandboxCommand } from '../../code/runtimes/types.ts';
-import { type LaunchFailure, notStarted } from '../exec/executor.ts';
 import { reach } from '../isolation/reach.ts';
+import { type LaunchFailure, notStarted } from '../process/launch.ts';
 import type { Workload } from '../workload.ts';
 import {
   type FunctionServices,

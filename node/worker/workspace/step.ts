@@ -12,13 +12,13 @@ import type { BuildProxy } from '../../code/environments/proxy/server.ts';
 import type { Images } from '../../code/images/image-store.ts';
 import type { Installation, Layers } from '../../code/runtimes/types.ts';
 import type { CommandFailure } from '../command.ts';
-import type { Argv, Capability, ProcessSpec } from '../exec/driver.ts';
-import type { Collected, LaunchFailure, LaunchSpec } from '../exec/executor.ts';
 import type { AccountFiles } from '../isolation/accounts.ts';
 import type { Isolator } from '../isolation/isolator.ts';
 import type { RunAccess } from '../isolation/types.ts';
+import type { Owner } from '../isolation/work-directory.ts';
+import type { Argv, Capability, ProcessSpec } from '../process/driver.ts';
+import type { Collected, LaunchFailure, LaunchSpec } from '../process/launch.ts';
 import type { CleanupRetry } from './cleanup-retry.ts';
-import type { Owner } from './work-directory.ts';
 
 export type Variables = Readonly<Record<string, string>>;
 

@@ -2,9 +2,9 @@
 import { statSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { unpack } from '../archive.ts';
-import { invalidRun } from '../exec/executor.ts';
+import { placeTaskFile } from '../isolation/work-directory.ts';
+import { invalidRun } from '../process/launch.ts';
 import { checkSpace, PREPARED, type StepFactory } from './step.ts';
-import { placeTaskFile } from './work-directory.ts';
 
 export const taskFileStep: StepFactory = (run, services) => {
   const { filePath: path, directory, cwd, owner } = run;

@@ -3,8 +3,8 @@
 import { delimiter } from 'node:path';
 import { variableOf } from '../../../protocols/schema/secret.ts';
 import { withLayerPaths } from '../../code/runtimes/layers.ts';
-import { type LaunchSpec, notStarted } from '../exec/executor.ts';
 import { loginName } from '../isolation/accounts.ts';
+import { type LaunchSpec, notStarted } from '../process/launch.ts';
 import type { AttemptJob, Workload } from '../workload.ts';
 import { homeOf, temporaryDirectoryOf } from './layout.ts';
 import { PREPARED, type StepFactory, type Variables } from './step.ts';

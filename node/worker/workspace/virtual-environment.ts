@@ -16,11 +16,12 @@ import {
   type Packages,
   virtualEnvironmentOf,
 } from '../../code/runtimes/python/virtual-environment.ts';
+import type { Owner } from '../isolation/work-directory.ts';
+import { makeDirectory } from '../isolation/work-directory.ts';
 import { installsDependencies } from '../workload.ts';
-import { ancestorsOf, exempt, makeDirectory, makeFile, makeLink } from './directories.ts';
+import { ancestorsOf, exempt, makeFile, makeLink } from './directories.ts';
 import { findInterpreter } from './runtime.ts';
 import { type LaunchPlan, PREPARED, type StepFactory } from './step.ts';
-import type { Owner } from './work-directory.ts';
 
 const ENTRIES_AT_A_TIME = 4;
 

@@ -8,8 +8,10 @@ import { join } from 'node:path';
 import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { revisionOf } from '../../../protocols/schema/runtime-revision.ts';
 import { variableOf } from '../../../protocols/schema/secret.ts';
-import type { ProcessSpec } from '../exec/driver.ts';
-import { type Collected, KILLED, type LaunchFailure } from '../exec/executor.ts';
+import { placeSecrets, removeSecrets } from '../isolation/secret-files.ts';
+import { giveTo, makeWorkDirectory, workDirectoryOf } from '../isolation/work-directory.ts';
+import type { ProcessSpec } from '../process/driver.ts';
+import { type Collected, KILLED, type LaunchFailure } from '../process/launch.ts';
 import { installsDependencies } from '../workload.ts';
 import { buildStep, buildTreeStep, systemStep } from './build.ts';
 import { bundlesStep } from './bundles.ts';
@@ -24,7 +26,6 @@ import { networkStep } from './network.ts';
 import { outputsStep } from './outputs.ts';
 import { programStep } from './program.ts';
 import { withRevision } from './runtime.ts';
-import { placeSecrets, removeSecrets } from './secret-files.ts';
 import {
   type LaunchPlan,
   PREPARED,
@@ -37,7 +38,6 @@ import {
 import { taskFileStep } from './task-file.ts';
 import { variablesStep } from './variables.ts';
 import { virtualEnvironmentStep } from './virtual-environment.ts';
-import { giveTo, makeWorkDirectory, workDirectoryOf } from './work-directory.ts';
 
 const instrumentStep: StepFactory = ({ instrument, directory, owner }, { capabilities }) => {
   if (instrument == null) return null;

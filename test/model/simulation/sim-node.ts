@@ -1,13 +1,13 @@
 /** One simulated node: the real core and replica on a simulated disk, with crashes. */
+
 import { decodeMessage, encodeMessage } from '../../../node/cluster/consensus/codec.ts';
 import type { RaftCore } from '../../../node/cluster/consensus/core.ts';
 import type { CoreOptions } from '../../../node/cluster/consensus/core-state.ts';
-import type { Snapshot } from '../../../node/cluster/consensus/log-store.ts';
 import type { Behind, Input, Message, Persist, Proposed } from '../../../node/cluster/consensus/messages.ts';
 import type { DroppedMessage } from '../../../node/cluster/consensus/protocol-violations.ts';
 import { Replica } from '../../../node/cluster/consensus/replica.ts';
 import type { StatusHead } from '../../../node/cluster/consensus/status-view.ts';
-import type { Checkpoint, Entry, NodeId } from '../../../node/cluster/consensus/types.ts';
+import type { Checkpoint, Entry, NodeId, Snapshot } from '../../../node/cluster/consensus/types.ts';
 import { MemoryDisk } from '../../support/memory-log-store.ts';
 import type { Checks } from './checker.ts';
 import type { Prng } from './prng.ts';

@@ -5,7 +5,7 @@ import { SiteDomain } from '../../../node/calls/host/site-domains.ts';
 import type { HostedProcess } from '../../../node/calls/host/types.ts';
 import type { ClassMember } from '../../../node/llc/classes/types.ts';
 import { HandlerProcess } from '../../../node/worker/handlers/handler-process.ts';
-import type { ServerConnection, ServerPort } from '../../../node/worker/handlers/process-port.ts';
+import type { ServerConnection, ServerPort } from '../../../node/worker/process/process-port.ts';
 import { fail } from '../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../fake-clock.ts';
 import { SHARED_CACHE, unexpected } from './calls.ts';

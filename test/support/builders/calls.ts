@@ -1,4 +1,5 @@
 /** Builders of the values that a direct call passes around. Each returns a complete value. */
+
 import assert from 'node:assert/strict';
 import { Socket } from 'node:net';
 import type { DuplexOptions } from 'node:stream';
@@ -7,9 +8,8 @@ import type { InvokeResult } from '../../../node/calls/entries/lambda/invoke-res
 import type { Client } from '../../../node/calls/http/client.ts';
 import type { Exchange, HttpHead } from '../../../node/calls/http/exchange.ts';
 import type { Principal } from '../../../node/calls/http/principal.ts';
-import { CallStats } from '../../../node/calls/routing/call-stats.ts';
-import type { CallHistory } from '../../../node/calls/routing/types.ts';
-import type { Fault } from '../../../node/worker/handlers/faults.ts';
+import { type CallHistory, CallStats } from '../../../node/calls/routing/call-stats.ts';
+import type { Fault } from '../../../node/worker/process/faults.ts';
 import type { CallStream, RequestHead } from '../../../protocols/schema/call-stream.ts';
 import type { Call, ExecutedCall, FinishedCache } from '../../../protocols/schema/invocation.ts';
 

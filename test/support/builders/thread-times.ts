@@ -1,4 +1,4 @@
-import type { ThreadTimes } from '../../../node/worker/handlers/process-port.ts';
+import type { ThreadTimes } from '../../../node/worker/process/process-port.ts';
 
 export const threadTimes = (
   threads: readonly (readonly [cpuMs: number, queuedMs: number])[],

@@ -1,4 +1,5 @@
 /** Requests that read arrays: list, status, items and results. */
+
 import type { FastifyRequest } from 'fastify';
 import { sumOf } from '../../../../protocols/schema/statistics.ts';
 import { pause } from '../../../base/lib/pause.ts';
@@ -7,6 +8,7 @@ import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { type ArrayView, isFinished } from '../../../cluster/state/array-view.ts';
 import { unknownArray } from '../../../master/arrays/context.ts';
 import type { RestBackend, RunView } from '../backend.ts';
+import { clientSignal } from '../request-state.ts';
 import {
   ItemPage,
   ItemQuery,
@@ -27,7 +29,7 @@ import { masterErrors } from '../schemas/fields.ts';
 import { pageOf } from '../schemas/pages.ts';
 import { limitWait } from '../wait-limit.ts';
 import { visibleTo } from './caller.ts';
-import { type App, clientSignal, type RouteContext, waitsWith } from './context.ts';
+import { type App, type RouteContext, waitsWith } from './context.ts';
 import { routeGroup } from './declare.ts';
 
 const POLL_MS = 100;

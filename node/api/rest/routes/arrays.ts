@@ -1,4 +1,5 @@
 /** Requests that create or change an array. */
+
 import type { Static } from 'typebox';
 import { MAX_ARRAY_ITEMS } from '../../../../protocols/schema/array.ts';
 import { memberSource } from '../../../base/lib/json-source.ts';
@@ -6,6 +7,7 @@ import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { traceOf } from '../../../calls/http/request-trace.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { ArrayRequest } from '../../../master/arrays/intake.ts';
+import { idempotencyKey } from '../request-state.ts';
 import {
   AppendBody,
   ArrayBody,
@@ -17,7 +19,7 @@ import {
 } from '../schemas/arrays.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { visibleArray } from './array-reads.ts';
-import { type App, idempotencyKey, type RouteContext } from './context.ts';
+import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 import { toSubmission } from './execution.ts';
 

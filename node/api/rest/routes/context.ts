@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
-import type { FastifyBaseLogger, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { FastifyBaseLogger, FastifyInstance, FastifyRequest } from 'fastify';
 import type { NodeId } from '../../../../protocols/schema/fields.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
@@ -10,7 +10,7 @@ import type { SigningKeys } from '../../../calls/entries/authorizers/signing-key
 import type { Authenticator } from '../../../calls/http/auth.ts';
 import type { Client } from '../../../calls/http/client.ts';
 import type { ConnectionShares } from '../../../calls/http/connection-shares.ts';
-import { ApiError } from '../../../calls/http/errors.ts';
+import type { ApiError } from '../../../calls/http/errors.ts';
 import type { OpenResponses } from '../../../calls/http/open-responses.ts';
 import type { RestOptions } from '../../../calls/http/options.ts';
 import type { Principal, RouteScope } from '../../../calls/http/principal.ts';
@@ -98,21 +98,3 @@ export const waitsWith =
   (parameter: string, subject: string) =>
   ({ query }: FastifyRequest): string | null =>
     ['0', 'false'].includes(String((query as Record<string, unknown>)[parameter] ?? false)) ? null : subject;
-
-/** Returns a signal that aborts if the client disconnects before the response is complete. */
-export function clientSignal(reply: FastifyReply): AbortSignal {
-  if (reply.raw.destroyed) return AbortSignal.abort();
-  const controller = new AbortController();
-  reply.raw.once('close', () => {
-    if (!reply.raw.writableFinished) controller.abort();
-  });
-  return controller.signal;
-}
-
-/** Validates and returns the request's Idempotency-Key. Null if it has none. */
-export function idempotencyKey(request: FastifyRequest): string | null {
-  const key = request.headers['idempotency-key'];
-  if (key === undefined) return null;
-  if (typeof key === 'string' && /^[\x20-\x7e]{1,255}$/.test(key)) return key;
-  throw new ApiError('BAD_REQUEST', 'Idempotency-Key must be 1 to 255 printable ASCII characters');
-}

@@ -4,6 +4,7 @@ import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
 import { includes } from '../../../calls/http/principal.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import type { DeployProgress as Progress, VersionRequest } from '../../../master/functions/deploy-types.ts';
+import { idempotencyKey } from '../request-state.ts';
 import {
   DeployBody,
   PlainNameParams,
@@ -21,7 +22,7 @@ import {
 } from '../schemas/deployments.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
-import { type App, idempotencyKey, type RouteContext } from './context.ts';
+import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
 const mayReadSecrets = ({ principal }: FastifyRequest): boolean =>

@@ -5,10 +5,11 @@ import { InvokeParams } from '../../../calls/entries/invoke/schema.ts';
 import { unwrap } from '../../../calls/http/errors.ts';
 import { qualify } from '../../../calls/http/tenancy.ts';
 import { DEFAULT_EXEC_TIME_LIMIT_MS, describeCommand } from '../../../master/functions/command-service.ts';
+import { idempotencyKey } from '../request-state.ts';
 import { documented, masterErrors, toMs } from '../schemas/fields.ts';
 import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
 import { auditSubject } from './caller.ts';
-import { type App, idempotencyKey, type RouteContext } from './context.ts';
+import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
 const ExecBody = documented('ExecRequest', {

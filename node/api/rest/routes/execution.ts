@@ -13,6 +13,7 @@ import { type TenantAccess, tenantAccessOf } from '../../../calls/http/tenancy.t
 import type { ExecuteRequest, SubmitRequest } from '../../../master/requests.ts';
 import type { RestBackend } from '../backend.ts';
 import { POLL_GRACE_MS, PolledJobs } from '../polled-jobs.ts';
+import { clientSignal, idempotencyKey } from '../request-state.ts';
 import {
   Accepted,
   BatchAnswer,
@@ -37,7 +38,7 @@ import { presentResult } from '../schemas/run-result.ts';
 import { toSecrets } from '../schemas/secrets.ts';
 import { presentBestTime } from '../schemas/tasks.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
-import { type App, clientSignal, idempotencyKey, type RouteContext, waitsWith } from './context.ts';
+import { type App, type RouteContext, waitsWith } from './context.ts';
 import { routeGroup } from './declare.ts';
 
 /**

@@ -1,4 +1,5 @@
 /** Invokes a handler as a durable run. Gateways serve direct calls (node/calls/entries/invoke/). */
+
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { MAX_RUN_EVENT_BYTES } from '../../../../protocols/schema/async-event.ts';
@@ -11,11 +12,12 @@ import { ApiError, eventTooLarge, unwrap } from '../../../calls/http/errors.ts';
 import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
 import { traceOf } from '../../../calls/http/request-trace.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { clientSignal, idempotencyKey } from '../request-state.ts';
 import { Event, InvokeAnswer, InvokeFailure } from '../schemas/deployments.ts';
 import { Accepted } from '../schemas/execution.ts';
 import { masterErrors, toMs } from '../schemas/fields.ts';
 import { limitWait, redirectToWait, StillWaiting } from '../wait-limit.ts';
-import { type App, clientSignal, idempotencyKey, type RouteContext } from './context.ts';
+import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 import { accept } from './execution.ts';
 

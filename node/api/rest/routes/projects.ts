@@ -2,6 +2,7 @@
  * Routes for projects. Deploying a project needs the `submit` scope, and `operate` if the deployment moves an alias
  * or has event sources.
  */
+
 import type { FastifyRequest } from 'fastify';
 import type { Project } from '../../../../protocols/schema/project.ts';
 import { providerWarnings } from '../../../calls/entries/authorizers/provider-warnings.ts';
@@ -12,6 +13,7 @@ import { qualify } from '../../../calls/http/tenancy.ts';
 import { unknownName } from '../../../master/names.ts';
 import type { ProjectView } from '../../../master/projects/types.ts';
 import { auditEventOf } from '../audit.ts';
+import { idempotencyKey } from '../request-state.ts';
 import { presentDeployment } from '../schemas/deployments.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import {
@@ -25,7 +27,7 @@ import {
 } from '../schemas/projects.ts';
 import { limitWait } from '../wait-limit.ts';
 import { visibleTo } from './caller.ts';
-import { type App, idempotencyKey, type RouteContext } from './context.ts';
+import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 import { stillDeploying, UNFINISHED } from './deployments.ts';
 

@@ -11,12 +11,13 @@ import type { RestBackend } from '../backend.ts';
 import { HEARTBEAT_MS } from '../event-streams.ts';
 import { frameOutput } from '../output-framer.ts';
 import { FRAMES_TYPE } from '../output-frames.ts';
+import { clientSignal } from '../request-state.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { readPage } from '../schemas/pages.ts';
 import { presentRunDetail, RunDetail } from '../schemas/run-detail.ts';
 import { OutputAnswer, OutputQuery, presentRuns, RunList, RunParams, RunQuery } from '../schemas/runs.ts';
 import { limitWait } from '../wait-limit.ts';
-import { type App, clientSignal, type RouteContext, waitsWith } from './context.ts';
+import { type App, type RouteContext, waitsWith } from './context.ts';
 import { routeGroup } from './declare.ts';
 
 const MIN_HEARTBEAT_MS = 250;

@@ -10,7 +10,7 @@ import {
   type StoredFile,
   UPLOAD_RETENTION_MS,
 } from '../../../../protocols/schema/files.ts';
-import type { CallRequest } from '../../../master/functions/function-call.ts';
+import type { CallRequest } from '../../../master/inputs/function-call.ts';
 import { jsonProperties, timestamp } from '../json.ts';
 import { documented, named, Timestamp, text } from './fields.ts';
 

@@ -6,7 +6,7 @@ import { HandlerException } from '../../../../protocols/schema/function.ts';
 import { outputFiles } from '../../../../protocols/schema/run.ts';
 import { rawJson } from '../../../base/lib/json-writer.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
-import { adviseSize } from '../../../master/functions/input-size.ts';
+import { adviseSize } from '../../../master/inputs/input-size.ts';
 import type { RunView } from '../backend.ts';
 import { jsonOf } from '../json.ts';
 import { text } from './fields.ts';

@@ -2,6 +2,7 @@
  * Admits the requests of routes that have an authorizer. The daemon and each gateway have one instance per listener,
  * which holds the caches. Everything else comes through the ports of each request.
  */
+
 import { hash } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
 import { verifiesJwts } from '../../../../protocols/schema/authorizer.ts';
@@ -12,7 +13,7 @@ import { type Clock, type Random, systemMs } from '../../../base/lib/ports.ts';
 import { unwrap } from '../../http/errors.ts';
 import { drawVersion } from '../../routing/resolver.ts';
 import type { ResolvedTask } from '../../routing/types.ts';
-import type { LookUp } from '../control.ts';
+import type { LookUp } from '../lookups.ts';
 import { type Decision, decisionOf } from './decision.ts';
 import type { Grant } from './grant.ts';
 import { JwtVerifier } from './jwt.ts';

@@ -1,7 +1,8 @@
 /** A gateway's side of the call path for one listener. It answers from cached decisions of the daemon. */
 
 import { Authorizers } from '../../entries/authorizers/authorizers.ts';
-import type { Control, LookUp } from '../../entries/control.ts';
+import type { Control } from '../../entries/control.ts';
+import type { LookUp } from '../../entries/lookups.ts';
 import type { Authenticator } from '../../http/auth.ts';
 import type { Endpoints } from '../../http/client.ts';
 import { endpointsOf } from '../../http/client.ts';

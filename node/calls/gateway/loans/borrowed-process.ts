@@ -3,10 +3,10 @@
 import { isServer } from '../../../../protocols/schema/function.ts';
 import type { Call, CallResult } from '../../../../protocols/schema/invocation.ts';
 import type { MeteredPace } from '../../../base/lib/turns.ts';
-import type { Fault } from '../../../worker/handlers/faults.ts';
-import { explainAbort } from '../../../worker/handlers/faults.ts';
-import type { PipeReference } from '../../../worker/handlers/process-port.ts';
-import { Session } from '../../../worker/handlers/session.ts';
+import type { Fault } from '../../../worker/process/faults.ts';
+import { explainAbort } from '../../../worker/process/faults.ts';
+import type { PipeReference } from '../../../worker/process/process-port.ts';
+import { Session } from '../../../worker/process/session.ts';
 import { CallLog } from '../../host/call-log.ts';
 import type { CallContext, CallProcess } from '../../host/direct-call.ts';
 import { DirectCall } from '../../host/direct-call.ts';

@@ -4,8 +4,8 @@ import type { Call, CallResult, FailedCall } from '../../../../protocols/schema/
 import { notStarted } from '../../../../protocols/schema/invocation.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import type { MeteredPace } from '../../../base/lib/turns.ts';
-import type { Fault } from '../../../worker/handlers/faults.ts';
-import type { ServerAddress, ServerPort } from '../../../worker/handlers/process-port.ts';
+import type { Fault } from '../../../worker/process/faults.ts';
+import type { ServerAddress, ServerPort } from '../../../worker/process/process-port.ts';
 import type { CallContext } from '../../host/direct-call.ts';
 import type { ServerProcess } from '../../host/server-call.ts';
 import { ServerCall } from '../../host/server-call.ts';

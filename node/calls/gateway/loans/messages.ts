@@ -6,7 +6,7 @@
 import type { NodeId } from '../../../../protocols/schema/fields.ts';
 import type { Call, CallResult, FinishedCache } from '../../../../protocols/schema/invocation.ts';
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
-import type { Fault } from '../../../worker/handlers/faults.ts';
+import type { Fault } from '../../../worker/process/faults.ts';
 import type {
   CallHolder,
   Grant,

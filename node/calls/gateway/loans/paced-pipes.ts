@@ -11,7 +11,7 @@ import { FIRST_SLICE_BYTES, MAX_SLICE_BYTES, PacedReader } from '../../../base/l
 import type { Clock } from '../../../base/lib/ports.ts';
 import type { MeteredPace, Pace } from '../../../base/lib/turns.ts';
 import type { ResidentPipes } from '../../../worker/exec/resident/pipes.ts';
-import type { ProcessListener } from '../../../worker/handlers/process-port.ts';
+import type { ProcessListener } from '../../../worker/process/process-port.ts';
 
 export interface PipeReader {
   readonly session: ProcessListener & { readonly sliceBytes: number };

@@ -11,7 +11,7 @@ import type {
   ProcessSample,
   ServerAddress,
   ServerPort,
-} from '../../../worker/handlers/process-port.ts';
+} from '../../../worker/process/process-port.ts';
 import type { LentPipes, PipeReader } from './paced-pipes.ts';
 import { PacedPipes } from './paced-pipes.ts';
 

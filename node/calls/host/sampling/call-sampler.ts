@@ -5,7 +5,7 @@
  */
 import { LRUCache } from 'lru-cache';
 import type { Clock } from '../../../base/lib/ports.ts';
-import { type ThreadTimes, TICK_MS } from '../../../worker/handlers/process-port.ts';
+import { type ThreadTimes, TICK_MS } from '../../../worker/process/process-port.ts';
 
 const RATE_SECONDS = 4;
 /** The limits on the cost of samples per second: for one function version, and for all. */

@@ -3,7 +3,7 @@
  * neither whether threads ran side by side nor for which call. Pure.
  */
 import type { CallTiming } from '../../../../protocols/schema/call-timing.ts';
-import { type ThreadTime, type ThreadTimes, TICK_MS } from '../../../worker/handlers/process-port.ts';
+import { type ThreadTime, type ThreadTimes, TICK_MS } from '../../../worker/process/process-port.ts';
 
 /** The CPU time of a running thread can be one scheduler tick old. */
 export const STALE_MS = 4;

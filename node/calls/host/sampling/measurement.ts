@@ -1,7 +1,7 @@
 /** Reads a process before and after one sampled call. */
 import type { CallTiming } from '../../../../protocols/schema/call-timing.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
-import type { ProcessSample } from '../../../worker/handlers/process-port.ts';
+import type { ProcessSample } from '../../../worker/process/process-port.ts';
 import type { CallSampler } from './call-sampler.ts';
 import { type HandlerTime, STALE_MS, splitHandlerTime, unknownTime } from './handler-time.ts';
 

@@ -34,7 +34,3 @@ export interface ObjectStoreAddress {
 }
 
 export type ConnectObjectStore = (address: ObjectStoreAddress) => Promise<ObjectStore>;
-
-/** Most clusters have no bucket, so the AWS SDK is loaded on first use. */
-export const connectS3: ConnectObjectStore = async (address) =>
-  (await import('./s3-client.ts')).openS3(address);

@@ -21,11 +21,6 @@ import { npmDriver } from './npm.ts';
 import { dependenciesOf } from './package-json.ts';
 import { pnpmDriver } from './pnpm.ts';
 
-export interface Driver extends Installer {
-  /** Whether the lock links the dependency `name` of the package in `directory` to a local package. */
-  isLinked(lock: Table, directory: string, name: string): boolean;
-}
-
 /** These files repeat the URLs of packages and registries, with their credentials. */
 const PRIVATE_FILES = [
   '.npmrc',

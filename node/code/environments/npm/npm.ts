@@ -1,4 +1,5 @@
 /** Runs npm, which also reads the yarn.lock of Yarn 1. */
+
 import { existsSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -10,9 +11,9 @@ import {
   type Table,
   tableAt,
 } from '../../manifests/inputs.ts';
+import type { Installer } from '../workspace.ts';
 import { CommandFailure, type Workspace, warn, warnAboutChanges } from '../workspace.ts';
 import type { NpmDeclaration } from './declaration.ts';
-import type { Driver } from './install.ts';
 import { dependenciesOf, SECTIONS } from './package-json.ts';
 
 export const QUIET = ['--no-audit', '--no-fund', '--no-update-notifier', '--no-progress'];
@@ -168,4 +169,9 @@ function refuseMissingMembers(
         `the lock file has ${name} in ${resolved}, which is not in the bundle: check .fschedignore, or update the lock file`,
       );
   }
+}
+
+export interface Driver extends Installer {
+  /** Whether the lock links the dependency `name` of the package in `directory` to a local package. */
+  isLinked(lock: Table, directory: string, name: string): boolean;
 }

@@ -1,4 +1,5 @@
 /** Runs pnpm. Nodes need not have it: npm fetches the project's version from the configured registry. */
+
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseAllDocuments } from 'yaml';
@@ -6,9 +7,8 @@ import { parseTable, type Table, tableAt } from '../../manifests/inputs.ts';
 import { scratchOf } from '../job.ts';
 import { type Workspace, warnAboutChanges } from '../workspace.ts';
 import type { NpmDeclaration } from './declaration.ts';
-import type { Driver } from './install.ts';
 import { PNPM_LOCK } from './manager.ts';
-import { QUIET } from './npm.ts';
+import { type Driver, QUIET } from './npm.ts';
 import { SECTIONS } from './package-json.ts';
 
 /** Parses the project's lock, which is the file's last YAML document. An earlier document locks pnpm itself. */

@@ -2,6 +2,7 @@
  * Module hooks, preloaded into every Node function. They find packages in the separate dependency directory, resolve
  * imports as TypeScript and bundlers do, and compile TypeScript.
  */
+
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import Module, { createRequire, isBuiltin, type LoadHookSync, type ResolveHookSync } from 'node:module';
 import { dirname, join, resolve as resolvePath } from 'node:path';
@@ -11,6 +12,7 @@ import { IS_LEGACY } from './legacy.ts';
 import { packageNameOf, WORKSPACE_MIRROR } from './packages.ts';
 import { isCommonJs, recordLoad } from './syntax.ts';
 import type { CompilerOptions } from './tsconfig.ts';
+import type { SourceFile } from './typescript-options.ts';
 import type * as TypeScript from './typescript-program.ts';
 
 const root = realpathSync.native(process.env.FSCHED_CODE_DIR ?? '.');
@@ -91,7 +93,7 @@ function findImported(specifier: string, parent: string): string | undefined {
   return targets.map(findSource).find(Boolean);
 }
 
-const resolveForCompiler: TypeScript.SourceFile['resolve'] = (specifier, parent) => {
+const resolveForCompiler: SourceFile['resolve'] = (specifier, parent) => {
   const name = packageNameOf(specifier);
   if (isBuiltin(specifier) || specifier.startsWith('#')) return true;
   return findImported(specifier, parent) ?? (name !== undefined && findPackage(name, parent) !== null);

@@ -1,10 +1,11 @@
 /** Compiles one file with the TypeScript compiler, without checking types. */
+
 import { readFileSync } from 'node:fs';
 import { setSourceMapsSupport } from 'node:module';
 import { extname } from 'node:path';
 import ts from 'typescript6';
 import { definesFields } from './tsconfig.ts';
-import type { SourceFile } from './typescript-program.ts';
+import type { SourceFile } from './typescript-options.ts';
 
 export type Format = 'commonjs' | 'module';
 

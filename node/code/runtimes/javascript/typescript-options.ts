@@ -54,3 +54,13 @@ export function readOptions(path: string, findPackage: FindPackage): CompilerOpt
   const delegate = project && configFilesAt(join(dirname(path), project)).find(isFile);
   return readChain([delegate || path], findPackage);
 }
+
+export interface SourceFile {
+  readonly path: string;
+  readonly text: string;
+  readonly options: CompilerOptions;
+  /**
+   * Resolves an import to one of the function's own files, or to true for an installed package or a built-in module.
+   */
+  readonly resolve: (specifier: string, parent: string) => string | boolean;
+}

@@ -2,24 +2,16 @@
  * Compiles one TypeScript file. The TypeScript compiler takes several times as long to load as Sucrase, so it is used
  * only where the result depends on more than erasing types. Sucrase preserves line numbers and needs no source map.
  */
+
 import { join } from 'node:path';
 import { type Transform, transform } from 'sucrase';
 import { isCommonJs } from './syntax.ts';
 import type * as Compiler from './tsc-program.ts';
-import { type CompilerOptions, definesFields } from './tsconfig.ts';
+import { definesFields } from './tsconfig.ts';
+import type { SourceFile } from './typescript-options.ts';
 
 export { aliasTargets } from './tsconfig.ts';
 export { readOptions } from './typescript-options.ts';
-
-export interface SourceFile {
-  readonly path: string;
-  readonly text: string;
-  readonly options: CompilerOptions;
-  /**
-   * Resolves an import to one of the function's own files, or to true for an installed package or a built-in module.
-   */
-  readonly resolve: (specifier: string, parent: string) => string | boolean;
-}
 
 /** Syntax that needs the TypeScript compiler. A false match only costs time. */
 const NOT_ERASABLE = [

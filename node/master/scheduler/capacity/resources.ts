@@ -2,24 +2,26 @@
  * Tracks the memory and extra CPUs that runs reserve on request, in addition to each run's cache ways and first CPU.
  */
 
+import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
 import type { WayPlacement } from '../../../cluster/state/allocated-ways.ts';
 import { MILLI, reservedCpus, roundCpus } from '../../../cluster/state/cpus.ts';
 import type { Demand } from '../demand.ts';
-import type { ClusterView } from '../types.ts';
 import { type DomainOffer, keyOf } from './offers.ts';
 import { Tally } from './tally.ts';
+
+type NoticeOf = (id: NodeId) => Partial<CapacityNotice> | undefined;
 
 /** The share of a machine's memory that runs may reserve. The rest is for the OS and the daemon. */
 const RESERVABLE_SHARE = 0.9;
 
 export class ResourceReservations {
-  readonly #node: ClusterView['node'];
+  readonly #node: NoticeOf | undefined;
   readonly #memoryBytes = new Tally<NodeId>();
   /** CPUs reserved beyond one per run, by domain, in thousandths. */
   readonly #moreCpus = new Tally<string>();
 
-  constructor({ node }: Pick<ClusterView, 'node'>) {
+  constructor({ node }: { readonly node?: NoticeOf }) {
     this.#node = node;
   }
 

@@ -4,7 +4,7 @@ import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
 import { Socket } from 'node:net';
 import type { Clock } from '../../../base/lib/ports.ts';
 import { O_PATH } from '../../../base/os/open-files.ts';
-import type { PipeReference, ProcessListener } from '../../handlers/process-port.ts';
+import type { PipeReference, ProcessListener } from '../../process/process-port.ts';
 
 const CHUNK_BYTES = 65_536;
 /**

@@ -4,7 +4,7 @@
 import { readdirSync } from 'node:fs';
 import { orNull } from '../../../base/lib/or-null.ts';
 import { readProcFile as read } from '../../../base/os/procfs.ts';
-import { type ProcessSample, type ThreadTime, TICK_MS } from '../../handlers/process-port.ts';
+import { type ProcessSample, type ThreadTime, TICK_MS } from '../../process/process-port.ts';
 
 /**
  * The limit on threads read per sample, because the reads block the event loop and a handler can start any number of

@@ -10,7 +10,7 @@ import type { Pace } from '../../../base/lib/turns.ts';
 import { isNamed } from '../../../base/net/hop-by-hop.ts';
 import { pipeBody } from '../../../base/net/pipe-body.ts';
 import { ResponseParser } from '../../../base/net/response-parser.ts';
-import type { ResponseListener, ServerConnection } from '../../handlers/process-port.ts';
+import type { ResponseListener, ServerConnection } from '../../process/process-port.ts';
 
 /** Reads are synchronous and the parser copies what it passes on, so all connections share this buffer. */
 const BUFFER = Buffer.allocUnsafe(65_536);

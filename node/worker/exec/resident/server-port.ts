@@ -8,7 +8,7 @@ import { type OnReadOpts, Socket } from 'node:net';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import { O_PATH } from '../../../base/os/open-files.ts';
 import { SOCKET_NAME } from '../../../code/runtimes/http/runtime.ts';
-import type { ServerAddress, ServerConnection, ServerPort } from '../../handlers/process-port.ts';
+import type { ServerAddress, ServerConnection, ServerPort } from '../../process/process-port.ts';
 import { HttpConnection } from './server-connection.ts';
 
 /**

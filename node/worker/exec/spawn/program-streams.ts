@@ -1,19 +1,12 @@
 /** The standard streams of one program: the daemon's ends, and the descriptors that the program inherits. */
-import {
-  closeSync,
-  constants,
-  fchownSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  unlinkSync,
-  writeFileSync,
-} from 'node:fs';
+
+import { closeSync, constants, fchownSync, openSync, readdirSync, readFileSync } from 'node:fs';
 import { orNull } from '../../../base/lib/or-null.ts';
+import { openUnnamed } from '../../../base/os/open-files.ts';
 import { CALLS_DESCRIPTOR, RESPONSES_DESCRIPTOR } from '../../../code/runtimes/protocol.ts';
 import { FILTER_DESCRIPTOR } from '../../isolation/seccomp/filter.ts';
-import type { Owner } from '../../workspace/work-directory.ts';
-import type { ResidentHooks } from '../executor.ts';
+import type { Owner } from '../../isolation/work-directory.ts';
+import type { ResidentHooks } from '../../process/launch.ts';
 import type { OpenPipe, PipePool } from './pipe-pool.ts';
 
 /** The daemon's end of a pipe. */
@@ -122,17 +115,6 @@ function connectResident(
   connect([calls, responses, stdout, stderr].map(pathOf));
   for (const pipe of pipes) pipe?.reader.destroy();
   return blocking;
-}
-
-/** Returns a read-only descriptor of an unlinked file with this content. */
-export function openUnnamed(path: string, content: string | Uint8Array): number {
-  try {
-    writeFileSync(path, content, { mode: 0o600 });
-    return openSync(path, constants.O_RDONLY);
-  } finally {
-    // On a full disk the file may exist although the write failed.
-    orNull(() => unlinkSync(path));
-  }
 }
 
 /** O_CLOEXEC in the octal flags of /proc/PID/fdinfo (proc_pid_fdinfo(5)). Node sets it on everything that it opens. */

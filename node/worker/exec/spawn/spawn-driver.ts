@@ -10,8 +10,8 @@ import { fail, messageOf, type Outcome, succeed } from '../../../../protocols/sc
 import { readProcess } from '../../../base/os/procfs.ts';
 import { startProcess } from '../../../base/os/start-process.ts';
 import type { RunCgroup } from '../../isolation/run-cgroup.ts';
-import { recordRoot } from '../../workspace/work-directory.ts';
-import type { Driver, ProcessSpec } from '../driver.ts';
+import { recordRoot } from '../../isolation/work-directory.ts';
+import type { Driver, ProcessSpec } from '../../process/driver.ts';
 import {
   KILLED,
   type LaunchedProcess,
@@ -19,7 +19,7 @@ import {
   type LaunchSpec,
   notStarted,
   type ProcessEnd,
-} from '../executor.ts';
+} from '../../process/launch.ts';
 import { ProcessSupervisor, type SupervisorDependencies } from '../supervisor.ts';
 import { Capture } from './capture.ts';
 import type { PipePool } from './pipe-pool.ts';

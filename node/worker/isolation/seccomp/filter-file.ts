@@ -1,8 +1,9 @@
 /** Holds the seccomp filter in an unlinked file. Each reader reopens it, and so reads from the start. */
+
 import { closeSync, mkdtempSync, openSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { orNull } from '../../../base/lib/or-null.ts';
-import { openUnnamed } from '../../exec/spawn/program-streams.ts';
+import { openUnnamed } from '../../../base/os/open-files.ts';
 
 /** This directory is world-writable, so the file is created in a private subdirectory. */
 const MEMORY = '/dev/shm';

@@ -1,4 +1,5 @@
 /** Connects the experiment of a benchmark run to a resident process, real neighbours and the kernel's counters. */
+
 import { readFileSync } from 'node:fs';
 import type { Condition, Interference } from '../../../../protocols/schema/interference.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
@@ -7,11 +8,11 @@ import { orNull } from '../../../base/lib/or-null.ts';
 import { pause } from '../../../base/lib/pause.ts';
 import type { Clock, Random } from '../../../base/lib/ports.ts';
 import type { LlcDomain } from '../../../llc/types.ts';
-import type { Executor } from '../../exec/executor.ts';
 import { readUsage } from '../../exec/resident/usage.ts';
 import type { Repetition } from '../../handlers/borrowed-run.ts';
 import type { ProcessPlacement } from '../../handlers/handler-process.ts';
-import type { Instrument } from '../types.ts';
+import type { Executor } from '../../process/executor.ts';
+import type { Instrument } from '../../process/instrument.ts';
 import { Experiment, MAX_CALL_MS, type Neighbours, TrialError } from './experiment.ts';
 import { MAX_NEIGHBOURS, type Neighbour, readCores, startNeighbour, type Totals } from './neighbour.ts';
 

@@ -6,7 +6,7 @@
 import type { Cancel, Clock } from '../../../../node/base/lib/ports.ts';
 import { sumProcesses } from '../../../../node/calls/host/budget.ts';
 import { HANDOVER } from '../../../../node/calls/routing/usable-blocks.ts';
-import type { Executor } from '../../../../node/worker/exec/executor.ts';
+import type { Executor } from '../../../../node/worker/process/executor.ts';
 import { type BudgetBlock, fenceOf } from '../../../../protocols/schema/budget.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';

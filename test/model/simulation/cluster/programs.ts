@@ -1,5 +1,6 @@
 /** Simulated programs that take a random time and print their run and attempt. */
-import { type Executor, KILLED, type LaunchedProcess } from '../../../../node/worker/exec/executor.ts';
+import type { Executor } from '../../../../node/worker/process/executor.ts';
+import { KILLED, type LaunchedProcess } from '../../../../node/worker/process/launch.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { FakeProgram } from '../../../unit/node/worker/fakes.ts';
 import type { Prng } from '../prng.ts';

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { NO_USERS } from '../../../../node/worker/exec/executor.ts';
 import { Admission, NO_MEMORY, NO_SLOTS } from '../../../../node/worker/handlers/admission.ts';
 import { pathOf, Shares } from '../../../../node/worker/handlers/fair-share.ts';
 import { Families, type Family } from '../../../../node/worker/handlers/families.ts';
@@ -10,6 +9,7 @@ import { HandlerProcess } from '../../../../node/worker/handlers/handler-process
 import { LoadGate } from '../../../../node/worker/handlers/load-gate.ts';
 import { ScarceResource } from '../../../../node/worker/handlers/scarce-resource.ts';
 import { UseMeter } from '../../../../node/worker/handlers/use-meter.ts';
+import { NO_USERS } from '../../../../node/worker/process/executor.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { anInstance } from '../../../support/builders/workloads.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';

@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Executor, NO_USERS } from '../../../../node/worker/exec/executor.ts';
 import { pathOf } from '../../../../node/worker/handlers/fair-share.ts';
 import type { HandlerProcess } from '../../../../node/worker/handlers/handler-process.ts';
 import { ProcessPool } from '../../../../node/worker/handlers/process-pool.ts';
 import { ScarceResource } from '../../../../node/worker/handlers/scarce-resource.ts';
+import { type Executor, NO_USERS } from '../../../../node/worker/process/executor.ts';
 import type { Workload } from '../../../../node/worker/workload.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../../../../protocols/schema/function.ts';

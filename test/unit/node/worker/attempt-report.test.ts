@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type AttemptContext, attemptReport } from '../../../../node/worker/attempt-report.ts';
-import type { ProcessEnd } from '../../../../node/worker/exec/executor.ts';
+import type { ProcessEnd } from '../../../../node/worker/process/launch.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { aLaunch } from '../../../support/builders/workloads.ts';
 

@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as breathe } from 'node:timers/promises';
 import { DirectoryFlock } from '../../../../node/base/os/flock.ts';
-import { succeeds } from '../../../../node/worker/exec/spawn/exec-chain.ts';
 import { PipePool } from '../../../../node/worker/exec/spawn/pipe-pool.ts';
+import { succeeds } from '../../../../node/worker/isolation/exec-chain.ts';
 import { measureTree } from '../../../../node/worker/quota/disk-usage.ts';
 import { RunUsageMeter } from '../../../../node/worker/quota/run-usage.ts';
 

@@ -1,13 +1,13 @@
 /** A fake executor whose programs end when the test says so. */
 
+import type { UidLease } from '../../../../node/worker/isolation/types.ts';
+import type { Executor } from '../../../../node/worker/process/executor.ts';
 import type {
-  Executor,
   LaunchedProcess,
   LaunchFailure,
   LaunchSpec,
   ProcessEnd,
-} from '../../../../node/worker/exec/executor.ts';
-import type { UidLease } from '../../../../node/worker/isolation/types.ts';
+} from '../../../../node/worker/process/launch.ts';
 import type { AttemptJob } from '../../../../node/worker/workload.ts';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Isolation, ProgramUsage } from '../../../../protocols/schema/run.ts';

@@ -17,7 +17,7 @@ import type { LlcDomain } from '../../../../node/llc/types.ts';
 import { ProcessExecutor } from '../../../../node/worker/exec/process-executor.ts';
 import { type IsolationOptions, PLAIN } from '../../../../node/worker/isolation/types.ts';
 import { LauncherClient } from '../../../../node/worker/launcher/launcher-client.ts';
-import type { Instrument } from '../../../../node/worker/profilers/types.ts';
+import type { Instrument } from '../../../../node/worker/process/instrument.ts';
 import { type DiskLimits, DiskWatch } from '../../../../node/worker/quota/disk-watch.ts';
 import { Worker } from '../../../../node/worker/worker.ts';
 import type { FunctionServices } from '../../../../node/worker/workspace/step.ts';

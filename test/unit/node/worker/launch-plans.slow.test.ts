@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { OWN_ARCHITECTURE } from '../../../../node/code/images/start.ts';
 import type { Installation } from '../../../../node/code/runtimes/types.ts';
-import { notStarted } from '../../../../node/worker/exec/executor.ts';
+import { notStarted } from '../../../../node/worker/process/launch.ts';
 import { instanceWorkload, workerWorkload } from '../../../../node/worker/workload.ts';
 import { Workspace } from '../../../../node/worker/workspace/workspace.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';

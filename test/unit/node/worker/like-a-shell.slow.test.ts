@@ -5,7 +5,7 @@ import { readFileSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { describe, test } from 'node:test';
-import { COMMON_INTERPRETERS, commandFor } from '../../../../node/master/runs/submission.ts';
+import { COMMON_INTERPRETERS, commandFor } from '../../../../node/master/inputs/submission.ts';
 import { resolveProgram } from '../../../../node/worker/command.ts';
 import { directoryWith } from '../../../support/builders/directories.ts';
 import { functionBench, sandboxed } from './function-bench.ts';

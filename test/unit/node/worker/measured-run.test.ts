@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced.ts';
-import type { Instrument } from '../../../../node/worker/profilers/types.ts';
+import type { Instrument } from '../../../../node/worker/process/instrument.ts';
 import { Worker } from '../../../../node/worker/worker.ts';
 import type { AttemptReport } from '../../../../protocols/schema/attempt.ts';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';

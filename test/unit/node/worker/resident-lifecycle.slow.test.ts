@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { FrameReader } from '../../../../node/code/runtimes/protocol.ts';
-import { type Executor, NO_USERS } from '../../../../node/worker/exec/executor.ts';
+import { type Executor, NO_USERS } from '../../../../node/worker/process/executor.ts';
 import { instanceWorkload } from '../../../../node/worker/workload.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { DEFAULT_SCALING, lastIdleTimeoutMs } from '../../../../protocols/schema/function.ts';

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { systemClock } from '../../../../node/base/os/adapters.ts';
 import { removeTree } from '../../../../node/base/os/remove-tree.ts';
-import { killAttempt } from '../../../../node/worker/exec/reaper.ts';
+import { killAttempt } from '../../../../node/worker/isolation/reaper.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 
 const MIB = 1024 ** 2;

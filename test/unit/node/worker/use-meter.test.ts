@@ -8,9 +8,9 @@ import { test } from 'node:test';
 import { LoopDelay } from '../../../../node/base/os/loop-delay.ts';
 import { readNodeMemory } from '../../../../node/base/os/node-memory.ts';
 import { sampleTree } from '../../../../node/worker/exec/resident/sample.ts';
-import { EVICTED, INSTANCE_STOPPED } from '../../../../node/worker/handlers/faults.ts';
 import { LOADING, type ProcessEvent, transition } from '../../../../node/worker/handlers/process-state.ts';
 import { type Metered, UseMeter } from '../../../../node/worker/handlers/use-meter.ts';
+import { EVICTED, INSTANCE_STOPPED } from '../../../../node/worker/process/faults.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 
 const MIB = 1024 ** 2;

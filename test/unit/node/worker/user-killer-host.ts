@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { killFromProtectedHelper, killFromShell } from '../../../../node/worker/exec/user-killer.ts';
+import { killFromProtectedHelper, killFromShell } from '../../../../node/worker/isolation/user-killer.ts';
 
 assert.equal(process.pid, 1, 'a faulty helper must not reach processes outside this PID namespace');
 const user = { uid: 60_123, gid: 60_123 };

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { LaunchSpec } from '../../../../node/worker/exec/executor.ts';
 import type { NativeProcess } from '../../../../node/worker/exec/native-driver.ts';
-import { WarmPool, type WarmPoolOptions } from '../../../../node/worker/warm/warm-pool.ts';
+import { WarmPool, type WarmPoolOptions } from '../../../../node/worker/exec/warm-pool.ts';
+import type { LaunchSpec } from '../../../../node/worker/process/launch.ts';
 import type { AttemptJob } from '../../../../node/worker/workload.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { aLaunch } from '../../../support/builders/workloads.ts';

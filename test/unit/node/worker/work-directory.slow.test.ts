@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { removeTree } from '../../../../node/base/os/remove-tree.ts';
-import { makeWorkDirectory } from '../../../../node/worker/workspace/work-directory.ts';
+import { makeWorkDirectory } from '../../../../node/worker/isolation/work-directory.ts';
 
 const NOBODY = 65534;
 

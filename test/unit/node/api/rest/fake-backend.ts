@@ -16,7 +16,7 @@ import type {
 import { EventLog } from '../../../../../node/api/service/events/event-log.ts';
 import type { Cancel } from '../../../../../node/base/lib/ports.ts';
 import { Signal } from '../../../../../node/base/lib/signal.ts';
-import type { DiskStatus } from '../../../../../node/base/os/disk-reserve.ts';
+import type { DiskStatus } from '../../../../../node/base/os/disk-space.ts';
 import type { Principal, TokenRejection } from '../../../../../node/calls/http/principal.ts';
 import type { ConsensusStatus } from '../../../../../node/cluster/consensus/types.ts';
 import { ArrayTable } from '../../../../../node/cluster/state/arrays.ts';

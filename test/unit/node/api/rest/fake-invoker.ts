@@ -1,6 +1,6 @@
-import { ClusterActivity } from '../../../../../node/calls/routing/activity.ts';
+import { ClusterActivity, type DirectInvocations } from '../../../../../node/calls/routing/activity.ts';
 import type { Invocations } from '../../../../../node/calls/routing/invocations.ts';
-import type { DirectInvocations, FinishedCall, LeaseKind } from '../../../../../node/calls/routing/types.ts';
+import type { FinishedCall, LeaseKind } from '../../../../../node/calls/routing/types.ts';
 import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import type { Call } from '../../../../../protocols/schema/invocation.ts';
 import { type ApiFailure, fail, succeed } from '../../../../../protocols/schema/outcome.ts';

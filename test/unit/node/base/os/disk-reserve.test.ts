@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { Ballast } from '../../../../../node/base/os/disk-ballast.ts';
-import { DiskReserve, type DiskStatus, type ReserveSize } from '../../../../../node/base/os/disk-reserve.ts';
-import type { DiskSpace } from '../../../../../node/base/os/disk-space.ts';
+import { DiskReserve, type ReserveSize } from '../../../../../node/base/os/disk-reserve.ts';
+import type { DiskSpace, DiskStatus } from '../../../../../node/base/os/disk-space.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 

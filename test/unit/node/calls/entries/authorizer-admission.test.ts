@@ -1,4 +1,5 @@
 /** What separates one decision from another: the tenant, the authorizer, the identity, the domain and the time. */
+
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { test } from 'node:test';
@@ -6,7 +7,7 @@ import { SignJWT } from 'jose';
 import { systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { Authorizers } from '../../../../../node/calls/entries/authorizers/authorizers.ts';
 import { type GuardedRequest, identityOf } from '../../../../../node/calls/entries/authorizers/request.ts';
-import type { LookUp } from '../../../../../node/calls/entries/control.ts';
+import type { LookUp } from '../../../../../node/calls/entries/lookups.ts';
 import type { Authorizer } from '../../../../../protocols/schema/authorizer.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { newestFeatureOf } from '../../../../../protocols/schema/route-set.ts';

@@ -1,4 +1,5 @@
 /** The steps that all direct calls share, and the entry for `POST /functions/NAME/invoke`, without a listener. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { finish } from '../../../../../node/base/lib/steps.ts';
@@ -7,13 +8,12 @@ import { Authorizers } from '../../../../../node/calls/entries/authorizers/autho
 import { cacheHeader } from '../../../../../node/calls/entries/cache-header.ts';
 import {
   type Control,
-  type LookUp,
-  type Lookups,
   payerOfHost,
   payerOfToken,
   type Served,
 } from '../../../../../node/calls/entries/control.ts';
 import { INVOKE_ROUTE, needsRun } from '../../../../../node/calls/entries/invoke/entry.ts';
+import type { LookUp, Lookups } from '../../../../../node/calls/entries/lookups.ts';
 import { watchCredentials } from '../../../../../node/calls/entries/revocation.ts';
 import { type OpenEntry, serve } from '../../../../../node/calls/entries/serve.ts';
 import { ApiError } from '../../../../../node/calls/http/errors.ts';

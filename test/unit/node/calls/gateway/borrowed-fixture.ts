@@ -5,8 +5,8 @@ import type { Borrowed } from '../../../../../node/calls/gateway/loans/borrowed.
 import { BorrowedProcess } from '../../../../../node/calls/gateway/loans/borrowed-process.ts';
 import type { ToLender } from '../../../../../node/calls/gateway/loans/messages.ts';
 import { CallSampler } from '../../../../../node/calls/host/sampling/call-sampler.ts';
-import type { ProcessEnd } from '../../../../../node/worker/exec/executor.ts';
-import type { ProcessListener } from '../../../../../node/worker/handlers/process-port.ts';
+import type { ProcessEnd } from '../../../../../node/worker/process/launch.ts';
+import type { ProcessListener } from '../../../../../node/worker/process/process-port.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
 import { idleAccounts, NO_PORTS, PIPE_TERMS } from '../../../../support/builders/calls-gateway.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';

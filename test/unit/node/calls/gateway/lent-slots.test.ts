@@ -7,7 +7,7 @@ import { BorrowedServer } from '../../../../../node/calls/gateway/loans/borrowed
 import type { ToLender } from '../../../../../node/calls/gateway/loans/messages.ts';
 import { CallSampler } from '../../../../../node/calls/host/sampling/call-sampler.ts';
 import type { LoanUse } from '../../../../../node/calls/host/types.ts';
-import type { ResponseListener } from '../../../../../node/worker/handlers/process-port.ts';
+import type { ResponseListener } from '../../../../../node/worker/process/process-port.ts';
 import { A_FAULT, unexpected } from '../../../../support/builders/calls.ts';
 import { aPace } from '../../../../support/builders/calls-gateway.ts';
 import { aServerConnection, aServerPort } from '../../../../support/builders/calls-host.ts';

@@ -6,8 +6,8 @@ import { CallSampler } from '../../../../../node/calls/host/sampling/call-sample
 import type { LogChunk } from '../../../../../node/calls/host/types.ts';
 import { UnenforcedPartitions } from '../../../../../node/llc/partitions/unenforced.ts';
 import { CoRunnerTracker } from '../../../../../node/worker/co-runners.ts';
-import type { Executor } from '../../../../../node/worker/exec/executor.ts';
 import { ProcessPool } from '../../../../../node/worker/handlers/process-pool.ts';
+import type { Executor } from '../../../../../node/worker/process/executor.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';

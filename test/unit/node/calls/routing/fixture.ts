@@ -7,15 +7,16 @@
 import { pause } from '../../../../../node/base/lib/pause.ts';
 import type { HostDependencies } from '../../../../../node/calls/host/host.ts';
 import { SiteSet } from '../../../../../node/calls/host/site-set.ts';
+import type { CallHistory } from '../../../../../node/calls/routing/call-stats.ts';
 import { Invocations } from '../../../../../node/calls/routing/invocations.ts';
 import type { LeaseOptions } from '../../../../../node/calls/routing/lease.ts';
-import type { CallHistory } from '../../../../../node/calls/routing/types.ts';
 import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
 import { UnenforcedPartitions } from '../../../../../node/llc/partitions/unenforced.ts';
 import { BudgetService } from '../../../../../node/master/budgets/budget-service.ts';
 import { CoRunnerTracker } from '../../../../../node/worker/co-runners.ts';
-import { type Executor, notStarted } from '../../../../../node/worker/exec/executor.ts';
 import { ProcessPool } from '../../../../../node/worker/handlers/process-pool.ts';
+import type { Executor } from '../../../../../node/worker/process/executor.ts';
+import { notStarted } from '../../../../../node/worker/process/launch.ts';
 import { processesOf } from '../../../../../protocols/schema/budget.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import { NODE_UNREACHABLE } from '../../../../../protocols/schema/invocation.ts';

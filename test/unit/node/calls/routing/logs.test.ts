@@ -1,8 +1,9 @@
 /** Tests the requests that a node sends to members for logs and statistics, and how it merges their pages. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ClusterActivity } from '../../../../../node/calls/routing/activity.ts';
-import { CallStats } from '../../../../../node/calls/routing/call-stats.ts';
+import { type CallHistory, CallStats } from '../../../../../node/calls/routing/call-stats.ts';
 import {
   combineLogs,
   cursorKey,
@@ -12,7 +13,6 @@ import {
 } from '../../../../../node/calls/routing/log-pages.ts';
 import { type ActivityRequest, answerActivity } from '../../../../../node/calls/routing/node-activity.ts';
 import { RefusalLog } from '../../../../../node/calls/routing/refusal-log.ts';
-import type { CallHistory } from '../../../../../node/calls/routing/types.ts';
 import type { Mesh } from '../../../../../node/cluster/mesh/types.ts';
 import {
   INTERVAL_MS,

@@ -4,8 +4,12 @@ import type { Random } from '../../../../../node/base/lib/ports.ts';
 import { ConsensusDriver } from '../../../../../node/cluster/consensus/driver.ts';
 import type { LogStore } from '../../../../../node/cluster/consensus/log-store.ts';
 import type { ConsensusOptions } from '../../../../../node/cluster/consensus/options.ts';
-import type { SnapshotChunk } from '../../../../../node/cluster/consensus/snapshotter.ts';
-import type { NodeId, Restoration, StateMachine } from '../../../../../node/cluster/consensus/types.ts';
+import type {
+  NodeId,
+  Restoration,
+  SnapshotChunk,
+  StateMachine,
+} from '../../../../../node/cluster/consensus/types.ts';
 import { prng } from '../../../../model/simulation/prng.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { MemoryLogStore } from '../../../../support/memory-log-store.ts';

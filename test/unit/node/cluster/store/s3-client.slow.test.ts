@@ -1,4 +1,5 @@
 /** The object store on the real AWS SDK, against a mock store. */
+
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { mkdtempDisposableSync, truncateSync, writeFileSync } from 'node:fs';
@@ -6,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
-import { connectS3 } from '../../../../../node/cluster/store/blobs/object-store.ts';
+import { connectS3 } from '../../../../../node/cluster/store/blobs/connect-s3.ts';
 import { useDummyKeys } from '../../../../support/dummy-aws-keys.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { MockS3 } from '../../../../support/mock-s3.ts';

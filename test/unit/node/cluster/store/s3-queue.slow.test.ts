@@ -1,4 +1,5 @@
 /** The real AWS SDK against a store on loopback that holds back its responses. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -10,8 +11,8 @@ import { type TestContext, test } from 'node:test';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { systemRandom } from '../../../../../node/base/os/adapters.ts';
 import { Bucket, MAX_DOWNLOADS } from '../../../../../node/cluster/store/blobs/bucket.ts';
+import { connectS3 } from '../../../../../node/cluster/store/blobs/connect-s3.ts';
 import { formatName } from '../../../../../node/cluster/store/blobs/object-names.ts';
-import { connectS3 } from '../../../../../node/cluster/store/blobs/object-store.ts';
 import { BucketCounters } from '../../../../../node/cluster/store/blobs/statistics.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { Authority, noCertificates } from '../../../../support/certificates.ts';

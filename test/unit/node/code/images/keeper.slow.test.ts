@@ -8,8 +8,8 @@ import { missingImages } from '../../../../../node/cluster/recovery/missing-imag
 import { outlineOf } from '../../../../../node/cluster/recovery/released-backup.ts';
 import { decodeRows } from '../../../../../node/cluster/state/snapshot.ts';
 import { OWN_ARCHITECTURE } from '../../../../../node/code/images/start.ts';
+import { storedBytes } from '../../../../../node/master/access/storage-quota.ts';
 import { FileService } from '../../../../../node/master/files/file-service.ts';
-import { storedBytes } from '../../../../../node/master/files/storage-quota.ts';
 import { admitImage } from '../../../../../node/master/functions/deploy-image.ts';
 import { ImageKeeper } from '../../../../../node/master/functions/image-keeper.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';

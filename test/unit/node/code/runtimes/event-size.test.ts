@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { finish } from '../../../../../node/base/lib/steps.ts';
 import { type SizedTask, sampleSizeInSteps } from '../../../../../node/code/runtimes/event-size.ts';
-import { sizeCall } from '../../../../../node/master/functions/input-size.ts';
+import { sizeCall } from '../../../../../node/master/inputs/input-size.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { assertYields, LARGE_BYTES, large, SLICE_PASS, seeded, yieldsOf } from '../../../../support/steps.ts';
 

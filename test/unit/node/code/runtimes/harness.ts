@@ -17,7 +17,7 @@ import {
   RESPONSES_DESCRIPTOR,
 } from '../../../../../node/code/runtimes/protocol.ts';
 import { LANGUAGES } from '../../../../../node/code/runtimes/registry.ts';
-import { Session } from '../../../../../node/worker/handlers/session.ts';
+import { Session } from '../../../../../node/worker/process/session.ts';
 import { replayFrames } from '../../../../../node/worker/workspace/replay-frames.ts';
 import { HANG_MS } from '../../../../support/eventually.ts';
 import { findRuntimes } from '../../../../support/runtimes.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { encodeCall, FrameReader, SLICES } from '../../../../../node/code/runtimes/protocol.ts';
-import { Session } from '../../../../../node/worker/handlers/session.ts';
+import { Session } from '../../../../../node/worker/process/session.ts';
 import { replayFrames } from '../../../../../node/worker/workspace/replay-frames.ts';
 import { escapedText, large, nearBorder, seeded } from '../../../../support/steps.ts';
 

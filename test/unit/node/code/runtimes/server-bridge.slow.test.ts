@@ -19,7 +19,7 @@ import {
   RESPONSES_DESCRIPTOR,
 } from '../../../../../node/code/runtimes/protocol.ts';
 import { dial } from '../../../../../node/worker/exec/resident/server-port.ts';
-import { Session } from '../../../../../node/worker/handlers/session.ts';
+import { Session } from '../../../../../node/worker/process/session.ts';
 import type { HandlerException } from '../../../../../protocols/schema/function.ts';
 import { eventually } from '../../../../support/eventually.ts';
 

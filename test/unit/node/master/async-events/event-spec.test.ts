@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { encodeCommand } from '../../../../../node/cluster/state/commands.ts';
 import { retainedBytes } from '../../../../../node/cluster/store/history/segment.ts';
+import { storedBytes } from '../../../../../node/master/access/storage-quota.ts';
 import {
   destinationProblem,
   destinationWarnings,
 } from '../../../../../node/master/async-events/check-destinations.ts';
-import { storedBytes } from '../../../../../node/master/files/storage-quota.ts';
 import { MAX_RUN_EVENT_BYTES, parseDestination } from '../../../../../protocols/schema/async-event.ts';
 import { MAX_PARAMETERS_BYTES } from '../../../../../protocols/schema/fields.ts';
 import { fail } from '../../../../../protocols/schema/outcome.ts';

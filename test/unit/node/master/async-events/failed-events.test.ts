@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { listRuns } from '../../../../../node/api/service/run-list.ts';
 import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import { failedEventCounts } from '../../../../../node/cluster/store/history/failed-events.ts';
-import { replayOf } from '../../../../../node/master/async-events/event-spec.ts';
+import { replayOf } from '../../../../../node/master/runs/event-spec.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aliasOf } from '../../../../support/builders/entities.ts';
 import { assignment, EXPIRE, spec } from '../../cluster/state/fixtures.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { storedBytes } from '../../../../../node/master/files/storage-quota.ts';
+import { storedBytes } from '../../../../../node/master/access/storage-quota.ts';
 import { canRun } from '../../../../../node/master/scheduler/filters/platform.ts';
 import { secretVariable } from '../../../../../protocols/schema/secret.ts';
 import { setUp } from './deploy-fixture.ts';

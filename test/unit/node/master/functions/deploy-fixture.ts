@@ -10,8 +10,8 @@ import type { SecretService } from '../../../../../node/master/access/secret-ser
 import type { LoadResult } from '../../../../../node/master/budgets/version-loader.ts';
 import { deleteTask } from '../../../../../node/master/functions/delete-task.ts';
 import type { Deployed } from '../../../../../node/master/functions/deploy-types.ts';
-import { createFunctions } from '../../../../../node/master/functions/index.ts';
 import { TaskService } from '../../../../../node/master/functions/task-service.ts';
+import { createFunctions } from '../../../../../node/master/projects/deploy-services.ts';
 import type { Propose } from '../../../../../node/master/propose.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { configOf } from '../../../../../protocols/schema/function-config.ts';

@@ -10,7 +10,7 @@ import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { openIsolation } from '../../../../../node/worker/isolation/open-isolation.ts';
 import { type IsolationOptions, UNLIMITED } from '../../../../../node/worker/isolation/types.ts';
 import { LauncherClient } from '../../../../../node/worker/launcher/launcher-client.ts';
-import type { Instrument } from '../../../../../node/worker/profilers/types.ts';
+import type { Instrument } from '../../../../../node/worker/process/instrument.ts';
 import { fail } from '../../../../../protocols/schema/outcome.ts';
 import { LAUNCHER_PATH, scriptOf } from '../../../../support/launcher.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';

@@ -5,7 +5,7 @@ import { chmod, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { SharedDirectories } from '../../../../../node/worker/isolation/shared-directories.ts';
+import { SharedDirectories } from '../../../../../node/worker/quota/shared-directories.ts';
 import { NEEDS_ROOT, rangeOf } from './machine.ts';
 
 const as = (uid: number, script: string, cwd: string) =>

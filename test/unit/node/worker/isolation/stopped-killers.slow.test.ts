@@ -9,7 +9,7 @@ import { describe, test } from 'node:test';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { listProcesses, readOwner } from '../../../../../node/base/os/procfs.ts';
 import { ProcessExecutor } from '../../../../../node/worker/exec/process-executor.ts';
-import { killAttempt, killUser } from '../../../../../node/worker/exec/reaper.ts';
+import { killAttempt, killUser } from '../../../../../node/worker/isolation/reaper.ts';
 import { PLAIN } from '../../../../../node/worker/isolation/types.ts';
 import { HANG_MS } from '../../../../support/eventually.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';

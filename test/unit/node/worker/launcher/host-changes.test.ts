@@ -1,4 +1,5 @@
 /** Tests sandboxes while the host's files are replaced by rename, as package managers and useradd(8) do it. */
+
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempDisposableSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -6,10 +7,10 @@ import { writeFile } from 'node:fs/promises';
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { describeStartFailure } from '../../../../../node/worker/exec/native-driver.ts';
 import { Sandbox } from '../../../../../node/worker/isolation/sandbox.ts';
 import type { View } from '../../../../../node/worker/launcher/frames.ts';
 import { LauncherClient, type NativeProgram } from '../../../../../node/worker/launcher/launcher-client.ts';
+import { describeStartFailure } from '../../../../../node/worker/launcher/start-failure.ts';
 import { IS_EMULATED, LAUNCHER_PATH, scriptOf } from '../../../../support/launcher.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
 import { HAS_NAMESPACES, NEEDS_ROOT } from '../isolation/machine.ts';

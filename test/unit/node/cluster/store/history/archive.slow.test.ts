@@ -6,7 +6,7 @@ import { resultBlobs } from '../../../../../../node/cluster/state/blobs.ts';
 import { hashOf } from '../../../../../../node/cluster/state/hash-list.ts';
 import { UNREFERENCED_MS } from '../../../../../../node/cluster/store/blobs/backend.ts';
 import { PushIntake } from '../../../../../../node/cluster/store/blobs/push-intake.ts';
-import { storedBytes } from '../../../../../../node/master/files/storage-quota.ts';
+import { storedBytes } from '../../../../../../node/master/access/storage-quota.ts';
 import { resolveKey } from '../../../../../../node/master/runs/idempotency-keys.ts';
 import { ArchiveUnavailableError } from '../../../../../../protocols/schema/archive.ts';
 import { fail, succeed } from '../../../../../../protocols/schema/outcome.ts';

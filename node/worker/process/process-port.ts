@@ -5,7 +5,7 @@ import type { OutputStream } from '../../../protocols/schema/attempt.ts';
 import type { RequestHead, ResponseHead } from '../../../protocols/schema/call-stream.ts';
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
 import type { Pace } from '../../base/lib/turns.ts';
-import type { Collected, LaunchedProcess } from '../exec/executor.ts';
+import type { Collected, LaunchedProcess } from './launch.ts';
 
 /**
  * Receives the responses and output of a process. The bytes are valid only during the callback. Callbacks may come

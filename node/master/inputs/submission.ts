@@ -2,7 +2,7 @@
 import { extname } from 'node:path';
 import { statedSizeOf } from '../../code/runtimes/event-size.ts';
 import { shebangOf } from '../../code/runtimes/shebang.ts';
-import { readField } from '../functions/event-fields.ts';
+import { readField } from './event-fields.ts';
 
 /** The interpreter for each file extension, in lower case. */
 const INTERPRETERS: Readonly<Record<string, string>> = {

@@ -1,16 +1,15 @@
-/** The worker's interface for running programs. `process-executor.ts` implements it, and unit tests use a fake. */
+/** A program to start, the started process, and how it ended. */
 
 import type { AttemptResult, CapturedOutput } from '../../../protocols/schema/attempt.ts';
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Isolation, ProgramUsage } from '../../../protocols/schema/run.ts';
 import type { Signal } from '../../base/lib/signal.ts';
-import type { NodeMemory, ProcessListener, ResidentProcess } from '../handlers/process-port.ts';
 import type { ManagedOptions } from '../isolation/priority/managed-process.ts';
 import type { ProcessPriority } from '../isolation/priority/types.ts';
 import type { RunCgroup } from '../isolation/run-cgroup.ts';
 import type { UidLease } from '../isolation/types.ts';
-import type { Instrument } from '../profilers/types.ts';
-import type { AttemptJob, Job, Workload } from '../workload.ts';
+import type { Job, Workload } from '../workload.ts';
+import type { Instrument } from './instrument.ts';
 
 /** A program to start. The task's file is copied into the working directory as `fileName`, or unpacked there. */
 export interface LaunchSpec<Own extends Job = Job>
@@ -135,42 +134,4 @@ export interface LaunchedProcess {
    * rejects.
    */
   readonly ended: Promise<ProcessEnd | null>;
-}
-
-export const NO_USERS = 'all users of --run-uids are in use on this node';
-
-export interface Executor {
-  /** Detects what the machine supports, and cleans up after the previous daemon process. */
-  start(): Promise<void>;
-  /** Stops the executor. Call this only when no process is left. */
-  stop(): Promise<void>;
-  /** Allocates the user that an attempt runs as. A failure says why none is available, such as `NO_USERS`. */
-  allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, string>>;
-  /**
-   * Starts a program. Aborting `kill` kills the program and its descendants. If the program has not started yet, the
-   * launch fails with `KILLED`.
-   */
-  launch(launch: LaunchSpec<AttemptJob>, kill: AbortSignal): Promise<Outcome<LaunchedProcess, LaunchFailure>>;
-  /**
-   * Like `launch`, but for a long-lived handler process. If an executor lacks this method, every run gets its own
-   * process and instances cannot start.
-   */
-  launchResident?(
-    launch: LaunchSpec,
-    listener: ProcessListener,
-    kill: AbortSignal,
-  ): Promise<Outcome<ResidentProcess, LaunchFailure>>;
-  /**
-   * Reads the node's memory. If an executor lacks this method, resident processes are never evicted for memory
-   * pressure.
-   */
-  readMemory?(): NodeMemory;
-  /** Gives a helper of the daemon only the CPU time that no program wants, or throws. */
-  moveToBackground?(pid: number): void;
-  /** How many more resident processes the node's descriptors and process ids allow, beside `resident` of them. */
-  readFreeSlots?(resident: number): number;
-  /** How many users this node should release, because another node of the machine has too few. */
-  countOwedUsers?(): number;
-  /** Returns the daemon's recent event loop delay: how late it handles events such as a handler's response. */
-  readLoopDelayMs?(): number;
 }

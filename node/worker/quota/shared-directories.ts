@@ -3,7 +3,7 @@ import { access, readFile } from 'node:fs/promises';
 import pMap from 'p-map';
 import { Mutex } from '../../base/lib/mutex.ts';
 import { actAs, type Ids } from '../../base/os/act-as.ts';
-import { findOwners } from '../quota/disk-usage.ts';
+import { findOwners } from './disk-usage.ts';
 
 export const SHARED_DIRECTORIES = ['/tmp', '/var/tmp', '/dev/shm', '/dev/mqueue', '/run/lock'];
 /** Each System V IPC table, its id column, and the `ipcrm` option that takes such an id (proc_sysvipc(5)). */

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { expandTemplate, parseTemplate } from '../../../../../node/master/functions/argument-template.ts';
-import { halveRequest } from '../../../../../node/master/functions/benchmark-sizes.ts';
-import { readField, setField } from '../../../../../node/master/functions/event-fields.ts';
-import { type CallRequest, prepareCall } from '../../../../../node/master/functions/function-call.ts';
-import { predictedSize, profilesFor } from '../../../../../node/master/functions/input-size.ts';
+import { expandTemplate, parseTemplate } from '../../../../../node/master/inputs/argument-template.ts';
+import { readField, setField } from '../../../../../node/master/inputs/event-fields.ts';
+import { type CallRequest, prepareCall } from '../../../../../node/master/inputs/function-call.ts';
+import { predictedSize, profilesFor } from '../../../../../node/master/inputs/input-size.ts';
+import { halveRequest } from '../../../../../node/master/profiling/benchmark-sizes.ts';
 import type { FunctionSettings } from '../../../../../protocols/schema/function-settings.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { profileOf } from '../../../../support/builders/entities.ts';

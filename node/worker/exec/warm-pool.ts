@@ -6,10 +6,10 @@
 import { totalmem } from 'node:os';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
-import type { LaunchedProcess, LaunchFailure, LaunchSpec } from '../exec/executor.ts';
-import { enterPartition, type NativeProcess } from '../exec/native-driver.ts';
 import { workOf } from '../isolation/priority/managed-process.ts';
+import type { LaunchedProcess, LaunchFailure, LaunchSpec } from '../process/launch.ts';
 import type { AttemptJob } from '../workload.ts';
+import { enterPartition, type NativeProcess } from './native-driver.ts';
 
 export interface WarmPoolOptions {
   /** The maximum number of idle processes over all tasks. @default 32 */

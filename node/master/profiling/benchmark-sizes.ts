@@ -7,9 +7,9 @@ import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
+import { prepareCall } from '../inputs/function-call.ts';
+import { adviseSize, isUnsized, resizeCall } from '../inputs/input-size.ts';
 import type { BenchmarkRequest } from '../requests.ts';
-import { prepareCall } from './function-call.ts';
-import { adviseSize, isUnsized, resizeCall } from './input-size.ts';
 
 export type SizedBenchmark = BenchmarkRequest &
   Pick<RunSpec, 'command' | 'inputSize' | 'parameters'> &

@@ -5,9 +5,9 @@ import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Profile } from '../../../protocols/schema/task.ts';
 import { memberSpans } from '../../base/lib/json-source.ts';
 import { DEFAULT_FIELD, FILE_PREFIX, type SizedTask, sizeOf } from '../../code/runtimes/event-size.ts';
-import { isBelow } from '../files/run-inputs.ts';
-import { inputSizeOf } from '../runs/submission.ts';
 import { readField, setField } from './event-fields.ts';
+import { isBelow } from './run-inputs.ts';
+import { inputSizeOf } from './submission.ts';
 
 export type SizedCall = Pick<RunSpec, 'inputSize' | 'parameters' | 'sizeGuess'>;
 

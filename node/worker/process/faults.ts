@@ -6,7 +6,7 @@ import { constants } from 'node:os';
 import type { HandlerException } from '../../../protocols/schema/function.ts';
 import type { CallFailure } from '../../../protocols/schema/invocation.ts';
 import { formatBytes } from '../../base/lib/format.ts';
-import type { ProcessEnd } from '../exec/executor.ts';
+import type { ProcessEnd } from './launch.ts';
 
 export interface Fault {
   readonly failure: CallFailure;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { routeChanges, urlChanges } from '../../../../../node/master/projects/access-changes.ts';
+import { routeChanges, urlChanges } from '../../../../../node/master/functions/access-changes.ts';
 import type { Route } from '../../../../../protocols/schema/route-set.ts';
 import { aRoute } from '../../../../support/builders/routes.ts';
 

@@ -10,8 +10,8 @@ import { IMAGE_WORK_DIRECTORY } from '../../../protocols/schema/oci-image.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import { splitCommand } from '../../worker/command.ts';
-import { isBelow } from '../files/run-inputs.ts';
 import { readField } from './event-fields.ts';
+import { isBelow } from './run-inputs.ts';
 
 const PLACEHOLDER = /\{(\{\w+(?:\.[^{}]+)?\})\}|\{(\w+)(?:\.([^{}]+))?\}/g;
 const KNOWN = '{size}, {file}, {event}, {event.FIELD}, {input.NAME} and {output.NAME}';

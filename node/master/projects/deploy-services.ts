@@ -1,16 +1,20 @@
 /** Wires the master's services for deployed functions. */
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
-import { ProjectService, type ProjectServiceDependencies } from '../projects/project-service.ts';
-import type { DeployedProject, ProjectRequest } from '../projects/types.ts';
+import {
+  BuildService,
+  type BuildServiceDependencies,
+  type BuildServiceOptions,
+} from '../functions/build-service.ts';
+import { CommandService, type CommandServiceDependencies } from '../functions/command-service.ts';
+import { DeployJobs } from '../functions/deploy-jobs.ts';
+import type { DeployServiceDependencies } from '../functions/deploy-service.ts';
+import type { Deployed, VersionRequest } from '../functions/deploy-types.ts';
+import { RecordingDeployService } from '../functions/failed-deploys.ts';
+import { PlatformBuilds, type PlatformBuildsDependencies } from '../functions/platform-builds.ts';
+import { ReleaseService, type ReleaseServiceDependencies } from '../functions/release-service.ts';
 import type { DomainOffer } from '../scheduler/capacity/offers.ts';
-import { BuildService, type BuildServiceDependencies, type BuildServiceOptions } from './build-service.ts';
-import { CommandService, type CommandServiceDependencies } from './command-service.ts';
-import { DeployJobs } from './deploy-jobs.ts';
-import type { DeployServiceDependencies } from './deploy-service.ts';
-import type { Deployed, VersionRequest } from './deploy-types.ts';
-import { RecordingDeployService } from './failed-deploys.ts';
-import { PlatformBuilds, type PlatformBuildsDependencies } from './platform-builds.ts';
-import { ReleaseService, type ReleaseServiceDependencies } from './release-service.ts';
+import { ProjectService, type ProjectServiceDependencies } from './project-service.ts';
+import type { DeployedProject, ProjectRequest } from './types.ts';
 
 export interface Functions
   extends Pick<DeployJobs<VersionRequest, Deployed>, 'deploy'>,

@@ -5,7 +5,7 @@ import {
   encodingProblem,
   functionNameOf,
   inputSizeOf,
-} from '../../../../../node/master/runs/submission.ts';
+} from '../../../../../node/master/inputs/submission.ts';
 
 test('a function is named after its file, without the extension', () => {
   assert.equal(functionNameOf('page_rank.py'), 'page_rank');

@@ -2,7 +2,7 @@
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { RunAccess } from '../isolation/types.ts';
 import type { DiskUsage } from '../quota/disk-usage.ts';
-import type { LaunchedProcess, LaunchFailure, LaunchSpec } from './executor.ts';
+import type { LaunchedProcess, LaunchFailure, LaunchSpec } from './launch.ts';
 
 export type Capability =
   /** The driver copies `ProcessSpec.file`, and then transfers the run directory to the run's user. */

@@ -3,10 +3,10 @@
  */
 import { spawn } from 'node:child_process';
 import { closeSync } from 'node:fs';
-import { startProcess } from '../../../base/os/start-process.ts';
-import { formatCpuList, readAllowedCpus } from '../../../llc/cpu-list.ts';
-import { resolveProgram } from '../../command.ts';
-import { FILTER_DESCRIPTOR } from '../../isolation/seccomp/filter.ts';
+import { startProcess } from '../../base/os/start-process.ts';
+import { formatCpuList, readAllowedCpus } from '../../llc/cpu-list.ts';
+import { resolveProgram } from '../command.ts';
+import { FILTER_DESCRIPTOR } from './seccomp/filter.ts';
 
 export interface ExecChain {
   /** The path of `taskset`. Without this tool, programs cannot be pinned. */

@@ -10,9 +10,9 @@ import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { onlyWorkers } from '../../calls/routing/resolver.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import { admitInputs, type InputRequest, isBelow, stageInputs } from '../files/run-inputs.ts';
 import { expandTemplate, parseTemplate } from './argument-template.ts';
 import { sizeCall } from './input-size.ts';
+import { admitInputs, type InputRequest, isBelow, stageInputs } from './run-inputs.ts';
 
 export interface CallRequest extends Pick<RunSpec, 'outputs' | 'after'> {
   /** The command to run. If absent or null, the task's command is used. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readField } from '../../../../../node/master/functions/event-fields.ts';
+import { readField } from '../../../../../node/master/inputs/event-fields.ts';
 
 test('a field is found however its key is spelt', () => {
   for (const key of ['a/b', '\\u0061/b', 'a\\/b']) assert.equal(readField(`{"${key}":1}`, 'a/b'), '1');

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CONFIRM_MS } from '../../../../../node/base/lib/guarded-clock.ts';
 import type { Clock } from '../../../../../node/base/lib/ports.ts';
-import { Retention, type RetentionOptions } from '../../../../../node/master/runs/retention.ts';
+import { Retention, type RetentionOptions } from '../../../../../node/master/archive/retention.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';

@@ -4,7 +4,7 @@ import {
   EXAMINED_FIELDS,
   PARSED_CHARACTERS,
   sizeCall,
-} from '../../../../../node/master/functions/input-size.ts';
+} from '../../../../../node/master/inputs/input-size.ts';
 
 function suggestionFor(event: unknown) {
   const call = sizeCall({}, { inputSize: null, parameters: JSON.stringify(event), files: [] });

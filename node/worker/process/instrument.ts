@@ -7,7 +7,7 @@
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Measurement } from '../../../protocols/schema/run.ts';
 import type { Measure, ProfilerName } from '../../../protocols/schema/task.ts';
-import type { Owner } from '../workspace/work-directory.ts';
+import type { Owner } from '../isolation/work-directory.ts';
 
 /** Measures one execution. Its methods are called in the order in which they are declared. */
 export interface Instrument {
@@ -39,3 +39,6 @@ export interface Profiler {
   available(): Promise<Outcome<void, string>>;
   instrument(measure: Measure): Instrument;
 }
+
+/** POSIX does not specify the location of env(1), but `#!` lines rely on this path. */
+export const ENV = '/usr/bin/env';

@@ -7,7 +7,7 @@ import { chmod, chown, copyFile, mkdir, readdir, readFile, realpath, writeFile }
 import { join, resolve } from 'node:path';
 import { readBootId, readProcess } from '../../base/os/procfs.ts';
 import { removeTree } from '../../base/os/remove-tree.ts';
-import type { AttemptMarks } from '../exec/reaper.ts';
+import type { AttemptMarks } from './reaper.ts';
 
 /** A short id for one node on this machine, stable across restarts. */
 export function tagOf(directory: string): string {
@@ -100,4 +100,9 @@ async function readRoot(directory: string): Promise<AttemptMarks['root']> {
   } catch {
     return null;
   }
+}
+
+export async function makeDirectory(path: string, owner: Owner): Promise<void> {
+  await mkdir(path, { mode: 0o700 });
+  await giveTo(owner, path);
 }
