@@ -47,7 +47,13 @@ export function withApiOptions(command: Command, { patient = false } = {}): Comm
       ),
     )
     .addOption(patient ? timeout : timeout.default(QUERY_TIMEOUT))
-    .option('--json', 'print the API response as JSON');
+    .option('--json', 'print the API response as JSON')
+    .hook('preAction', inheritOptions);
+}
+
+/** Commander stores a flag in the first command that declares it, so a subcommand needs the values of its parent. */
+function inheritOptions(command: Command): void {
+  for (const [key, value] of Object.entries(command.parent?.opts() ?? {})) command.setOptionValue(key, value);
 }
 
 /** Adds `--stale` to a read-only command. The flag lets any node respond from its local state. */

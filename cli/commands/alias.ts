@@ -55,29 +55,21 @@ export function registerAlias(program: Command): void {
       ]),
     )
     .addHelpText('after', MORE)
-    .action((reference: string, version: string | undefined, _own: unknown, command: Command) =>
-      set(parseReference(reference), version, command.optsWithGlobals()),
+    .action((reference: string, version: string | undefined, flags: SetFlags) =>
+      set(parseReference(reference), version, flags),
     );
   changing('promote <function@alias>')
     .description('make the canary the main version')
-    .action((reference: string, _own: unknown, command: Command) =>
-      promote(parseReference(reference), command.optsWithGlobals()),
-    );
+    .action((reference: string, flags: ChangeFlags) => promote(parseReference(reference), flags));
   withStaleOption(withApiOptions(alias.command('list [function]')))
     .description('list aliases')
-    .action((name: string | undefined, _own: unknown, command: Command) =>
-      list(name, command.optsWithGlobals()),
-    );
+    .action(list);
   withStaleOption(withApiOptions(alias.command('show <function@alias>')))
     .description('show an alias')
-    .action((reference: string, _own: unknown, command: Command) =>
-      showOne(parseReference(reference), command.optsWithGlobals()),
-    );
+    .action((reference: string, flags: ApiFlags) => showOne(parseReference(reference), flags));
   changing('remove <function@alias>')
     .description('delete an alias; its versions remain')
-    .action((reference: string, _own: unknown, command: Command) =>
-      remove(parseReference(reference), command.optsWithGlobals()),
-    );
+    .action((reference: string, flags: ChangeFlags) => remove(parseReference(reference), flags));
 }
 
 const announce = (alias: Alias): readonly string[] => [

@@ -24,31 +24,25 @@ Example:
 export function registerDomains(program: Command): void {
   const domains = withStaleOption(withApiOptions(program.command('domains')))
     .description('serve functions and routes at your own host names')
-    .action((flags: ApiFlags) => list(flags));
+    .action(list);
   withStaleOption(withApiOptions(domains.command('list')))
     .description('list the domains, and the names that tenants may use')
-    .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
+    .action(list);
   withApiOptions(domains.command('add <name> <target>'))
     .description('serve a target at a host name, in place of any earlier target')
     .addHelpText('after', TARGETS)
-    .action((name: string, target: string, _own: unknown, command: Command) =>
-      add(name, target, command.optsWithGlobals()),
-    );
+    .action(add);
   withApiOptions(domains.command('remove <name>'))
     .description('stop serving a host name; its target remains')
-    .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
+    .action(remove);
   withApiOptions(domains.command('allow <pattern> <tenant>'))
     .description('grant a tenant the use of host names (admin)')
     .addHelpText('after', PATTERNS)
-    .action((pattern: string, tenant: string, _own: unknown, command: Command) =>
-      allow(pattern, tenant, command.optsWithGlobals()),
-    );
+    .action(allow);
   withApiOptions(domains.command('withdraw <pattern>'))
     .description('withdraw a grant (admin)')
     .option('--force', 'also remove the domains that need it')
-    .action((pattern: string, _own: unknown, command: Command) =>
-      withdraw(pattern, command.optsWithGlobals()),
-    );
+    .action(withdraw);
 }
 
 const DOMAIN_COLUMNS: readonly Column<CustomDomain>[] = [

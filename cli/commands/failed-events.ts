@@ -47,18 +47,14 @@ export function registerFailedEvents(program: Command): void {
   withApiOptions(events.command('list [function]'))
     .description('list failed events, last submitted first, and destinations that fail')
     .option('--limit <n>', 'maximum number of entries to list', '20')
-    .action((name: string | undefined, _own: unknown, command: Command) =>
-      list(name, command.optsWithGlobals()),
-    );
+    .action(list);
   withApiOptions(events.command('show <run>'))
     .description('print the event of a failed run')
-    .action((run: string, _own: unknown, command: Command) => showEvent(run, command.optsWithGlobals()));
+    .action(showEvent);
   const changing = (verb: Verb): Command =>
     withApiOptions(events.command(`${verb} [run...]`), { patient: true })
       .option('--all <function>', 'all failed events of this function, oldest first')
-      .action((runs: string[], _own: unknown, command: Command) =>
-        change(verb, runs, command.optsWithGlobals()),
-      );
+      .action((runs: string[], flags: ChangeFlags) => change(verb, runs, flags));
   changing('replay')
     .description('run failed events again, on the current version')
     .option(

@@ -20,13 +20,11 @@ export function registerInstances(program: Command): void {
   const instances = withApiOptions(program.command('instances'))
     .description('list and stop handler processes')
     .addHelpText('after', MORE)
-    .action((flags: ApiFlags) => list(flags));
-  withApiOptions(instances.command('list'))
-    .description('list the instances of all functions')
-    .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
+    .action(list);
+  withApiOptions(instances.command('list')).description('list the instances of all functions').action(list);
   withApiOptions(instances.command('stop <instance>'))
     .description('kill an instance; its calls in progress fail')
-    .action((id: string, _own: unknown, command: Command) => stop(id, command.optsWithGlobals()));
+    .action(stop);
 }
 
 type Instance = InstanceList['instances'][number];

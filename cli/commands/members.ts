@@ -13,9 +13,7 @@ export function registerMembers(program: Command): void {
     .action(listMembers);
   withApiOptions(members.command('transfer [node]'))
     .description('transfer leadership to another voter (name or peer id)')
-    .action((node: string | undefined, _own: unknown, command: Command) =>
-      transfer(node, command.optsWithGlobals()),
-    );
+    .action(transfer);
 }
 
 function healthOf({ alive, drained, runs, troubles }: Worker): string {

@@ -14,17 +14,13 @@ export function registerModel(program: Command): void {
     .description('explain how many ways a run would get, with the measured and predicted curves')
     .addOption(maxSlowdownOption('the maximum slowdown to choose ways for (default: 1.05)'))
     .option('--svg <file>', 'write an SVG chart to this file (- for standard output)')
-    .action((task: string, size: string, _own: unknown, command: Command) =>
-      explain(task, size, command.optsWithGlobals()),
-    );
+    .action(explain);
   withApiOptions(model.command('select <version>'))
     .description('switch to a model version (0: the bundled model)')
-    .action((version: string, _own: unknown, command: Command) =>
-      selectVersion(version, command.optsWithGlobals()),
-    );
+    .action(selectVersion);
   withApiOptions(model.command('train'))
     .description("train on the cluster's measurements; the result is used only if it scores better")
-    .action((_own: unknown, command: Command) => train(command.optsWithGlobals()));
+    .action(train);
 }
 
 interface ExplainFlags extends ApiFlags {

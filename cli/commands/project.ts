@@ -11,13 +11,13 @@ export function registerProject(program: Command): void {
     .action(list);
   withStaleOption(withApiOptions(project.command('list')))
     .description('list projects')
-    .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
+    .action(list);
   withStaleOption(withApiOptions(project.command('show <name>')))
     .description("show a project's functions, schedules and URL")
-    .action((name: string, _own: unknown, command: Command) => showOne(name, command.optsWithGlobals()));
+    .action(showOne);
   withApiOptions(project.command('delete <name>'))
     .description("remove a project's routes and schedules; its functions stay")
-    .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
+    .action(remove);
 }
 
 const ageOf = (at: string): string => formatAge(Date.now() - Date.parse(at));

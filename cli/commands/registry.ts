@@ -20,19 +20,19 @@ interface LoginFlags extends ApiFlags {
 export function registerRegistry(program: Command): void {
   const registry = withStaleOption(withApiOptions(program.command('registry')))
     .description('credentials for image registries: list, login, logout')
-    .action((flags: ApiFlags) => list(flags));
+    .action(list);
   withStaleOption(withApiOptions(registry.command('list')))
     .description('list the registries with stored credentials')
-    .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
+    .action(list);
   withApiOptions(registry.command('login <registry>'))
     .description('store or replace the credentials for a registry')
     .requiredOption('--username <name>', 'user name at the registry')
     .requiredOption('--password-file <file>', 'file with the password or token; -: standard input')
     .addHelpText('after', MORE)
-    .action((name: string, _own: unknown, command: Command) => login(name, command.optsWithGlobals()));
+    .action(login);
   withApiOptions(registry.command('logout <registry>'))
     .description('delete the credentials for a registry')
-    .action((name: string, _own: unknown, command: Command) => logout(name, command.optsWithGlobals()));
+    .action(logout);
 }
 
 const COLUMNS: readonly Column<Record<'registry' | 'username' | 'tenant', string>>[] = [

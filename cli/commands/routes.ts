@@ -24,18 +24,14 @@ export function registerRoutes(program: Command): void {
     .action((flags: ApiFlags) => list(undefined, flags));
   withStaleOption(withApiOptions(routes.command('list [name]')))
     .description('list the routes of all host names, or of one')
-    .action((name: string | undefined, _own: unknown, command: Command) =>
-      list(name, command.optsWithGlobals()),
-    );
+    .action(list);
   withApiOptions(routes.command('set <name> <file>'))
     .description('serve the routes in a file (-: standard input) at a host name')
     .addHelpText('after', MORE)
-    .action((name: string, file: string, _own: unknown, command: Command) =>
-      set(name, file, command.optsWithGlobals()),
-    );
+    .action(set);
   withApiOptions(routes.command('delete <name>'))
     .description('delete the routes of a host name; its functions remain')
-    .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
+    .action(remove);
 }
 
 const COLUMNS: readonly Column<RouteSet['routes'][number]>[] = [

@@ -25,7 +25,7 @@ export function registerRuns(program: Command): void {
     .action(showRuns);
   withStaleOption(withApiOptions(runs.command('show <run>')))
     .description("show a run's placement, cache allocation and estimated slowdown")
-    .action((run: string, _flags, command: Command) => showRuns(run, command.optsWithGlobals()));
+    .action(showRuns);
 }
 
 interface RunsFlags extends ApiFlags {

@@ -35,7 +35,7 @@ Example:
 export function registerSchedule(program: Command): void {
   const schedule = withStaleOption(withApiOptions(program.command('schedule')))
     .description('manage cron schedules')
-    .action((flags: ApiFlags) => list(flags));
+    .action(list);
   withRecurringOptions(withApiOptions(schedule.command('add <name> <function>')))
     .description('run a function on a cron schedule')
     .requiredOption('--cron <cron>', "cron expression, such as '*/5 * * * *'")
@@ -54,24 +54,22 @@ export function registerSchedule(program: Command): void {
       ).choices(Overlap.enum),
     )
     .addHelpText('after', MORE)
-    .action((name: string, functionName: string, _own: unknown, command: Command) =>
-      add(name, functionName, command.optsWithGlobals()),
-    );
+    .action(add);
   withStaleOption(withApiOptions(schedule.command('list')))
     .description('list schedules and their next run times')
-    .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
+    .action(list);
   withStaleOption(withApiOptions(schedule.command('show <name>')))
     .description('show a schedule with its last run and last skipped occurrence')
-    .action((name: string, _own: unknown, command: Command) => showOne(name, command.optsWithGlobals()));
+    .action(showOne);
   withApiOptions(schedule.command('pause <name>'))
     .description('stop creating runs until the schedule is resumed')
-    .action((name: string, _own: unknown, command: Command) => pause(name, true, command.optsWithGlobals()));
+    .action((name: string, flags: ApiFlags) => pause(name, true, flags));
   withApiOptions(schedule.command('resume <name>'))
     .description('resume a schedule at its next occurrence')
-    .action((name: string, _own: unknown, command: Command) => pause(name, false, command.optsWithGlobals()));
+    .action((name: string, flags: ApiFlags) => pause(name, false, flags));
   withApiOptions(schedule.command('delete <name>'))
     .description('delete a schedule; its existing runs remain')
-    .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
+    .action(remove);
 }
 
 interface AddFlags extends ApiFlags, SchedulingFlags {

@@ -19,10 +19,10 @@ export function registerTenants(program: Command): void {
   const tenants = withApiOptions(program.command('tenants'))
     .description('manage tenants and their quotas')
     .addHelpText('after', MORE)
-    .action((flags: ApiFlags) => list(flags));
+    .action(list);
   withApiOptions(tenants.command('list'))
     .description('list tenants with their quotas and usage')
-    .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
+    .action(list);
   withRetentionOptions(withApiOptions(tenants.command('set <name>')))
     .description('create a tenant, or update the given settings')
     .option('--weight <n>', 'fair-share weight (1 for a new tenant)')
@@ -31,10 +31,10 @@ export function registerTenants(program: Command): void {
     .option('--way-seconds <limit>', 'maximum way-seconds per day (UTC)')
     .option('--queued <limit>', 'maximum queued runs')
     .option('--stored <limit>', 'storage quota for files, such as 2GiB')
-    .action((name: string, _own: unknown, command: Command) => set(name, command.optsWithGlobals()));
+    .action(set);
   withApiOptions(tenants.command('delete <name>'))
     .description('delete a tenant that has no sub-tenants, tasks or runs')
-    .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
+    .action(remove);
 }
 
 interface SetFlags extends ApiFlags, RetentionFlags {

@@ -31,7 +31,7 @@ export function registerToken(program: Command): void {
   const token = withApiOptions(program.command('token'))
     .description('manage API tokens and join tokens')
     .addHelpText('after', MORE)
-    .action((flags: ApiFlags) => list(flags));
+    .action(list);
   withApiOptions(token.command('create'))
     .description('create a token and print it; it is shown only once')
     .option('--join', 'create a join token (default: an API token)')
@@ -46,16 +46,14 @@ export function registerToken(program: Command): void {
     .option('--of <tenant>', 'restrict the token to this tenant (default: all tenants)')
     .option('--uses <n>', 'number of nodes that can join, or unlimited (default: 1)')
     .option('--ttl <time>', 'token lifetime, such as 24h or 90d, or never')
-    .action((_own: unknown, command: Command) => create(command.optsWithGlobals()));
+    .action(create);
   withApiOptions(token.command('list'))
     .description('list tokens, newest first, without their secrets')
-    .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
-  withApiOptions(token.command('revoke <id>'))
-    .description('revoke a token (id or id prefix)')
-    .action((id: string, _own: unknown, command: Command) => revoke(id, command.optsWithGlobals()));
+    .action(list);
+  withApiOptions(token.command('revoke <id>')).description('revoke a token (id or id prefix)').action(revoke);
   withApiOptions(token.command('rotate <id>'))
     .description('replace a token with a new one that has the same properties')
-    .action((id: string, _own: unknown, command: Command) => rotate(id, command.optsWithGlobals()));
+    .action(rotate);
 }
 
 interface CreateFlags extends ApiFlags {

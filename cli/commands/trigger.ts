@@ -50,7 +50,7 @@ Examples:
 export function registerTrigger(program: Command): void {
   const trigger = withStaleOption(withApiOptions(program.command('trigger')))
     .description('run functions from SQS, Kafka and RabbitMQ')
-    .action((flags: ApiFlags) => list(flags));
+    .action(list);
   const adding = trigger
     .command('add <name> <function>')
     .description('run a function for the messages of a queue or topic')
@@ -73,8 +73,7 @@ export function registerTrigger(program: Command): void {
   const own = [...withSourceOptions(adding).options];
   withApiOptions(adding)
     .addHelpText('after', MORE)
-    .action((name: string, functionName: string, _own: unknown, command: Command) => {
-      const flags: AddFlags = command.optsWithGlobals();
+    .action((name: string, functionName: string, flags: AddFlags) => {
       const kind = flags.sqs !== undefined ? 'sqs' : flags.kafka !== undefined ? 'kafka' : 'rabbitmq';
       if (kind === 'rabbitmq' && (flags.amqp === undefined || flags.queue === undefined))
         throw new CliError(
@@ -83,7 +82,7 @@ export function registerTrigger(program: Command): void {
         );
       const isDurable = kind === 'rabbitmq' && !flags.direct;
       const isForeign = (key: string): boolean =>
-        command.getOptionValueSource(key) === 'cli' &&
+        adding.getOptionValueSource(key) === 'cli' &&
         !(isDurable ? durable : SOURCE_FLAGS[kind]).includes(key);
       const foreign = own.find((option) => isForeign(option.attributeName()));
       const mode = isDurable ? '--amqp without --direct' : kind === 'rabbitmq' ? '--direct' : `--${kind}`;
@@ -96,18 +95,16 @@ export function registerTrigger(program: Command): void {
   ] as const)
     withApiOptions(trigger.command(`${verb} <name>`))
       .description(description)
-      .action((name: string, _own: unknown, command: Command) =>
-        pause(name, verb === 'pause', command.optsWithGlobals()),
-      );
+      .action((name: string, flags: ApiFlags) => pause(name, verb === 'pause', flags));
   withStaleOption(withApiOptions(trigger.command('list')))
     .description('list triggers and their connection state')
-    .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
+    .action(list);
   withStaleOption(withApiOptions(trigger.command('show <name>')))
     .description("show a trigger's settings, status and latest failure")
-    .action((name: string, _own: unknown, command: Command) => showOne(name, command.optsWithGlobals()));
+    .action(showOne);
   withApiOptions(trigger.command('remove <name>'))
     .description('stop consuming; messages in progress return to the queue')
-    .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
+    .action(remove);
 }
 
 interface AddFlags extends ApiFlags, SchedulingFlags, SourceFlags {

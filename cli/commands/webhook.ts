@@ -22,21 +22,17 @@ the default tenant.`;
 export function registerWebhook(program: Command): void {
   const webhook = withStaleOption(withApiOptions(program.command('webhook')))
     .description('manage webhooks for finished runs')
-    .action((flags: ApiFlags) => list(flags));
+    .action(list);
   withApiOptions(webhook.command('add <name> <url>'))
     .description('create a webhook that posts finished runs to a URL')
     .requiredOption('--secret-file <file>', 'file with the signing secret, in base64')
     .option('--function <function>', 'only runs of this function (default: all)')
     .addHelpText('after', MORE)
-    .action((name: string, url: string, _own: unknown, command: Command) =>
-      add(name, url, command.optsWithGlobals()),
-    );
+    .action(add);
   withStaleOption(withApiOptions(webhook.command('list')))
     .description('list webhooks and their delivery failures')
-    .action((_own: unknown, command: Command) => list(command.optsWithGlobals()));
-  withApiOptions(webhook.command('delete <name>'))
-    .description('delete a webhook')
-    .action((name: string, _own: unknown, command: Command) => remove(name, command.optsWithGlobals()));
+    .action(list);
+  withApiOptions(webhook.command('delete <name>')).description('delete a webhook').action(remove);
 }
 
 interface AddFlags extends ApiFlags {

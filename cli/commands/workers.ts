@@ -12,10 +12,10 @@ export function registerWorkers(program: Command): void {
     .action(listWorkers);
   withApiOptions(workers.command('add <host>'))
     .description('invite a node that was started with a join token (HOST, HOST:PORT or multiaddr)')
-    .action((host: string, _own: unknown, command: Command) => addWorker(host, command.optsWithGlobals()));
+    .action(addWorker);
   withApiOptions(workers.command('remove <id>'))
     .description('remove a node from the cluster (name, peer id or id prefix)')
-    .action((id: string, _own: unknown, command: Command) => removeWorker(id, command.optsWithGlobals()));
+    .action(removeWorker);
 }
 
 const known = <T>(value: T | null, show: (value: T) => string): string =>
