@@ -1,7 +1,7 @@
 /**
- * The interface between the REST server and the daemon. It is implemented in ../service/, and by a fake in tests. In
- * `RestBackend`, the methods up to `nodePrincipal` are called on any node; the remaining methods normally run on the
- * master.
+ * The interface between the REST server and the daemon. Each part is implemented by one file of ../service/backend/, and
+ * the whole by a fake in tests. The methods of `LocalBackend` and `Principals` are called on any node. The others
+ * normally run on the master.
  */
 
 import type { Duplex, Readable } from 'node:stream';
@@ -250,7 +250,16 @@ export interface LocalHealth {
   readonly starts: Readonly<Record<'cold' | 'warm', number>>;
 }
 
-export interface RestBackend extends Principals {
+export interface RestBackend
+  extends LocalBackend,
+    FunctionsBackend,
+    RunsBackend,
+    TriggersBackend,
+    AccessBackend,
+    ClusterBackend,
+    PredictorBackend {}
+
+export interface LocalBackend {
   authority(): Authority;
   /** Calls `listener` whenever `authority()` may have changed. */
   onAuthority(listener: () => void): Cancel;
@@ -263,12 +272,11 @@ export interface RestBackend extends Principals {
   staleMs(): number | null;
   readonly events: EventFeed;
   readonly invoker: DirectInvocations;
-  /** Calls `listener` whenever a run is placed or finishes while this node is the master. */
-  onRunProgress(listener: (progress: RunProgress) => void): Cancel;
-  /** The queue time of the oldest run that is eligible to start, or 0 if there is none. */
-  longestWaitSeconds(): number;
   /** This node's own state for /healthz; needs no master. */
   localHealth(): LocalHealth;
+}
+
+export interface FunctionsBackend {
   createTask(upload: Upload): Promise<Answer<Task>>;
   deploy: Functions['deploy'];
   deployProject: Functions['deployProject'];
@@ -278,12 +286,6 @@ export interface RestBackend extends Principals {
   planDeployment: Functions['service']['plan'];
   /** The failed deployments of all tenants, newest first. */
   failedDeploys(): Promise<Answer<readonly FailedDeploy[]>>;
-  files(): readonly StoredFile[];
-  uploadFile(tenant: string, content: AsyncIterable<Uint8Array>): Promise<Answer<StoredFile>>;
-  deleteFile(tenant: string, sha256: string): Promise<Answer<void>>;
-  deleteOutputs(runId: string): Promise<Answer<void>>;
-  /** Opens a blob for reading. The caller must already have checked that the request may read this blob. */
-  openBlob(sha256: string): Promise<Answer<Readable>>;
   tasks(): readonly Task[];
   task(id: string): TaskView | null;
   /**
@@ -301,6 +303,37 @@ export interface RestBackend extends Principals {
   limitTask(id: string, maxRunning: number | null): Promise<Answer<void>>;
   /** Deletes a task. A task with unfinished runs is refused, unless `force` is set, which cancels those runs first. */
   deleteTask(id: string, force: boolean): Promise<Answer<DeletedTask>>;
+  /** Returns the function or alias whose URL has this host name label. Reads this node's own copy of the state. */
+  configuredUrl(label: QualifiedName): LambdaResource | undefined;
+  /**
+   * Runs a Lambda management operation. Resolves once all reachable nodes have applied any change that `work` made.
+   */
+  manageLambda<T>(work: (service: LambdaService) => Promise<Answer<T>>): Promise<Answer<T>>;
+  routeSets(): readonly RouteSet[];
+  /** Looks up a route set in this node's own copy of the state. */
+  routeSet(name: QualifiedName): RouteSet | undefined;
+  /** Applies a change to route sets. On success, resolves once all reachable nodes have applied the change. */
+  changeRoutes<T>(change: (service: RouteService) => Promise<Answer<T>>): Promise<Answer<T>>;
+  domains(): { readonly domains: readonly DomainView[]; readonly grants: readonly DomainGrant[] };
+  /** Looks up a custom domain by its normalised name, in this node's own copy of the state. */
+  domain(name: string): DomainView | undefined;
+  /** Applies a change to domains or grants. On success, resolves once all reachable nodes have applied the change. */
+  changeDomains<T>(change: (service: DomainService) => Promise<Answer<T>>): Promise<Answer<T>>;
+  registryLogins(): readonly RegistryLogin[];
+  changeLogins<T>(change: (service: RegistryLoginService) => Promise<Answer<T>>): Promise<Answer<T>>;
+}
+
+export interface RunsBackend {
+  /** Calls `listener` whenever a run is placed or finishes while this node is the master. */
+  onRunProgress(listener: (progress: RunProgress) => void): Cancel;
+  /** The queue time of the oldest run that is eligible to start, or 0 if there is none. */
+  longestWaitSeconds(): number;
+  files(): readonly StoredFile[];
+  uploadFile(tenant: string, content: AsyncIterable<Uint8Array>): Promise<Answer<StoredFile>>;
+  deleteFile(tenant: string, sha256: string): Promise<Answer<void>>;
+  deleteOutputs(runId: string): Promise<Answer<void>>;
+  /** Opens a blob for reading. The caller must already have checked that the request may read this blob. */
+  openBlob(sha256: string): Promise<Answer<Readable>>;
   /**
    * Waits at most `waitMs` for the run to finish. A result without a `view` means that nothing was run. `signal`
    * aborts when the client disconnects; the run continues.
@@ -310,8 +343,6 @@ export interface RestBackend extends Principals {
     signal: AbortSignal,
     waitMs: number | null,
   ): Promise<Answer<{ readonly mode: 'INOP' } | { readonly mode: Mode; readonly view: RunView }>>;
-  /** Benchmarks a task. `signal` aborts when the client disconnects, which cancels the benchmark. */
-  benchmark(request: BenchmarkRequest, signal: AbortSignal): Promise<Answer<Profile>>;
   /** Submits a run, and returns as soon as the run is accepted. */
   submit(request: SubmitRequest): Promise<Answer<Run>>;
   /** Waits at most `waitMs` for a run to finish and returns its state at that time. */
@@ -337,9 +368,11 @@ export interface RestBackend extends Principals {
     readonly failed: Iterable<QualifiedName & { readonly count: number }>;
     readonly outlets: readonly OutletStatus[];
   };
-
   readonly arrays: { get(id: string): ArrayView | undefined; all(): readonly ArrayView[] };
   changeArrays<T>(change: (service: ArrayService) => Promise<Answer<T>>): Promise<Answer<T>>;
+}
+
+export interface TriggersBackend {
   /** Returns all schedules, oldest first. */
   schedules(): readonly ScheduleView[];
   scheduleNamed(name: QualifiedName): Answer<ScheduleView>;
@@ -352,27 +385,6 @@ export interface RestBackend extends Principals {
   /** Creates a webhook. `by` names the caller. */
   createWebhook(request: WebhookRequest, by: string): Promise<Answer<WebhookView>>;
   deleteWebhook(name: QualifiedName): Promise<Answer<WebhookView>>;
-
-  /** Returns the function or alias whose URL has this host name label. Reads this node's own copy of the state. */
-  configuredUrl(label: QualifiedName): LambdaResource | undefined;
-  /**
-   * Runs a Lambda management operation. Resolves once all reachable nodes have applied any change that `work` made.
-   */
-  manageLambda<T>(work: (service: LambdaService) => Promise<Answer<T>>): Promise<Answer<T>>;
-
-  routeSets(): readonly RouteSet[];
-  /** Looks up a route set in this node's own copy of the state. */
-  routeSet(name: QualifiedName): RouteSet | undefined;
-  /** Applies a change to route sets. On success, resolves once all reachable nodes have applied the change. */
-  changeRoutes<T>(change: (service: RouteService) => Promise<Answer<T>>): Promise<Answer<T>>;
-  domains(): { readonly domains: readonly DomainView[]; readonly grants: readonly DomainGrant[] };
-  /** Looks up a custom domain by its normalised name, in this node's own copy of the state. */
-  domain(name: string): DomainView | undefined;
-  /** Applies a change to domains or grants. On success, resolves once all reachable nodes have applied the change. */
-  changeDomains<T>(change: (service: DomainService) => Promise<Answer<T>>): Promise<Answer<T>>;
-  registryLogins(): readonly RegistryLogin[];
-  changeLogins<T>(change: (service: RegistryLoginService) => Promise<Answer<T>>): Promise<Answer<T>>;
-
   eventSources(): readonly SourceView[];
   changeSources<T>(
     change: (service: Pick<SourceService, 'put' | 'pause' | 'remove'>) => Promise<Answer<T>>,
@@ -380,13 +392,9 @@ export interface RestBackend extends Principals {
   triggers(): readonly TriggerView[];
   createTrigger(request: TriggerRequest): Promise<Answer<TriggerView>>;
   deleteTrigger(name: QualifiedName): Promise<Answer<TriggerView>>;
-  addWorker(host: string): Promise<Answer<Member>>;
-  removeWorker(id: string): Promise<Answer<{ readonly revokedTokens: readonly TokenId[] }>>;
-  drainWorker(id: string, drained: boolean): Promise<Answer<void>>;
-  /** Sets a node's log level until its next restart. */
-  setLogLevel(id: string, level: LogLevel): Promise<Answer<void>>;
-  /** Starts a leadership transfer to a voter, or to any voter if `to` is null. Returns the chosen member. */
-  transferMaster(to: NodeId | null): Promise<Answer<Member>>;
+}
+
+export interface AccessBackend extends Principals {
   /** Returns all tokens, newest first. */
   tokens(): readonly TokenView[];
   /** Creates a token. `by` names the caller. */
@@ -397,13 +405,6 @@ export interface RestBackend extends Principals {
   record(event: AuditEvent): Promise<Answer<void>>;
   /** Returns the audit entries since `sinceMs`, or all entries if it is null. Newest first. */
   auditTrail(sinceMs: number | null): readonly AuditEntry[];
-  /** @param tenant the tenant that the caller's token is bound to, which hides other tenants' warnings and runs */
-  cluster(tenant?: string | null): ClusterView;
-  /** Streams a backup of the current cluster state for `fsched restore`. A truncated stream is not a valid backup. */
-  backUp(options: { readonly forReleasedCli: boolean }): Promise<Answer<Readable>>;
-  blobStorage(): BlobStorageView;
-  blobStatistics(): BlobStatistics;
-  generosity(): number;
   /** Returns all tenants, sorted by name. */
   tenants(): readonly TenantView[];
   putTenant(
@@ -411,6 +412,28 @@ export interface RestBackend extends Principals {
     wanted: Pick<Tenant, 'weight' | 'limits' | 'retention'>,
   ): Promise<Answer<TenantView>>;
   deleteTenant(name: string): Promise<Answer<void>>;
+}
+
+export interface ClusterBackend {
+  addWorker(host: string): Promise<Answer<Member>>;
+  removeWorker(id: string): Promise<Answer<{ readonly revokedTokens: readonly TokenId[] }>>;
+  drainWorker(id: string, drained: boolean): Promise<Answer<void>>;
+  /** Sets a node's log level until its next restart. */
+  setLogLevel(id: string, level: LogLevel): Promise<Answer<void>>;
+  /** Starts a leadership transfer to a voter, or to any voter if `to` is null. Returns the chosen member. */
+  transferMaster(to: NodeId | null): Promise<Answer<Member>>;
+  /** @param tenant the tenant that the caller's token is bound to, which hides other tenants' warnings and runs */
+  cluster(tenant?: string | null): ClusterView;
+  /** Streams a backup of the current cluster state for `fsched restore`. A truncated stream is not a valid backup. */
+  backUp(options: { readonly forReleasedCli: boolean }): Promise<Answer<Readable>>;
+  blobStorage(): BlobStorageView;
+  blobStatistics(): BlobStatistics;
+}
+
+export interface PredictorBackend {
+  /** Benchmarks a task. `signal` aborts when the client disconnects, which cancels the benchmark. */
+  benchmark(request: BenchmarkRequest, signal: AbortSignal): Promise<Answer<Profile>>;
+  generosity(): number;
   predictor(): PredictorView;
   /** Switches to a known model version, older or newer. */
   selectModel(version: number): Promise<Answer<void>>;

@@ -1,25 +1,9 @@
 /** Authentication, tokens, tenants and the audit trail. */
 
 import type { AuditEntry } from '../../../../protocols/schema/token.ts';
-import type { RestBackend } from '../../rest/backend.ts';
+import type { AccessBackend } from '../../rest/backend.ts';
 import type { BackendDependencies } from './dependencies.ts';
 import type { MasterAccess } from './master-access.ts';
-
-type AccessBackend = Pick<
-  RestBackend,
-  | 'bearer'
-  | 'accessKey'
-  | 'nodePrincipal'
-  | 'tokens'
-  | 'createToken'
-  | 'rotateToken'
-  | 'revokeToken'
-  | 'record'
-  | 'auditTrail'
-  | 'tenants'
-  | 'putTenant'
-  | 'deleteTenant'
->;
 
 export function accessBackend(deps: BackendDependencies, access: MasterAccess): AccessBackend {
   return {

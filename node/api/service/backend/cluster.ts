@@ -3,26 +3,13 @@
 import type { Member } from '../../../../protocols/schema/member.ts';
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
 import type { ClusterView } from '../../../../protocols/schema/views.ts';
-import type { RestBackend } from '../../rest/backend.ts';
+import type { ClusterBackend } from '../../rest/backend.ts';
 import { openBackup } from '../backup.ts';
 import { viewBlobStorage } from '../blob-storage-view.ts';
 import { viewCluster } from '../cluster-view.ts';
 import { setLogLevel } from '../log-level.ts';
 import type { BackendDependencies } from './dependencies.ts';
 import type { MasterAccess } from './master-access.ts';
-
-type ClusterBackend = Pick<
-  RestBackend,
-  | 'cluster'
-  | 'addWorker'
-  | 'removeWorker'
-  | 'drainWorker'
-  | 'setLogLevel'
-  | 'transferMaster'
-  | 'backUp'
-  | 'blobStorage'
-  | 'blobStatistics'
->;
 
 export function clusterBackend(deps: BackendDependencies, access: MasterAccess): ClusterBackend {
   return {

@@ -11,39 +11,10 @@ import { resolveFunction } from '../../../master/names.ts';
 import { viewProject } from '../../../master/projects/project-service.ts';
 import type { Upload } from '../../../master/requests.ts';
 import { taskEvidence, viewDrift } from '../../../master/sizing/way-planner.ts';
-import type { RestBackend, TaskView } from '../../rest/backend.ts';
+import type { FunctionsBackend, TaskView } from '../../rest/backend.ts';
 import { propagate } from '../propagation.ts';
 import type { BackendDependencies } from './dependencies.ts';
 import type { MasterAccess } from './master-access.ts';
-
-type FunctionsBackend = Pick<
-  RestBackend,
-  | 'createTask'
-  | 'deploy'
-  | 'deployProject'
-  | 'deleteProject'
-  | 'projects'
-  | 'planDeployment'
-  | 'failedDeploys'
-  | 'execCommand'
-  | 'tasks'
-  | 'task'
-  | 'functionNamed'
-  | 'aliases'
-  | 'changeAliases'
-  | 'limitTask'
-  | 'deleteTask'
-  | 'configuredUrl'
-  | 'manageLambda'
-  | 'routeSets'
-  | 'routeSet'
-  | 'changeRoutes'
-  | 'domains'
-  | 'domain'
-  | 'changeDomains'
-  | 'registryLogins'
-  | 'changeLogins'
->;
 
 export function functionsBackend(deps: BackendDependencies, access: MasterAccess): FunctionsBackend {
   function viewTask(stored: Task): TaskView {

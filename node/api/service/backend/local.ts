@@ -4,16 +4,11 @@ import type { Duplex } from 'node:stream';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
 import { REMOVED } from '../../../cluster/membership/membership.ts';
-import type { Authority, RestBackend } from '../../rest/backend.ts';
+import type { Authority, LocalBackend } from '../../rest/backend.ts';
 import type { BackendDependencies, BackendOptions } from './dependencies.ts';
 import type { MasterAccess } from './master-access.ts';
 
 const DRAINED = 'it is drained: it takes no runs until "fsched undrain"';
-
-type LocalBackend = Pick<
-  RestBackend,
-  'authority' | 'onAuthority' | 'leads' | 'staleMs' | 'invoker' | 'events' | 'localHealth'
->;
 
 export function localBackend(
   options: BackendOptions,
@@ -60,7 +55,7 @@ export function localBackend(
     invoker: deps.invoker,
     events: deps.events,
 
-    localHealth(): ReturnType<RestBackend['localHealth']> {
+    localHealth(): ReturnType<LocalBackend['localHealth']> {
       return {
         id: deps.mesh.id,
         name: options.name,

@@ -8,15 +8,10 @@ import { recommend } from '../../../master/profiling/recommendation.ts';
 import type { BenchmarkRequest, ExplainRequest } from '../../../master/requests.ts';
 import { findVisibleTask } from '../../../master/runs/run-service.ts';
 import { viewDrift } from '../../../master/sizing/way-planner.ts';
-import type { Explanation, PredictorView, RestBackend } from '../../rest/backend.ts';
+import type { Explanation, PredictorBackend, PredictorView } from '../../rest/backend.ts';
 import { viewCluster } from '../cluster-view.ts';
 import type { BackendDependencies } from './dependencies.ts';
 import type { MasterAccess } from './master-access.ts';
-
-type PredictorBackend = Pick<
-  RestBackend,
-  'benchmark' | 'generosity' | 'predictor' | 'selectModel' | 'trainModel' | 'explain'
->;
 
 export function predictorBackend(deps: BackendDependencies, access: MasterAccess): PredictorBackend {
   function visibleTask(taskId: string, within: string | null): Answer<Task> {

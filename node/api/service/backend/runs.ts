@@ -10,7 +10,7 @@ import { failedEventCounts } from '../../../cluster/store/history/failed-events.
 import { expiredRun } from '../../../cluster/store/history/lookup.ts';
 import type { RunRequest, SubmitRequest } from '../../../master/requests.ts';
 import { estimateSlowdown } from '../../../master/sizing/slowdown-estimate.ts';
-import type { RestBackend, RunFilter, RunPage, RunProgress, RunView } from '../../rest/backend.ts';
+import type { RunFilter, RunPage, RunProgress, RunsBackend, RunView } from '../../rest/backend.ts';
 import { progressOf } from '../events/run-progress.ts';
 import { listRuns } from '../run-list.ts';
 import { RunOutput, readOutput } from '../run-output.ts';
@@ -26,30 +26,6 @@ async function openBlob(deps: BackendDependencies, sha256: string): Promise<Answ
     ? succeed(blob.content)
     : fail({ code: 'UNAVAILABLE', message: `${deps.blobSync.whyUnavailable(sha256)}; try again later` });
 }
-
-type RunsBackend = Pick<
-  RestBackend,
-  | 'onRunProgress'
-  | 'longestWaitSeconds'
-  | 'run'
-  | 'submit'
-  | 'awaitRun'
-  | 'runs'
-  | 'knownRun'
-  | 'expiredIn'
-  | 'runView'
-  | 'output'
-  | 'cancelRun'
-  | 'withFailedEvents'
-  | 'asyncEvents'
-  | 'arrays'
-  | 'changeArrays'
-  | 'files'
-  | 'uploadFile'
-  | 'deleteFile'
-  | 'deleteOutputs'
-  | 'openBlob'
->;
 
 export function runsBackend(deps: BackendDependencies, access: MasterAccess): RunsBackend {
   const { history, clock, consensus, mesh } = deps;

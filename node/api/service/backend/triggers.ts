@@ -5,26 +5,9 @@ import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import { resolveSchedule } from '../../../master/names.ts';
 import { type ScheduleView, viewSchedule } from '../../../master/triggers/schedule-service.ts';
 import { viewWebhooks } from '../../../master/triggers/webhook-service.ts';
-import type { RestBackend } from '../../rest/backend.ts';
+import type { TriggersBackend } from '../../rest/backend.ts';
 import type { BackendDependencies } from './dependencies.ts';
 import type { MasterAccess } from './master-access.ts';
-
-type TriggersBackend = Pick<
-  RestBackend,
-  | 'schedules'
-  | 'scheduleNamed'
-  | 'createSchedule'
-  | 'pauseSchedule'
-  | 'deleteSchedule'
-  | 'webhooks'
-  | 'createWebhook'
-  | 'deleteWebhook'
-  | 'eventSources'
-  | 'changeSources'
-  | 'triggers'
-  | 'createTrigger'
-  | 'deleteTrigger'
->;
 
 export function triggersBackend(deps: BackendDependencies, access: MasterAccess): TriggersBackend {
   return {
