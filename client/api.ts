@@ -551,6 +551,8 @@ export type DeletedAlias = {
 export type DeletedTask = {
   task_id: string;
   name: string;
+  version?: number | null | undefined;
+  newest_version?: number | null | undefined;
   /** Ids of the runs that the deletion cancelled. */
   cancelled_runs: Array<string>;
 };
@@ -1491,6 +1493,15 @@ export type FailedEventList = {
 
 export type FunctionEvent = unknown;
 
+export type FunctionList = {
+  functions: Array<FunctionSummary>;
+  /** Total number of entries across all pages. */
+  total: number;
+  next: string | null;
+  /** The nodes whose calls and workers are missing, because they did not respond. */
+  unreachable: Array<string>;
+};
+
 export type FunctionLog = {
   /** Oldest first. */
   entries: Array<{
@@ -1519,6 +1530,30 @@ export type FunctionLog = {
   }>;
   /** Members that did not respond, or whose version cannot. Their data is missing. */
   unreachable: Array<string>;
+};
+
+export type FunctionResources = {
+  tenant: string;
+  name: string;
+  versions: Array<number>;
+  aliases: Array<string>;
+  /** The number of workers that `scale` asks for. */
+  workers: number;
+  /** Queued and running runs. */
+  unfinished_runs: number;
+  schedules: Array<string>;
+  /** RabbitMQ triggers and event sources. */
+  triggers: Array<string>;
+  domains: Array<string>;
+  /** These objects are not deleted with the function. */
+  named_by: {
+    /** Route sets that use the function in a route or as an authorizer. */
+    route_sets: Array<string>;
+    /** Functions that have it as a destination. */
+    functions: Array<string>;
+    /** Projects that deployed it. */
+    projects: Array<string>;
+  };
 };
 
 export type FunctionStats = {
@@ -1683,6 +1718,24 @@ export type FunctionStats = {
   }>;
   /** Members that did not respond, or whose version cannot. Their data is missing. */
   unreachable: Array<string>;
+};
+
+export type FunctionSummary = {
+  tenant: string;
+  name: string;
+  /** The newest version. */
+  version: number;
+  /** The id of the newest version. */
+  task_id: string;
+  kind: "handler" | "server" | "workers" | "program";
+  health: "healthy" | "idle" | "degraded" | "failing";
+  /** Why the function is degraded or failing. */
+  problems: Array<string>;
+  url: string | null;
+  /** Direct calls of all versions in the last 15 minutes. */
+  calls: number;
+  /** The calls that failed or returned a 5xx status. */
+  errors: number;
 };
 
 export type FunctionUpdate = {
@@ -4400,7 +4453,7 @@ export type Paths = {
         };
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
-    /** Delete a task. Deletes the task with its profiles and recorded run times. Its file is removed from all nodes within two hours. Finished runs remain. A version that an alias points to is refused with 409. The function name then resolves to the newest remaining version. */
+    /** Delete a task, which is one version of a function. Deletes the task with its profiles and recorded run times. Its file is removed from all nodes within two hours. Finished runs remain. A version that an alias points to is refused with 409. The function name then resolves to the newest remaining version. */
     delete: {
       parameters: {
         path: {
@@ -4421,6 +4474,77 @@ export type Paths = {
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
+  "/tasks/{task_id}/limits": {
+    /** Set a function's concurrency limit. The limit is cluster-wide and covers all versions, including future ones. Excess runs wait without blocking other functions. Runs in progress are not affected. */
+    put: {
+      parameters: {
+        path: {
+          /** Id of the task. */
+          task_id: string;
+        };
+      };
+      requestBody: {
+        content: {
+          "application/json": TaskLimits;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": Task;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/functions": {
+    /** List functions with their health. */
+    get: {
+      parameters: {
+        query?: {
+          /** Page size. Default: 100. */
+          limit?: number | undefined;
+          /** The `next` value of the previous page. */
+          cursor?: string | undefined;
+          /** Only this function of the caller's tenant. */
+          name?: string | undefined;
+        } | undefined;
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": FunctionList;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
+    };
+    /** Deploy a function. Deploys code that was uploaded with POST /files: runs the build command, detects the handler, installs the dependencies, runs the release command, loads the handler and commits a new version. Fields override fsched.json. A failed build, release or load returns 422 with its output and leaves the previous version live. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow deployment returns 202; repeat the request to poll it. */
+    post: {
+      parameters: {
+        header?: {
+          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
+          "Idempotency-Key"?: string | undefined;
+        } | undefined;
+      };
+      requestBody: {
+        content: {
+          "application/json": DeployRequest;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": Deployment;
+          };
+        };
+        202: {
+          content: {
+            "application/json": DeployProgress;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503 | 507>;
+    };
+  };
   "/functions/{name}": {
     /** Look up a function by name. Returns the task that /submit would run. The name is resolved in one tenant: that of the Fsched-Tenant header, else that of the token, else `default`. */
     get: {
@@ -4437,6 +4561,22 @@ export type Paths = {
           };
         };
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+    /** Delete a function. Deletes all versions, aliases, schedules, triggers and domains, cancels unfinished runs, and stops instances and workers. Finished runs remain. Fails with 409 while the function is being deployed. After a 503, repeat the request to finish the deletion. */
+    delete: {
+      parameters: {
+        path: {
+          /** The name, without a version or an alias. */
+          name: string;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/json": FunctionResources;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Change settings of a function. Creates a version from the stored code, dependencies, secrets and settings of the newest one. An absent field stays, and null removes it. Concurrent updates apply one after the other. Keeping a secret needs the scope `operate`. It is verified and polled like POST /functions. */
     patch: {
@@ -4469,27 +4609,22 @@ export type Paths = {
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503 | 507>;
     };
   };
-  "/tasks/{task_id}/limits": {
-    /** Set a function's concurrency limit. The limit is cluster-wide and covers all versions, including future ones. Excess runs wait without blocking other functions. Runs in progress are not affected. */
-    put: {
+  "/functions/{name}/resources": {
+    /** List what belongs to a function. */
+    get: {
       parameters: {
         path: {
-          /** Id of the task. */
-          task_id: string;
-        };
-      };
-      requestBody: {
-        content: {
-          "application/json": TaskLimits;
+          /** The name, without a version or an alias. */
+          name: string;
         };
       };
       responses: {
         200: {
           content: {
-            "application/json": Task;
+            "application/json": FunctionResources;
           };
         };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/aliases": {
@@ -4756,34 +4891,6 @@ export type Paths = {
           };
         };
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
-    };
-  };
-  "/functions": {
-    /** Deploy a function. Deploys code that was uploaded with POST /files: runs the build command, detects the handler, installs the dependencies, runs the release command, loads the handler and commits a new version. Fields override fsched.json. A failed build, release or load returns 422 with its output and leaves the previous version live. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow deployment returns 202; repeat the request to poll it. */
-    post: {
-      parameters: {
-        header?: {
-          /** A unique key for this request, such as a UUID. A repeated request with the same key returns the original result and is not executed again. */
-          "Idempotency-Key"?: string | undefined;
-        } | undefined;
-      };
-      requestBody: {
-        content: {
-          "application/json": DeployRequest;
-        };
-      };
-      responses: {
-        200: {
-          content: {
-            "application/json": Deployment;
-          };
-        };
-        202: {
-          content: {
-            "application/json": DeployProgress;
-          };
-        };
-      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503 | 507>;
     };
   };
   "/deployments/plan": {

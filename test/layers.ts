@@ -6,7 +6,7 @@ import { importsOf, PRODUCT, readSources } from './import-graph.ts';
 export const ORDER: Readonly<Record<string, readonly string[]>> = {
   '': ['test', 'site', 'packaging', 'cli', 'node', 'predictor', 'protocols', 'client'],
   'node/': ['daemon', 'api', 'master', 'calls', 'worker', 'code', 'cluster', 'llc', 'base'],
-  'node/api/': ['ui', 'service', 'rest'],
+  'node/api/': ['ui', 'service', 'rest', 'health'],
   'node/master/': [
     'projects',
     'lambda',
@@ -93,7 +93,7 @@ export const RESTRICTIONS: readonly Restriction[] = [
     because: 'REST sees the daemon through backend.ts',
   },
   {
-    in: ['node/api/ui/**'],
+    in: ['node/api/{ui,health}/**'],
     forbid: [BUILT_IN, 'node/{api/service,master,calls/host,worker,cluster,llc}/**'],
     because: 'the dashboard runs in browsers',
   },

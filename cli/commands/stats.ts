@@ -6,13 +6,12 @@ import { describeGap } from '../../node/api/ui/shared/gap-text.ts';
 import {
   describeSamples,
   describeTarget,
-  formatShare,
   phaseRows,
   TARGET_METHOD,
 } from '../../node/api/ui/shared/latency-text.ts';
 import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
-import { formatSeconds, plural } from '../format.ts';
+import { formatSeconds, formatShare, plural } from '../format.ts';
 import { note, show } from '../output.ts';
 import { formatPairs, formatTable, type Pair } from '../table.ts';
 import { type RangeFlags, rangeOf, withRangeOptions } from '../time-range.ts';

@@ -384,7 +384,11 @@ export class Master {
       case 'given-back':
         return this.#reportHandler.givenBack(from, request);
       default:
-        return { type: 'refused', code: 'WRONG_NODE', message: `${request.type} is for workers` };
+        return {
+          type: 'refused',
+          code: 'WRONG_NODE',
+          message: `${request.type} is for the node that executes the run`,
+        };
     }
   }
 

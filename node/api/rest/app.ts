@@ -60,6 +60,7 @@ import { failedDeployRoutes } from './routes/failed-deploys.ts';
 import { failedEventRoutes } from './routes/failed-events.ts';
 import { outputRoutes, uploadRoutes } from './routes/files.ts';
 import { functionActivityRoutes } from './routes/function-activity.ts';
+import { functionRoutes } from './routes/functions.ts';
 import { invokeRoutes } from './routes/invoke.ts';
 import { predictorRoutes } from './routes/predictor.ts';
 import { projectRoutes } from './routes/projects.ts';
@@ -132,6 +133,7 @@ export function buildApp(context: AppContext): App {
     for (const add of [
       serviceRoutes,
       taskRoutes,
+      functionRoutes,
       aliasRoutes,
       projectRoutes,
       executionRoutes,

@@ -41,6 +41,7 @@ import type { DeletedTask } from '../../master/functions/delete-task.ts';
 import type { DomainService } from '../../master/functions/domain-service.ts';
 import type { DomainView } from '../../master/functions/domain-targets.ts';
 import type { FailedDeploy } from '../../master/functions/failed-deploys.ts';
+import type { FunctionResources } from '../../master/functions/function-resources.ts';
 import type { RouteService } from '../../master/functions/route-service.ts';
 import type { LambdaService } from '../../master/lambda/service.ts';
 import type { Recommendation } from '../../master/profiling/recommendation.ts';
@@ -293,6 +294,9 @@ export interface FunctionsBackend {
    * canary.
    */
   functionNamed(name: QualifiedName): Answer<TaskView>;
+  functionResources(name: QualifiedName): Answer<FunctionResources>;
+  /** Resolves once all reachable nodes have applied the deletion. */
+  deleteFunction(name: QualifiedName): Promise<Answer<FunctionResources>>;
   /** The aliases of one function, or of all functions if `of` is omitted. */
   aliases(of?: QualifiedName): readonly AliasView[];
   /** Applies a change to aliases. Resolves once all reachable nodes route calls by the changed aliases. */
@@ -348,6 +352,8 @@ export interface RunsBackend {
   /** Waits at most `waitMs` for a run to finish and returns its state at that time. */
   awaitRun(id: string, waitMs: number | null, signal: AbortSignal): Promise<Answer<RunView>>;
   runs(filter: RunFilter): Promise<RunPage>;
+  /** The finished runs that are still in memory, in the order in which they finished. */
+  finishedRuns(): Iterable<Run>;
   knownRun(id: string): Promise<Run | null>;
   /** Returns the tenant of a run whose record has expired, or null if no run with this id is known to have expired. */
   expiredIn(id: string): string | null;

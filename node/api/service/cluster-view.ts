@@ -153,7 +153,7 @@ function healthReasons(status: ConsensusStatus, members: readonly MemberView[]):
   if (status.leader === null) reasons.push('there is no master: start the members that are down');
   for (const { member, host } of down) {
     reasons.push(
-      `${member.name} (${host}) is unresponsive: start it, or remove it with: fsched workers remove ${member.id}`,
+      `${member.name} (${host}) is unresponsive: start it, or remove it with: fsched node remove ${member.id}`,
     );
   }
   for (const { member, host, alive, capacity } of members) {
@@ -212,6 +212,6 @@ function violationReasons(
     const { severity, says } = VIOLATIONS[violation];
     if (severity !== 'error' || lastAtMs < since) return [];
     const name = members.find(({ member }) => member.id === peer)?.member.name ?? peer;
-    return [`${name} ${says}: examine it, or remove it with: fsched workers remove ${peer}`];
+    return [`${name} ${says}: examine it, or remove it with: fsched node remove ${peer}`];
   });
 }

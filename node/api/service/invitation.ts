@@ -72,7 +72,7 @@ export async function invite(host: string, dependencies: InvitationDependencies)
   if (master) return master.joinHandler.admitInvited(tokenId, response.member, response.featureLevel);
   return fail({
     code: 'NO_MASTER',
-    message: 'the master changed meanwhile; add the worker again',
+    message: 'the master changed meanwhile; add the node again',
     retryAfterSeconds: 1,
   });
 }

@@ -1,11 +1,12 @@
 /** Links to the addresses of a function. */
+
 import type { TaskDetail } from '../../../client/index.ts';
+import { functionKey } from '../../base/lib/function-reference.ts';
 import { shellLine } from '../../base/lib/shell-quote.ts';
 import { fsched } from './api.ts';
 import { type Address, addressesOf } from './function-addresses.ts';
 import { useAliases, useRouteSets } from './function-data.ts';
 import { headersFor, ownTenant, versions } from './function-names.ts';
-import { functionKey } from './function-status.ts';
 import { POLL_MS, useApi } from './use-api.ts';
 import { ExternalLink, Loading, Section } from './widgets.tsx';
 

@@ -1,8 +1,8 @@
 /** The figures, rejections and charts of a function's direct calls. */
 import type { FunctionStats } from '../../../client/index.ts';
 import { formatSeconds } from '../../base/lib/format.ts';
+import { countRejected } from '../health/verdict.ts';
 import { type Counts, callRate, type Interval, slotsOf } from './call-series.ts';
-import { countRejected } from './function-health.ts';
 import { addressOf } from './route.ts';
 import { formatRate } from './shared/call-text.ts';
 import { mayOperate, maySubmit, now } from './state.ts';

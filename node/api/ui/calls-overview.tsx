@@ -1,12 +1,14 @@
 /** The direct calls of all functions, on the first page. One request covers the cluster. */
+
 import { useState } from 'preact/hooks';
 import { plural } from '../../base/lib/format.ts';
+import { functionKey } from '../../base/lib/function-reference.ts';
 import { fsched } from './api.ts';
 import { CacheUse } from './cache-use.tsx';
 import { slotsOf } from './call-series.ts';
 import { CALL_SERIES, RejectionAdvice } from './call-stats.tsx';
 import { ownTenant, versions } from './function-names.ts';
-import { functionKey, withRefused } from './function-status.ts';
+import { withRefused } from './function-status.ts';
 import { addressOf } from './route.ts';
 import {
   describeGuarantee,

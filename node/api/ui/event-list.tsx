@@ -3,10 +3,10 @@
 import type { ComponentChildren } from 'preact';
 import type { Event } from '../../../client/index.ts';
 import { formatSeconds, plural } from '../../base/lib/format.ts';
+import { isBad } from '../health/run-state.ts';
 import { taskLabel } from './function-names.ts';
 import { STATE_WORDS, StateMark } from './marks.tsx';
 import { addressOf } from './route.ts';
-import { isBad } from './run-state.ts';
 import { MEMBER_WORDS } from './shared/event-text.ts';
 import { events } from './state.ts';
 import { formatClock } from './widgets.tsx';
@@ -90,7 +90,7 @@ function describe(event: Event): ComponentChildren {
         </>
       );
     case 'task-deleted':
-      return `${event.function_name} was deleted`;
+      return `A version of ${event.function_name} was deleted`;
     case 'member-joined':
     case 'member-left':
     case 'member-drained':

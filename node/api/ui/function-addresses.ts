@@ -1,6 +1,8 @@
 /** The addresses at which a function is reachable. Pure. */
+
 import type { Alias, CustomDomain, RouteSet, TaskDetail } from '../../../client/index.ts';
 import { plural } from '../../base/lib/format.ts';
+import { refersTo } from '../../base/lib/function-reference.ts';
 import { DOMAIN_STATUS } from './shared/domain-text.ts';
 
 type Domain = Pick<CustomDomain, 'name' | 'tenant' | 'target' | 'status' | 'target_url'>;
@@ -27,10 +29,6 @@ const ACCESS: Readonly<Record<string, string>> = {
   denied: 'access denied',
 };
 const MAX_NAMED_ROUTES = 2;
-
-/** Whether `reference` names the function, or one of its versions or aliases. */
-export const refersTo = (name: string, reference = ''): boolean =>
-  reference === name || reference.replace(/@[\w-]+$/, '') === name;
 
 /** A domain has the scheme and port of its target, because the same listener serves both. */
 export function domainUrl({ name, status, target_url: target }: Domain): string | null {

@@ -1,11 +1,12 @@
 /** The aliases of a function, and the form that creates and moves them. */
+
 import { useState } from 'preact/hooks';
 import type { Alias, AliasRequest, Task } from '../../../client/index.ts';
 import { formatAge } from '../../base/lib/format.ts';
+import { functionKey } from '../../base/lib/function-reference.ts';
 import { bodyOf, fsched } from './api.ts';
 import { Action } from './forms.tsx';
 import { headersFor, versions } from './function-names.ts';
-import { functionKey } from './function-status.ts';
 import { RequestButton } from './request-button.tsx';
 import { describeSplit } from './shared/alias-text.ts';
 import { mayManage, now } from './state.ts';

@@ -1,9 +1,9 @@
 /** The requests that several tabs of a function's page share. Only the open tab sends them. */
 import { useMemo } from 'preact/hooks';
 import type { Alias, FunctionLog, FunctionStats, RouteSet, RunList, Task } from '../../../client/index.ts';
+import { isWorkerCrash } from '../health/workers.ts';
 import { bodyOf, fsched } from './api.ts';
 import { headersFor } from './function-names.ts';
-import { isWorkerCrash } from './function-workers.ts';
 import { type Loaded, POLL_MS, useApi } from './use-api.ts';
 
 const SAMPLED_RUNS = 100;

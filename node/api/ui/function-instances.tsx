@@ -2,11 +2,11 @@
 import { useMemo, useRef } from 'preact/hooks';
 import type { FunctionStats, Task } from '../../../client/index.ts';
 import { formatAge, formatBytes, formatSeconds, plural } from '../../base/lib/format.ts';
+import { hasOnlyWorkers } from '../health/workers.ts';
 import { CacheUse } from './cache-use.tsx';
 import { MissingNodes, RejectionAdvice } from './call-stats.tsx';
 import { type CpuReading, cpuRates } from './cpu-rates.ts';
 import { useStats } from './function-data.ts';
-import { hasOnlyWorkers } from './function-workers.ts';
 import { addressOf } from './route.ts';
 import { describeCache, describeGuarantee, lacksWays, PRIORITY_NOTE } from './shared/call-text.ts';
 import { describeCacheNeed } from './shared/mode-text.ts';

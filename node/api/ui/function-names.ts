@@ -1,7 +1,8 @@
 /** As in the CLI and the API, NAME@VERSION is one version of a function and a bare NAME is its newest version. */
+
 import { computed } from '@preact/signals';
 import type { Run, Task } from '../../../client/index.ts';
-import { functionKey } from './function-status.ts';
+import { functionKey } from '../../base/lib/function-reference.ts';
 import { caller, tasks } from './state.ts';
 
 export const versionedName = ({ name, version }: Task): string => `${name}@${version}`;

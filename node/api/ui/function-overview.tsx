@@ -1,21 +1,23 @@
 /** The first screen of a function: its health, addresses, last failure, and where its time goes. */
+
 import type { TaskDetail } from '../../../client/index.ts';
+import { functionKey } from '../../base/lib/function-reference.ts';
+import { isBad } from '../health/run-state.ts';
+import { type Health, healthOf } from '../health/verdict.ts';
+import { hasOnlyWorkers, workerGroups } from '../health/workers.ts';
 import { AddressList } from './address-list.tsx';
 import { fsched } from './api.ts';
 import { CallCharts, CallFigures, MissingNodes, Rejections } from './call-stats.tsx';
 import { useLastCrash, useRuns, useStats } from './function-data.ts';
-import { type Health, healthOf } from './function-health.ts';
 import { headersFor, versions } from './function-names.ts';
 import { finishedRuns, RunStats } from './function-runs.tsx';
-import { type Failure, functionKey } from './function-status.ts';
+import type { Failure } from './function-status.ts';
 import { pathOfTab } from './function-tabs.ts';
-import { hasOnlyWorkers, workerGroups } from './function-workers.ts';
 import { LastFailure } from './last-failure.tsx';
 import { LatencySplit } from './latency-split.tsx';
 import { type State, StateMark } from './marks.tsx';
 import { QueueNotice } from './queue-notice.tsx';
 import { addressOf } from './route.ts';
-import { isBad } from './run-state.ts';
 import { maySubmit, now } from './state.ts';
 import { POLL_MS, useApi } from './use-api.ts';
 import { ErrorText, Loading, Section } from './widgets.tsx';

@@ -2,11 +2,11 @@
 import { useRef } from 'preact/hooks';
 import type { Run, RunList, Task, TaskDetail } from '../../../client/index.ts';
 import { formatSeconds, plural } from '../../base/lib/format.ts';
+import { isBad } from '../health/run-state.ts';
 import { FailedEvents } from './failed-events.tsx';
 import { RunForm } from './forms.tsx';
 import { useRuns } from './function-data.ts';
 import { QueueNotice } from './queue-notice.tsx';
-import { isBad } from './run-state.ts';
 import { RunTable } from './run-table.tsx';
 import { showRunsOf } from './runs-view.tsx';
 import { timesOf } from './shared/run-times.ts';

@@ -1,14 +1,14 @@
 /** The settings and HTTP routes of a version, with the forms that update it or roll back to it. */
+
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Task, TaskDetail } from '../../../client/index.ts';
+import { functionKey, refersTo } from '../../base/lib/function-reference.ts';
 import { fsched } from './api.ts';
 import { DeployAction } from './deploy-form.tsx';
-import { refersTo } from './function-addresses.ts';
 import { configOf, patchOf } from './function-config.ts';
 import { useRouteSets } from './function-data.ts';
 import { headersFor, versions } from './function-names.ts';
-import { functionKey } from './function-status.ts';
 import { describeAccess, describeAuthorizer } from './shared/routes.ts';
 import { maySubmit } from './state.ts';
 import { ExternalLink, type Fact, Facts, Section, Table } from './widgets.tsx';

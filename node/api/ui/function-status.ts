@@ -1,6 +1,8 @@
 /** The rows of the function list, with each function's status. Pure. */
+
 import type { CallOverview, FailedDeploymentList, Task } from '../../../client/index.ts';
 import { plural } from '../../base/lib/format.ts';
+import { functionKey } from '../../base/lib/function-reference.ts';
 import type { FunctionCalls } from './shared/call-text.ts';
 
 export type Failure = FailedDeploymentList['failed_deployments'][number];
@@ -30,12 +32,6 @@ export interface FunctionRow {
   readonly status: string;
   readonly hasProblem: boolean;
 }
-
-/**
- * Returns a key that identifies a function. The key includes the tenant, because names are unique only within a
- * tenant.
- */
-export const functionKey = ({ tenant, name }: Pick<Task, 'tenant' | 'name'>): string => `${tenant}/${name}`;
 
 export const keyOfFailure = ({ tenant, function_name: name }: Named): string => functionKey({ tenant, name });
 

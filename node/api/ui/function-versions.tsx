@@ -1,13 +1,15 @@
 /** The versions of a function side by side, so that a canary can be compared with the main version. */
+
 import { useState } from 'preact/hooks';
 import type { Alias, FunctionStats, Task } from '../../../client/index.ts';
 import { formatAge } from '../../base/lib/format.ts';
+import { functionKey } from '../../base/lib/function-reference.ts';
 import { latency } from './call-stats.tsx';
 import { FailedDeploys } from './failed-deploys.tsx';
 import { Aliases } from './function-aliases.tsx';
 import { useAliases, useStats } from './function-data.ts';
 import { versions } from './function-names.ts';
-import { type Failure, functionKey } from './function-status.ts';
+import type { Failure } from './function-status.ts';
 import { pathOfTab } from './function-tabs.ts';
 import { addressOf } from './route.ts';
 import { aliasesOfVersion, describeErrors } from './shared/alias-text.ts';

@@ -3,21 +3,23 @@
 import type { ComponentChildren } from 'preact';
 import type { TaskDetail } from '../../../client/index.ts';
 import { formatAge, formatBytes, formatSeconds } from '../../base/lib/format.ts';
+import { functionKey } from '../../base/lib/function-reference.ts';
+import { hasOnlyWorkers } from '../health/workers.ts';
 import { fsched } from './api.ts';
 import { CacheTab } from './curve-part.tsx';
+import { DeleteFunction } from './function-delete.tsx';
 import { InstancesTab } from './function-instances.tsx';
 import { FunctionLogs } from './function-logs.tsx';
 import { headersFor, taskLabel, versionedName, versions } from './function-names.ts';
 import { OverviewTab } from './function-overview.tsx';
 import { RunsTab } from './function-runs.tsx';
 import { Routes, Settings } from './function-settings.tsx';
-import { type Failure, functionKey } from './function-status.ts';
+import type { Failure } from './function-status.ts';
 import { chooseTab, pathOfTab, type Tab, tabsOf, titleOf } from './function-tabs.ts';
 import { VersionsTab } from './function-versions.tsx';
-import { hasOnlyWorkers } from './function-workers.ts';
 import { InvokeForm } from './invoke-form.tsx';
 import { addressOf, go, route } from './route.ts';
-import { maySubmit, now, tasks } from './state.ts';
+import { mayManage, maySubmit, now, tasks } from './state.ts';
 import { useApi } from './use-api.ts';
 import { Loading } from './widgets.tsx';
 
@@ -56,6 +58,7 @@ export function FunctionView({ id, reference, failures }: FunctionViewProps) {
       <>
         <Settings task={task} />
         <Routes task={task} />
+        {mayManage.value && <DeleteFunction task={task} />}
       </>
     ),
     cache: <CacheTab task={task} />,

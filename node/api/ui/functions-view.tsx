@@ -1,11 +1,13 @@
 /** The list of functions, beside the selected function or the deploy form. */
+
 import { useState } from 'preact/hooks';
+import { functionKey } from '../../base/lib/function-reference.ts';
 import { fsched } from './api.ts';
 import { DeployForm } from './deploy-form.tsx';
 import { FailedDeploys } from './failed-deploys.tsx';
 import { UploadForm } from './forms.tsx';
 import { findTask, newestVersions, ownTenant, versions } from './function-names.ts';
-import { type FunctionRow, filterRows, functionKey, functionRows, keyOfFailure } from './function-status.ts';
+import { type FunctionRow, filterRows, functionRows, keyOfFailure } from './function-status.ts';
 import { FunctionView } from './function-view.tsx';
 import { addressOf, go } from './route.ts';
 import { maySubmit, tasks } from './state.ts';

@@ -1,12 +1,13 @@
 /** Invokes a handler with a JSON event. Events and return values stay text, so large integers keep their digits. */
+
 import { useState } from 'preact/hooks';
 import type { InvokeFailure, Task } from '../../../client/index.ts';
 import { formatSeconds } from '../../base/lib/format.ts';
+import { functionKey } from '../../base/lib/function-reference.ts';
 import { ApiFailure, fsched } from './api.ts';
 import { Download } from './download.tsx';
 import { Action, readEvent } from './forms.tsx';
 import { headersFor, versionedName } from './function-names.ts';
-import { functionKey } from './function-status.ts';
 import { pathOfTab } from './function-tabs.ts';
 import { addressOf, go } from './route.ts';
 import { drafts } from './state.ts';

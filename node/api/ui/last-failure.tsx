@@ -2,11 +2,11 @@
 import { useMemo } from 'preact/hooks';
 import type { FunctionStats, Task } from '../../../client/index.ts';
 import { formatAge } from '../../base/lib/format.ts';
+import { isWorkerCrash } from '../health/workers.ts';
 import { bodyOf, fsched } from './api.ts';
-import { type FailureSources, lastErrorsAt, lastFailureOf } from './function-health.ts';
+import { type FailureSources, lastErrorsAt, lastFailureOf } from './function-failure.ts';
 import { headersFor } from './function-names.ts';
 import { pathOfTab } from './function-tabs.ts';
-import { isWorkerCrash } from './function-workers.ts';
 import { plainText } from './plain-text.ts';
 import { addressOf } from './route.ts';
 import { now } from './state.ts';

@@ -1,13 +1,9 @@
 /** Where the time of a function's calls went, and how many of them kept their slowdown target. */
+
 import type { FunctionStats } from '../../../client/index.ts';
-import { MANY_MISSES } from './function-health.ts';
-import {
-  describeSamples,
-  describeTarget,
-  formatShare,
-  phaseRows,
-  TARGET_METHOD,
-} from './shared/latency-text.ts';
+import { formatShare } from '../../base/lib/format.ts';
+import { MANY_MISSES } from '../health/verdict.ts';
+import { describeSamples, describeTarget, phaseRows, TARGET_METHOD } from './shared/latency-text.ts';
 import { Meter, Section } from './widgets.tsx';
 
 export function LatencySplit({ stats }: { readonly stats: FunctionStats }) {

@@ -1,6 +1,6 @@
 /** Status icons that differ in shape, so that they do not depend on colour vision. */
 import type { Run } from '../../../client/index.ts';
-import { isBad } from './run-state.ts';
+import { isBad } from '../health/run-state.ts';
 
 export type State = Run['state'];
 

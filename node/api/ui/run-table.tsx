@@ -1,10 +1,10 @@
 import type { Run } from '../../../client/index.ts';
 import { printable } from '../../../protocols/schema/text.ts';
 import { formatAge, formatSeconds } from '../../base/lib/format.ts';
+import { isBad } from '../health/run-state.ts';
 import { runLabel } from './function-names.ts';
 import { StateWord } from './marks.tsx';
 import { addressOf } from './route.ts';
-import { isBad } from './run-state.ts';
 import { timesOf } from './shared/run-times.ts';
 import { nodeName, now, pointedRun } from './state.ts';
 import { unpoint } from './ways-bar.tsx';

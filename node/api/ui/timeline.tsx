@@ -3,10 +3,10 @@
 import { useState } from 'preact/hooks';
 import type { Run } from '../../../client/index.ts';
 import { formatSeconds, plural } from '../../base/lib/format.ts';
+import { isBad } from '../health/run-state.ts';
 import { runLabel } from './function-names.ts';
 import { STATE_WORDS, StateMark } from './marks.tsx';
 import { addressOf } from './route.ts';
-import { isBad } from './run-state.ts';
 import { cluster, nodeName, now, pointedRun, runsById } from './state.ts';
 import { allocatedShare, type Bar, laneKey, layOut, ticksOf } from './timeline-layout.ts';
 import { unpoint } from './ways-bar.tsx';

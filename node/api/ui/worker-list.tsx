@@ -1,6 +1,7 @@
 /** The process types of a function, with links to their logs. */
+
+import type { WorkerGroup } from '../health/workers.ts';
 import { pathOfTab } from './function-tabs.ts';
-import type { WorkerGroup } from './function-workers.ts';
 import { addressOf } from './route.ts';
 import { Section, Table } from './widgets.tsx';
 

@@ -43,3 +43,9 @@ export function formatMoment(rfc3339: string): string {
 
 /** Such as 2025-01-31T12:00:00.000Z. */
 export const formatIso = (atMs: number): string => new Date(atMs).toISOString();
+
+/** Rounds to whole percent, but never to all or none. */
+export function formatShare(share: number): string {
+  if (share > 0 && share < 0.01) return '<1%';
+  return share > 0.99 && share < 1 ? '>99%' : `${Math.round(100 * share)}%`;
+}

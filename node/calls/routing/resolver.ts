@@ -71,7 +71,8 @@ export class Resolver {
     if (!supports(stateStore.featureLevel, 'instances'))
       return fail({
         code: 'CONFLICT',
-        message: 'direct invocation needs all members to be upgraded; "fsched workers" shows their versions',
+        message:
+          'direct invocation needs all members to be upgraded; "fsched node list" shows their versions',
       });
     const versions = stateStore.versionsOf(task.name, tenant);
     const numbered = (wanted: string | undefined): Task | undefined =>

@@ -202,7 +202,7 @@ export class Membership {
     if (configuration.voters.includes(from)) {
       return refuse(
         'IS_VOTER',
-        `peer ${from} already votes in this cluster, so its old log is needed; to start it with an empty log, remove it first with: fsched workers remove ${from}`,
+        `peer ${from} already votes in this cluster, so its old log is needed; to start it with an empty log, remove it first with: fsched node remove ${from}`,
       );
     }
     if (leader === null) return refuse('NO_MASTER', 'the cluster has no master right now');

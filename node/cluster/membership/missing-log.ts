@@ -33,5 +33,5 @@ export const clearMissingLog = (dataDir: string): Promise<void> => rm(markerIn(d
 
 export const describeMissingLog = (dataDir: string): string =>
   `the log in ${dataDir} is missing but its peer-key is still there, so this node would found a second cluster under its old identity; ` +
-  'move the whole directory away, then rejoin ("fsched workers remove ID" and "fsched join-command" on a member), ' +
+  'move the whole directory away, then rejoin ("fsched node remove ID" and "fsched join-command" on a member), ' +
   'restore a backup ("fsched restore FILE"), or start a new cluster';

@@ -16,7 +16,7 @@ export const damaged = (directory: string, detail: string, cause?: unknown): Log
   new LogStoreError(
     'DAMAGED',
     `the log in ${directory} is damaged (${detail}), and acknowledged entries may be missing; ` +
-      'if other members are up, remove this node there ("fsched workers", "fsched workers remove ID"), ' +
+      'if other members are up, remove this node there ("fsched node list", "fsched node remove ID"), ' +
       `move the whole directory ${dirname(directory)} away, and join with a new token ("fsched token create --join"); ` +
       'if no others are left, salvage the log with: fsched recover',
     { cause },

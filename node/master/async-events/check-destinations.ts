@@ -10,7 +10,7 @@ import type { EventSettings } from '../../cluster/state/event-settings.ts';
 
 const NEEDED = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'];
 
-const destinationsOf = (settings: EventSettings = {}) =>
+export const destinationsOf = (settings: EventSettings = {}) =>
   DESTINATION_KINDS.flatMap((kind) => {
     const text = settings[kind];
     return text === undefined ? [] : [{ key: DESTINATION_KEYS[kind], target: parseDestination(text, kind) }];

@@ -49,7 +49,7 @@ const NOT_YOURSELF = {
 };
 const FULL = {
   code: 'CONFLICT',
-  message: `the cluster has reached the limit of ${MAX_MEMBERS} members; remove one with fsched workers remove`,
+  message: `the cluster has reached the limit of ${MAX_MEMBERS} members; remove one with fsched node remove`,
 };
 const TOO_OFTEN = {
   code: 'TOO_OFTEN',

@@ -9,7 +9,7 @@ import { lacksWebProcess } from '../../../protocols/schema/function.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { KeyedMutex } from '../../base/lib/mutex.ts';
 import { type FunctionKey, keyOfFunction } from '../../cluster/state/task-versions.ts';
 import { STALE_KEY } from '../access/secret-service.ts';
@@ -55,6 +55,8 @@ export class DeployService {
   readonly #stopped = new AbortController();
   readonly #committer: VersionCommitter;
   readonly #updates = new KeyedMutex<FunctionKey>();
+  /** The versions that are being prepared, or that await their commit. */
+  readonly #drafts = new Set<Task>();
   readonly #secretKey = randomUUID();
   #sequence = 0;
 
@@ -83,6 +85,12 @@ export class DeployService {
 
   stop(): void {
     this.#stopped.abort();
+  }
+
+  /** Whether a version of the function is being deployed. A staged version may stem from an earlier master. */
+  isDeploying({ tenant, name }: QualifiedName): boolean {
+    const staged = this.#deps.stateStore.tasks().filter((task) => task.staged);
+    return [...this.#drafts, ...staged].some((task) => task.name === name && tenantOf(task) === tenant);
   }
 
   secretsOf(task: Task): Answer<readonly Secret[]> {
@@ -124,6 +132,8 @@ export class DeployService {
     if (isDeleted()) return unknownTenant(request.tenant);
     if (!draft.ok) return draft;
     const { secrets, previous, dropped, newImage, advice = [] } = draft.value;
+    await using cleanup = new AsyncDisposableStack();
+    this.#drafts.add(cleanup.adopt(draft.value.task, (task) => void this.#drafts.delete(task)));
     if (newImage !== undefined) {
       report({ stage: 'pull', runId: null });
       const admitted = await admitImage(draft.value.task, newImage, request.verify !== false, this.#deps);
@@ -139,7 +149,6 @@ export class DeployService {
       haveSameCode([newest, task], this.#deps),
     );
     const pending = { request, secrets, previous, profiles, sequence };
-    await using cleanup = new AsyncDisposableStack();
     cleanup.defer(async () => void (stateStore.task(built.id)?.staged && (await this.#discard(built.id))));
     const released = await this.#release(task, pending, report);
     if (!released.ok) return released;

@@ -38,7 +38,7 @@ export interface FailedDeploy extends Attempt {
   readonly failedAtMs: number;
   readonly summary: string;
   readonly output: string;
-  /** Whether a later deployment of the function has succeeded. */
+  /** Whether a later deployment of the function has succeeded, or the function was deleted. */
   readonly superseded: boolean;
 }
 

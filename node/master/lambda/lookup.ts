@@ -48,7 +48,10 @@ export function find(stateStore: FunctionState, { tenant, name, qualifier }: Tar
       );
   if (task === undefined) return notFound(`${name} has no published version ${qualifier}`);
   if (!task.deployment?.handler)
-    return fail({ code: 'CONFLICT', message: `${name} is a plain program; manage it with "fsched task"` });
+    return fail({
+      code: 'CONFLICT',
+      message: `${name} is a plain program; manage it with "fsched function"`,
+    });
   const resource = stateStore.lambdaResources.get({ tenant, functionName: name, alias: alias?.name ?? null });
   return succeed({ task, isLatest, alias, resource });
 }

@@ -15,6 +15,7 @@ import {
   type AliasView,
   viewAlias,
 } from '../functions/alias-service.ts';
+import { deleteVersions } from '../functions/delete-function.ts';
 import { ownerOfUrl, requireFreeHost } from '../functions/host-names.ts';
 import type { TaskService } from '../functions/task-service.ts';
 import { unavailable } from '../propose.ts';
@@ -99,11 +100,7 @@ export class LambdaService {
       const found = this.find(target);
       if (!found.ok) return found;
       if (target.qualifier !== null) return this.#versions.deleteVersion(found.value.task);
-      for (const alias of this.#deps.stateStore.aliases.ofFunction(target.name, target.tenant)) {
-        const deleted = await this.#deleteAlias(target, alias.name);
-        if (!deleted.ok) return deleted;
-      }
-      return this.#versions.deleteAll(target);
+      return deleteVersions(target, this.#deps.stateStore, this.#deps);
     });
   }
 
@@ -145,7 +142,13 @@ export class LambdaService {
   deleteAlias(target: Target, name: string): Promise<Answer<unknown>> {
     return this.#change(target, async () => {
       const found = this.find(target);
-      return found.ok ? this.#deleteAlias(target, name) : found;
+      if (!found.ok) return found;
+      const deleted = await this.#deps.aliases.delete({
+        tenant: target.tenant,
+        functionName: target.name,
+        name,
+      });
+      return deleted.ok || deleted.error.code === 'NOT_FOUND' ? succeed(undefined) : deleted;
     });
   }
 
@@ -182,11 +185,6 @@ export class LambdaService {
     // The name of another function counts as taken, because that function may get a URL later.
     if (label !== functionName && stateStore.taskNamed(label, tenant)) return true;
     return !requireFreeHost(stateStore, { tenant, name: label }, [ownerOfUrl(resource)], '').ok;
-  }
-
-  async #deleteAlias({ tenant, name: functionName }: Target, name: string): Promise<Answer<unknown>> {
-    const deleted = await this.#deps.aliases.delete({ tenant, functionName, name });
-    return deleted.ok || deleted.error.code === 'NOT_FOUND' ? succeed(undefined) : deleted;
   }
 
   #change<T>(target: Target, step: () => Promise<Answer<T>>): Promise<Answer<T>> {

@@ -173,22 +173,6 @@ export class VersionWriter {
     return deleteTask(task.id, true);
   }
 
-  /**
-   * Deletes all versions of a function. The newest version is deleted last, so that the name never falls back to older
-   * code, and a retry finds the function.
-   */
-  async deleteAll({ tenant, name }: Target): Promise<Answer<unknown>> {
-    const { stateStore, deleteTask } = this.#deps;
-    const superseded = stateStore
-      .tasks()
-      .filter((task) => isSuperseded(task) && task.name === name && tenantOf(task) === tenant);
-    for (const { id } of [...superseded, ...stateStore.versionsOf(name, tenant)]) {
-      const deleted = await deleteTask(id, true);
-      if (!deleted.ok && deleted.error.code !== 'NOT_FOUND') return deleted;
-    }
-    return succeed(undefined);
-  }
-
   async #write(
     latest: Task,
     { configuration, publish = false }: VersionChange,

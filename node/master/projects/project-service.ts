@@ -219,7 +219,7 @@ function leftBehind(
       : stateStore.taskNamed(name, tenant);
     const url = task?.settings?.url ? `, with its ${task.settings.url} URL` : '';
     return task
-      ? [`${name} left the project but stays deployed${url}; "fsched task delete" removes its versions`]
+      ? [`${name} left the project but stays deployed${url}; "fsched function delete ${name}" deletes it`]
       : [];
   });
 }

@@ -5,7 +5,9 @@ import { TestCluster } from '../../support/daemon-process.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { barriers, launchBrowser, visit, WITHOUT_BROWSER } from './browser.ts';
 
-test('the domains page grants names, adds a domain and removes both', { skip: WITHOUT_BROWSER }, async () => {
+test('the domains page grants names, adds a domain and removes both', {
+  skip: WITHOUT_BROWSER,
+}, async (t) => {
   await using cluster = await TestCluster.of(1, ['--function-urls', '127.0.0.1:0']);
   const node = cluster.first;
   using user = new FunctionUser(node);
@@ -49,4 +51,20 @@ test('the domains page grants names, adds a domain and removes both', { skip: WI
   await click('Withdraw *.example.com');
   await page.getByText('No names are allowed.').waitFor();
   assert.deepEqual((await node.get('/domains')).json, { domains: [], grants: [] });
+
+  await t.test('the settings of a function delete it, after a question that lists its aliases', async () => {
+    await user.ok('alias', 'set', 'f@live', '1');
+    await page.goto(`${node.rest}/ui#/functions/f/settings`);
+    const answer = async (how: 'accept' | 'dismiss'): Promise<void> => {
+      const answered = page
+        .waitForEvent('dialog')
+        .then((dialog) => dialog[how]().then(() => dialog.message()));
+      await click('Delete function…');
+      assert.match(await answered, /live/);
+    };
+    await answer('dismiss');
+    assert.equal((await user.json('function', 'list')).total, 1);
+    await answer('accept');
+    await page.getByText('No functions are deployed.').waitFor();
+  });
 });

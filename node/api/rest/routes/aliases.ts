@@ -2,6 +2,7 @@
  * Routes for aliases. Changing an alias needs the `operate` scope and is audited, because aliases select the version
  * that runs in production.
  */
+
 import type { FastifyContextConfig, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { type AliasKey, hostLabelOf, referenceOf, urlAccessOf } from '../../../../protocols/schema/alias.ts';
@@ -22,7 +23,7 @@ import {
   toAliasChange,
 } from '../schemas/aliases.ts';
 import { masterErrors } from '../schemas/fields.ts';
-import { auditSubject, visibleTo } from './caller.ts';
+import { auditSubject, OPERATES_TENANT, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -34,8 +35,7 @@ function keyOf(request: FastifyRequest): AliasKey {
 }
 
 const changing = {
-  scope: 'operate',
-  isTenantScoped: true,
+  ...OPERATES_TENANT,
   subject: (request: FastifyRequest) => auditSubject(request, { name: referenceOf(keyOf(request)) }),
 } as const satisfies FastifyContextConfig;
 

@@ -1,4 +1,5 @@
 /** The calls and instances of all functions that the caller can see. Any node lists them, with or without a master. */
+
 import Type from 'typebox';
 import { CallOverview, InstanceList, ListedInstance } from '../../../../protocols/schema/call-overview.ts';
 import { ProcessId } from '../../../../protocols/schema/function-activity.ts';
@@ -6,6 +7,7 @@ import { unwrap } from '../../../calls/http/errors.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { jsonOf, toJson } from '../json.ts';
 import { localErrors, masterErrors } from '../schemas/fields.ts';
+import { OPERATES_TENANT } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -99,11 +101,7 @@ export function callOverviewRoutes(app: App, { backend }: RouteContext): void {
     summary: 'Stop an instance',
     description:
       'Kills the process. Its calls in progress fail and are not repeated. The node starts another process when calls need one.',
-    config: {
-      scope: 'operate',
-      isTenantScoped: true,
-      subject: ({ params }) => params.instance_id,
-    },
+    config: { ...OPERATES_TENANT, subject: ({ params }) => params.instance_id },
     params: InstanceParams,
     response: { 200: StopAnswer, ...masterErrors(404, 409) },
     handler: async (request) =>

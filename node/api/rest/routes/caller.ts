@@ -23,3 +23,6 @@ export function auditSubject(request: FastifyRequest, { name }: { readonly name:
   const { own } = tenantAccessOf(request);
   return own === DEFAULT_TENANT ? name : `${own}/${name}`;
 }
+
+/** The configuration of a change that needs the `operate` scope, and that a tenant's own token may make. */
+export const OPERATES_TENANT = { scope: 'operate', isTenantScoped: true } as const;

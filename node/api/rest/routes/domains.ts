@@ -1,5 +1,6 @@
 /** Routes for custom domains, which a tenant's operator manages, and for grants, which only an admin does. */
-import type { FastifyContextConfig, FastifyRequest } from 'fastify';
+
+import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { parseTarget } from '../../../../protocols/schema/domain.ts';
 import type { Outcome } from '../../../../protocols/schema/outcome.ts';
@@ -20,7 +21,7 @@ import {
   WithdrawQuery,
 } from '../schemas/domains.ts';
 import { masterErrors } from '../schemas/fields.ts';
-import { visibleTo } from './caller.ts';
+import { OPERATES_TENANT, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -37,7 +38,6 @@ const patternOf = ({ params }: FastifyRequest): string =>
 export function domainRoutes(app: App, context: RouteContext): void {
   const route = routeGroup(app, 'domains');
   const { backend, options } = context;
-  const ofTenant = { scope: 'operate', isTenantScoped: true } as const satisfies FastifyContextConfig;
 
   route('GET', '/domains', {
     operationId: 'listDomains',
@@ -61,7 +61,7 @@ export function domainRoutes(app: App, context: RouteContext): void {
     description:
       "The tenant needs a grant for the name. The target's URL or routes decide who may call the domain.",
     config: {
-      ...ofTenant,
+      ...OPERATES_TENANT,
       subject: (request) =>
         `${nameOf(request)} to ${request.body.target} of tenant ${tenantAccessOf(request).own}`,
     },
@@ -86,7 +86,7 @@ export function domainRoutes(app: App, context: RouteContext): void {
     operationId: 'deleteDomain',
     summary: 'Remove a custom domain',
     description: 'Its target remains.',
-    config: { ...ofTenant, subject: nameOf },
+    config: { ...OPERATES_TENANT, subject: nameOf },
     params: DomainParams,
     response: { 200: DomainAnswer, ...masterErrors(404) },
     handler: async (request) => {

@@ -1,4 +1,5 @@
 /** Routes for event sources. A change needs the `operate` scope, because it makes nodes connect to other hosts. */
+
 import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import { unwrap } from '../../../calls/http/errors.ts';
@@ -13,13 +14,12 @@ import {
   settingsOf,
 } from '../schemas/event-sources.ts';
 import { documented, masterErrors } from '../schemas/fields.ts';
-import { auditSubject, callerName, visibleTo } from './caller.ts';
+import { auditSubject, callerName, OPERATES_TENANT, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
 const change = {
-  scope: 'operate',
-  isTenantScoped: true,
+  ...OPERATES_TENANT,
   subject: (request: FastifyRequest) => auditSubject(request, request.params as Static<typeof SourceParams>),
 } as const;
 

@@ -2,6 +2,7 @@
  * Routes for image registry credentials. Changing credentials needs the `operate` scope, because all of the tenant's
  * deployments use them.
  */
+
 import type { FastifyContextConfig, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import { canonicalRegistry } from '../../../../protocols/schema/oci-image.ts';
@@ -10,7 +11,7 @@ import { unwrap } from '../../../calls/http/errors.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { LoginAnswer, LoginBody, LoginList, presentLogin, RegistryParams } from '../schemas/registries.ts';
-import { visibleTo } from './caller.ts';
+import { OPERATES_TENANT, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -22,8 +23,7 @@ const keyOf = (request: FastifyRequest): LoginKey => ({
 export function registryRoutes(app: App, { backend }: RouteContext): void {
   const route = routeGroup(app, 'registries');
   const config = {
-    scope: 'operate',
-    isTenantScoped: true,
+    ...OPERATES_TENANT,
     subject: (request: FastifyRequest) => `${keyOf(request).registry} of tenant ${keyOf(request).tenant}`,
   } as const satisfies FastifyContextConfig;
 

@@ -1,13 +1,14 @@
 /** Tasks: upload, look up, delete. */
+
 import { fastifyMultipart } from '@fastify/multipart';
+import { functionKey } from '../../../base/lib/function-reference.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
-import { qualify, sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { sees, tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { pageOf } from '../schemas/pages.ts';
 import {
   DeletedTask,
   DeleteTaskQuery,
-  FunctionParams,
   LimitsBody,
   presentTask,
   presentTaskDetail,
@@ -20,7 +21,7 @@ import {
   UploadForm,
 } from '../schemas/tasks.ts';
 import { receiveUpload } from '../upload.ts';
-import { visibleTo } from './caller.ts';
+import { OPERATES_TENANT, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
 import { routeGroup } from './declare.ts';
 
@@ -86,28 +87,12 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
     },
   });
 
-  route('GET', '/functions/:name', {
-    operationId: 'getFunction',
-    summary: 'Look up a function by name',
-    description:
-      'Returns the task that /submit would run. The name is resolved in one tenant: that of the Fsched-Tenant header, else that of the token, else `default`.',
-    config: { scope: 'read' },
-    params: FunctionParams,
-    response: { 200: TaskDetail, ...masterErrors(404) },
-    handler: async (request) =>
-      presentTaskDetail(unwrap(backend.functionNamed(qualify(request, request.params.name))), functionUrlOf),
-  });
-
   route('PUT', '/tasks/:task_id/limits', {
     operationId: 'limitTask',
     summary: "Set a function's concurrency limit",
     description:
       'The limit is cluster-wide and covers all versions, including future ones. Excess runs wait without blocking other functions. Runs in progress are not affected.',
-    config: {
-      scope: 'operate',
-      isTenantScoped: true,
-      subject: ({ params }) => params.task_id,
-    },
+    config: { ...OPERATES_TENANT, subject: ({ params }) => params.task_id },
     params: TaskParams,
     body: LimitsBody,
     response: { 200: TaskAnswer, ...masterErrors(404, 409) },
@@ -125,14 +110,10 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
 
   route('DELETE', '/tasks/:task_id', {
     operationId: 'deleteTask',
-    summary: 'Delete a task',
+    summary: 'Delete a task, which is one version of a function',
     description:
       'Deletes the task with its profiles and recorded run times. Its file is removed from all nodes within two hours. Finished runs remain. A version that an alias points to is refused with 409. The function name then resolves to the newest remaining version.',
-    config: {
-      scope: 'operate',
-      isTenantScoped: true,
-      subject: ({ params }) => params.task_id,
-    },
+    config: { ...OPERATES_TENANT, subject: ({ params }) => params.task_id },
     params: TaskParams,
     querystring: DeleteTaskQuery,
     response: { 200: DeletedTask, ...masterErrors(404, 409) },
@@ -141,7 +122,14 @@ export function taskRoutes(app: App, { backend, options, functionUrlOf }: RouteC
       const known = backend.tasks().find(({ id }) => id === params.task_id);
       if (known && !sees(tenantAccessOf(request), known)) throw unknownTask(params.task_id);
       const { task, cancelledRuns } = unwrap(await backend.deleteTask(params.task_id, query.force ?? false));
-      return { task_id: task.id, name: task.name, cancelled_runs: [...cancelledRuns] };
+      const newest = backend.tasks().findLast((each) => functionKey(each) === functionKey(task));
+      return {
+        task_id: task.id,
+        name: task.name,
+        version: known ? presentTask(known).version : null,
+        newest_version: newest?.version ?? null,
+        cancelled_runs: [...cancelledRuns],
+      };
     },
   });
 }

@@ -97,7 +97,7 @@ const explained: Readonly<Record<number, readonly [string, string, string]>> = {
   ],
   500: [
     'WORKER_UNRESPONSIVE',
-    'A worker did not respond, or this node had an internal error.',
+    'Another node did not respond, or this node had an internal error.',
     'no response from 192.168.1.10',
   ],
   507: [

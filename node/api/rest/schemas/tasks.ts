@@ -331,9 +331,15 @@ export const DeletedTask = documented('DeletedTask', {
   properties: {
     task_id: Type.String(),
     name: Type.String(),
+    version: Type.Optional(nullable(integer('The deleted version. Null if it was never live.'))),
+    newest_version: Type.Optional(
+      nullable(integer('The version that now serves the name. Null if none is left.')),
+    ),
     cancelled_runs: textList('Ids of the runs that the deletion cancelled.'),
   },
-  examples: [{ task_id: 'task123', name: 'quick_sort', cancelled_runs: ['run123'] }],
+  examples: [
+    { task_id: 'task123', name: 'quick_sort', version: 3, newest_version: 2, cancelled_runs: ['run123'] },
+  ],
 });
 
 /** Formats the mean time of the profile's measured point with the most cache ways. */

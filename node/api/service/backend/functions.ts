@@ -6,7 +6,9 @@ import type { Task } from '../../../../protocols/schema/task.ts';
 import { type QualifiedName, tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { numbered } from '../../../cluster/state/task-versions.ts';
 import { viewAlias } from '../../../master/functions/alias-service.ts';
+import { deleteFunction } from '../../../master/functions/delete-function.ts';
 import { viewDomain } from '../../../master/functions/domain-targets.ts';
+import { resourcesOf } from '../../../master/functions/function-resources.ts';
 import { resolveFunction } from '../../../master/names.ts';
 import { viewProject } from '../../../master/projects/project-service.ts';
 import type { Upload } from '../../../master/requests.ts';
@@ -64,6 +66,14 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
       const task = resolveFunction(deps.stateStore, name);
       return task.ok ? succeed(viewTask(task.value)) : task;
     },
+
+    functionResources: (name) => resourcesOf(deps.stateStore, name),
+    deleteFunction: (name) =>
+      access.runAndPropagate(async (master) => {
+        const deleted = await deleteFunction(name, deps.stateStore, master);
+        if (deleted.ok) master.functions.service.failures.supersede(name.tenant, name.name);
+        return deleted;
+      }),
 
     aliases: (of) => {
       const { stateStore } = deps;

@@ -125,6 +125,7 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
       return { ...page, runs: runs.map((run) => ({ run, functionName: functionOf(run) })) };
     },
 
+    finishedRuns: () => deps.stateStore.finishedRuns(),
     async knownRun(id: string): Promise<Run | null> {
       return (await deps.history.run(id)) ?? null;
     },

@@ -1,6 +1,6 @@
 /** The phases of a function's latency and the outcome of its target in words, for the CLI and the dashboard. Pure. */
 import type { FunctionStats } from '../../../../client/index.ts';
-import { formatSeconds, plural } from '../../../base/lib/format.ts';
+import { formatSeconds, formatShare, plural } from '../../../base/lib/format.ts';
 
 type Split = NonNullable<FunctionStats['latency_split']>;
 
@@ -17,12 +17,6 @@ const COVERED = 0.75;
 
 export const TARGET_METHOD =
   "Compares each sampled call's latency with that latency less queue, cold start and waiting for a CPU. Computing that cache contention slowed is not seen.";
-
-/** Rounds to whole percent, but never to all or none. */
-export function formatShare(share: number): string {
-  if (share > 0 && share < 0.01) return '<1%';
-  return share > 0.99 && share < 1 ? '>99%' : `${Math.round(100 * share)}%`;
-}
 
 export function phaseRows(split: Split): { label: string; time: string; share: number }[] {
   const phases = (Object.keys(LABELS) as (keyof typeof LABELS)[])

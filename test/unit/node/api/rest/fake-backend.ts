@@ -392,6 +392,20 @@ export class FakeBackend implements RestBackend {
     return view ? succeed(view) : unknownName('function', wanted);
   }
 
+  functionResources: RestBackend['functionResources'] = (wanted) => {
+    const found = this.functionNamed(wanted);
+    if (!found.ok) return found;
+    const none = { aliases: [], workers: 0, unfinishedRuns: 0, schedules: [], triggers: [], domains: [] };
+    return succeed({
+      ...wanted,
+      versions: [1],
+      ...none,
+      namedBy: { routeSets: [], functions: [], projects: [] },
+    });
+  };
+  deleteFunction: RestBackend['deleteFunction'] = async (wanted) => this.functionResources(wanted);
+  finishedRuns: RestBackend['finishedRuns'] = () => [];
+
   readonly scheduleRequests: (ScheduleRequest & { readonly by: string })[] = [];
   schedules = (): readonly ScheduleView[] => [aScheduleView];
   async createSchedule(request: ScheduleRequest, by: string): Promise<Answer<ScheduleView>> {
@@ -419,13 +433,13 @@ export class FakeBackend implements RestBackend {
   domains: RestBackend['domains'] = () => ({ domains: [], grants: [] });
   domain: RestBackend['domain'] = () => undefined;
   changeDomains: RestBackend['changeDomains'] = async () => fail({ code: 'NOT_FOUND', message: 'no domain' });
-  routeSets = () => [];
+  routeSets: RestBackend['routeSets'] = () => [];
   routeSet: RestBackend['routeSet'] = () => undefined;
   changeRoutes = async (): Promise<Answer<never>> => fail({ code: 'NOT_FOUND', message: 'no function' });
 
   eventSources: RestBackend['eventSources'] = () => [];
   changeSources: RestBackend['changeSources'] = async () => fail({ code: 'NOT_FOUND', message: 'no source' });
-  triggers = () => [];
+  triggers: RestBackend['triggers'] = () => [];
   createTrigger = async (): Promise<Answer<never>> => fail({ code: 'UNPROCESSABLE', message: 'no broker' });
   deleteTrigger = async (): Promise<Answer<never>> => fail({ code: 'NOT_FOUND', message: 'no trigger' });
 

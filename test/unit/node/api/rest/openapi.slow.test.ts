@@ -141,13 +141,13 @@ test('routes whose requests can safely be resent document the Idempotency-Key he
   assert.deepEqual(
     keyed.map(({ path }) => path),
     [
+      '/functions',
       '/functions/{name}',
       '/projects/{name}',
       '/controller/task/run',
       '/controller/task/benchmark',
       '/submit',
       '/runs/batch',
-      '/functions',
       '/functions/{name}/rollback',
       '/functions/{name}/exec',
       '/functions/{name}/invoke',

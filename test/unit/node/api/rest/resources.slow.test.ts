@@ -121,7 +121,13 @@ test('deleting a task with unfinished runs needs force, and deletion is audited'
   assert.equal((await rest.call('DELETE', '/tasks/t1?force=false')).status, 409);
   assert.equal((await rest.call('DELETE', '/tasks/t1?force=yes')).status, 400);
   const forced = await rest.call('DELETE', '/tasks/t1?force=true');
-  assert.deepEqual(forced.json, { task_id: 't1', name: 'name of t1', cancelled_runs: ['q1'] });
+  assert.deepEqual(forced.json, {
+    task_id: 't1',
+    name: 'name of t1',
+    version: 1,
+    newest_version: null,
+    cancelled_runs: ['q1'],
+  });
   assert.deepEqual((await rest.call('DELETE', '/tasks/t2')).json.cancelled_runs, []);
   assert.deepEqual([(await rest.call('DELETE', '/tasks/t2')).status, left()], [404, []]);
   const { action, subject } = rest.backend.auditEvents[0] ?? {};

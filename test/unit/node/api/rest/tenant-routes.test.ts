@@ -21,6 +21,7 @@ test("a tenant's token reaches exactly the operate and admin routes that are sco
   assert.deepEqual(reached, [
     'DELETE /domains/{name}',
     'DELETE /event-sources/{name}',
+    'DELETE /functions/{name}',
     'DELETE /functions/{name}/aliases/{alias}',
     'DELETE /instances/{instance_id}',
     'DELETE /registries/{registry}',

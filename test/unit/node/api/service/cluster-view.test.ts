@@ -32,7 +32,7 @@ test('cluster health reports a member that recently violated the Raft protocol, 
   });
   const named = health.reasons.filter((reason) => reason.includes('examine it'));
   assert.deepEqual(named, [
-    `mallory ${VIOLATIONS['second-leader'].says}: examine it, or remove it with: fsched workers remove ${liar}`,
+    `mallory ${VIOLATIONS['second-leader'].says}: examine it, or remove it with: fsched node remove ${liar}`,
   ]);
 });
 

@@ -4,9 +4,9 @@ import { describeGuarantee, lacksWays } from '../../../../../node/api/ui/shared/
 import {
   describeSamples,
   describeTarget,
-  formatShare,
   phaseRows,
 } from '../../../../../node/api/ui/shared/latency-text.ts';
+import { formatShare } from '../../../../../node/base/lib/format.ts';
 import {
   addTiming,
   NO_TIMINGS,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { hasOnlyWorkers, isWorkerCrash, workerGroups } from '../../../../../node/api/ui/function-workers.ts';
+import { hasOnlyWorkers, isWorkerCrash, workerGroups } from '../../../../../node/api/health/workers.ts';
 
 const deployed = (runtime: 'http' | 'node') => ({
   handler: { runtime, file: 'w.js', name: 'server' },

@@ -1,20 +1,20 @@
-/** Whether a function is healthy, and what failed last. Pure. */
+/** Decides whether a function is healthy. Pure. */
 import type { FailedEventList, FunctionLog, FunctionStats, Run } from '../../../client/index.ts';
-import { plural } from '../../base/lib/format.ts';
-import type { Failure } from './function-status.ts';
-import type { Tab } from './function-tabs.ts';
-import type { WorkerGroup } from './function-workers.ts';
+import { formatShare, plural } from '../../base/lib/format.ts';
 import { isBad } from './run-state.ts';
-import { formatShare } from './shared/latency-text.ts';
+import type { WorkerGroup } from './workers.ts';
 
 /** A slowdown target counts as missed above this share of calls. */
 export const MANY_MISSES = 0.1;
 /** A function is failing if at least this share of its calls failed or had no capacity. */
 const FAILING = 0.5;
-/** A worker's crash is a problem for as long as a failed call is. */
+/** A worker's crash counts for as long as the call statistics reach back. */
 const RECENT_CRASH_MS = 15 * 60_000;
 
-type LoggedError = Pick<FunctionLog['entries'][number], 'at' | 'request_id' | 'text'>;
+/** The dashboard tab that has the details of a problem. */
+type Tab = 'logs' | 'instances' | 'versions' | 'runs';
+
+export type LoggedError = Pick<FunctionLog['entries'][number], 'at' | 'request_id' | 'text'>;
 
 type Stats = Pick<FunctionStats, 'refusals' | 'failed_responses'> & {
   readonly total: Pick<FunctionStats['total'], 'calls' | 'errors' | 'rejected'>;
@@ -24,7 +24,7 @@ type Stats = Pick<FunctionStats, 'refusals' | 'failed_responses'> & {
 export interface HealthSources {
   /** Null for a plain program. */
   readonly stats: Stats | null;
-  readonly deploys: readonly Pick<Failure, 'superseded'>[];
+  readonly deploys: readonly { readonly superseded: boolean }[];
   readonly events: Pick<FailedEventList, 'total'> & {
     readonly destinations: readonly { readonly error: string | null }[];
   };
@@ -38,7 +38,6 @@ export interface HealthSources {
 
 export interface Health {
   readonly verdict: 'Healthy' | 'Idle' | 'Needs attention' | 'Failing';
-  /** Each problem has the tab with its details. */
   readonly problems: readonly { readonly text: string; readonly tab: Tab }[];
 }
 
@@ -46,15 +45,19 @@ export interface Health {
 const countRefused = ({ refusals = [] }: Stats, minStatus = 0): number =>
   refusals.reduce((sum, { status, count }) => sum + (status >= minStatus ? count : 0), 0);
 
+/** Counts the calls that did not fail, but returned a 5xx status. */
+export const countBadResponses = ({ failed_responses: responses = [] }: Stats): number =>
+  responses.reduce((sum, { count }) => sum + count, 0);
+
 /** Counts all requests that did not start. The API's `rejected` omits those that were not admitted. */
 export const countRejected = (stats: Stats): number => stats.total.rejected + countRefused(stats);
 
-/** Refusals with a status below 500 are no problem of the function, because any client can cause them. */
+/** Refusals with a status below 500 do not count against the function, because any client can cause them. */
 export function healthOf(sources: HealthSources): Health {
   const { stats, deploys, events, runs, workers, crash, nowMs } = sources;
   const { calls = 0, errors = 0, rejected = 0 } = stats?.total ?? {};
   const unserved = stats === null ? 0 : rejected + countRefused(stats, 500);
-  const bad = stats?.failed_responses?.reduce((sum, { count }) => sum + count, 0) ?? 0;
+  const bad = stats === null ? 0 : countBadResponses(stats);
   const missed = stats?.target?.missed ?? 0;
   const hasCrashed = crash !== undefined && nowMs - Date.parse(crash.at) < RECENT_CRASH_MS;
   const candidates: readonly (readonly [applies: boolean, text: string, tab: Tab])[] = [
@@ -81,51 +84,4 @@ export function healthOf(sources: HealthSources): Health {
   if (problems.length === 0) return { verdict: isIdle ? 'Idle' : 'Healthy', problems };
   const isFailing = calls + unserved > 0 && errors + bad + unserved >= FAILING * (calls + unserved);
   return { verdict: isFailing ? 'Failing' : 'Needs attention', problems };
-}
-
-export interface FailureSources {
-  /** The newest error of a call in the log. */
-  readonly call: LoggedError | undefined;
-  readonly crash: HealthSources['crash'];
-  readonly stats:
-    | (Pick<FunctionStats, 'failed_responses'> & {
-        readonly intervals: readonly Pick<FunctionStats['intervals'][number], 'at' | 'errors'>[];
-      })
-    | null;
-  readonly run: Pick<Run, 'run_id' | 'finished_at' | 'error' | 'state'> | undefined;
-  readonly deploy: Pick<Failure, 'failed_at' | 'summary'> | undefined;
-}
-
-export interface LastFailure {
-  readonly kind: 'call' | 'worker' | 'run' | 'deploy';
-  readonly at: string;
-  readonly text: string;
-  /** The request id, process type or run id, if there is one. */
-  readonly id: string | null;
-}
-
-/** Python ends a stack trace with the error, and other languages begin with it. */
-function headlineOf(trace: string): string {
-  const lines = trace.trim().split('\n');
-  if (!trace.startsWith('Traceback')) return lines[0] ?? '';
-  return lines[lines.findLastIndex((line) => line.startsWith('  ')) + 1] ?? lines.at(-1) ?? '';
-}
-
-/** Returns the start of the newest statistics interval with errors. */
-export const lastErrorsAt = (stats: FailureSources['stats']): string | undefined =>
-  stats?.intervals.findLast(({ errors }) => errors > 0)?.at;
-
-export function lastFailureOf({ call, crash, stats, run, deploy }: FailureSources): LastFailure | null {
-  const all: LastFailure[] = [];
-  const errorsAt = lastErrorsAt(stats);
-  for (const { status, cause, last_at: at } of stats?.failed_responses ?? [])
-    all.push({ kind: 'call', at, text: `Status ${status}: ${cause}`, id: null });
-  if (call) all.push({ kind: 'call', at: call.at, text: headlineOf(call.text), id: call.request_id });
-  else if (errorsAt)
-    all.push({ kind: 'call', at: errorsAt, text: 'Its error was not found in the log.', id: null });
-  if (crash) all.push({ kind: 'worker', at: crash.at, text: headlineOf(crash.text), id: crash.request_id });
-  if (run?.finished_at)
-    all.push({ kind: 'run', at: run.finished_at, text: run.error ?? run.state, id: run.run_id });
-  if (deploy) all.push({ kind: 'deploy', at: deploy.failed_at, text: deploy.summary, id: null });
-  return all.sort((a, b) => Date.parse(b.at) - Date.parse(a.at))[0] ?? null;
 }

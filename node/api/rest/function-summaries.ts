@@ -1,0 +1,109 @@
+/** Gathers the kind, health, URL and recent calls of functions. */
+
+import pMap from 'p-map';
+import type { FunctionStats, Task as TaskJson } from '../../../client/index.ts';
+import type { Run } from '../../../protocols/schema/run.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { functionKey, refersTo } from '../../base/lib/function-reference.ts';
+import { unwrap } from '../../calls/http/errors.ts';
+import { isBad } from '../health/run-state.ts';
+import { countBadResponses, type Health, healthOf } from '../health/verdict.ts';
+import { hasOnlyWorkers, workerGroups } from '../health/workers.ts';
+import type { RestBackend } from './backend.ts';
+import { toJson } from './json.ts';
+import type { RouteContext } from './routes/context.ts';
+import type { FunctionSummaryJson } from './schemas/functions.ts';
+import { presentTaskDetail } from './schemas/tasks.ts';
+
+/** The statistics of each function cost one request to every node. */
+const STATS_AT_ONCE = 8;
+
+const HEALTH: Readonly<Record<Health['verdict'], FunctionSummaryJson['health']>> = {
+  Healthy: 'healthy',
+  Idle: 'idle',
+  'Needs attention': 'degraded',
+  Failing: 'failing',
+};
+
+/**
+ * @param newest the newest version of each function
+ * @param within the tenant whose functions the caller may see; null for all
+ */
+export async function summarize(
+  newest: readonly Task[],
+  within: string | null,
+  { backend, clock, functionUrlOf }: RouteContext,
+): Promise<{ functions: FunctionSummaryJson[]; unreachable: string[] }> {
+  const overview = await backend.invoker.activity.overview(within);
+  const active = new Set([...overview.functions, ...(overview.refused ?? [])].map(functionKey));
+  const deploys = unwrap(await backend.failedDeploys());
+  const { failed, outlets } = backend.asyncEvents();
+  const failedEvents = new Map(Array.from(failed, (each) => [functionKey(each), each.count]));
+  const lastRuns = lastRunsOf(backend);
+
+  async function summaryOf(stored: Task): Promise<FunctionSummaryJson> {
+    const key = functionKey(stored);
+    const task = presentTaskDetail(
+      backend.task(stored.id) ?? { task: stored, profiles: [], drift: null },
+      functionUrlOf,
+    );
+    const { tenant, name } = task;
+    const isOwn = (each: { readonly tenant: string; readonly functionName: string }): boolean =>
+      each.tenant === tenant && each.functionName === name;
+    const hasActivity = active.has(key) || task.settings?.scale !== undefined;
+    const stats: FunctionStats | null = hasActivity
+      ? toJson(await backend.invoker.activity.stats(stored))
+      : null;
+    const lastRun = lastRuns.get(key);
+    const { verdict, problems } = healthOf({
+      stats,
+      deploys: deploys.filter(isOwn),
+      events: {
+        total: failedEvents.get(key) ?? 0,
+        destinations: outlets.filter(({ outlet }) => isOwn(outlet)),
+      },
+      runs: lastRun ? [lastRun] : [],
+      workers: workerGroups(task, stats?.instances ?? []),
+      // Finding a crash would take a search of every node's log. A worker that stays down is noticed without it.
+      crash: undefined,
+      nowMs: clock.nowMs(),
+    });
+    const routeSet = backend
+      .routeSets()
+      .find((set) => set.tenant === tenant && set.routes.some((route) => refersTo(name, route.functionName)));
+    return {
+      tenant,
+      name,
+      version: task.version,
+      task_id: task.task_id,
+      kind: kindOf(task),
+      health: HEALTH[verdict],
+      problems: problems.map(({ text }) => text),
+      url: task.function_url ?? task.configured_url?.address ?? (routeSet ? functionUrlOf(routeSet) : null),
+      calls: stats?.total.calls ?? 0,
+      errors: stats ? stats.total.errors + countBadResponses(stats) : 0,
+    };
+  }
+
+  const functions = await pMap(newest, summaryOf, { concurrency: STATS_AT_ONCE });
+  return { functions, unreachable: [...overview.unreachable] };
+}
+
+function kindOf(task: Pick<TaskJson, 'deployment' | 'settings'>): FunctionSummaryJson['kind'] {
+  const handler = task.deployment?.handler;
+  if (!handler) return 'program';
+  if (hasOnlyWorkers(task)) return 'workers';
+  return handler.runtime === 'http' ? 'server' : 'handler';
+}
+
+/** Returns the last run of each function that succeeded or failed, by `functionKey`. */
+function lastRunsOf(backend: RestBackend): ReadonlyMap<string, Run> {
+  const keys = new Map(backend.tasks().map((task) => [task.id, functionKey(task)]));
+  const last = new Map<string, Run>();
+  for (const run of backend.finishedRuns()) {
+    const key = keys.get(run.spec.taskId);
+    if (key && run.spec.purpose === 'run' && (run.state === 'succeeded' || isBad(run.state)))
+      last.set(key, run);
+  }
+  return last;
+}

@@ -1,0 +1,90 @@
+/** Functions by name: list, look up, delete. */
+
+import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
+import { functionKey } from '../../../base/lib/function-reference.ts';
+import { ApiError, unwrap } from '../../../calls/http/errors.ts';
+import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { summarize } from '../function-summaries.ts';
+import { toJson } from '../json.ts';
+import { masterErrors } from '../schemas/fields.ts';
+import { FunctionList, FunctionQuery, FunctionResources, WholeFunctionParams } from '../schemas/functions.ts';
+import { pageOf } from '../schemas/pages.ts';
+import { FunctionParams, presentTaskDetail, TaskDetail } from '../schemas/tasks.ts';
+import { auditSubject, OPERATES_TENANT, visibleTo } from './caller.ts';
+import type { App, RouteContext } from './context.ts';
+import { routeGroup } from './declare.ts';
+
+export function functionRoutes(app: App, context: RouteContext): void {
+  const route = routeGroup(app, 'tasks');
+  const { backend, functionUrlOf } = context;
+
+  route('GET', '/functions', {
+    operationId: 'listFunctions',
+    summary: 'List functions with their health',
+    config: { scope: 'read' },
+    querystring: FunctionQuery,
+    response: { 200: FunctionList, ...masterErrors() },
+    handler: async (request) => {
+      const { name, ...paging } = request.query;
+      const wanted = name === undefined ? null : functionKey(qualify(request, name));
+      const versions = visibleTo(request, backend.tasks(), (task) => task);
+      // Versions are in the order of their creation, so each key ends up with the newest.
+      const newest = [...new Map(versions.map((task) => [functionKey(task), task])).values()]
+        .filter((task) => wanted === null || functionKey(task) === wanted)
+        .sort((a, b) => b.createdAtMs - a.createdAtMs);
+      const { items, ...page } = pageOf(newest, paging, (task) => task);
+      return { ...(await summarize(items, tenantAccessOf(request).within, context)), ...page };
+    },
+  });
+
+  route('GET', '/functions/:name', {
+    operationId: 'getFunction',
+    summary: 'Look up a function by name',
+    description:
+      'Returns the task that /submit would run. The name is resolved in one tenant: that of the Fsched-Tenant header, else that of the token, else `default`.',
+    config: { scope: 'read' },
+    params: FunctionParams,
+    response: { 200: TaskDetail, ...masterErrors(404) },
+    handler: async (request) =>
+      presentTaskDetail(unwrap(backend.functionNamed(qualify(request, request.params.name))), functionUrlOf),
+  });
+
+  route('GET', '/functions/:name/resources', {
+    operationId: 'getFunctionResources',
+    summary: 'List what belongs to a function',
+    config: { scope: 'read' },
+    params: WholeFunctionParams,
+    response: { 200: FunctionResources, ...masterErrors(404) },
+    handler: async (request) =>
+      toJson(unwrap(backend.functionResources(qualify(request, request.params.name)))),
+  });
+
+  route('DELETE', '/functions/:name', {
+    operationId: 'deleteFunction',
+    summary: 'Delete a function',
+    description:
+      'Deletes all versions, aliases, schedules, triggers and domains, cancels unfinished runs, and stops instances and workers. Finished runs remain. Fails with 409 while the function is being deployed. After a 503, repeat the request to finish the deletion.',
+    config: { ...OPERATES_TENANT, subject: (request) => auditSubject(request, request.params) },
+    params: WholeFunctionParams,
+    response: { 200: FunctionResources, ...masterErrors(404, 409) },
+    handler: async (request) => {
+      const name = qualify(request, request.params.name);
+      if (request.principal?.tenant) refuseQueueTriggers(name, backend);
+      return toJson(unwrap(await backend.deleteFunction(name)));
+    },
+  });
+}
+
+/** A token that is restricted to a tenant may not remove a RabbitMQ trigger, not even together with its function. */
+function refuseQueueTriggers(name: QualifiedName, backend: RouteContext['backend']): void {
+  const resources = backend.functionResources(name);
+  const found = backend
+    .triggers()
+    .map(({ trigger }) => trigger.settings)
+    .find(
+      (each) => each.tenant === name.tenant && resources.ok && resources.value.triggers.includes(each.name),
+    );
+  if (found === undefined) return;
+  const message = `${name.name} has the RabbitMQ trigger ${found.name}, which only a token without a tenant can remove`;
+  throw new ApiError('FORBIDDEN', message);
+}

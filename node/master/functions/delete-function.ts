@@ -1,0 +1,78 @@
+/**
+ * Deletes a function in several log entries. The newest version goes last, so the name never falls back to older code,
+ * and after a failover a repeated request still finds the function and finishes the deletion.
+ */
+
+import type { AliasKey } from '../../../protocols/schema/alias.ts';
+import type { Domain } from '../../../protocols/schema/domain.ts';
+import { isSuperseded } from '../../../protocols/schema/lambda.ts';
+import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import { type FunctionResources, resourcesOf } from './function-resources.ts';
+
+type Deletion = Promise<Answer<unknown>>;
+
+interface VersionOwners {
+  readonly aliases: { delete(key: AliasKey): Deletion };
+  deleteTask(taskId: string, force: boolean): Deletion;
+}
+
+/** The master's services that own the resources of a function. */
+export interface ResourceOwners extends VersionOwners {
+  readonly functions: { readonly service: { isDeploying(name: QualifiedName): boolean } };
+  readonly schedules: { delete(name: QualifiedName): Deletion };
+  readonly triggers: { remove(name: QualifiedName): Deletion };
+  readonly sources: { remove(name: QualifiedName): Deletion };
+  readonly domains: { delete(name: string, isVisible: (domain: Domain) => boolean): Deletion };
+}
+
+/** An object that a concurrent request has already deleted is no failure. */
+const hasFailed = (answer: Answer<unknown>): boolean => !answer.ok && answer.error.code !== 'NOT_FOUND';
+
+/** Deletes a function with its schedules, triggers and domains. Returns what it had before. */
+export async function deleteFunction(
+  wanted: QualifiedName,
+  stateStore: StateStore,
+  owners: ResourceOwners,
+): Promise<Answer<FunctionResources>> {
+  const { tenant } = wanted;
+  if (owners.functions.service.isDeploying(wanted)) {
+    const message = `a deployment of ${wanted.name} is in progress and would create it again; wait for it, or stop its build or release with "fsched cancel RUN"`;
+    return fail({ code: 'CONFLICT', message });
+  }
+  const resources = resourcesOf(stateStore, wanted);
+  if (!resources.ok) return resources;
+  const { schedules, triggers, domains } = resources.value;
+  // These go first, because they would start new runs while the old ones are cancelled.
+  const answers = await Promise.all([
+    ...schedules.map((name) => owners.schedules.delete({ tenant, name })),
+    ...triggers.map((name) => {
+      const owner = stateStore.triggers.named({ tenant, name }) ? owners.triggers : owners.sources;
+      return owner.remove({ tenant, name });
+    }),
+    ...domains.map((name) => owners.domains.delete(name, (domain) => domain.tenant === tenant)),
+  ]);
+  const outcome = answers.find(hasFailed) ?? (await deleteVersions(wanted, stateStore, owners));
+  return outcome.ok ? resources : outcome;
+}
+
+/** Deletes the aliases and versions of a function, and cancels its runs. Lambda's DeleteFunction does only this. */
+export async function deleteVersions(
+  { tenant, name }: QualifiedName,
+  stateStore: StateStore,
+  owners: VersionOwners,
+): Deletion {
+  for (const alias of stateStore.aliases.ofFunction(name, tenant)) {
+    const deleted = await owners.aliases.delete({ tenant, functionName: name, name: alias.name });
+    if (hasFailed(deleted)) return deleted;
+  }
+  const superseded = stateStore
+    .tasks()
+    .filter((task) => isSuperseded(task) && task.name === name && tenantOf(task) === tenant);
+  for (const { id } of [...superseded, ...stateStore.versionsOf(name, tenant)]) {
+    const deleted = await owners.deleteTask(id, true);
+    if (hasFailed(deleted)) return deleted;
+  }
+  return succeed(undefined);
+}

@@ -1,0 +1,122 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { FunctionList } from '../../../../../client/index.ts';
+import { unwrap } from '../../../../../node/calls/http/errors.ts';
+import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import type { Run } from '../../../../../protocols/schema/run.ts';
+import type { Task } from '../../../../../protocols/schema/task.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
+import { spec, TASK } from '../../cluster/state/fixtures.ts';
+import { SETTINGS } from '../../master/triggers/queue-fixture.ts';
+import { FakeBackend } from './fake-backend.ts';
+import { aRun } from './fixtures.ts';
+import { startRest } from './harness.ts';
+
+const server = (name: string, settings: NonNullable<Task['settings']>): Task => ({
+  ...handlerTask(name),
+  deployment: { handler: { runtime: 'http', file: 'a', name: 'a' }, dependencies: null },
+  settings,
+});
+
+const finished = (taskId: string, state: Run['state'], purpose: 'run' | 'exec' = 'run'): Run => ({
+  ...aRun('r'),
+  spec: spec('r', { taskId, purpose }),
+  state,
+});
+
+test('the list has the newest version, kind, health, URL and calls of each function', async () => {
+  const backend = new FakeBackend();
+  const tasks: readonly Task[] = [
+    { ...handlerTask('busy'), id: 'older', version: 1 },
+    { ...handlerTask('busy'), version: 2 },
+    server('web', { serve: 'x', url: 'public' }),
+    server('jobs', { scale: [{ type: 'mail', value: 1 }] }),
+    { ...TASK, id: 'broken', name: 'broken' },
+    { ...TASK, id: 'mended', name: 'mended' },
+    handlerTask('events'),
+    { ...handlerTask('busy'), id: 'foreign', tenant: 'acme' },
+  ];
+  backend.stateStore.tasks = tasks.map((task, createdAtMs) => ({ ...task, createdAtMs }));
+  const { activity } = backend.invoker;
+  const overview = await activity.overview(null);
+  const stats = await activity.stats(TASK);
+  const asked: string[] = [];
+  activity.overview = async () => ({ ...overview, refused: [{ tenant: 'default', name: 'busy', count: 1 }] });
+  activity.stats = async ({ name }) => {
+    asked.push(name);
+    const failedResponses = [{ status: 500, cause: 'returned', count: 2, lastAtMs: 1 }];
+    return name === 'busy'
+      ? { ...stats, total: { ...stats.total, calls: 6, errors: 1 }, failedResponses }
+      : stats;
+  };
+  backend.finishedRuns = () => [
+    finished('broken', 'failed'),
+    finished('broken', 'cancelled'),
+    finished('mended', 'failed'),
+    finished('mended', 'succeeded'),
+    finished('mended', 'failed', 'exec'),
+  ];
+  backend.asyncEvents = () => ({ failed: [{ tenant: 'default', name: 'events', count: 1 }], outlets: [] });
+  const failure = { id: 'd', failedAtMs: 1, summary: '', output: '', superseded: false, runId: null };
+  backend.failedDeploys = async () =>
+    succeed([{ ...failure, stage: 'verify', tenant: 'acme', functionName: 'busy' }]);
+  backend.routeSets = () => [
+    aRouteSet({ routes: [aRoute('GET /other'), aRoute('GET /', { functionName: 'busy@live' })] }),
+  ];
+  await using rest = await startRest(
+    { functionUrls: { host: '127.0.0.1', port: 0, domain: 'localhost' } },
+    backend,
+  );
+  const list = async (query = '') => (await rest.call('GET', `/functions${query}`)).json as FunctionList;
+  const { functions } = await list();
+  assert.deepEqual(
+    functions.map(({ task_id, kind, health, problems, url, calls, errors }) =>
+      [task_id, kind, health, problems.length, url && new URL(url).hostname, calls, errors].join(' '),
+    ),
+    [
+      'foreign handler degraded 1  0 0',
+      'events handler degraded 1  0 0',
+      'mended program healthy 0  0 0',
+      'broken program degraded 1  0 0',
+      'jobs workers degraded 1  0 0',
+      'web server idle 0 web.localhost 0 0',
+      'busy handler failing 2 shop.localhost 6 3',
+    ],
+  );
+  assert.deepEqual(asked, ['jobs', 'busy'], 'idle functions cost no requests to the nodes');
+  assert.deepEqual((await list('?name=busy')).functions, functions.slice(-1));
+  const { next, total } = await list('?limit=5');
+  assert.deepEqual([total, (await list(`?cursor=${next}`)).functions], [7, functions.slice(5)]);
+});
+
+test("a tenant's token sees and deletes only its own functions, and no RabbitMQ trigger", async () => {
+  const backend = new FakeBackend();
+  backend.stateStore.tasks = [handlerTask('other'), { ...handlerTask('shop'), tenant: 'acme' }];
+  const admin = backend.addToken('admin', 'operate');
+  backend.bound = 'acme';
+  const own = backend.addToken('own', 'operate');
+  await using rest = await startRest({}, backend);
+  const listed = (await rest.call('GET', '/functions', undefined, own)).json as FunctionList;
+  assert.deepEqual(
+    listed.functions.map(({ name }) => name),
+    ['shop'],
+  );
+  const remove = async (name: string, headers: Record<string, string>) =>
+    (await rest.call('DELETE', `/functions/${name}`, undefined, headers)).status;
+  const addTrigger = (tenant: string, name: string): void => {
+    const settings = { ...SETTINGS, tenant, name };
+    const trigger = { id: 't', settings, secrets: [], revision: 1, createdAtMs: 1, createdBy: 'me' };
+    backend.triggers = () => [{ trigger, status: null }];
+  };
+  const resources = unwrap(backend.functionResources({ tenant: 'acme', name: 'shop' }));
+  assert.equal(await remove('other', own), 404);
+  backend.functionResources = () => succeed({ ...resources, triggers: ['orders'] });
+  addTrigger('default', 'orders');
+  assert.equal(await remove('shop', own), 200);
+  addTrigger('acme', 'of-another-function');
+  assert.equal(await remove('shop', own), 200);
+  addTrigger('acme', 'orders');
+  assert.equal(await remove('shop', own), 403);
+  assert.equal(await remove('shop', { ...admin, 'fsched-tenant': 'acme' }), 200);
+});
