@@ -6,8 +6,8 @@
 /** For each REST path, the CLI command that shows the same data as a GET request. */
 const COMMANDS: Readonly<Record<string, string>> = {
   arrays: 'array list',
-  cluster: 'members',
-  'cluster/workers': 'members',
+  cluster: 'node list',
+  'cluster/workers': 'node list',
   instances: 'instances',
   'predictor/model': 'model',
   routes: 'routes',

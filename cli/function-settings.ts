@@ -8,6 +8,7 @@ import { VARIABLE_RULE, Variable } from '../protocols/schema/task.ts';
 import { collect, decimalNumber, durationSeconds, sizeBytes, wholeNumber } from './api-command.ts';
 import { CliError, EXIT } from './exit-codes.ts';
 import { formatBytes } from './format.ts';
+import type { OptionGroups } from './long-help.ts';
 import { runPath } from './run-files.ts';
 import type { Pair } from './table.ts';
 
@@ -15,6 +16,23 @@ type Entries = typeof SETTINGS;
 export type SettingValues = Pick<DeployRequest, SettingKey>;
 
 export const UPLOAD_SETTINGS: Entries = SETTINGS.filter(([, { uploads }]) => uploads);
+
+/** The headings in the help of `deploy` and `update`. */
+export const FUNCTION_OPTION_GROUPS: OptionGroups = {
+  'Common options': `--name --url --env --secret-env --secret --memory --time-limit --dry-run --watch --yes
+    --unset --unset-env --unset-secret`,
+  'What to run': '--handler --runtime --runtime-revision --image --image-mode',
+  'Web servers and background workers': `--serve --port --health-path --event-path --always-on --no-always-on
+    --process --scale`,
+  'Plain programs': '--entry --command --args --accept-input --output',
+  'Build and release': '--build --build-secret --upgrade --release --skip-release --no-verify',
+  'Scaling and resources': `--min-instances --max-instances --concurrency --idle-timeout --max-running --cpus
+    --grace --network --no-network --max-slowdown --size-from`,
+  'Function URL': '--url-alias --url-payload --url-cors',
+  'Asynchronous events': '--event-retries --event-max-age --on-success --on-failure --dead-letter-queue',
+  Projects: '--param --secret-param --stage --region',
+  'Connection and output': '--api --api-token-file --ca-file --tenant --timeout --json',
+};
 
 const optionOf = ({ flag }: FunctionSetting): Option => new Option(flag.usage, flag.help);
 

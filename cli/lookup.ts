@@ -40,11 +40,11 @@ export function onlyOne<T>(
 export function pickMember<T extends Pick<Worker, 'id' | 'name'>>(members: readonly T[], wanted: string): T {
   const named = members.filter(({ id, name }) => id === wanted || name === wanted);
   const fitting = named.length > 0 ? named : members.filter(({ id }) => id.startsWith(wanted));
-  const member = onlyOne('members', wanted, fitting, 'use the peer id; "fsched members" lists them');
+  const member = onlyOne('members', wanted, fitting, 'use the peer id; "fsched node list" lists them');
   if (member !== null) return member;
   throw new CliError(
     EXIT.NOT_FOUND,
-    `there is no member ${JSON.stringify(wanted)}: "fsched members" lists them`,
+    `there is no member ${JSON.stringify(wanted)}: "fsched node list" lists them`,
   );
 }
 
@@ -119,12 +119,12 @@ export async function findTask(client: ApiClient, wanted: string): Promise<Task>
     throw new CliError(EXIT.NOT_FOUND, `there is no alias ${wanted}: "fsched alias list" lists them`);
   const others = tasks.filter((each) => tenantOf(each) !== tenant);
   const elsewhere = matchName(others, wanted) ?? others.find(({ task_id: id }) => id.startsWith(wanted));
-  const missing = `there is no task ${JSON.stringify(wanted)}`;
+  const missing = `there is no function or task ${JSON.stringify(wanted)}`;
   throw new CliError(
     EXIT.NOT_FOUND,
     elsewhere
       ? `${missing} in tenant ${tenant}: to use the one in tenant ${tenantOf(elsewhere)}, give --tenant ${tenantOf(elsewhere)}`
-      : `${missing}: "fsched task list" lists them, "fsched deploy PATH" creates one`,
+      : `${missing}: "fsched function list" lists the functions, and "fsched task list" their versions`,
   );
 }
 

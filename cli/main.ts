@@ -37,8 +37,9 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
 });
 
 try {
-  const [, , first] = process.argv;
-  await (await makeProgram(process.env, first)).parseAsync();
+  // Without arguments, Commander prints the help as an error.
+  const [, , first = '--help', ...rest] = process.argv;
+  await (await makeProgram(process.env, first, ...rest)).parseAsync();
 } catch (error) {
   process.exitCode = report(error);
 }

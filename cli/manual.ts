@@ -73,9 +73,10 @@ function usage(command: Command): string {
   return [bold(pathOf(command).join(' ')), `[${italic('options')}]`, ...values].join(' ');
 }
 
-/** The text at the end of a command's help, which is already formatted. */
+/** The preformatted text of a command's help: the examples after its description, and the text at its end. */
 function described(command: Command, heading: string): readonly string[] {
-  const pieces: string[] = [];
+  const examples = command.createHelp().commandDescription(command).slice(command.description().length);
+  const pieces = [`${examples}\n`];
   const write = (text: string): void => void pieces.push(text);
   // Commander's types do not declare that a command is an EventEmitter.
   (command as Command & Pick<EventEmitter, 'emit'>).emit('afterHelp', { error: false, command, write });

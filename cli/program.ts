@@ -14,6 +14,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Regi
     deploy: async () => (await import('./commands/deploy.ts')).registerDeploy,
     update: async () => (await import('./commands/update.ts')).registerUpdate,
     rollback: async () => (await import('./commands/update.ts')).registerRollback,
+    function: async () => (await import('./commands/function.ts')).registerFunction,
     invoke: async () => (await import('./commands/invoke.ts')).registerInvoke,
     exec: async () => (await import('./commands/exec.ts')).registerExec,
     project: async () => (await import('./commands/project.ts')).registerProject,
@@ -52,11 +53,9 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Regi
   Cluster: {
     start: async () => (await import('./commands/start.ts')).registerStart,
     status: async () => (await import('./commands/status.ts')).registerStatus,
+    node: async () => (await import('./commands/node.ts')).registerNode,
     top: async () => (await import('./commands/top.ts')).registerTop,
     'join-command': async () => (await import('./commands/join-command.ts')).registerJoinCommand,
-    members: async () => (await import('./commands/members.ts')).registerMembers,
-    workers: async () => (await import('./commands/workers.ts')).registerWorkers,
-    peers: async () => (await import('./commands/peers.ts')).registerPeers,
     'blob-store': async () => (await import('./commands/blob-store.ts')).registerBlobStore,
     drain: async () => (await import('./commands/drain.ts')).registerDrain,
     undrain: async () => (await import('./commands/drain.ts')).registerUndrain,
@@ -80,6 +79,11 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Regi
     restore: async () => (await import('./commands/restore.ts')).registerRestore,
     recover: async () => (await import('./commands/recover.ts')).registerRecover,
   },
+  'Older forms of "node"': {
+    members: async () => (await import('./commands/node.ts')).registerMembers,
+    workers: async () => (await import('./commands/node.ts')).registerWorkers,
+    peers: async () => (await import('./commands/node.ts')).registerPeers,
+  },
   Other: {
     demo: async () => (await import('./commands/demo.ts')).registerDemo,
     completion: async () => (await import('./commands/completion.ts')).registerCompletion,
@@ -90,33 +94,64 @@ const COMMANDS = Object.entries(GROUPS).flatMap(([group, commands]) =>
   Object.entries(commands).map(([name, load]) => ({ group, name, load })),
 );
 
-const EXAMPLES = `Examples:
-  fsched start                               start a single-node cluster
-  fsched deploy ./hello.py                   deploy a function
-  fsched invoke hello '{"name": "world"}'    call it and print the result
-  fsched logs --function hello               show its recent logs
-  fsched submit hello --batch events.jsonl   queue one run per line
-  fsched runs --state failed                 list failed runs
-  fsched deploy --help                       show the options of a command`;
+/** The commands that `fsched --help` lists, in the order in which a new user needs them. */
+const COMMON = ['start', 'deploy', 'invoke', 'function', 'logs', 'update', 'rollback', 'status'];
 
-/** Builds the command tree. If `first`, the first argument, names a command, only that command is loaded. */
-export async function makeProgram(environment: Environment, first = ''): Promise<Command> {
+const EXAMPLES = `
+Examples:
+  fsched start                              start a single-node cluster
+  fsched deploy ./hello.py                  deploy a function, or a new version
+  fsched invoke hello '{"name": "world"}'   call it and print the result
+  fsched function list                      list functions with health and URL
+  fsched function show hello                show its versions and settings
+  fsched logs --function hello              show its recent logs
+  fsched rollback hello                     return to the previous version
+  fsched function delete hello              delete it with all its versions`;
+
+const MORE = `
+"fsched help --all" lists all commands: those for runs, schedules, triggers,
+domains, nodes, tokens, cache profiling and backups, and the exit codes.
+"fsched COMMAND --help" explains one command.`;
+
+/**
+ * Builds the command tree. To keep start-up fast, it loads only the commands that the arguments need.
+ * @param words the arguments; without any, the tree is complete
+ */
+export async function makeProgram(environment: Environment, ...words: readonly string[]): Promise<Command> {
+  const [first] = words;
+  const isBrief = asksForBriefHelp(words);
   const program = new Command('fsched')
     .description('Peer-to-peer Function-as-a-Service scheduler that partitions the last-level cache.')
     .version(VERSION)
     .configureHelp({ helpWidth: 80, subcommandTerm: describeUsage })
-    .addHelpText('after', `\n${EXAMPLES}\n\n${EXIT_HELP}`)
+    .addHelpText('after', `${EXAMPLES}\n${isBrief ? MORE : `\n${EXIT_HELP}`}`)
     .configureOutput({ writeErr: (text) => void process.stderr.write(printableLines(text)) })
     .showSuggestionAfterError()
-    .showHelpAfterError('(fsched --help lists the commands, fsched COMMAND --help explains one)')
+    .showHelpAfterError('(fsched --help lists common commands, fsched COMMAND --help explains one)')
     .exitOverride();
-  const named = COMMANDS.find(({ name }) => name === first);
+  const named = (isBrief ? COMMON : [first]).flatMap((name) => COMMANDS.filter((each) => each.name === name));
   const isVersion = first === '--version' || first === '-V';
-  const wanted = named !== undefined ? [named] : isVersion ? [] : COMMANDS;
-  for (const { group, load } of wanted)
-    (await load())(program.commandsGroup(`${group}:`), environment, makeProgram);
+  for (const { group, load } of named.length > 0 || isVersion ? named : COMMANDS)
+    (await load())(
+      program.commandsGroup(isBrief ? 'Common commands:' : `${group}:`),
+      environment,
+      makeProgram,
+    );
+  addSynonyms(program);
   // The help command is declared last, so that it appears under the last heading instead of under a new one.
-  return program.helpCommand('help [command]', 'show the help of a command');
+  return program.helpCommand('help [command]', 'show the help of a command; --all lists all commands');
+}
+
+function asksForBriefHelp([first, ...rest]: readonly string[]): boolean {
+  if (first === '--help' || first === '-h') return !rest.includes('--all');
+  return first === 'help' && rest.length === 0;
+}
+
+/** Makes `delete` and `remove` work wherever one of them does. */
+function addSynonyms(command: Command): void {
+  if (command.name() === 'delete') command.alias('remove');
+  if (command.name() === 'remove') command.alias('delete');
+  command.commands.forEach(addSynonyms);
 }
 
 /**

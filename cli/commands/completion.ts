@@ -27,7 +27,7 @@ const MAX_RUNS = 50;
 export function registerCompletion(
   program: Command,
   environment: Environment,
-  make: (environment: Environment, first?: string) => Promise<Command>,
+  make: (environment: Environment, first: string) => Promise<Command>,
 ): void {
   program
     .command('completion')
@@ -39,7 +39,7 @@ export function registerCompletion(
     .action(async (shell: Shell, pieces: readonly string[], flags: { readonly words?: true }) => {
       if (flags.words !== true) return void process.stdout.write(SCRIPTS[shell]);
       const { words, cut } = shell === 'bash' ? joinPieces(pieces) : { words: pieces, cut: 0 };
-      const lines = await complete(await make(environment, words.length > 1 ? words[0] : ''), words);
+      const lines = await complete(await make(environment, words.length > 1 ? (words[0] ?? '') : ''), words);
       process.stdout.write(
         lines.map((line) => `${line.startsWith(':') ? line : line.slice(cut)}\n`).join(''),
       );

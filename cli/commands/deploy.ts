@@ -11,13 +11,24 @@ import {
 } from '../deploy/deploy-code.ts';
 import { uploadImage } from '../deploy/image.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
-import { settingsOf, withSettingsOptions } from '../function-settings.ts';
+import { FUNCTION_OPTION_GROUPS, settingsOf, withSettingsOptions } from '../function-settings.ts';
+import { withLongHelp } from '../long-help.ts';
 import { note, show } from '../output.ts';
 import type { ProjectFlags } from '../projects/deploy/deploy-project.ts';
 import { projectFileOf } from '../projects/detect.ts';
 import { serviceDirectoryWarning } from '../projects/serverless/script.ts';
 import { readFunctionSecrets, type SecretFlags, secretEnvOption, secretOption } from '../secrets.ts';
 import { onInterrupt } from '../signals.ts';
+
+const EXAMPLES = `
+Examples:
+  fsched deploy ./hello.py                    a handler, named hello
+  fsched deploy ./shop --url public           an application, with a URL
+  fsched deploy ./api.zip --handler src/app.lambda_handler
+  fsched deploy . --build 'go build -o server' --serve ./server
+  fsched deploy ./wordcount --args '{size} {input.data}'
+  fsched deploy --image registry.example.org/team/api:1.4
+  fsched deploy template.yaml --param Stage=prod --dry-run`;
 
 const MORE = `
 PATH is a file, a directory or an archive (.zip, .tar, .tar.gz, .tgz). Files
@@ -30,15 +41,7 @@ version stays live.
 PATH may also be a project: a SAM or CloudFormation template, a serverless.yml,
 cdk.out, .serverless, or an fsched.json with "functions". All of its functions,
 routes and schedules are deployed, or none. Options then apply to every
-function, and --name names the project.
-
-Examples:
-  fsched deploy ./thumbnail --size-from width
-  fsched deploy ./api.zip --handler src/app.lambda_handler
-  fsched deploy ./wordcount --args '{size} {input.data}'
-  fsched deploy . --build 'go build -o server' --serve ./server
-  fsched deploy --image registry.example.org/team/api:1.4
-  fsched deploy template.yaml --param Stage=prod --dry-run`;
+function, and --name names the project.`;
 
 export function registerDeploy(program: Command): void {
   const command = program
@@ -50,21 +53,14 @@ export function registerDeploy(program: Command): void {
     .option('--dry-run', 'show the derived commands and what would be dropped, and deploy nothing')
     .addOption(new Option('--watch', 'deploy again on every save, and follow the logs').conflicts('dryRun'))
     .option('--yes', 'do not ask before dropping settings of the previous version')
-    .option(
-      '--param <key=value>',
-      'project: a parameter, or a value that only AWS knows; repeatable',
-      collect,
-    )
-    .option(
-      '--secret-param <key=file>',
-      'project: the same from a file; variables that use it are sealed',
-      collect,
-    )
-    .option('--stage <name>', 'project: the stage of serverless.yml, or the environment of samconfig.toml')
-    .option('--region <name>', 'project: the AWS region for references and AWS_REGION')
+    .option('--param <key=value>', 'a parameter, or a value that only AWS knows; repeatable', collect)
+    .option('--secret-param <key=file>', 'a parameter from a file; variables that use it are sealed', collect)
+    .option('--stage <name>', 'the stage of serverless.yml, or the environment of samconfig.toml')
+    .option('--region <name>', 'the AWS region for references and AWS_REGION')
     .addOption(secretOption())
     .addOption(secretEnvOption());
   withApiOptions(withSettingsOptions(command), { patient: true }).addHelpText('after', MORE).action(deploy);
+  withLongHelp(command, EXAMPLES, FUNCTION_OPTION_GROUPS);
 }
 
 interface DeployFlags extends ProjectFlags, SecretFlags {

@@ -1,4 +1,4 @@
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import type { TokenRequest, Worker } from '../../client/index.ts';
 import { shellLine } from '../../node/base/lib/shell-quote.ts';
 import {
@@ -8,12 +8,11 @@ import {
   isLoopback,
   portOf,
 } from '../../node/base/net/addresses.ts';
-import { MemberRole } from '../../protocols/schema/token.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatMoment, plural } from '../format.ts';
 import { note, show } from '../output.ts';
-import { secondsOf } from './token.ts';
+import { roleOption, secondsOf } from './token.ts';
 
 const MORE = `
 Creates a join token and prints a shell command to run on the new machine. The
@@ -24,11 +23,7 @@ export function registerJoinCommand(program: Command): void {
   withApiOptions(program.command('join-command'))
     .description('print the command that joins another machine to the cluster')
     .addHelpText('after', MORE)
-    .addOption(
-      new Option('--role <role>', 'role of nodes that join with the token (default: voter)').choices(
-        MemberRole.enum,
-      ),
-    )
+    .addOption(roleOption())
     .option('--uses <n>', 'number of nodes that can join with the token', '1')
     .option('--ttl <time>', 'token lifetime, such as 10m or 24h', '1h')
     .action(printJoinCommand);
@@ -46,7 +41,7 @@ async function printJoinCommand(flags: JoinCommandFlags): Promise<void> {
   const through = addressesOf(members);
   const [first] = through;
   if (first === undefined)
-    throw new CliError(EXIT.FAILED, 'no live member advertises an address: see "fsched members"');
+    throw new CliError(EXIT.FAILED, 'no live member advertises an address: see "fsched node list"');
   const made = await client.post('/tokens', {
     body: {
       kind: 'join',

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import type { Paths } from '../../client/index.ts';
 import { FRAMES_TYPE, OutputReader } from '../../node/api/rest/output-frames.ts';
 import type { ApiClient } from '../api-client.ts';
+import { ApiFailure } from '../api-client.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
 import { printAttemptOutput } from '../attempts.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
@@ -62,7 +63,12 @@ interface LogsFlags extends ApiFlags, RangeFlags {
 
 async function followOutput(wanted: string, flags: LogsFlags): Promise<void> {
   const client = makeClient(flags);
-  const found = await findRun(client, wanted);
+  const found = await findRun(client, wanted).catch((error: unknown) => {
+    // New users often give a function's name here.
+    if (error instanceof ApiFailure && error.code === 'NOT_FOUND' && /[^0-9a-f]/.test(wanted))
+      error.message += `; for a function, use --function ${wanted}`;
+    throw error;
+  });
   const { run_id: id } = found;
   // A build writes all its output to standard error.
   const stream = flags.stderr || found.purpose === 'build' ? 'stderr' : 'stdout';

@@ -10,11 +10,38 @@ import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { logsToJournal, withPriority } from '../journal.ts';
 import { readableLine } from '../log-lines.ts';
 import { makeLogStream } from '../log-stream.ts';
+import { type OptionGroups, withLongHelp } from '../long-help.ts';
 import { note } from '../output.ts';
 import { onInterrupt } from '../signals.ts';
 import { explainStartFailure } from '../start-failure.ts';
 import { erased, StartSummary, wantsSummary } from '../start-summary.ts';
 import { exitOnUncaughtErrors } from '../uncaught-errors.ts';
+
+const EXAMPLES = `
+Examples:
+  fsched start                                    a single-node cluster
+  fsched start --function-urls 127.0.0.1:8280     also serve function URLs
+  fsched start --listen 0.0.0.0:8300 --join 10.0.0.1:8300 --token-file token`;
+
+const OPTION_GROUPS: OptionGroups = {
+  'Common options': '--name --data-dir --rest --function-urls --config',
+  'Forming a cluster':
+    '--listen --announce --join --token-file --founding-token-ttl --mdns --allow-dial --label',
+  'HTTP and TLS': `--function-domain --function-public-url --api-token-file --tls-cert --tls-key --allowed-host
+    --trusted-proxy --proxy-timeout --rate-limit --gateways`,
+  'Sandbox and builds': `--sandbox --sandbox-network --allow-network --run-as --run-uids --work-dir --builds
+    --build-network --build-time-limit-ms --allow-registry`,
+  Limits: `--time-limit-ms --memory-limit --cpu-limit --process-limit --open-file-limit --disk-limit --file-limit
+    --output-limit-bytes --queue-limit --max-upload-bytes --max-file-bytes --drain-timeout`,
+  'Cache and memory bandwidth': `--llc --llc-geometry --cache-time-sharing --pool-bandwidth --run-bandwidth
+    --memory-bandwidth --background-profiling`,
+  'Storage and retention': `--disk-reserve --bundle-cache-bytes --blob-store --blob-store-endpoint
+    --blob-store-region --blob-cache-bytes --keep-runs --keep-runs-for --keep-runs-bytes --keep-logs-for
+    --keep-logs-bytes --runs-in-memory`,
+  'Consensus and failover': `--voters --replace-voter-after --serve-stale-for --trust-tokens-for --heartbeat-ms
+    --election-timeout-ms --compact-after`,
+  'Logs and traces': '--log-level --log-format --otlp-endpoint --otlp-logs-endpoint',
+};
 
 const MORE = `
 Each option can also be an environment variable (--data-dir: FSCHED_DATA_DIR) or
@@ -30,14 +57,10 @@ Signals:
                    a second signal kills the runs, a third exits immediately
   SIGUSR2          toggle debug logging
   SIGHUP           reload --config and --tls-cert, and log what changed and what
-                   needs a restart; with neither option, stop the node
-
-Examples:
-  fsched start
-  fsched start --listen 0.0.0.0:8300 --join 10.0.0.1:8300 --token-file token`;
+                   needs a restart; with neither option, stop the node`;
 
 export function registerStart(program: Command, environment: Environment): void {
-  withNodeOptions(program.command('start'))
+  withLongHelp(withNodeOptions(program.command('start')), EXAMPLES, OPTION_GROUPS)
     .description('start a node in the foreground')
     .addHelpText('after', MORE)
     .action((flags: NodeFlags) => start(flags, environment));

@@ -25,11 +25,13 @@ import { findTask, firstTasks, refuseOlderMaster, truncationNote } from '../look
 import { note, show, showProgress } from '../output.ts';
 import { describeProfile } from '../profile-table.ts';
 import { readSecrets, type SecretFlags, secretOption } from '../secrets.ts';
-import { type Column, formatPairs, formatTable, withTenantColumn, wrap } from '../table.ts';
+import { type Column, formatPairs, formatTable, type Pair, withTenantColumn, wrap } from '../table.ts';
 import { checkReadable, throughElections } from '../upload.ts';
 
 export function registerTask(program: Command): void {
-  const task = program.command('task').description('manage tasks (uploaded programs and function versions)');
+  const task = program
+    .command('task')
+    .description('manage tasks: single versions of functions, and uploaded programs');
   withSettingsOptions(
     withNeedsOptions(withApiOptions(task.command('upload <file>'), { patient: true })),
     UPLOAD_SETTINGS,
@@ -53,7 +55,7 @@ export function registerTask(program: Command): void {
     .description("set a function's cluster-wide concurrency limit (a number, or none)")
     .action(limitTask);
   withApiOptions(task.command('delete <task>'))
-    .description('delete a task and its profiles; its finished runs remain')
+    .description('delete one version of a function; a bare NAME means the newest')
     .option('--force', "cancel the task's unfinished runs (default: fail if there are any)")
     .action(deleteTask);
 }
@@ -133,41 +135,52 @@ async function limitTask(wanted: string, runs: string, flags: ApiFlags): Promise
 
 async function deleteTask(wanted: string, flags: ApiFlags & { readonly force?: true }): Promise<void> {
   const client = makeClient(flags);
-  const path = await pathTo(client, wanted);
-  const answer = await client.delete('/tasks/{task_id}', { path, query: { force: flags.force } });
-  show(flags, answer, ({ task_id: id, name, cancelled_runs: cancelled }) => [
-    `task ${id} (${name}) deleted`,
+  const { task_id, name, version } = await findTask(client, wanted);
+  const answer = await client.delete('/tasks/{task_id}', {
+    path: { task_id },
+    query: { force: flags.force },
+  });
+  show(flags, answer, ({ newest_version: newest, cancelled_runs: cancelled }) => [
+    `task ${task_id} (${name}@${version}) deleted`,
     ...(cancelled.length === 0 ? [] : [`runs cancelled: ${cancelled.length}`]),
+    // An older master does not report what is left.
+    ...(newest === null ? [`${name} has no other version`] : []),
+    ...(newest ? [`${name}@${newest} now serves; "fsched function delete" deletes all versions`] : []),
   ]);
 }
+
+/** The code and settings of a version. */
+export const describeVersion = (task: TaskDetail): readonly Pair[] => [
+  ...(task.tenant === 'default' ? [] : [['tenant', task.tenant] as const]),
+  ['file', `${task.file_name}, ${formatBytes(task.size)}`],
+  ['sha256', task.sha256],
+  ['command', task.command ?? 'none: give --command when you run it'],
+  ...(task.entry === null || task.deployment?.handler
+    ? []
+    : [['starts', `${task.entry} in the archive`] as const]),
+  ...Object.entries(task.environment).map(([name, value]) => ['variable', `${name}=${value}`] as const),
+  ...(task.secret_environment ?? []).map((name) => ['variable', `${name} (secret)`] as const),
+  ...(task.secrets.length === 0 ? [] : [['secrets', task.secrets.join(', ')] as const]),
+  ...(task.warm === 0 ? [] : [['warm pool', `${task.warm} on each node that ran it recently`] as const]),
+  ...(task.max_running === null ? [] : [['run limit', saysLimit(task)] as const]),
+  ...describeFunction(task),
+  ...(task.configured_url
+    ? [
+        [
+          'Lambda URL',
+          [task.configured_url.access, task.configured_url.address ?? []].flat().join(', '),
+        ] as const,
+      ]
+    : []),
+  ...describeNeeds(task),
+  ['created', task.created_at],
+];
 
 const describe = (task: TaskDetail): readonly string[] => [
   ...formatPairs([
     ['task', task.task_id],
     ['function', `${task.name}, version ${task.version}: ${task.name}@${task.version}`],
-    ...(task.tenant === 'default' ? [] : [['tenant', task.tenant] as const]),
-    ['file', `${task.file_name}, ${formatBytes(task.size)}`],
-    ['sha256', task.sha256],
-    ['command', task.command ?? 'none: give --command when you run it'],
-    ...(task.entry === null || task.deployment?.handler
-      ? []
-      : [['starts', `${task.entry} in the archive`] as const]),
-    ...Object.entries(task.environment).map(([name, value]) => ['variable', `${name}=${value}`] as const),
-    ...(task.secret_environment ?? []).map((name) => ['variable', `${name} (secret)`] as const),
-    ...(task.secrets.length === 0 ? [] : [['secrets', task.secrets.join(', ')] as const]),
-    ...(task.warm === 0 ? [] : [['warm pool', `${task.warm} on each node that ran it recently`] as const]),
-    ...(task.max_running === null ? [] : [['run limit', saysLimit(task)] as const]),
-    ...describeFunction(task),
-    ...(task.configured_url
-      ? [
-          [
-            'Lambda URL',
-            [task.configured_url.access, task.configured_url.address ?? []].flat().join(', '),
-          ] as const,
-        ]
-      : []),
-    ...describeNeeds(task),
-    ['created', task.created_at],
+    ...describeVersion(task),
   ]),
   ...(task.drift === null ? [] : ['', ...wrap(`Since ${task.drift.since} ${task.drift.message}.`)]),
   ...(task.profiles.length === 0 ? ['never benchmarked: run "fsched benchmark TASK SIZE"'] : []),

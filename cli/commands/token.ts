@@ -27,6 +27,11 @@ Examples:
   fsched token create --name ci --scope submit --ttl 90d
   fsched token create --join --role worker --uses 3`;
 
+export const roleOption = (): Option =>
+  new Option('--role <role>', 'role of joining nodes; "worker" never votes (default: voter)').choices(
+    MemberRole.enum,
+  );
+
 export function registerToken(program: Command): void {
   const token = withApiOptions(program.command('token'))
     .description('manage API tokens and join tokens')
@@ -38,11 +43,7 @@ export function registerToken(program: Command): void {
     .option('--aws', 'print credentials for AWS Lambda clients')
     .option('--name <name>', 'display name of the token')
     .addOption(new Option('--scope <scope>', 'permissions of the token (default: submit)').choices(SCOPES))
-    .addOption(
-      new Option('--role <role>', 'role of nodes that join with the token (default: voter)').choices(
-        MemberRole.enum,
-      ),
-    )
+    .addOption(roleOption())
     .option('--of <tenant>', 'restrict the token to this tenant (default: all tenants)')
     .option('--uses <n>', 'number of nodes that can join, or unlimited (default: 1)')
     .option('--ttl <time>', 'token lifetime, such as 24h or 90d, or never')

@@ -7,7 +7,13 @@ import { type ApiFlags, collect, makeClient, wholeNumber, withApiOptions } from 
 import { awaitDeployment, reportFor, summarize } from '../deploy/await-deployment.ts';
 import { isImageFile } from '../deploy/image.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
-import { refuseEmptySettings, settingsOf, withSettingsOptions } from '../function-settings.ts';
+import {
+  FUNCTION_OPTION_GROUPS,
+  refuseEmptySettings,
+  settingsOf,
+  withSettingsOptions,
+} from '../function-settings.ts';
+import { withLongHelp } from '../long-help.ts';
 import { firstTasks } from '../lookup.ts';
 import { show } from '../output.ts';
 import { readFunctionSecrets, type SecretFlags, secretEnvOption, secretOption } from '../secrets.ts';
@@ -40,13 +46,14 @@ export function registerUpdate(program: Command): void {
     .option('--unset-secret <name>', 'remove a secret; repeatable', collect)
     .option(...NO_VERIFY)
     .option(...SKIP_RELEASE);
-  withApiOptions(command, { patient: true }).addHelpText('after', UPDATE_HELP).action(update);
+  withApiOptions(command, { patient: true }).action(update);
+  withLongHelp(command, UPDATE_HELP, FUNCTION_OPTION_GROUPS);
 }
 
 export function registerRollback(program: Command): void {
   const command = program
     .command('rollback <function> [version]')
-    .description('make a copy of an earlier version the newest; prints NAME@VERSION')
+    .description('return to an earlier version, as a new one; prints NAME@VERSION')
     .option(...NO_VERIFY)
     .option(...SKIP_RELEASE);
   withApiOptions(command, { patient: true })

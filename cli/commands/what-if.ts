@@ -169,7 +169,7 @@ function changed(
   const gone = removeNode.map((wanted) => {
     const found = members.find(({ id, name }) => name === wanted || id === wanted);
     if (found !== undefined) return found.id;
-    throw new CliError(EXIT.NOT_FOUND, `there is no node ${wanted}; "fsched members" lists them`);
+    throw new CliError(EXIT.NOT_FOUND, `there is no node ${wanted}; "fsched node list" lists them`);
   });
   const left = now.filter(({ node }) => !gone.includes(node));
   const wayBytes = now[0]?.wayBytes ?? 1 << 20;

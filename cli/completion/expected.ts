@@ -60,9 +60,12 @@ function step(position: Position, word: string): Position {
     const named = word.includes('=') ? null : findOption(command, word);
     return { ...position, option: named?.required ? named : null };
   }
-  const named = taken === 0 ? command.commands.find((each) => each.name() === word) : undefined;
+  const named = taken === 0 ? findCommand(command, word) : undefined;
   return named === undefined ? { ...position, taken: taken + 1 } : { ...position, command: named };
 }
+
+const findCommand = (parent: Command, word: string): Command | undefined =>
+  parent.commands.find((each) => each.name() === word || each.aliases().includes(word));
 
 const findOption = (command: Command, flag: string): Option | null =>
   command.options.find(({ long, short }) => flag === long || flag === short) ?? null;

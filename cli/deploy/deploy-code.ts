@@ -1,9 +1,10 @@
 /** Deploys a path once: uploads it, requests a plan, asks for confirmation and reports the result. */
-import { createInterface } from 'node:readline/promises';
+
 import type { Deployment, DeployPlan, DeployRequest } from '../../client/index.ts';
 import type { ApiClient } from '../api-client.ts';
-import { CliError, EXIT } from '../exit-codes.ts';
-import { note, showProgress } from '../output.ts';
+import { confirm } from '../confirm.ts';
+import { EXIT } from '../exit-codes.ts';
+import { showProgress } from '../output.ts';
 import { throughElections } from '../upload.ts';
 import { awaitDeployment, type Report, summarize } from './await-deployment.ts';
 
@@ -67,14 +68,5 @@ export async function confirmDrops(
   const dropping = plans.filter(({ dropped }) => dropped.length > 0);
   for (const plan of dropping)
     report(`warning: ${describeDropped(plan)}; "fsched update" changes a setting and keeps the others`);
-  if (dropping.length > 0 && asks && process.stdin.isTTY && process.stderr.isTTY) await confirm();
-}
-
-async function confirm(): Promise<void> {
-  const terminal = createInterface({ input: process.stdin, output: process.stderr, terminal: false });
-  const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')));
-  note('--yes skips this question');
-  const answer = await Promise.race([terminal.question('deploy without them? [y/N] '), closed]);
-  terminal.close();
-  if (!/^y(es)?$/i.test(answer.trim())) throw new CliError(EXIT.FAILED, 'nothing was deployed');
+  if (dropping.length > 0 && asks) await confirm('deploy without them?', 'nothing was deployed');
 }

@@ -446,6 +446,16 @@ export const AREAS: Readonly<Record<string, Area>> = {
   demo: {
     sources: ['cli/demo/neighbours/{estimates,experiment,view}.ts'],
   },
+  'whole-functions': {
+    sources: [
+      'cli/long-help.ts',
+      'node/api/health/*.ts',
+      'node/api/rest/function-summaries.ts',
+      'node/api/ui/shared/resource-text.ts',
+      'node/master/functions/{delete-function,function-resources}.ts',
+    ],
+    moreTests: ['cli/{function,program}', 'node/api/rest/function-summaries'],
+  },
   dashboard: {
     sources: [
       'node/api/ui/{cpu-rates,function-status,plain-text}.ts',

@@ -45,7 +45,7 @@ async function startSink() {
   });
 }
 
-test('workers follow deploys, rollbacks and the loss of their node', async () => {
+test('workers follow deploys, rollbacks and the loss of their node', async (t) => {
   using sink = await startSink();
   await using cluster = await TestCluster.of(3, ['--allow-network']);
   await cluster.untilVoters(3);
@@ -90,6 +90,27 @@ test('workers follow deploys, rollbacks and the loss of their node', async () =>
   await user.ok('update', 'shop', '--unset', 'scale');
   await sink.until('');
   assert.equal(sink.seen.filter((url) => url.startsWith('/alive')).length, 11);
+
+  await t.test('a deleted function leaves nothing running, and no older version takes over', async () => {
+    await user.ok('update', 'shop', '--scale', 'worker=3', '--always-on');
+    await sink.until(three(7));
+    await user.ok('alias', 'set', 'shop@live', '2');
+    await user.ok('schedule', 'add', 'nightly', 'shop@live', '--cron', '@daily');
+    await user.ok('tenants', 'set', 'acme');
+    await user.fails(6, 'function', 'delete', 'shop', '--tenant', 'acme');
+    assert.deepEqual((await user.json('function', 'list', '--tenant', 'acme')).functions, []);
+    const shown = await user.json('function', 'show', 'shop');
+    assert.deepEqual([shown.version, shown.kind, shown.problems], [7, 'server', []]);
+    const deleted = await user.json('function', 'delete', 'shop');
+    assert.deepEqual(deleted, shown.resources);
+    assert.deepEqual([deleted.versions.length, deleted.workers, deleted.schedules], [7, 3, ['nightly']]);
+    await sink.until('');
+    await eventually('no instances', async () => (await user.json('instances')).instances.length === 0);
+    assert.equal(sink.seen.filter((url) => url.startsWith('/alive')).length, 14);
+    assert.deepEqual((await user.json('function', 'list')).functions, []);
+    assert.deepEqual((await user.json('schedule', 'list')).schedules, []);
+    assert.match(await user.ok('audit'), /DELETE \/functions\/:name +shop/);
+  });
 });
 
 test('background work and health checks on one node', async (t) => {

@@ -14,7 +14,8 @@ export function isolate(t: TestContext, variables = {}) {
       printed[name] += Buffer.from(bytes);
       return true;
     };
-    return t.mock.getter(process, name, () => ({ write }));
+    const stream = { write };
+    return t.mock.getter(process, name, () => stream);
   });
   return {
     printed,

@@ -47,7 +47,7 @@ test('task delete names the deleted task, and cancels its runs only with --force
     'GET /tasks': tasks,
     [`DELETE ${path}`]: answer([]),
   });
-  assert.equal(plain.stdout, `task ${task.task_id} (sort) deleted\n`);
+  assert.equal(plain.stdout, `task ${task.task_id} (sort@${task.version}) deleted\n`);
   assert.equal(plain.seen.at(-1)?.request, `DELETE ${path}`);
   const forced = await fsched(['task', 'delete', 'sort', '--force'], {
     'GET /tasks': tasks,

@@ -11,7 +11,7 @@ test('REST endpoints in an error message are replaced with CLI commands', () => 
   for (const [said, shown] of [
     ['there is no run x; GET /runs lists them', 'there is no run x; "fsched runs" lists them'],
     [`it timed out; see /runs/${ID}`, `it timed out; see "fsched runs ${ID}"`],
-    ['x is no member; see /cluster/workers', 'x is no member; see "fsched members"'],
+    ['x is no member; see /cluster/workers', 'x is no member; see "fsched node list"'],
     [
       'there is no function "f"; upload its file with POST /controller/task/new first',
       'there is no function "f"; upload its file with "fsched task upload FILE" first',

@@ -1,0 +1,42 @@
+/** The columns from which `fsched node`, `members`, `workers` and `peers` choose. */
+import type { Worker } from '../client/index.ts';
+import { formatAge, formatBytes } from './format.ts';
+import type { Column } from './table.ts';
+
+const known = <T>(value: T | null, show: (value: T) => string = String): string =>
+  value === null ? '?' : show(value);
+
+function healthOf({ alive, drained, runs, troubles }: Worker): string {
+  if (!alive) return 'down';
+  if (drained) return runs > 0 ? 'draining' : 'drained';
+  return troubles.length > 0 ? 'troubled' : 'well';
+}
+
+const COLUMNS = {
+  NAME: { value: ({ name }) => name, cut: 'end' },
+  ROLE: { value: ({ role }) => role },
+  STATE: { value: ({ alive }) => (alive ? 'up' : 'down') },
+  HEALTH: { value: healthOf },
+  SEEN: {
+    // A node that is down is shown as seen at least 1 s ago, even if its connection broke just now.
+    value: ({ alive, last_heard_seconds: seconds }) =>
+      seconds === null ? 'never' : formatAge(Math.max(alive ? 0 : 1000, seconds * 1000)),
+  },
+  LAG: { value: ({ lag }) => known(lag), align: 'right' },
+  RUNS: { value: ({ runs }) => String(runs), align: 'right' },
+  CPUS: { value: ({ cpus }) => known(cpus), align: 'right' },
+  LOAD: { value: ({ load }) => known(load, (load) => load.toFixed(2)), align: 'right' },
+  'FREE MEM': { value: (node) => known(node.free_memory_bytes, formatBytes), align: 'right' },
+  'FREE WAYS': { value: (node) => `${known(node.free_ways)}/${known(node.ways)}`, align: 'right' },
+  VERSION: { value: ({ version }) => version ?? '?' },
+  HOST: { value: ({ host }) => host, cut: 'end' },
+  ADDRESS: { value: ({ addresses, host }) => addresses[0] ?? host, cut: 'end' },
+  'PEER ID': { value: ({ id }) => id, cut: 'middle', minWidth: 13 },
+} as const satisfies Record<string, Omit<Column<Worker>, 'title'>>;
+
+export type Title = keyof typeof COLUMNS;
+
+export const ALL_TITLES = Object.keys(COLUMNS) as readonly Title[];
+
+export const nodeColumns = (titles: readonly Title[]): readonly Column<Worker>[] =>
+  titles.map((title) => ({ title, ...COLUMNS[title] }));

@@ -1,0 +1,108 @@
+import assert from 'node:assert/strict';
+import { Readable } from 'node:stream';
+import { test } from 'node:test';
+import type { Command } from 'commander';
+import { registerFunction } from '../../../cli/commands/function.ts';
+import { registerTask } from '../../../cli/commands/task.ts';
+import type { FunctionResources } from '../../../client/index.ts';
+import { deletionWarnings, ownedFacts } from '../../../node/api/ui/shared/resource-text.ts';
+import { runCommand } from './run-command.ts';
+
+const RESOURCES: FunctionResources = {
+  tenant: 'default',
+  name: 'shop',
+  versions: [1, 2, 3, 5, 7, 8],
+  aliases: ['live'],
+  workers: 2,
+  unfinished_runs: 0,
+  schedules: [],
+  triggers: [],
+  domains: [],
+  named_by: { route_sets: ['api'], functions: ['sender'], projects: ['mall'] },
+};
+const ANSWERS = {
+  'GET /functions/shop/resources': [200, RESOURCES],
+  'DELETE /functions/shop': [200, RESOURCES],
+} as const;
+
+test('resources are described without empty facts, and with ranges of versions', () => {
+  assert.deepEqual(ownedFacts(RESOURCES), [
+    ['versions', '1-3, 5, 7-8'],
+    ['aliases', 'live'],
+    ['workers', '2'],
+  ]);
+  assert.equal(deletionWarnings(RESOURCES).length, 3);
+});
+
+test('without a terminal, delete asks nothing, and warns on standard error', async (t) => {
+  const { sent, stdout, stderr } = await runCommand(
+    t,
+    registerFunction,
+    'function delete shop --json',
+    ANSWERS,
+  );
+  assert.deepEqual([sent, JSON.parse(stdout)], [['DELETE /functions/shop'], RESOURCES]);
+  assert.equal(stderr.match(/warning/g)?.length, 3);
+});
+
+test('at a terminal, delete needs a yes or --yes', async (t) => {
+  const requestsAfter = async (line: string, answer: string) => {
+    const stdin = Object.assign(Readable.from([answer]), { isTTY: true });
+    const { mock } = t.mock.getter(process, 'stdin', () => stdin);
+    const registerAtTerminal = (program: Command): void => {
+      Object.assign(process.stderr, { isTTY: true });
+      registerFunction(program);
+    };
+    const ran = runCommand(t, registerAtTerminal, line, ANSWERS).finally(() => mock.restore());
+    return ran.then(
+      ({ sent }) => sent.length,
+      (error) => `exit ${error.exitCode}`,
+    );
+  };
+  assert.equal(await requestsAfter('function delete shop', 'y\n'), 1);
+  assert.equal(await requestsAfter('function delete shop', 'n\n'), 'exit 1');
+  assert.equal(await requestsAfter('function delete shop --json', ''), 'exit 1');
+  assert.equal(await requestsAfter('function delete shop --yes', ''), 1);
+});
+
+test('a node without the routes is not mistaken for a missing function', async (t) => {
+  const exitOf = async (line: string, request: string, status: number, code: string, message: string) => {
+    const failed = runCommand(t, registerFunction, `function ${line}`, {
+      [request]: [status, { code, message }],
+    });
+    const error = await failed.then(assert.fail.bind(null, 'it succeeded'), (each) => each);
+    return [error.exitCode, error.message === message];
+  };
+  const get = 'GET /functions/shop/resources';
+  assert.deepEqual(await exitOf('delete shop', get, 404, 'NOT_FOUND', 'there is no function'), [6, true]);
+  assert.deepEqual(await exitOf('delete shop', get, 404, 'NOT_FOUND', 'no route for GET /f'), [5, false]);
+  assert.deepEqual(await exitOf('show shop', get, 409, 'CONFLICT', 'there is nothing at it'), [5, true]);
+  assert.deepEqual(await exitOf('list', 'GET /functions', 405, 'X', 'GET is not allowed at /f'), [5, false]);
+  assert.deepEqual(await exitOf('delete ..', get, 200, '', ''), [2, false]);
+});
+
+test('the list never truncates a URL, and names the nodes that are missing from it', async (t) => {
+  const url = `http://${'a'.repeat(60)}.localhost:8280`;
+  const shop = { ...RESOURCES, version: 8, kind: 'server', health: 'healthy', calls: 4, errors: 0, url };
+  const { stdout, stderr } = await runCommand(t, registerFunction, 'function', {
+    'GET /functions': [200, { functions: [shop], total: 1, next: null, unreachable: ['beta'] }],
+  });
+  assert.deepEqual(stdout.split('\n')[1]?.split(/ +/), ['shop', '8', 'server', 'healthy', '4', '0', url]);
+  assert.match(stderr, /beta/);
+});
+
+test('task delete names the version that now serves, if the master reports it', async (t) => {
+  const printed = async (more: object) => {
+    const { stdout } = await runCommand(t, registerTask, 'task delete shop', {
+      'GET /functions/shop': [200, { task_id: 't3', name: 'shop', version: 3 }],
+      'DELETE /tasks/t3': [200, { task_id: 't3', name: 'shop', cancelled_runs: [], ...more }],
+    });
+    return stdout
+      .trim()
+      .split('\n')
+      .map((line) => /shop(@\d)?/.exec(line)?.[0]);
+  };
+  assert.deepEqual(await printed({ newest_version: 2 }), ['shop@3', 'shop@2']);
+  assert.deepEqual(await printed({ newest_version: null }), ['shop@3', 'shop']);
+  assert.deepEqual(await printed({}), ['shop@3']);
+});
