@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { Event } from '../../client/index.ts';
-import { MEMBER_WORDS } from '../../node/api/ui/shared/event-text.ts';
+import { MEMBER_WORDS, nodeOf } from '../../node/api/ui/shared/event-text.ts';
 import { printableJson } from '../../protocols/schema/text.ts';
 import { type ApiFlags, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
 import { followEvents } from '../event-stream.ts';
@@ -56,15 +56,6 @@ type RunEvent = Extract<Event, { run_id: string }>;
 
 const runOf = ({ purpose, run_id: id, function_name: name }: RunEvent): string =>
   `${purpose === 'benchmark' ? 'measurement' : purpose} ${id} of ${name}`;
-
-/** Returns the name of an event's node, or the end of the node's id if the name is unknown. */
-const nodeOf = ({
-  node,
-  node_name: name,
-}: {
-  readonly node: string | null;
-  readonly node_name: string | null;
-}) => name ?? `…${node?.slice(-6)}`;
 
 const ENDED: Readonly<Record<Extract<Event, { type: 'run-ended' }>['state'], string>> = {
   succeeded: 'succeeded',

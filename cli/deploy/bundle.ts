@@ -1,7 +1,7 @@
 /** Turns the path that `deploy` was given into an uploaded file. */
-import { existsSync, rmSync } from 'node:fs';
-import { mkdtemp, stat } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+
+import { existsSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import type { DeployRequest } from '../../client/index.ts';
 import type { ApiClient } from '../api-client.ts';
@@ -10,6 +10,7 @@ import { formatBytes, plural } from '../format.ts';
 import { showProgress } from '../output.ts';
 import { uploadFile } from '../upload.ts';
 import type { Report } from './await-deployment.ts';
+import { scratchDirectory } from './scratch.ts';
 
 /** Uploads `path` itself, or a temporary archive of the directory. */
 export async function uploadCode(
@@ -28,21 +29,14 @@ export async function uploadCode(
   const enclosing = checkEnclosingWorkspace(path);
   if (!enclosing.ok) throw new CliError(EXIT.USAGE, enclosing.error);
   if (enclosing.value !== null) report(`warning: ${enclosing.value}`);
-  const scratch = await mkdtemp(join(tmpdir(), 'fsched-deploy-'));
-  const remove = (): void => rmSync(scratch, { recursive: true, force: true });
-  process.once('exit', remove);
-  try {
-    const archive = join(scratch, `${basename(resolve(path))}.tar.gz`);
-    const packed = await packDirectory(path, archive, undefined, alsoExcludes).finally(
-      showProgress(() => `packing ${path}`),
-    );
-    if (!packed.ok) throw new CliError(EXIT.USAGE, packed.error);
-    report(`packed ${plural(packed.value.files, 'file')} (${formatBytes(packed.value.bytes)})`);
-    if (existsSync(join(path, '.env')) && ignoreRules(path)('.env', false))
-      report('.env is not uploaded; pass its values with --env or --secret-env');
-    return await upload(archive);
-  } finally {
-    process.off('exit', remove);
-    remove();
-  }
+  using scratch = scratchDirectory();
+  const archive = join(scratch.path, `${basename(resolve(path))}.tar.gz`);
+  const packed = await packDirectory(path, archive, undefined, alsoExcludes).finally(
+    showProgress(() => `packing ${path}`),
+  );
+  if (!packed.ok) throw new CliError(EXIT.USAGE, packed.error);
+  report(`packed ${plural(packed.value.files, 'file')} (${formatBytes(packed.value.bytes)})`);
+  if (existsSync(join(path, '.env')) && ignoreRules(path)('.env', false))
+    report('.env is not uploaded; pass its values with --env or --secret-env');
+  return await upload(archive);
 }

@@ -1,7 +1,6 @@
 /** Turns the value of `--image` into the fields of a deployment. */
-import { createReadStream, createWriteStream, rmSync, statSync } from 'node:fs';
-import { mkdtemp } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+
+import { createReadStream, createWriteStream, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
@@ -11,6 +10,7 @@ import type { ApiClient } from '../api-client.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { showProgress } from '../output.ts';
 import { checkReadable, uploadFile } from '../upload.ts';
+import { scratchDirectory } from './scratch.ts';
 
 const DECOMPRESSORS = { '1f8b': createGunzip, '28b5': createZstdDecompress };
 
@@ -41,23 +41,16 @@ export async function uploadImage(
   });
   const magic = (await buffer(createReadStream(image, { end: 1 }))).toString('hex');
   if (!Object.hasOwn(DECOMPRESSORS, magic)) return upload(image);
-  const scratch = await mkdtemp(join(tmpdir(), 'fsched-deploy-'));
-  const remove = (): void => rmSync(scratch, { recursive: true, force: true });
-  process.once('exit', remove);
-  try {
-    const plain = join(scratch, fileName);
-    await pipeline(
-      createReadStream(image),
-      DECOMPRESSORS[magic as keyof typeof DECOMPRESSORS](),
-      createWriteStream(plain),
-    )
-      .catch((cause: unknown) => {
-        throw CliError.because(EXIT.USAGE, `${image} cannot be decompressed`, cause);
-      })
-      .finally(showProgress(() => `decompressing ${image}`));
-    return await upload(plain);
-  } finally {
-    process.off('exit', remove);
-    remove();
-  }
+  using scratch = scratchDirectory();
+  const plain = join(scratch.path, fileName);
+  await pipeline(
+    createReadStream(image),
+    DECOMPRESSORS[magic as keyof typeof DECOMPRESSORS](),
+    createWriteStream(plain),
+  )
+    .catch((cause: unknown) => {
+      throw CliError.because(EXIT.USAGE, `${image} cannot be decompressed`, cause);
+    })
+    .finally(showProgress(() => `decompressing ${image}`));
+  return await upload(plain);
 }

@@ -1,8 +1,6 @@
 /** `fsched deploy` for a project file: plan, uploads and one request. */
 
-import { existsSync, rmSync } from 'node:fs';
-import { mkdtemp } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { existsSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import type {
   DeployRequest,
@@ -22,6 +20,7 @@ import {
   planDeployment,
 } from '../../deploy/deploy-code.ts';
 import { uploadImage } from '../../deploy/image.ts';
+import { scratchDirectory } from '../../deploy/scratch.ts';
 import { CliError, EXIT } from '../../exit-codes.ts';
 import { plural } from '../../format.ts';
 import { note, show } from '../../output.ts';
@@ -274,8 +273,7 @@ function unanswered(questions: readonly Question[], file: string): CliError {
 
 /** Functions with the same code share one upload. */
 async function upload(client: ApiClient, plan: ProjectPlan, project: ProjectFiles, { report, warn }: Output) {
-  const scratch = await mkdtemp(join(tmpdir(), 'fsched-deploy-'));
-  process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
+  using scratch = scratchDirectory();
   const uploaded = new Map<string, Pick<DeployRequest, 'image' | 'sha256' | 'file_name'>>();
   const isOldCluster = await lacksLayers(client, plan, project, warn);
   const bodies = [];
@@ -287,7 +285,7 @@ async function upload(client: ApiClient, plan: ProjectPlan, project: ProjectFile
     if (!uploaded.has(key) && archive !== undefined)
       uploaded.set(key, await uploadImage(client, resolve(project.root, archive)));
     if (!uploaded.has(key) && code.type !== 'registry') {
-      const file = await bundleCode(code, project, join(scratch, `${uploaded.size}`), options);
+      const file = await bundleCode(code, project, join(scratch.path, `${uploaded.size}`), options);
       uploaded.set(key, { sha256: (await uploadFile(client, file)).sha256, file_name: basename(file) });
     }
     bodies.push({

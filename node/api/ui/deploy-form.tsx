@@ -1,4 +1,5 @@
 /** Uploads code, deploys it and shows the progress of its build. */
+
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Deployment, DeployProgress, DeployRequest } from '../../../client/index.ts';
@@ -8,6 +9,7 @@ import { headersFor, ownTenant, versionedName } from './function-names.ts';
 import { Output } from './output.tsx';
 import { addressOf, go } from './route.ts';
 import { tenants } from './state.ts';
+import { TextField } from './widgets.tsx';
 
 const STAGES = {
   inspect: 'Unpacking…',
@@ -99,18 +101,9 @@ export function DeployForm() {
         Code
         <input name="file" type="file" required />
       </label>
-      <label>
-        Name
-        <input name="name" placeholder="Default: the file name" autoComplete="off" />
-      </label>
-      <label>
-        Handler, such as app.handler
-        <input name="handler" placeholder="Default: detected" autoComplete="off" />
-      </label>
-      <label>
-        Event field with the input size
-        <input name="size_from" placeholder="Optional" autoComplete="off" />
-      </label>
+      <TextField label="Name" name="name" placeholder="Default: the file name" />
+      <TextField label="Handler, such as app.handler" name="handler" placeholder="Default: detected" />
+      <TextField label="Event field with the input size" name="size_from" placeholder="Optional" />
       {others.length > 0 && (
         <label>
           Tenant

@@ -1,4 +1,5 @@
 /** Custom domains, and the names that tenants may use. */
+
 import { useState } from 'preact/hooks';
 import type { CustomDomain, DomainGrant } from '../../../client/index.ts';
 import { bodyOf, fsched } from './api.ts';
@@ -9,7 +10,7 @@ import { RequestButton } from './request-button.tsx';
 import { DOMAIN_STATUS } from './shared/domain-text.ts';
 import { caller, mayAdminister, mayManage, tenants } from './state.ts';
 import { POLL_MS, useApi } from './use-api.ts';
-import { ExternalLink, Section, Table } from './widgets.tsx';
+import { ExternalLink, Section, Table, TextField } from './widgets.tsx';
 
 /** Sends a change, and reloads the lists afterwards. */
 type Change = <T>(request: Promise<T>) => Promise<T>;
@@ -75,14 +76,8 @@ function Domains({
       />
       {mayManage.value && (
         <Action title="Add a domain" button="Add domain" waiting={null} act={add}>
-          <label>
-            Host name
-            <input name="name" required placeholder="shop.example.com" autoComplete="off" />
-          </label>
-          <label>
-            Target
-            <input name="target" required placeholder="routes:shop" autoComplete="off" />
-          </label>
+          <TextField label="Host name" name="name" required placeholder="shop.example.com" />
+          <TextField label="Target" name="target" required placeholder="routes:shop" />
           <TenantField />
           <p class="soft">A target is FUNCTION, FUNCTION@ALIAS or routes:NAME.</p>
         </Action>
@@ -121,10 +116,7 @@ function Grants({ grants, change }: { readonly grants: readonly DomainGrant[]; r
       />
       {mayAdminister.value && (
         <Action title="Allow names" button="Allow" waiting={null} act={allow}>
-          <label>
-            Name or *.SUFFIX
-            <input name="pattern" required placeholder="*.example.com" autoComplete="off" />
-          </label>
+          <TextField label="Name or *.SUFFIX" name="pattern" required placeholder="*.example.com" />
           <TenantField />
         </Action>
       )}

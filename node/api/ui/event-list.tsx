@@ -7,7 +7,7 @@ import { isBad } from '../health/run-state.ts';
 import { taskLabel } from './function-names.ts';
 import { STATE_WORDS, StateMark } from './marks.tsx';
 import { addressOf } from './route.ts';
-import { MEMBER_WORDS } from './shared/event-text.ts';
+import { MEMBER_WORDS, nodeOf } from './shared/event-text.ts';
 import { events } from './state.ts';
 import { formatClock } from './widgets.tsx';
 
@@ -39,9 +39,6 @@ export function EventList() {
 
 /** Uses non-breaking spaces, so that a number and its unit stay on one line. */
 const unbroken = (text: string): string => text.replaceAll(' ', '\u00a0');
-
-const nodeOf = (event: { readonly node: string | null; readonly node_name: string | null }): string =>
-  event.node_name ?? `…${event.node?.slice(-6)}`;
 
 const functionLink = ({ task_id, function_name }: { task_id: string; function_name: string }) => (
   <a href={addressOf('functions', task_id)}>{taskLabel(task_id, function_name)}</a>

@@ -13,6 +13,7 @@ import type {
 import { bodyOf, fsched, messageOf } from './api.ts';
 import { headersFor, versionedName } from './function-names.ts';
 import { go } from './route.ts';
+import { TextField } from './widgets.tsx';
 
 interface ActionProps {
   readonly title: string;
@@ -225,14 +226,8 @@ export function UploadForm() {
         File
         <input name="file" type="file" required />
       </label>
-      <label>
-        Name
-        <input name="name" placeholder="Default: the file name" autoComplete="off" />
-      </label>
-      <label>
-        Command
-        <input name="command" placeholder="Default: by file extension" autoComplete="off" />
-      </label>
+      <TextField label="Name" name="name" placeholder="Default: the file name" />
+      <TextField label="Command" name="command" placeholder="Default: by file extension" />
     </Action>
   );
 }

@@ -163,3 +163,17 @@ export function Pager<T>({ cursors, next, onChange }: PagerProps<T>) {
     </p>
   );
 }
+
+interface TextFieldProps {
+  readonly label: string;
+  readonly name: string;
+  readonly placeholder: string;
+  readonly required?: boolean;
+}
+
+export const TextField = ({ label, ...input }: TextFieldProps) => (
+  <label>
+    {label}
+    <input {...input} autoComplete="off" />
+  </label>
+);

@@ -5,3 +5,7 @@ export const MEMBER_WORDS = {
   'member-drained': 'is drained: it accepts no new runs',
   'member-undrained': 'accepts runs again',
 } as const;
+
+/** Returns the name of an event's node, or the end of the node's id if the name is unknown. */
+export const nodeOf = (event: { readonly node: string | null; readonly node_name: string | null }): string =>
+  event.node_name ?? `…${event.node?.slice(-6)}`;
