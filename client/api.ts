@@ -1,8 +1,8 @@
 /** Generated from the OpenAPI document by test/unit/client/api.test.ts: don't change it by hand. */
 
-type Refusals<Status extends number> = {
-  [status in Status]: { content: { 'application/json': Refusal } };
-};
+type JsonBody<T> = { content: { 'application/json': T } };
+
+type Refusals<Status extends number> = { [status in Status]: JsonBody<Refusal> };
 
 export type AcceptedRun = {
   run_id: string;
@@ -518,32 +518,7 @@ export type CustomDomainRequest = {
   target: string;
 };
 
-export type DeletedAlias = {
-  /** Name of the alias, as used in NAME@ALIAS. */
-  name: string;
-  function_name: string;
-  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
-  tenant: string;
-  /** NAME@ALIAS, for use wherever a function name is accepted. */
-  reference: string;
-  /** The main version. */
-  version: number;
-  /** Whether the main version is always the newest one. */
-  follows_latest: boolean;
-  canary: {
-    /** A version number. */
-    version: number;
-    /** Share of calls and runs that go to the canary version, from 0 to 1. */
-    weight: number;
-  } | null;
-  /** Free text. */
-  description: string;
-  url: "token" | "public" | "none" | null;
-  address: string | null;
-  /** Changes with every update of the alias. */
-  revision: string;
-  created_at: string;
-  updated_at: string;
+export type DeletedAlias = Alias & {
   /** Present if the function's URL still calls the alias. */
   warnings?: Array<string> | undefined;
 };
@@ -697,162 +672,7 @@ export type DeployRequest = {
   upgrade?: boolean | undefined;
 };
 
-export type Deployment = {
-  /** Id of the task. */
-  task_id: string;
-  /** Function name. It resolves to the newest task with that name. */
-  name: string;
-  file_name: string;
-  /** SHA-256 of the bytes, in hexadecimal. */
-  sha256: string;
-  /** Bytes. */
-  size: number;
-  command: string | null;
-  created_at: string;
-  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
-  tenant: string;
-  entry: string | null;
-  /** Environment variables of each run, visible to anyone who can read the task. A name has only letters, digits and "_", and does not start with a digit, FSCHED_ or LD_. Limit: 32 KiB in total. */
-  environment: { [key: string]: string };
-  /** Secret names. */
-  secrets: Array<string>;
-  /** Names of its secret variables. Absent if it has none. */
-  secret_environment?: Array<string> | undefined;
-  /** Pre-warmed processes on each node that recently ran the task. */
-  warm: number;
-  max_running: number | null;
-  memory_bytes: number | null;
-  /** Reserved CPUs. */
-  cpus: number;
-  /** True if the function sets `cpus`. Otherwise it is absent, `cpus` is 1, and a handler's CPU is measured. */
-  cpus_configured?: boolean | undefined;
-  /** Present for a function that was deployed rather than uploaded. */
-  deployment?: {
-    handler: {
-      /** Language runtime. provided: `file` is a Lambda bootstrap. http: a web server. */
-      runtime: "python" | "node" | "java" | "provided" | "http";
-      /** Module path in the bundle. */
-      file: string;
-      /** Name of the function in the handler's module. */
-      name: string;
-    } | null;
-    /** The interpreters that may run the function. Each node uses the first that it has. */
-    interpreter?: {
-      /** Language runtime. */
-      runtime: "python" | "node" | "java";
-      /** Acceptable versions as a PEP 440 specifier, such as ==3.13.*. Empty: any. */
-      versions: string;
-    } | undefined;
-    /** The revision of the runtime behaviour. Absent below feature level 5. */
-    runtime_revision?: number | undefined;
-    /** Present for a container image. */
-    image?: {
-      /** The digest that the tag resolved to at deployment, as sha256:HEX. */
-      digest: string;
-      /** Such as amd64. */
-      architectures: Array<string>;
-      /** The architectures whose layers the cluster stores. The others need the registry. */
-      stored?: Array<string> | undefined;
-    } | undefined;
-    /** Installed dependencies, one entry per platform. */
-    environments: Array<{
-      /** Runtime version, architecture and C library that an environment was built for. */
-      platform: string;
-      /** SHA-256 of the bytes, in hexadecimal. */
-      sha256: string;
-      /** Size in bytes. */
-      size: number;
-    }>;
-  } | undefined;
-  settings?: {
-    /** A container image: REGISTRY/NAME:TAG, REGISTRY/NAME@sha256:DIGEST, or ./FILE_NAME if the uploaded file is an image archive. */
-    image?: string | undefined;
-    /** How an image runs: as a web server, a client of Lambda's Runtime API, or a plain program. Default: server if it exposes a port, otherwise lambda. */
-    image_mode?: "server" | "lambda" | "program" | undefined;
-    /** The shell command that starts a web server, which listens on $PORT. */
-    serve?: string | undefined;
-    /** The port of a web server that does not read PORT. Default: 8080, or 20000 with network access. */
-    port?: number | undefined;
-    /** The path to which a web server gets the events of calls, runs and triggers. Default: /. */
-    event_path?: string | undefined;
-    /** A web server gets traffic only while a GET of this path has a status below 400. */
-    health_path?: string | undefined;
-    /** Whether idle instances keep running. It makes min_instances default to 1. */
-    always_on?: boolean | undefined;
-    /** The shell command of each process type other than web. Default: those of the Procfile. */
-    processes?: { [key: string]: string } | undefined;
-    /** The number of workers of each process type. Default: none. */
-    scale?: { [key: string]: number } | undefined;
-    /** Runtime and version, such as python3.13, nodejs22.x or java21. Default: what the bundle's files require, or else each node's default. */
-    runtime?: string | undefined;
-    /** The revision of the runtime behaviour. Default: unchanged, or the latest for a new function. */
-    runtime_revision?: number | undefined;
-    /** A shell command that runs once in the build sandbox. Its result is the code of the version. */
-    build?: string | undefined;
-    /** Names of the secrets and secret variables that the build command gets. Default: none. */
-    build_secrets?: Array<string> | undefined;
-    /** A shell command that must succeed before a new version goes live. */
-    release?: string | undefined;
-    /** Argument template of a plain program. Placeholders: {size}, {file}, {event}, {event.FIELD}, {input.NAME}, {output.NAME}. */
-    args?: string | undefined;
-    /** Source of the input size: an event field, or input.NAME for an input file. */
-    size_from?: string | undefined;
-    /** Input names that callers may use. Default: any, or none if the function has secrets. */
-    inputs?: Array<string> | undefined;
-    /** Files or directories to collect from the working directory after the run. */
-    outputs?: Array<string> | undefined;
-    /** Time limit of runs that set none, including scheduled runs. Default: the node's. */
-    time_limit_seconds?: number | undefined;
-    /** Time between SIGTERM and SIGKILL. Default: 2 for deployed functions, 30 for workers, 0 for uploads. */
-    grace_seconds?: number | undefined;
-    /** Whether the function has network access. */
-    network?: boolean | undefined;
-    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until you benchmark the function. Without resctrl, they get cache time sharing if a benchmark shows the need. Default: best effort. */
-    max_slowdown?: number | undefined;
-    /** Retries of an asynchronous event, after one minute and after two more. Default: 2 for Lambda's Event type and for destinations, else 0. */
-    event_retries?: number | undefined;
-    /** An asynchronous event fails if an attempt cannot start within this time. Default: no limit. */
-    event_max_age_seconds?: number | undefined;
-    /** The function or SQS queue that gets a record of each successful event. */
-    on_success?: string | undefined;
-    /** The function or SQS queue that gets a record of each failed event. */
-    on_failure?: string | undefined;
-    /** The URL or ARN of an SQS queue that gets each failed event unchanged. */
-    dead_letter_queue?: string | undefined;
-    /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
-    url?: "token" | "public" | undefined;
-    /** The alias that the URL calls. Default: the URL calls the newest version. */
-    url_alias?: string | undefined;
-    /** Format of events and responses: 1.0 as in API Gateway's REST APIs, 2.0 as in its HTTP APIs. */
-    url_payload?: "1.0" | "2.0" | undefined;
-    /** CORS settings. */
-    url_cors?: {
-      /** Origins that may call. `*` matches any text, as in https://*. */
-      allow_origins?: Array<string> | undefined;
-      /** Methods that a preflight may ask for. */
-      allow_methods?: Array<string> | undefined;
-      /** Headers that a page may send. */
-      allow_headers?: Array<string> | undefined;
-      /** Headers that a page may read. */
-      expose_headers?: Array<string> | undefined;
-      /** Whether a page may send cookies. */
-      allow_credentials?: boolean | undefined;
-      /** How long a browser may cache a preflight response. */
-      max_age_seconds?: number | undefined;
-    } | undefined;
-  } | undefined;
-  scaling?: {
-    /** Instances that stay resident without calls. */
-    min_instances?: number | undefined;
-    /** Limit on resident instances. */
-    max_instances?: number | undefined;
-    /** Simultaneous calls per instance. */
-    concurrency?: number | undefined;
-    /** Time without calls until an instance stops. */
-    idle_timeout_seconds?: number | undefined;
-  } | undefined;
-  /** Version of the function, as used in NAME@VERSION. */
-  version: number;
+export type Deployment = Task & {
   /** False if the newest version already had this code and these settings. */
   created: boolean;
   /** How the dependencies were obtained. */
@@ -1946,58 +1766,7 @@ export type InvokeFailure = {
   } | undefined;
 };
 
-export type ListedWorker = {
-  /** The libp2p peer id of an Ed25519 key. */
-  id: string;
-  name: string;
-  /** Mesh multiaddrs without /p2p, most useful first. */
-  addresses: Array<string>;
-  /** Whether the node can become a voter. */
-  may_vote: boolean;
-  joined_by: string | null;
-  joined_at: string;
-  /** Member role. A worker joined with a worker token and never votes. A learner can be promoted to voter. */
-  role: "master" | "voter" | "learner" | "worker";
-  /** Host or IP of the member's mesh address. */
-  host: string;
-  alive: boolean;
-  /** A drained node accepts no new runs and transfers leadership. */
-  drained: boolean;
-  /** Runs assigned to the member in the replicated state. */
-  runs: number;
-  lag: number | null;
-  last_heard_seconds: number | null;
-  version: string | null;
-  cpus: number | null;
-  cpu_model: string | null;
-  memory_bytes: number | null;
-  free_memory_bytes: number | null;
-  enforcement: "enforced" | "emulated" | "unenforced" | null;
-  takes_runs: boolean | null;
-  feature_level: number | null;
-  load: number | null;
-  /** Profilers available on the node, best first. Newer nodes may report other names. */
-  profilers: Array<string>;
-  /** Health warnings that need an operator's attention. */
-  troubles: Array<string>;
-  /** Node labels, set with `fsched start --label`. */
-  labels: Array<string>;
-  ways: number | null;
-  free_ways: number | null;
-  /** Reserved for the runs and instances on the node. */
-  reserved?: {
-    cpus: number;
-    memory_bytes: number;
-  } | undefined;
-  /** Budgets of handler processes. One with a CPU reservation also appears among the `runs` of its LLC domain. GET /instances lists the processes. */
-  instances?: Array<{
-    id: string;
-    task_id: string | null;
-    /** active: has CPU and ways allocated. releasing: is returning them. idle: has none. draining: finishes its calls, then stops. */
-    state: "active" | "releasing" | "idle" | "draining";
-  }> | undefined;
-  /** Last-level caches. Empty until the node reports its capacity. */
-  llc: Array<Domain>;
+export type ListedWorker = Worker & {
   total_cache: number | null;
   free_cache: number | null;
 };
@@ -2148,25 +1917,7 @@ export type NewTask = {
   warnings?: Array<string> | undefined;
 };
 
-export type NewToken = {
-  /** Token id. It is derived from the token and is not secret. */
-  id: string;
-  /** Token kind. api: authenticates API requests. join: admits nodes to the cluster. */
-  kind: "api" | "join";
-  name: string;
-  state: "active" | "used_up" | "expired" | "revoked";
-  scope: "read" | "submit" | "operate" | "admin" | null;
-  tenant: string | null;
-  role: "voter" | "worker" | null;
-  uses: number | null;
-  used: number | null;
-  /** Whether the token's access key is limited to invoking. Absent if it has no access key. */
-  aws_access?: "invoke" | "manage" | undefined;
-  created_at: string;
-  /** The caller that performed the action. */
-  created_by: string;
-  expires_at: string | null;
-  revoked_at: string | null;
+export type NewToken = Token & {
   /** The token's secret value. It is returned only once and cannot be recovered. */
   token: string;
   /** Present if the token was created with `aws`. */
@@ -3185,98 +2936,7 @@ export type RunAnswer = {
   message: string;
 };
 
-export type RunDetail = {
-  /** Id of the run. */
-  run_id: string;
-  function_name: string | null;
-  /** Id of the task. */
-  task_id: string;
-  purpose: "run" | "benchmark" | "build" | "release" | "exec";
-  /** Basis of the cache allocation. INOP: no prediction is available, so the run gets an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
-  mode: "INOP" | "BENCHMARKED" | "ASSISTED";
-  /** Program and arguments, split as a shell would; started as COMMAND FILE INPUT_SIZE without a shell. */
-  command: string;
-  /** Input size, passed to the program as its last argument. */
-  input_size: number;
-  measure: {
-    /** Measurement method. */
-    profiler: "resctrl" | "cachegrind" | "wallclock";
-    /** Ways of last-level cache. */
-    ways: number;
-    /** Size of one way in bytes. */
-    way_bytes: number;
-    /** The simulated caches in front of the last-level cache. */
-    hierarchy?: {
-      /** Private L2 cache per core; 0 if unknown. */
-      l2_bytes: number;
-      /** Whether the last-level cache duplicates the L2. */
-      inclusive: boolean;
-    } | undefined;
-    /** Repeat the handler call and measure a warm one. */
-    warm_calls?: true | undefined;
-    /** Maximum warm calls to time alone and beside neighbours, after one untimed call. */
-    trials?: number | undefined;
-    /** Also measure all smaller way counts, if one execution can do so. */
-    wants_curve?: true | undefined;
-  } | null;
-  created_at: string;
-  choice: {
-    /** Minimum ways for the allowed slowdown. */
-    needed: number;
-    /** Ways requested, including spare ways that are free and useful. */
-    ways: number;
-    /** Expected slowdown with the requested ways, relative to the whole cache. */
-    expected_slowdown: number;
-    /** The 90 % quantile of the slowdown in a partition of these ways. It applies only if the ways are enforced. */
-    at_most: number;
-    /** Maximum slowdown that the request allowed. */
-    max_slowdown: number;
-    model: string;
-    model_version: number | null;
-    /** Whether the run set `max_slowdown` and had the needed ways in an enforced partition. Otherwise `at_most` does not apply. False until the run has finished. */
-    guaranteed?: boolean | undefined;
-  } | null;
-  /** Whether the run shares ways instead of waiting for its own. */
-  best_effort?: boolean | undefined;
-  state: "queued" | "assigned" | "running" | "succeeded" | "failed" | "timed_out" | "cancelled" | "lost";
-  time_limit_seconds: number;
-  node: string | null;
-  domain: number | null;
-  /** Ways allocated to the run, or the ways requested if it is not placed yet. */
-  ways: number;
-  measurement: {
-    seconds: number;
-    cycles: number | null;
-    i_refs: number | null;
-    l1_misses: number | null;
-    ll_misses: number | null;
-  } | null;
-  /** Names of the run's secrets, in addition to the task's. */
-  secrets: Array<string>;
-  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
-  tenant: string;
-  /** Among a tenant's runs, higher priorities start first. */
-  priority: number;
-  /** The run times out if it has not started by this time. */
-  start_by: string | null;
-  /** The run is stopped and times out if it has not finished by this time. */
-  finish_by: string | null;
-  memory_bytes: number | null;
-  /** Reserved CPUs. */
-  cpus: number;
-  /** Labels that the node must have (`fsched start --label`). */
-  requires: Array<string>;
-  /** Prefer the node with most of these labels, among those with free capacity. */
-  prefers: Array<string>;
-  /** Prefer the node with the fewest spread runs of this function version, among those with free capacity. */
-  spread: boolean;
-  /** Number of retries after the program failed. */
-  retried: number;
-  attempts: number;
-  assigned_at: string | null;
-  started_at: string | null;
-  finished_at: string | null;
-  error: string | null;
+export type RunDetail = Run & {
   waits: {
     /** Number of the tenant's runs ahead in the queue. */
     ahead: number;
@@ -3756,162 +3416,7 @@ export type Task = {
   version: number;
 };
 
-export type TaskDetail = {
-  /** Id of the task. */
-  task_id: string;
-  /** Function name. It resolves to the newest task with that name. */
-  name: string;
-  file_name: string;
-  /** SHA-256 of the bytes, in hexadecimal. */
-  sha256: string;
-  /** Bytes. */
-  size: number;
-  command: string | null;
-  created_at: string;
-  /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
-  tenant: string;
-  entry: string | null;
-  /** Environment variables of each run, visible to anyone who can read the task. A name has only letters, digits and "_", and does not start with a digit, FSCHED_ or LD_. Limit: 32 KiB in total. */
-  environment: { [key: string]: string };
-  /** Secret names. */
-  secrets: Array<string>;
-  /** Names of its secret variables. Absent if it has none. */
-  secret_environment?: Array<string> | undefined;
-  /** Pre-warmed processes on each node that recently ran the task. */
-  warm: number;
-  max_running: number | null;
-  memory_bytes: number | null;
-  /** Reserved CPUs. */
-  cpus: number;
-  /** True if the function sets `cpus`. Otherwise it is absent, `cpus` is 1, and a handler's CPU is measured. */
-  cpus_configured?: boolean | undefined;
-  /** Present for a function that was deployed rather than uploaded. */
-  deployment?: {
-    handler: {
-      /** Language runtime. provided: `file` is a Lambda bootstrap. http: a web server. */
-      runtime: "python" | "node" | "java" | "provided" | "http";
-      /** Module path in the bundle. */
-      file: string;
-      /** Name of the function in the handler's module. */
-      name: string;
-    } | null;
-    /** The interpreters that may run the function. Each node uses the first that it has. */
-    interpreter?: {
-      /** Language runtime. */
-      runtime: "python" | "node" | "java";
-      /** Acceptable versions as a PEP 440 specifier, such as ==3.13.*. Empty: any. */
-      versions: string;
-    } | undefined;
-    /** The revision of the runtime behaviour. Absent below feature level 5. */
-    runtime_revision?: number | undefined;
-    /** Present for a container image. */
-    image?: {
-      /** The digest that the tag resolved to at deployment, as sha256:HEX. */
-      digest: string;
-      /** Such as amd64. */
-      architectures: Array<string>;
-      /** The architectures whose layers the cluster stores. The others need the registry. */
-      stored?: Array<string> | undefined;
-    } | undefined;
-    /** Installed dependencies, one entry per platform. */
-    environments: Array<{
-      /** Runtime version, architecture and C library that an environment was built for. */
-      platform: string;
-      /** SHA-256 of the bytes, in hexadecimal. */
-      sha256: string;
-      /** Size in bytes. */
-      size: number;
-    }>;
-  } | undefined;
-  settings?: {
-    /** A container image: REGISTRY/NAME:TAG, REGISTRY/NAME@sha256:DIGEST, or ./FILE_NAME if the uploaded file is an image archive. */
-    image?: string | undefined;
-    /** How an image runs: as a web server, a client of Lambda's Runtime API, or a plain program. Default: server if it exposes a port, otherwise lambda. */
-    image_mode?: "server" | "lambda" | "program" | undefined;
-    /** The shell command that starts a web server, which listens on $PORT. */
-    serve?: string | undefined;
-    /** The port of a web server that does not read PORT. Default: 8080, or 20000 with network access. */
-    port?: number | undefined;
-    /** The path to which a web server gets the events of calls, runs and triggers. Default: /. */
-    event_path?: string | undefined;
-    /** A web server gets traffic only while a GET of this path has a status below 400. */
-    health_path?: string | undefined;
-    /** Whether idle instances keep running. It makes min_instances default to 1. */
-    always_on?: boolean | undefined;
-    /** The shell command of each process type other than web. Default: those of the Procfile. */
-    processes?: { [key: string]: string } | undefined;
-    /** The number of workers of each process type. Default: none. */
-    scale?: { [key: string]: number } | undefined;
-    /** Runtime and version, such as python3.13, nodejs22.x or java21. Default: what the bundle's files require, or else each node's default. */
-    runtime?: string | undefined;
-    /** The revision of the runtime behaviour. Default: unchanged, or the latest for a new function. */
-    runtime_revision?: number | undefined;
-    /** A shell command that runs once in the build sandbox. Its result is the code of the version. */
-    build?: string | undefined;
-    /** Names of the secrets and secret variables that the build command gets. Default: none. */
-    build_secrets?: Array<string> | undefined;
-    /** A shell command that must succeed before a new version goes live. */
-    release?: string | undefined;
-    /** Argument template of a plain program. Placeholders: {size}, {file}, {event}, {event.FIELD}, {input.NAME}, {output.NAME}. */
-    args?: string | undefined;
-    /** Source of the input size: an event field, or input.NAME for an input file. */
-    size_from?: string | undefined;
-    /** Input names that callers may use. Default: any, or none if the function has secrets. */
-    inputs?: Array<string> | undefined;
-    /** Files or directories to collect from the working directory after the run. */
-    outputs?: Array<string> | undefined;
-    /** Time limit of runs that set none, including scheduled runs. Default: the node's. */
-    time_limit_seconds?: number | undefined;
-    /** Time between SIGTERM and SIGKILL. Default: 2 for deployed functions, 30 for workers, 0 for uploads. */
-    grace_seconds?: number | undefined;
-    /** Whether the function has network access. */
-    network?: boolean | undefined;
-    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until you benchmark the function. Without resctrl, they get cache time sharing if a benchmark shows the need. Default: best effort. */
-    max_slowdown?: number | undefined;
-    /** Retries of an asynchronous event, after one minute and after two more. Default: 2 for Lambda's Event type and for destinations, else 0. */
-    event_retries?: number | undefined;
-    /** An asynchronous event fails if an attempt cannot start within this time. Default: no limit. */
-    event_max_age_seconds?: number | undefined;
-    /** The function or SQS queue that gets a record of each successful event. */
-    on_success?: string | undefined;
-    /** The function or SQS queue that gets a record of each failed event. */
-    on_failure?: string | undefined;
-    /** The URL or ARN of an SQS queue that gets each failed event unchanged. */
-    dead_letter_queue?: string | undefined;
-    /** Serve the handler at a function URL, to callers with a token or to anyone. Default: no URL. */
-    url?: "token" | "public" | undefined;
-    /** The alias that the URL calls. Default: the URL calls the newest version. */
-    url_alias?: string | undefined;
-    /** Format of events and responses: 1.0 as in API Gateway's REST APIs, 2.0 as in its HTTP APIs. */
-    url_payload?: "1.0" | "2.0" | undefined;
-    /** CORS settings. */
-    url_cors?: {
-      /** Origins that may call. `*` matches any text, as in https://*. */
-      allow_origins?: Array<string> | undefined;
-      /** Methods that a preflight may ask for. */
-      allow_methods?: Array<string> | undefined;
-      /** Headers that a page may send. */
-      allow_headers?: Array<string> | undefined;
-      /** Headers that a page may read. */
-      expose_headers?: Array<string> | undefined;
-      /** Whether a page may send cookies. */
-      allow_credentials?: boolean | undefined;
-      /** How long a browser may cache a preflight response. */
-      max_age_seconds?: number | undefined;
-    } | undefined;
-  } | undefined;
-  scaling?: {
-    /** Instances that stay resident without calls. */
-    min_instances?: number | undefined;
-    /** Limit on resident instances. */
-    max_instances?: number | undefined;
-    /** Simultaneous calls per instance. */
-    concurrency?: number | undefined;
-    /** Time without calls until an instance stops. */
-    idle_timeout_seconds?: number | undefined;
-  } | undefined;
-  /** Version of the function, as used in NAME@VERSION. */
-  version: number;
+export type TaskDetail = Task & {
   profiles: Array<Profile>;
   drift: {
     since: string;
@@ -4315,11 +3820,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": Index;
-          };
-        };
+        200: JsonBody<Index>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500>;
     };
   };
@@ -4328,11 +3829,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": HealthAnswer;
-          };
-        };
+        200: JsonBody<HealthAnswer>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500>;
     };
   };
@@ -4341,11 +3838,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": Probe;
-          };
-        };
+        200: JsonBody<Probe>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500>;
     };
   };
@@ -4354,11 +3847,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": Probe;
-          };
-        };
+        200: JsonBody<Probe>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -4367,11 +3856,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": Probe;
-          };
-        };
+        200: JsonBody<Probe>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -4380,11 +3865,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": Caller;
-          };
-        };
+        200: JsonBody<Caller>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500>;
     };
   };
@@ -4406,13 +3887,9 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": {
-              openapi: string;
-            };
-          };
-        };
+        200: JsonBody<{
+          openapi: string;
+        }>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500>;
     };
   };
@@ -4428,11 +3905,7 @@ export type Paths = {
         } | undefined;
       };
       responses: {
-        200: {
-          content: {
-            "application/json": TaskList;
-          };
-        };
+        200: JsonBody<TaskList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -4446,11 +3919,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": TaskDetail;
-          };
-        };
+        200: JsonBody<TaskDetail>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Delete a task, which is one version of a function. Deletes the task with its profiles and recorded run times. Its file is removed from all nodes within two hours. Finished runs remain. A version that an alias points to is refused with 409. The function name then resolves to the newest remaining version. */
@@ -4466,11 +3935,7 @@ export type Paths = {
         } | undefined;
       };
       responses: {
-        200: {
-          content: {
-            "application/json": DeletedTask;
-          };
-        };
+        200: JsonBody<DeletedTask>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -4483,17 +3948,9 @@ export type Paths = {
           task_id: string;
         };
       };
-      requestBody: {
-        content: {
-          "application/json": TaskLimits;
-        };
-      };
+      requestBody: JsonBody<TaskLimits>;
       responses: {
-        200: {
-          content: {
-            "application/json": Task;
-          };
-        };
+        200: JsonBody<Task>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -4511,11 +3968,7 @@ export type Paths = {
         } | undefined;
       };
       responses: {
-        200: {
-          content: {
-            "application/json": FunctionList;
-          };
-        };
+        200: JsonBody<FunctionList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Deploy a function. Deploys code that was uploaded with POST /files: runs the build command, detects the handler, installs the dependencies, runs the release command, loads the handler and commits a new version. Fields override fsched.json. A failed build, release or load returns 422 with its output and leaves the previous version live. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow deployment returns 202; repeat the request to poll it. */
@@ -4526,22 +3979,10 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": DeployRequest;
-        };
-      };
+      requestBody: JsonBody<DeployRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": Deployment;
-          };
-        };
-        202: {
-          content: {
-            "application/json": DeployProgress;
-          };
-        };
+        200: JsonBody<Deployment>;
+        202: JsonBody<DeployProgress>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503 | 507>;
     };
   };
@@ -4555,11 +3996,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": TaskDetail;
-          };
-        };
+        200: JsonBody<TaskDetail>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Delete a function. Deletes all versions, aliases, schedules, triggers and domains, cancels unfinished runs, and stops instances and workers. Finished runs remain. Fails with 409 while the function is being deployed. After a 503, repeat the request to finish the deletion. */
@@ -4571,11 +4008,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": FunctionResources;
-          };
-        };
+        200: JsonBody<FunctionResources>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Change settings of a function. Creates a version from the stored code, dependencies, secrets and settings of the newest one. An absent field stays, and null removes it. Concurrent updates apply one after the other. Keeping a secret needs the scope `operate`. It is verified and polled like POST /functions. */
@@ -4590,22 +4023,10 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": FunctionUpdate;
-        };
-      };
+      requestBody: JsonBody<FunctionUpdate>;
       responses: {
-        200: {
-          content: {
-            "application/json": Deployment;
-          };
-        };
-        202: {
-          content: {
-            "application/json": DeployProgress;
-          };
-        };
+        200: JsonBody<Deployment>;
+        202: JsonBody<DeployProgress>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503 | 507>;
     };
   };
@@ -4619,11 +4040,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": FunctionResources;
-          };
-        };
+        200: JsonBody<FunctionResources>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -4637,11 +4054,7 @@ export type Paths = {
         } | undefined;
       };
       responses: {
-        200: {
-          content: {
-            "application/json": AliasList;
-          };
-        };
+        200: JsonBody<AliasList>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -4657,11 +4070,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": Alias;
-          };
-        };
+        200: JsonBody<Alias>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Create, move or change an alias. Responds once every reachable node routes NAME@ALIAS by the change. Calls and runs that were already accepted keep their version. */
@@ -4674,17 +4083,9 @@ export type Paths = {
           alias: string;
         };
       };
-      requestBody: {
-        content: {
-          "application/json": AliasRequest;
-        };
-      };
+      requestBody: JsonBody<AliasRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": Alias;
-          };
-        };
+        200: JsonBody<Alias>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Delete an alias. Its versions remain. Schedules, triggers and routes that name it fail until it exists again. */
@@ -4702,11 +4103,7 @@ export type Paths = {
         } | undefined;
       };
       responses: {
-        200: {
-          content: {
-            "application/json": DeletedAlias;
-          };
-        };
+        200: JsonBody<DeletedAlias>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -4715,11 +4112,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": ProjectList;
-          };
-        };
+        200: JsonBody<ProjectList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -4733,11 +4126,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": Project;
-          };
-        };
+        200: JsonBody<Project>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Deploy a project. Builds and loads every function as POST /functions does, then commits all versions, aliases, schedules, event sources and routes in one step, or none. Schedules, event sources and routes of the previous deployment that the request lacks are removed; functions stay. An alias or an event source needs the scope `operate`. It is polled like POST /functions. */
@@ -4752,22 +4141,10 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": ProjectRequest;
-        };
-      };
+      requestBody: JsonBody<ProjectRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": ProjectDeployment;
-          };
-        };
-        202: {
-          content: {
-            "application/json": DeployProgress;
-          };
-        };
+        200: JsonBody<ProjectDeployment>;
+        202: JsonBody<DeployProgress>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503 | 507>;
     };
     /** Delete a project. Removes its routes, schedules and event sources. Its functions and their aliases stay. */
@@ -4779,11 +4156,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": Project;
-          };
-        };
+        200: JsonBody<Project>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -4796,22 +4169,10 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": RunRequest;
-        };
-      };
+      requestBody: JsonBody<RunRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": RunAnswer;
-          };
-        };
-        202: {
-          content: {
-            "application/json": AcceptedRun;
-          };
-        };
+        200: JsonBody<RunAnswer>;
+        202: JsonBody<AcceptedRun>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
   };
@@ -4824,17 +4185,9 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": BenchmarkRequest;
-        };
-      };
+      requestBody: JsonBody<BenchmarkRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": Benchmark;
-          };
-        };
+        200: JsonBody<Benchmark>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
   };
@@ -4851,22 +4204,10 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": Submission;
-        };
-      };
+      requestBody: JsonBody<Submission>;
       responses: {
-        200: {
-          content: {
-            "application/json": RunDetail;
-          };
-        };
-        202: {
-          content: {
-            "application/json": AcceptedRun;
-          };
-        };
+        200: JsonBody<RunDetail>;
+        202: JsonBody<AcceptedRun>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
   };
@@ -4879,17 +4220,9 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": Batch;
-        };
-      };
+      requestBody: JsonBody<Batch>;
       responses: {
-        202: {
-          content: {
-            "application/json": BatchAnswer;
-          };
-        };
+        202: JsonBody<BatchAnswer>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -4897,17 +4230,9 @@ export type Paths = {
     /** Preview a deployment. Validates the body of POST /functions, and returns the settings that it would drop. It builds, loads and changes nothing. */
     post: {
       parameters: {};
-      requestBody: {
-        content: {
-          "application/json": DeployRequest;
-        };
-      };
+      requestBody: JsonBody<DeployRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": DeployPlan;
-          };
-        };
+        200: JsonBody<DeployPlan>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503 | 507>;
     };
   };
@@ -4924,22 +4249,10 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": Rollback;
-        };
-      };
+      requestBody: JsonBody<Rollback>;
       responses: {
-        200: {
-          content: {
-            "application/json": Deployment;
-          };
-        };
-        202: {
-          content: {
-            "application/json": DeployProgress;
-          };
-        };
+        200: JsonBody<Deployment>;
+        202: JsonBody<DeployProgress>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503 | 507>;
     };
   };
@@ -4956,17 +4269,9 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": ExecRequest;
-        };
-      };
+      requestBody: JsonBody<ExecRequest>;
       responses: {
-        202: {
-          content: {
-            "application/json": RunDetail;
-          };
-        };
+        202: JsonBody<RunDetail>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
   };
@@ -4993,27 +4298,11 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": FunctionEvent;
-        };
-      };
+      requestBody: JsonBody<FunctionEvent>;
       responses: {
-        200: {
-          content: {
-            "application/json": ReturnValue;
-          };
-        };
-        202: {
-          content: {
-            "application/json": AcceptedRun;
-          };
-        };
-        422: {
-          content: {
-            "application/json": InvokeFailure;
-          };
-        };
+        200: JsonBody<ReturnValue>;
+        202: JsonBody<AcceptedRun>;
+        422: JsonBody<InvokeFailure>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5033,11 +4322,7 @@ export type Paths = {
         } | undefined;
       };
       responses: {
-        200: {
-          content: {
-            "application/json": FunctionStats;
-          };
-        };
+        200: JsonBody<FunctionStats>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5065,11 +4350,7 @@ export type Paths = {
         } | undefined;
       };
       responses: {
-        200: {
-          content: {
-            "application/json": FunctionLog;
-          };
-        };
+        200: JsonBody<FunctionLog>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5078,11 +4359,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": CallOverview;
-          };
-        };
+        200: JsonBody<CallOverview>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500>;
     };
   };
@@ -5091,11 +4368,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": InstanceList;
-          };
-        };
+        200: JsonBody<InstanceList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500>;
     };
   };
@@ -5109,11 +4382,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": StoppedInstance;
-          };
-        };
+        200: JsonBody<StoppedInstance>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5136,11 +4405,7 @@ export type Paths = {
         } | undefined;
       };
       responses: {
-        200: {
-          content: {
-            "application/json": RunList;
-          };
-        };
+        200: JsonBody<RunList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5154,11 +4419,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": RunDetail;
-          };
-        };
+        200: JsonBody<RunDetail>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Cancel a run. A queued run is removed from the queue. A running one is killed. */
@@ -5170,11 +4431,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": RunDetail;
-          };
-        };
+        200: JsonBody<RunDetail>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5211,17 +4468,9 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": CancelRequest;
-        };
-      };
+      requestBody: JsonBody<CancelRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": CancelAnswer;
-          };
-        };
+        200: JsonBody<CancelAnswer>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5234,17 +4483,9 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": ArrayRequest;
-        };
-      };
+      requestBody: JsonBody<ArrayRequest>;
       responses: {
-        202: {
-          content: {
-            "application/json": ArrayStatus;
-          };
-        };
+        202: JsonBody<ArrayStatus>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
     /** List arrays. */
@@ -5258,11 +4499,7 @@ export type Paths = {
         } | undefined;
       };
       responses: {
-        200: {
-          content: {
-            "application/json": ArrayList;
-          };
-        };
+        200: JsonBody<ArrayList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5279,17 +4516,9 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": ArrayUpload;
-        };
-      };
+      requestBody: JsonBody<ArrayUpload>;
       responses: {
-        202: {
-          content: {
-            "application/json": ArrayStatus;
-          };
-        };
+        202: JsonBody<ArrayStatus>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
     /** List the states and run ids of the items of an array. */
@@ -5308,11 +4537,7 @@ export type Paths = {
         } | undefined;
       };
       responses: {
-        200: {
-          content: {
-            "application/json": ArrayItemPage;
-          };
-        };
+        200: JsonBody<ArrayItemPage>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5326,11 +4551,7 @@ export type Paths = {
         };
       };
       responses: {
-        202: {
-          content: {
-            "application/json": ArrayStatus;
-          };
-        };
+        202: JsonBody<ArrayStatus>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5347,17 +4568,9 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": ArrayRetryRequest;
-        };
-      };
+      requestBody: JsonBody<ArrayRetryRequest>;
       responses: {
-        202: {
-          content: {
-            "application/json": ArrayRetry;
-          };
-        };
+        202: JsonBody<ArrayRetry>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5371,11 +4584,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": ArrayStatus;
-          };
-        };
+        200: JsonBody<ArrayStatus>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Show an array, or wait for it. */
@@ -5391,11 +4600,7 @@ export type Paths = {
         } | undefined;
       };
       responses: {
-        200: {
-          content: {
-            "application/json": ArrayStatus;
-          };
-        };
+        200: JsonBody<ArrayStatus>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5416,11 +4621,7 @@ export type Paths = {
         } | undefined;
       };
       responses: {
-        200: {
-          content: {
-            "application/json": ArrayResultPage;
-          };
-        };
+        200: JsonBody<ArrayResultPage>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5429,11 +4630,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": UploadedFileList;
-          };
-        };
+        200: JsonBody<UploadedFileList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Upload a file. Stores the request body for 24 hours, as an input for the tenant's runs or as code to deploy. */
@@ -5445,11 +4642,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": UploadedFile;
-          };
-        };
+        200: JsonBody<UploadedFile>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503 | 507>;
     };
   };
@@ -5463,11 +4656,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": Message;
-          };
-        };
+        200: JsonBody<Message>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5481,11 +4670,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": ReturnValue;
-          };
-        };
+        200: JsonBody<ReturnValue>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5519,11 +4704,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": Message;
-          };
-        };
+        200: JsonBody<Message>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5580,11 +4761,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": ScheduleList;
-          };
-        };
+        200: JsonBody<ScheduleList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Create a cron schedule. Each occurrence submits one run. Repeating the request returns the existing schedule. To change a schedule, delete it first. */
@@ -5595,17 +4772,9 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": ScheduleRequest;
-        };
-      };
+      requestBody: JsonBody<ScheduleRequest>;
       responses: {
-        201: {
-          content: {
-            "application/json": Schedule;
-          };
-        };
+        201: JsonBody<Schedule>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
   };
@@ -5619,11 +4788,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": Schedule;
-          };
-        };
+        200: JsonBody<Schedule>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Delete a schedule. Runs that the schedule already created are not affected. */
@@ -5635,11 +4800,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": Schedule;
-          };
-        };
+        200: JsonBody<Schedule>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5656,17 +4817,9 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": SchedulePause;
-        };
-      };
+      requestBody: JsonBody<SchedulePause>;
       responses: {
-        200: {
-          content: {
-            "application/json": Schedule;
-          };
-        };
+        200: JsonBody<Schedule>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5675,27 +4828,15 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": WebhookList;
-          };
-        };
+        200: JsonBody<WebhookList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Create a webhook. Each finished run is posted as JSON at least once: {"type": "run.succeeded", "timestamp", "data"}, where data is the run as GET /runs lists it. Requests carry a Standard Webhooks signature, and are retried for 24 hours until the response is 2xx. With the Fsched-Tenant header the webhook receives the runs of that tenant and its sub-tenants; without it, those of all tenants. `function_name` selects one function of that tenant, or of `default` without the header. */
     post: {
       parameters: {};
-      requestBody: {
-        content: {
-          "application/json": WebhookRequest;
-        };
-      };
+      requestBody: JsonBody<WebhookRequest>;
       responses: {
-        201: {
-          content: {
-            "application/json": Webhook;
-          };
-        };
+        201: JsonBody<Webhook>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5709,11 +4850,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": Webhook;
-          };
-        };
+        200: JsonBody<Webhook>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5722,27 +4859,15 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": TriggerList;
-          };
-        };
+        200: JsonBody<TriggerList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Run a function for each message in a RabbitMQ queue. The master first connects to the broker, and responds with 422 if the login fails or the queue does not exist. Repeating the request with other credentials replaces them. */
     post: {
       parameters: {};
-      requestBody: {
-        content: {
-          "application/json": TriggerRequest;
-        };
-      };
+      requestBody: JsonBody<TriggerRequest>;
       responses: {
-        201: {
-          content: {
-            "application/json": Trigger;
-          };
-        };
+        201: JsonBody<Trigger>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
   };
@@ -5756,11 +4881,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": Trigger;
-          };
-        };
+        200: JsonBody<Trigger>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Remove a queue trigger. Messages in progress return to the queue. Their runs continue, but send no reply. */
@@ -5772,11 +4893,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": Trigger;
-          };
-        };
+        200: JsonBody<Trigger>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5785,11 +4902,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": EventSourceList;
-          };
-        };
+        200: JsonBody<EventSourceList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5803,11 +4916,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": EventSource;
-          };
-        };
+        200: JsonBody<EventSource>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Call a function with batches from SQS, Kafka or RabbitMQ. Creates the source, or replaces its settings. The master first connects to the broker, and responds with 422 if it cannot use the queue or topic. */
@@ -5818,17 +4927,9 @@ export type Paths = {
           name: string;
         };
       };
-      requestBody: {
-        content: {
-          "application/json": EventSourceRequest;
-        };
-      };
+      requestBody: JsonBody<EventSourceRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": EventSource;
-          };
-        };
+        200: JsonBody<EventSource>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
     };
     /** Remove an event source. Calls in progress finish. Messages and a consumer group's offsets stay in the broker. */
@@ -5840,11 +4941,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": EventSource;
-          };
-        };
+        200: JsonBody<EventSource>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5861,17 +4958,9 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": PauseEventSource;
-        };
-      };
+      requestBody: JsonBody<PauseEventSource>;
       responses: {
-        200: {
-          content: {
-            "application/json": EventSource;
-          };
-        };
+        200: JsonBody<EventSource>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5880,11 +4969,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": RouteSetList;
-          };
-        };
+        200: JsonBody<RouteSetList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5898,11 +4983,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": RouteSet;
-          };
-        };
+        200: JsonBody<RouteSet>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Create or replace an HTTP route set. The name is the first part of its host name. Every function must exist and have a handler. */
@@ -5913,17 +4994,9 @@ export type Paths = {
           name: string;
         };
       };
-      requestBody: {
-        content: {
-          "application/json": RouteSetRequest;
-        };
-      };
+      requestBody: JsonBody<RouteSetRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": RouteSet;
-          };
-        };
+        200: JsonBody<RouteSet>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Delete an HTTP route set. Its functions remain. */
@@ -5935,11 +5008,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": RouteSet;
-          };
-        };
+        200: JsonBody<RouteSet>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5948,11 +5017,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": CustomDomainList;
-          };
-        };
+        200: JsonBody<CustomDomainList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5965,17 +5030,9 @@ export type Paths = {
           name: string;
         };
       };
-      requestBody: {
-        content: {
-          "application/json": CustomDomainRequest;
-        };
-      };
+      requestBody: JsonBody<CustomDomainRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": CustomDomain;
-          };
-        };
+        200: JsonBody<CustomDomain>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Remove a custom domain. Its target remains. */
@@ -5987,11 +5044,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": CustomDomain;
-          };
-        };
+        200: JsonBody<CustomDomain>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6004,17 +5057,9 @@ export type Paths = {
           pattern: string;
         };
       };
-      requestBody: {
-        content: {
-          "application/json": DomainGrantRequest;
-        };
-      };
+      requestBody: JsonBody<DomainGrantRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": DomainGrant;
-          };
-        };
+        200: JsonBody<DomainGrant>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Withdraw a grant. Without `force`, the request is refused while a domain needs the grant. */
@@ -6030,11 +5075,7 @@ export type Paths = {
         } | undefined;
       };
       responses: {
-        200: {
-          content: {
-            "application/json": DomainWithdrawal;
-          };
-        };
+        200: JsonBody<DomainWithdrawal>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6048,11 +5089,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": Probe;
-          };
-        };
+        200: JsonBody<Probe>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6061,11 +5098,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": RegistryLoginList;
-          };
-        };
+        200: JsonBody<RegistryLoginList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6078,17 +5111,9 @@ export type Paths = {
           registry: string;
         };
       };
-      requestBody: {
-        content: {
-          "application/json": RegistryCredentials;
-        };
-      };
+      requestBody: JsonBody<RegistryCredentials>;
       responses: {
-        200: {
-          content: {
-            "application/json": RegistryLogin;
-          };
-        };
+        200: JsonBody<RegistryLogin>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Delete the credentials for an image registry. Nodes keep starting the images that they have. */
@@ -6100,11 +5125,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": RegistryLogin;
-          };
-        };
+        200: JsonBody<RegistryLogin>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6113,11 +5134,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": FailedDeploymentList;
-          };
-        };
+        200: JsonBody<FailedDeploymentList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6131,11 +5148,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": FailedDeployment;
-          };
-        };
+        200: JsonBody<FailedDeployment>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6153,11 +5166,7 @@ export type Paths = {
         } | undefined;
       };
       responses: {
-        200: {
-          content: {
-            "application/json": FailedEventList;
-          };
-        };
+        200: JsonBody<FailedEventList>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6171,11 +5180,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": FailedEvent;
-          };
-        };
+        200: JsonBody<FailedEvent>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6183,17 +5188,9 @@ export type Paths = {
     /** Replay failed events. Submits each event as a new run of the current version, and takes it off the list. An event is replayed once, however often the request is repeated. If the new run fails, that run is listed. */
     post: {
       parameters: {};
-      requestBody: {
-        content: {
-          "application/json": ReplayRequest;
-        };
-      };
+      requestBody: JsonBody<ReplayRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": HandledEvents;
-          };
-        };
+        200: JsonBody<HandledEvents>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6201,17 +5198,9 @@ export type Paths = {
     /** Discard failed events. Deletes the events. Their runs stay readable. */
     post: {
       parameters: {};
-      requestBody: {
-        content: {
-          "application/json": DiscardRequest;
-        };
-      };
+      requestBody: JsonBody<DiscardRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": HandledEvents;
-          };
-        };
+        200: JsonBody<HandledEvents>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6220,11 +5209,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": BlobStoreStatus;
-          };
-        };
+        200: JsonBody<BlobStoreStatus>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6232,17 +5217,9 @@ export type Paths = {
     /** Invite a node into the cluster. Returns 500 unless a node with a valid join token is listening at the address. The response does not reveal what else is there. */
     post: {
       parameters: {};
-      requestBody: {
-        content: {
-          "application/json": WorkerRequest;
-        };
-      };
+      requestBody: JsonBody<WorkerRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": Message;
-          };
-        };
+        200: JsonBody<Message>;
       } & Refusals<400 | 401 | 403 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6251,11 +5228,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": WorkerList;
-          };
-        };
+        200: JsonBody<WorkerList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6264,11 +5237,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": WorkerMap;
-          };
-        };
+        200: JsonBody<WorkerMap>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6282,11 +5251,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": RemovedWorker;
-          };
-        };
+        200: JsonBody<RemovedWorker>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6303,17 +5268,9 @@ export type Paths = {
           "Idempotency-Key"?: string | undefined;
         } | undefined;
       };
-      requestBody: {
-        content: {
-          "application/json": DrainRequest;
-        };
-      };
+      requestBody: JsonBody<DrainRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": Drained;
-          };
-        };
+        200: JsonBody<Drained>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6326,17 +5283,9 @@ export type Paths = {
           id: string;
         };
       };
-      requestBody: {
-        content: {
-          "application/json": LogLevelRequest;
-        };
-      };
+      requestBody: JsonBody<LogLevelRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": ChangedLogLevel;
-          };
-        };
+        200: JsonBody<ChangedLogLevel>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6345,11 +5294,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": Cluster;
-          };
-        };
+        200: JsonBody<Cluster>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6370,17 +5315,9 @@ export type Paths = {
     /** Transfer leadership to another voter. */
     post: {
       parameters: {};
-      requestBody: {
-        content: {
-          "application/json": HandoverRequest;
-        };
-      };
+      requestBody: JsonBody<HandoverRequest>;
       responses: {
-        202: {
-          content: {
-            "application/json": Handover;
-          };
-        };
+        202: JsonBody<Handover>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6389,11 +5326,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": Generosity;
-          };
-        };
+        200: JsonBody<Generosity>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6402,11 +5335,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": Model;
-          };
-        };
+        200: JsonBody<Model>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6414,17 +5343,9 @@ export type Paths = {
     /** Select a model version. */
     post: {
       parameters: {};
-      requestBody: {
-        content: {
-          "application/json": ModelChoice;
-        };
-      };
+      requestBody: JsonBody<ModelChoice>;
       responses: {
-        200: {
-          content: {
-            "application/json": ChosenModel;
-          };
-        };
+        200: JsonBody<ChosenModel>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6433,11 +5354,7 @@ export type Paths = {
     post: {
       parameters: {};
       responses: {
-        202: {
-          content: {
-            "application/json": Training;
-          };
-        };
+        202: JsonBody<Training>;
       } & Refusals<400 | 401 | 403 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6473,11 +5390,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": TenantList;
-          };
-        };
+        200: JsonBody<TenantList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6490,17 +5403,9 @@ export type Paths = {
           name: string;
         };
       };
-      requestBody: {
-        content: {
-          "application/json": TenantRequest;
-        };
-      };
+      requestBody: JsonBody<TenantRequest>;
       responses: {
-        200: {
-          content: {
-            "application/json": Tenant;
-          };
-        };
+        200: JsonBody<Tenant>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Delete an empty tenant. */
@@ -6512,11 +5417,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": Message;
-          };
-        };
+        200: JsonBody<Message>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6525,27 +5426,15 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: {
-          content: {
-            "application/json": TokenList;
-          };
-        };
+        200: JsonBody<TokenList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Create a token. Not idempotent. If the response is lost, revoke the token and create another. */
     post: {
       parameters: {};
-      requestBody: {
-        content: {
-          "application/json": TokenRequest;
-        };
-      };
+      requestBody: JsonBody<TokenRequest>;
       responses: {
-        201: {
-          content: {
-            "application/json": NewToken;
-          };
-        };
+        201: JsonBody<NewToken>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6559,11 +5448,7 @@ export type Paths = {
         };
       };
       responses: {
-        201: {
-          content: {
-            "application/json": NewToken;
-          };
-        };
+        201: JsonBody<NewToken>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6577,11 +5462,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": Token;
-          };
-        };
+        200: JsonBody<Token>;
       } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6598,11 +5479,7 @@ export type Paths = {
         } | undefined;
       };
       responses: {
-        200: {
-          content: {
-            "application/json": AuditTrail;
-          };
-        };
+        200: JsonBody<AuditTrail>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -6616,11 +5493,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: {
-          content: {
-            "application/json": NewTask;
-          };
-        };
+        200: JsonBody<NewTask>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503 | 507>;
     };
   };

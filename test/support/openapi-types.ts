@@ -40,20 +40,40 @@ export interface OpenApiDocument {
 
 const HEAD = `/** Generated from the OpenAPI document by test/unit/client/api.test.ts: don't change it by hand. */
 
-type Refusals<Status extends number> = {
-  [status in Status]: { content: { 'application/json': Refusal } };
-};
+type JsonBody<T> = { content: { 'application/json': T } };
+
+type Refusals<Status extends number> = { [status in Status]: JsonBody<Refusal> };
 `;
 const REFUSAL = '#/components/schemas/Refusal';
 
 export function typesOf({ components, paths }: OpenApiDocument): string {
   const schemas = Object.entries(components.schemas).map(
-    ([name, schema]) => `export type ${name} = ${typeOf(schema)};\n`,
+    ([name, schema]) => `export type ${name} = ${namedTypeOf(schema, components.schemas)};\n`,
   );
   const operations = Object.entries(paths).map(([path, item]) =>
     field(path, block(Object.entries(item).map(([method, told]) => operationField(method, told)))),
   );
   return `${HEAD}\n${schemas.join('\n')}\nexport type Paths = ${block(operations)};\n`;
+}
+
+/** Smaller schemas are often contained in others only by chance. */
+const MIN_BASE_FIELDS = 10;
+
+/** Writes a schema that has all fields of a smaller named schema as an extension of that one. */
+function namedTypeOf(schema: Schema, named: Readonly<Record<string, Schema>>): string {
+  const fieldsOf = ({ properties = {}, required }: Schema): string[] =>
+    Object.entries(properties).map(([name, each]) => objectOf({ [name]: each }, required));
+  const own = fieldsOf(schema);
+  const [base] = Object.entries(named)
+    .map(([name, other]) => ({ name, fields: fieldsOf(other) }))
+    .filter(({ fields }) => fields.length >= MIN_BASE_FIELDS && fields.length < own.length)
+    .filter(({ fields }) => fields.every((each) => own.includes(each)))
+    .sort((a, b) => b.fields.length - a.fields.length);
+  if (base === undefined) return typeOf(schema);
+  const added = Object.entries(schema.properties ?? {}).filter(
+    (_, at) => !base.fields.includes(own[at] ?? ''),
+  );
+  return `${base.name} & ${objectOf(Object.fromEntries(added), schema.required)}`;
 }
 
 function typeOf(schema: Schema): string {
@@ -104,20 +124,24 @@ function operationField(method: string, operation: Operation): string {
     content['application/json']?.schema.$ref === REFUSAL;
   const refusals = answers.filter(isRefusal).map(([status]) => status);
   const others = answers.filter((answer) => !isRefusal(answer));
-  const told = others.map(([status, { content }]) => field(status, block([contentField(content)])));
+  const told = others.map(([status, { content }]) => field(status, bodyOf(content)));
   return field(
     method,
     block([
       field('parameters', parametersOf(parameters)),
-      ...(requestBody ? [field('requestBody', block([contentField(requestBody.content)]))] : []),
+      ...(requestBody ? [field('requestBody', bodyOf(requestBody.content))] : []),
       field('responses', `${block(told)} & Refusals<${refusals.join(' | ')}>`),
     ]),
     { told: description === undefined ? `${summary}.` : `${summary}. ${description}` },
   );
 }
 
-const contentField = (content: Content): string =>
-  field('content', block(Object.entries(content).map(([type, { schema }]) => field(type, typeOf(schema)))));
+function bodyOf(content: Content): string {
+  const { 'application/json': json, ...others } = content;
+  if (json && Object.keys(others).length === 0) return `JsonBody<${typeOf(json.schema)}>`;
+  const types = Object.entries(content).map(([type, { schema }]) => field(type, typeOf(schema)));
+  return block([field('content', block(types))]);
+}
 
 const parametersOf = (parameters: readonly Parameter[]): string =>
   block(
