@@ -8,7 +8,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} is down'
-          description: 'Restart the node. Run `fsched members` on another node to see how many voters are still up.'
+          description: 'Restart the node. Run `fsched node list` on another node to see how many voters are still up.'
       - alert: FschedNoMaster
         expr: max(fsched_is_master) == 0
         for: 1m

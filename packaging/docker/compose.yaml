@@ -3,7 +3,7 @@
 #   npm run package:deb packaging/docker
 #   (umask 077 && openssl rand -hex 32 > packaging/docker/join-token)
 #   docker compose --file packaging/docker/compose.yaml up --build --detach
-#   docker compose --file packaging/docker/compose.yaml exec first fsched members
+#   docker compose --file packaging/docker/compose.yaml exec first fsched node list
 name: fsched
 
 x-node: &node
