@@ -1,18 +1,20 @@
 /**
- * Runs tests with node:test: `node test/run.ts [--list] [--concurrency N] SUITE|PATH...`. Unlike `node --test`, it
+ * Runs tests with node:test: `node test/run.ts [OPTION]... SUITE|PATH...`. Unlike `node --test`, it
  * keeps the start order of `suites.ts`. Test processes inherit Node's options, such as `--import tsx`.
  */
+
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join, relative } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
+import { readCpuTimes, recordCpuTimes, shardOf } from './cpu-times.ts';
 import { processesOf, ROOT, SUITES, testsOf } from './suites.ts';
 import { readArguments, refuse } from './support/arguments.ts';
 
-const SLOWEST_SHOWN = 10;
+const COSTLIEST_SHOWN = 10;
 
 /** Every daemon runs python3 several times, and a version manager's shim takes ten times as long as the interpreter. */
 function bypassPythonShim(): void {
@@ -25,17 +27,26 @@ function bypassPythonShim(): void {
   process.env.PATH = directories.join(delimiter);
 }
 
-/** Returns the file that a test process starts with. That of a directory is generated in `scratch`. */
+/** Generates the file that a test process starts with. At its exit, the process writes its CPU time to FILE.cpu. */
 function entryOf(name: string, files: readonly string[], scratch: string): string {
-  if (files.includes(name)) return join(ROOT, name);
   const entry = join(scratch, `${name.replaceAll('/', '.')}.mjs`);
-  const loader = JSON.stringify(import.meta.resolve('./support/test-module.ts'));
+  const load = (path: string): string => `(await import(${JSON.stringify(import.meta.resolve(path))}))`;
   const words = JSON.stringify([name, files.map((file) => join(ROOT, file))]);
-  writeFileSync(entry, `import { testModule } from ${loader};\ntestModule(...${words});\n`);
+  const tests = files.includes(name)
+    ? load(`../${name}`)
+    : `${load('./support/test-module.ts')}.testModule(...${words})`;
+  writeFileSync(
+    entry,
+    `${load('./cpu-times.ts')}.writeCpuTimeAtExit(${JSON.stringify(`${entry}.cpu`)});\n${tests};\n`,
+  );
   return entry;
 }
 
-async function runFiles(files: readonly string[], concurrency: number): Promise<boolean> {
+async function runFiles(
+  files: readonly string[],
+  concurrency: number,
+  mustRecord: boolean,
+): Promise<boolean> {
   // This cache holds type-stripped sources and bytecode for tests and their child processes. Entries are validated by
   // content.
   process.env.NODE_COMPILE_CACHE ??= join(import.meta.dirname, '../node_modules/.cache/tests');
@@ -44,18 +55,30 @@ async function runFiles(files: readonly string[], concurrency: number): Promise<
   const names = new Map(
     Array.from(processesOf(files), ([name, own]) => [entryOf(name, own, scratch.path), name]),
   );
-  const durations: { file: string; ms: number }[] = [];
-  let passed = false;
+  const wallSeconds = new Map<string, number>();
+  let totals = { passed: false, text: 'no totals' };
   const events = run({ files: [...names.keys()], concurrency });
-  events.on('test:summary', ({ file, duration_ms: ms, success }) => {
-    if (file === undefined) passed = success;
-    else durations.push({ file, ms });
+  events.on('test:summary', ({ file, duration_ms: ms, success, counts }) => {
+    const failed = counts.tests - counts.passed - counts.skipped - counts.todo;
+    const text = `${counts.passed} passed, ${failed} failed, ${counts.skipped} skipped, in ${Math.round(ms / 1000)} s`;
+    if (file === undefined) totals = { passed: success, text };
+    else wallSeconds.set(file, ms / 1000);
   });
   await pipeline(events, new spec(), process.stdout, { end: false });
-  process.stdout.write('\nSlowest files:\n');
-  for (const { file, ms } of durations.sort((a, b) => b.ms - a.ms).slice(0, SLOWEST_SHOWN))
-    process.stdout.write(`${(ms / 1000).toFixed(0).padStart(5)} s  ${names.get(file)}\n`);
-  return passed;
+  const costs = Array.from(names, ([entry, name]) => ({
+    name,
+    cpu: existsSync(`${entry}.cpu`) ? Number(readFileSync(`${entry}.cpu`, 'utf8')) : 0,
+    wall: wallSeconds.get(entry) ?? 0,
+  })).sort((a, b) => b.cpu - a.cpu);
+  const column = (seconds: number): string => `${seconds.toFixed(0).padStart(6)} s`;
+  console.log('\n     CPU    Wall  Most expensive, with their child processes');
+  for (const { name, cpu, wall } of costs.slice(0, COSTLIEST_SHOWN))
+    console.log(`${column(cpu)}${column(wall)}  ${name}`);
+  console.log(
+    `\n${totals.text} and ${Math.round(costs.reduce((sum, { cpu }) => sum + cpu, 0))} s of CPU time`,
+  );
+  if (mustRecord) recordCpuTimes(new Map(costs.map(({ name, cpu }) => [name, cpu])));
+  return totals.passed;
 }
 
 /** Returns the files of a suite, a test file itself, or the test files under a directory. */
@@ -72,10 +95,12 @@ function select(name: string): string[] {
 }
 
 const { values, positionals } = readArguments(
-  'npm test -- [--list] [--thorough] [--concurrency N] [SUITE|PATH]...',
+  'npm test -- [--list] [--thorough] [--concurrency N] [--shard I/N] [--record] [SUITE|PATH]...',
   {
     list: { type: 'boolean' },
     thorough: { type: 'boolean' },
+    shard: { type: 'string', default: '1/1' },
+    record: { type: 'boolean', default: false },
     // Tests often wait for timeouts and disks, so it takes several files to keep a core busy.
     concurrency: { type: 'string', default: '7' },
   },
@@ -83,6 +108,11 @@ const { values, positionals } = readArguments(
 if (!/^[1-9]\d*$/.test(values.concurrency)) refuse('--concurrency must be a positive whole number');
 if (positionals.length === 0) positionals.push('quick');
 if (values.thorough) process.env.TEST_THOROUGH = '1';
-const files = [...new Set(positionals.flatMap(select))].sort();
+const [index = 0, count = 0] = /^\d+\/\d+$/.test(values.shard) ? values.shard.split('/').map(Number) : [];
+if (index < 1 || index > count) refuse('--shard must be I/N, with I from 1 to N');
+const processes = processesOf([...new Set(positionals.flatMap(select))].sort());
+const files = shardOf([...processes.keys()], index, count, readCpuTimes())
+  .flatMap((name) => processes.get(name) ?? [])
+  .sort();
 if (values.list) for (const file of files) process.stdout.write(`${file}\n`);
-else process.exitCode = (await runFiles(files, Number(values.concurrency))) ? 0 : 1;
+else process.exitCode = (await runFiles(files, Number(values.concurrency), values.record)) ? 0 : 1;

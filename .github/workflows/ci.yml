@@ -19,6 +19,10 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: ${{ fromJSON((github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '[1]' || '[1, 2, 3]') }}
     container:
       image: node:24-bookworm
       # Tests create namespaces and mounts, and need an init process that reaps orphans.
@@ -36,6 +40,6 @@ jobs:
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
           git config --system --add safe.directory "$GITHUB_WORKSPACE/.git"
       - if: env.FULL != 'true'
-        run: .ci/run
+        run: .ci/run --shard ${{ matrix.shard }}
       - if: env.FULL == 'true'
         run: npm run test:full
