@@ -12,13 +12,13 @@ import type { TlsFiles } from '../calls/http/tls.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { NodeConfig } from './config/config.ts';
 import type { Context } from './context.ts';
+import type { ExecutionParts } from './execution.ts';
 import { gatewayFactory } from './gateways.ts';
 import type { InvocationParts } from './invocations.ts';
 import type { MasterParts } from './master.ts';
 import type { MembershipParts } from './membership.ts';
 import type { StorageParts } from './storage.ts';
 import type { SyncParts } from './sync.ts';
-import type { WorkerParts } from './worker.ts';
 
 export type ApiParts = ReturnType<typeof createApi>;
 
@@ -28,7 +28,7 @@ export function createApi(
     ClusterParts &
     SyncParts &
     MasterParts &
-    WorkerParts &
+    ExecutionParts &
     MembershipParts &
     InvocationParts,
 ) {

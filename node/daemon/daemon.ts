@@ -16,6 +16,7 @@ import { openCluster } from './cluster.ts';
 import type { NodeConfig } from './config/config.ts';
 import { type ConfigChanges, LiveConfig } from './config/live.ts';
 import { type Context, createContext, type StartOptions } from './context.ts';
+import { openExecution, startExecution } from './execution.ts';
 import { openInvocations } from './invocations.ts';
 import { type Brokers, createMasterRole } from './master.ts';
 import { joinCluster, openMembership } from './membership.ts';
@@ -23,7 +24,6 @@ import { createPeerServices, startMesh } from './peers.ts';
 import { createSourceRunner } from './sources.ts';
 import { openStorage } from './storage.ts';
 import { openSync } from './sync.ts';
-import { openWorker, startWorker } from './worker.ts';
 
 export interface Daemon {
   readonly ready: {
@@ -124,10 +124,10 @@ async function buildParts(context: Context) {
   const base = { ...storage, ...cluster, ...sync };
 
   const masterRole = createMasterRole(context, base, brokers);
-  const worker = await openWorker(context, base, announce);
-  const membership = await openMembership(context, { ...base, ...worker });
-  const invocations = await openInvocations(context, { ...base, ...masterRole, ...worker, ...membership });
-  const node = { ...base, ...masterRole, ...worker, ...membership, ...invocations };
+  const execution = await openExecution(context, base, announce);
+  const membership = await openMembership(context, { ...base, ...execution });
+  const invocations = await openInvocations(context, { ...base, ...masterRole, ...execution, ...membership });
+  const node = { ...base, ...masterRole, ...execution, ...membership, ...invocations };
 
   const api = createApi(context, node);
   const sources = createSourceRunner(context, { ...node, ...api });
@@ -139,7 +139,7 @@ async function startParts(context: Context, parts: Awaited<ReturnType<typeof bui
   const { stack, startServices } = context;
   stack.defer(() => parts.gateways.stop());
   await parts.gateways.start();
-  await startWorker(context, parts);
+  await startExecution(context, parts);
   await startMesh(parts);
   stack.defer(() => parts.watch.stop());
   await stack.use(parts.consensus).start();

@@ -11,11 +11,11 @@ import { sampleSize } from '../code/runtimes/event-size.ts';
 import { createLocalStarts } from '../master/budgets/local-starts.ts';
 import { type ClusterParts, otlpResource } from './cluster.ts';
 import type { Context } from './context.ts';
+import type { ExecutionParts } from './execution.ts';
 import type { MasterParts } from './master.ts';
 import type { MembershipParts } from './membership.ts';
 import type { StorageParts } from './storage.ts';
 import { isStoredStateWhole } from './stored-state.ts';
-import type { WorkerParts } from './worker.ts';
 
 export interface InvocationParts {
   readonly invocations: Invocations;
@@ -23,7 +23,7 @@ export interface InvocationParts {
 
 export async function openInvocations(
   context: Context,
-  parts: StorageParts & ClusterParts & MasterParts & WorkerParts & MembershipParts,
+  parts: StorageParts & ClusterParts & MasterParts & ExecutionParts & MembershipParts,
 ): Promise<InvocationParts> {
   const { config, stack, log, ports } = context;
   const { common, consensus, digests, traces, master, sites, shutdown, reserve } = parts;

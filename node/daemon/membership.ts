@@ -8,21 +8,21 @@ import { PeerRediscovery } from '../cluster/membership/peer-rediscovery.ts';
 import { locationsOf, ReachabilityCheck } from '../cluster/membership/reachability.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
+import type { ExecutionParts } from './execution.ts';
 import type { StorageParts } from './storage.ts';
 import type { SyncParts } from './sync.ts';
-import type { WorkerParts } from './worker.ts';
 
 export type MembershipParts = Awaited<ReturnType<typeof openMembership>>;
 
 export async function openMembership(
   context: Context,
-  parts: StorageParts & ClusterParts & SyncParts & WorkerParts,
+  parts: StorageParts & ClusterParts & SyncParts & ExecutionParts,
 ) {
   const { config, clock, ports, log, health } = context;
   const { store, apiToken } = parts;
   const { common, stateStore, mesh } = parts;
   const { keySync } = parts;
-  const { worker } = parts;
+  const { attempts } = parts;
 
   const heldToken = new JoinTokenWatch(
     { ownFile: join(config.dataDir, 'join-token'), givenFile: config.tokenFile },
@@ -30,7 +30,7 @@ export async function openMembership(
   );
   // Kills this node's runs without reporting them. The master requeues them on other nodes.
   const onRemoved = (): void => {
-    worker.abandonAll();
+    attempts.abandonAll();
     keySync.forget();
   };
   const discovery = new Discovery(

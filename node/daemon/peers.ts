@@ -11,6 +11,7 @@ import { PushIntake } from '../cluster/store/blobs/push-intake.ts';
 import type { ApiParts } from './api.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
+import type { ExecutionParts } from './execution.ts';
 import type { InvocationParts } from './invocations.ts';
 import type { MasterParts } from './master.ts';
 import type { MembershipParts } from './membership.ts';
@@ -18,7 +19,6 @@ import { duplicateIdentityError } from './preflight.ts';
 import { RpcRouter } from './rpc-router.ts';
 import type { StorageParts } from './storage.ts';
 import type { SyncParts } from './sync.ts';
-import type { WorkerParts } from './worker.ts';
 
 type PeerParts = ReturnType<typeof createPeerServices>;
 
@@ -28,7 +28,7 @@ export function createPeerServices(
     ClusterParts &
     SyncParts &
     MasterParts &
-    WorkerParts &
+    ExecutionParts &
     MembershipParts &
     InvocationParts &
     ApiParts,
@@ -38,7 +38,7 @@ export function createPeerServices(
   const { common, stateStore, statusCache, mesh, lastDigest, check } = parts;
   const { host, blobSync, modelSync, keySync, maxBytes } = parts;
   const { masterLifecycle, master } = parts;
-  const { worker, topology, profilers, interpreters, enforcement, shutdown } = parts;
+  const { attempts, topology, profilers, interpreters, enforcement, shutdown } = parts;
   const { clusterId } = parts;
   const { rest } = parts;
 
@@ -54,7 +54,7 @@ export function createPeerServices(
       clusterId,
       blobStoreSetting: () => config.blobStore,
       topology,
-      worker,
+      attempts,
       profilers,
       interpreters,
       functions,
@@ -92,7 +92,7 @@ export function createPeerServices(
   const control = new RpcRouter({
     ...common,
     master,
-    worker,
+    attempts,
     keys: keySync,
     log: options.logger,
     onDuplicateReport,

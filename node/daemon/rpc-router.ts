@@ -1,4 +1,4 @@
-/** Routes incoming RPCs to this node's components, and sends the worker's reports to the current master. */
+/** Routes incoming RPCs to this node's components, and sends the node's reports to the current master. */
 
 import type { AttemptReport, Fence, StartedNotice } from '../../protocols/schema/attempt.ts';
 import type { LinkKind, LinkPass } from '../../protocols/schema/call-link.ts';
@@ -15,14 +15,14 @@ import type { Mesh } from '../cluster/mesh/types.ts';
 import type { ApplyResult } from '../cluster/state/types.ts';
 import type { Master } from '../master/master.ts';
 import type { DispatchRefusal } from '../worker/attempt.ts';
+import type { AttemptService } from '../worker/attempt-service.ts';
 import type { Delivery } from '../worker/outbox.ts';
-import type { Worker } from '../worker/worker.ts';
 import type { DaemonLog } from './log.ts';
 
 export interface RpcRouterDependencies {
   readonly master: () => Pick<Master, 'control'> | null;
   readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'onChange' | 'snapshotChunk'>;
-  readonly worker: Pick<Worker, 'dispatch' | 'cancel' | 'held' | 'output'>;
+  readonly attempts: Pick<AttemptService, 'dispatch' | 'cancel' | 'held' | 'output'>;
   readonly invocations: Pick<Invocations, 'report' | 'preload'>;
   readonly issueLinkPass?: (member: NodeId, kind: LinkKind) => LinkPass | null;
   /** See `RestServer.sync`. */
@@ -62,18 +62,18 @@ export class RpcRouter {
         // Older masters omit `masterTerm`, and dispatch only attempts that they assigned in their own term.
         const { dispatch, masterTerm = dispatch.term } = request;
         const refusal = await this.#refusal(from, masterTerm);
-        return refusal ?? answerTo(await this.#deps.worker.dispatch(dispatch));
+        return refusal ?? answerTo(await this.#deps.attempts.dispatch(dispatch));
       }
       case 'cancel': {
         const refusal = await this.#refusal(from, request.masterTerm);
         if (refusal !== null) return refusal;
-        this.#deps.worker.cancel(request.runId, request.attempt, request.term);
+        this.#deps.attempts.cancel(request.runId, request.attempt, request.term);
         return OK;
       }
       case 'held': {
         const refusal = await this.#refusal(from, request.masterTerm);
         const upMs = Math.floor(this.#deps.clock.monotonicMs() - this.#startedAtMs);
-        return refusal ?? { type: 'held', attempts: this.#deps.worker.held(), upMs };
+        return refusal ?? { type: 'held', attempts: this.#deps.attempts.held(), upMs };
       }
       case 'cluster-key-keep': {
         const refusal = await this.#refusal(from, request.term);
@@ -87,7 +87,7 @@ export class RpcRouter {
         const refusal = await this.#refusal(from, request.masterTerm);
         if (refusal !== null) return refusal;
         const { runId, attempt, stream, offset } = request;
-        const output = this.#deps.worker.output(runId, attempt, stream, offset);
+        const output = this.#deps.attempts.output(runId, attempt, stream, offset);
         return { type: 'output', bytes: output?.bytes ?? new Uint8Array(), ended: output?.ended ?? true };
       }
       case 'log-level': {

@@ -7,7 +7,7 @@ import { pause } from '../base/lib/pause.ts';
 import type { Clock } from '../base/lib/ports.ts';
 import { chooseSuccessor } from '../cluster/consensus/transfer.ts';
 import { type LeaderTransferDependencies, successorTo } from '../master/cluster/leader-transfer.ts';
-import type { Worker } from '../worker/worker.ts';
+import type { AttemptService } from '../worker/attempt-service.ts';
 
 /**
  * The time limit for notifying the master of requeued runs. After a timeout, the master detects those runs by itself.
@@ -20,7 +20,7 @@ export interface GracefulShutdownOptions {
 }
 
 export interface GracefulShutdownDependencies extends LeaderTransferDependencies {
-  readonly worker: Pick<Worker, 'held' | 'leave' | 'idle' | 'giveBack'>;
+  readonly attempts: Pick<AttemptService, 'held' | 'leave' | 'idle' | 'giveBack'>;
   /** Gossips this node's status immediately. */
   readonly announce: () => void;
   /** Notifies the master that an attempt was stopped and cleaned up. */
@@ -50,12 +50,12 @@ export class GracefulShutdown {
 
   /** Resolves when the node can stop without disruption. When `force` aborts, it stops waiting for runs. */
   async drain(force: AbortSignal): Promise<void> {
-    const { worker, announce } = this.#deps;
+    const { attempts, announce } = this.#deps;
     this.#isStopping = true;
-    worker.leave();
+    attempts.leave();
     announce();
     await this.#handOver();
-    const hasRuns = worker.held().length > 0;
+    const hasRuns = attempts.held().length > 0;
     await Promise.all([hasRuns && this.#awaitRuns(force), this.#awaitDrains(force)]);
     if (!hasRuns) return;
     // This node may have been elected while it was waiting.
@@ -79,14 +79,14 @@ export class GracefulShutdown {
   }
 
   async #awaitRuns(force: AbortSignal): Promise<void> {
-    const { worker, clock, logger, deliverGivenBack } = this.#deps;
+    const { attempts, clock, logger, deliverGivenBack } = this.#deps;
     const { drainTimeout: timeoutMs } = this.#options;
     logger.info(
-      { runs: worker.held().length, timeoutMs },
+      { runs: attempts.held().length, timeoutMs },
       'waiting for runs to finish; a second signal stops them',
     );
-    await atMost(clock, timeoutMs, worker.idle(), force);
-    const rest = await worker.giveBack();
+    await atMost(clock, timeoutMs, attempts.idle(), force);
+    const rest = await attempts.giveBack();
     if (rest.length === 0) return;
     logger.warn({ runs: rest.length }, 'runs returned to the queue');
     await atMost(clock, NOTIFY_TIMEOUT_MS, Promise.all(rest.map(deliverGivenBack)));

@@ -6,8 +6,8 @@ import { hostSpawner } from '../calls/sources/spawn-host.ts';
 import type { ApiParts } from './api.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
+import type { ExecutionParts } from './execution.ts';
 import type { InvocationParts } from './invocations.ts';
-import type { WorkerParts } from './worker.ts';
 
 /** Resolves functions only under the lease for `exclusive` work, because other nodes may have taken the consumers over. */
 export const exclusiveInvoker = (
@@ -28,7 +28,7 @@ export function createSourceRunner(
     invocations,
     shutdown,
     gateways,
-  }: ClusterParts & WorkerParts & InvocationParts & ApiParts,
+  }: ClusterParts & ExecutionParts & InvocationParts & ApiParts,
 ): SourceRunner {
   const runner = new SourceRunner({
     ...ports,

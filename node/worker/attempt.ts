@@ -21,7 +21,7 @@ import type { LaunchedProcess, LaunchSpec, ProcessEnd } from './process/launch.t
 import { Trials } from './profilers/trials/trials.ts';
 import type { AttemptJob, Workload } from './workload.ts';
 
-/** Why a worker rejects a dispatch. The master requeues the run, except after `STALE`. */
+/** Why a node rejects a dispatch. The master requeues the run, except after `STALE`. */
 export interface DispatchRefusal {
   readonly code:
     | 'STALE'
@@ -47,7 +47,7 @@ export interface AttemptDependencies extends AttemptTraceDependencies {
 }
 
 /**
- * The worker waits this long before it tells the master that a program has started, and skips that message if the
+ * The node waits this long before it tells the master that a program has started, and skips that message if the
  * program ends first. Each message costs a Raft commit, and the final report includes the start time anyway.
  */
 export const START_NOTICE_DELAY_MS = 50;
@@ -56,13 +56,13 @@ export class Attempt {
   readonly workload: Workload<AttemptJob>;
   readonly job: AttemptJob;
   readonly domain: LlcDomain;
-  /** The response to the dispatch. The worker sets it. */
+  /** The response to the dispatch. `AttemptService` sets it. */
   accepted: Promise<Outcome<void, DispatchRefusal>> | null = null;
-  /** The attempt's cache ways and user, which the worker acquires and releases. */
+  /** The attempt's cache ways and user, which `AttemptService` acquires and releases. */
   readonly allocation: Allocation;
   /**
-   * The attempt's place in its lane (a queue of short runs that share one reservation), or null without a lane. The
-   * worker sets and ends the turn.
+   * The attempt's place in its lane (a queue of short runs that share one reservation), or null without a lane.
+   * `AttemptService` sets and ends the turn.
    */
   turn: Turn | null = null;
   readonly trace: AttemptTrace;

@@ -1,15 +1,15 @@
-/** The worker's free and allocated cache ways, as published by gossip. */
+/** The node's free and allocated cache ways, as published by gossip. */
 import type { CapacityNotice } from '../../protocols/schema/capacity.ts';
 import type { Partitions } from '../llc/partitions/types.ts';
 import type { Topology } from '../llc/types.ts';
 
-export type WorkerCapacity = Pick<CapacityNotice, 'domains' | 'runs' | 'reclaimsAllWays'>;
+export type WayCapacity = Pick<CapacityNotice, 'domains' | 'runs' | 'reclaimsAllWays'>;
 
 /** Reads one consistent snapshot, so that the free and the allocated cache ways add up to the total. */
 export function describeCapacity(
   topology: Pick<Topology, 'domains'>,
   partitions: Pick<Partitions, 'view'>,
-): WorkerCapacity {
+): WayCapacity {
   const { domains } = partitions.view();
   const hardware = new Map(
     topology.domains.map(({ subNumaNodes: _, socket: __, ...domain }) => [domain.id, domain]),

@@ -1,5 +1,5 @@
 /**
- * A lane is a worker's queue of short runs that share one reservation of CPU, memory and cache ways. The reservation
+ * A lane is a node's queue of short runs that share one reservation of CPU, memory and cache ways. The reservation
  * covers only one attempt, so the attempts of a lane run one at a time.
  */
 import type { Cancel, Clock } from '../base/lib/ports.ts';

@@ -3,7 +3,7 @@
  * for further calls. Older peers close the stream after each response, which is also supported.
  */
 export const CONTROL_PROTOCOL = '/fsched/control/1.0.0';
-/** Large enough for a worker's report, which carries a run's standard output and error of up to 3 MiB each. */
+/** Large enough for a node's report, which carries a run's standard output and error of up to 3 MiB each. */
 export const MAX_FRAME_BYTES = 8 * 1024 * 1024;
 /** The default time limit of a call. */
 export const CALL_LIMIT_MS = 5000;

@@ -1,5 +1,5 @@
 /**
- * The messages about an attempt: the master's dispatch, the worker's record and the worker's report. Each message
+ * The messages about an attempt: the master's dispatch, the node's record and the node's report. Each message
  * carries the Raft term and the attempt number, so that stale messages can be refused.
  */
 
@@ -84,10 +84,10 @@ export const Dispatch = Type.Object({
   command: Command,
   inputSize: InputSize,
   parameters: nullable(Type.String({ maxLength: MAX_PARAMETERS_BYTES })),
-  /** A large event, which the worker fetches and uses as `parameters`. */
+  /** A large event, which the node fetches and uses as `parameters`. */
   eventBlob: Type.Optional(BlobRef),
   /**
-   * The task's and the run's secrets, decrypted, so that workers do not need the cluster key. Only members that can
+   * The task's and the run's secrets, decrypted, so that nodes do not need the cluster key. Only members that can
    * become master need that key.
    */
   secrets: listOf(Secret, 2 * MAX_SECRETS + MAX_SECRET_VARIABLES),
@@ -116,8 +116,8 @@ export const Dispatch = Type.Object({
    */
   tenant: Type.Optional(Type.Object({ name: TenantName, weights: listOf(Tenant.properties.weight, 4) })),
   /**
-   * The id of the attempt's lane: a worker's queue of runs that share one reservation and execute one at a time. The
-   * worker responds to each dispatch when that attempt's turn comes.
+   * The id of the attempt's lane: a node's queue of runs that share one reservation and execute one at a time. The
+   * node responds to each dispatch when that attempt's turn comes.
    */
   lane: Type.Optional(RunId),
   /** The memory bandwidth that the run may need. Absent if unknown. */
@@ -162,7 +162,7 @@ export const HeldAttempt = Type.Object({
   ways: Ways,
   phase: oneOf(['running', 'reporting']),
 });
-/** An attempt that this worker is executing, or has finished but not yet reported. */
+/** An attempt that this node is executing, or has finished but not yet reported. */
 export type HeldAttempt = Value<typeof HeldAttempt>;
 
 export const StartedNotice = Type.Object({ ...fence, atMs: moment() });
@@ -190,7 +190,7 @@ export const AttemptReport = Type.Object({
   elsewhere: Type.Optional(Type.Literal(true)),
   atMs: moment(),
 });
-/** The outcome of one attempt. The worker resends the report until a master accepts it. */
+/** The outcome of one attempt. The node resends the report until a master accepts it. */
 export type AttemptReport = Value<typeof AttemptReport>;
 
 export const OutputStream = oneOf(['stdout', 'stderr']);

@@ -33,7 +33,7 @@ export const MAX_CPUS = 8192;
 export const MAX_COMMAND_BYTES = 4096;
 /** Parameters are replicated in the log, so they must be small. */
 export const MAX_PARAMETERS_BYTES = 256 * 1024;
-/** The limit per output stream. A worker sends both streams of a run to the master in one RPC. */
+/** The limit per output stream. A node sends both streams of a run to the master in one RPC. */
 export const MAX_OUTPUT_BYTES = 3 * 1024 ** 2;
 /** Larger outputs are stored as blobs, to keep the replicated log small. */
 export const INLINE_OUTPUT_BYTES = 16 * 1024;

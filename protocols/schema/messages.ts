@@ -79,7 +79,7 @@ const MAX_CHUNK_BYTES = 7 * 1024 ** 2;
 const MAX_CHECKPOINT_BYTES = 1024 ** 2;
 
 /**
- * The term of the master that sends a request to a worker. Older masters omit it, and are identified only by their
+ * The term of the master that sends a request to a node. Older masters omit it, and are identified only by their
  * connection.
  */
 const order = { masterTerm: Type.Optional(Term) };
@@ -104,9 +104,9 @@ export const ControlRequest = Type.Union([
    * instead treats the attempt like an attempt on a lost node.
    */
   variant('given-back', Fence.properties),
-  /** To a worker. `dispatch.term` is the term in which the run was assigned, possibly by an earlier master. */
+  /** To a node. `dispatch.term` is the term in which the run was assigned, possibly by an earlier master. */
   variant('dispatch', { dispatch: Dispatch, ...order }),
-  /** To a worker: end this attempt, which was assigned in `term`, or any earlier attempt of its run. */
+  /** To a node: end this attempt, which was assigned in `term`, or any earlier attempt of its run. */
   variant('cancel', { runId: RunId, attempt: Attempt, term: Type.Optional(Term), ...order }),
   /**
    * From the master to members that can become master: store this cluster key. The key is used once a majority has it
@@ -117,9 +117,9 @@ export const ControlRequest = Type.Union([
   variant('cluster-key-ask', { id: KeyId }),
   /** Requests one chunk of the receiver's snapshot at the log index `index`. Null selects the latest snapshot. */
   variant('image', { index: nullable(whole()), chunk: whole({ maximum: MAX_CHUNKS }) }),
-  /** To a worker: list the attempts that are running or not yet reported. */
+  /** To a node: list the attempts that are running or not yet reported. */
   variant('held', order),
-  /** To a worker: return the output of a running attempt, from `offset` on. */
+  /** To a node: return the output of a running attempt, from `offset` on. */
   variant('output', { runId: RunId, attempt: Attempt, stream: OutputStream, offset: whole(), ...order }),
   /** From the master to any member: change the log level. Older versions cannot decode this. */
   variant('log-level', { level: LogLevel, ...order }),

@@ -54,7 +54,7 @@ export const Mode = oneOf(['INOP', 'BENCHMARKED', 'ASSISTED'], {
 });
 export type Mode = Value<typeof Mode>;
 
-/** The terminal states that a worker can report. */
+/** The terminal states that a node can report. */
 const REPORTED_STATES = ['succeeded', 'failed', 'timed_out', 'cancelled'] as const;
 export const TERMINAL_STATES = [...REPORTED_STATES, 'lost'] as const;
 export const RUN_STATES = ['queued', 'assigned', 'running', ...TERMINAL_STATES] as const;
@@ -237,7 +237,7 @@ export const ReturnValue = Type.Union([
 ]);
 export type ReturnValue = Value<typeof ReturnValue>;
 
-/** What a run produced besides its logs. In a report, the blobs are in the blob store of the worker. */
+/** What a run produced besides its logs. In a report, the blobs are in the blob store of the node. */
 export const produced = {
   value: Type.Optional(ReturnValue),
   exception: Type.Optional(HandlerException),
@@ -281,7 +281,7 @@ export type RunChoice = Value<typeof RunChoice>;
 
 export const Assignment = Type.Object({
   /**
-   * The id of the run's lane: a worker's queue of runs that share one reservation and execute one at a time. Needs the
+   * The id of the run's lane: a node's queue of runs that share one reservation and execute one at a time. Needs the
    * feature `pipelining`.
    */
   lane: Type.Optional(RunId),

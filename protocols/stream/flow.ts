@@ -1,6 +1,6 @@
 /**
  * Flow control for one direction of one call, on a connection that many calls share. It is used between two nodes, and
- * between a worker and a runtime. The receiver always reads the connection, so a slow client delays no other call.
+ * between a node and a runtime. The receiver always reads the connection, so a slow client delays no other call.
  * Pure.
  *
  * node/code/runtimes/javascript/response-stream.ts and node/code/runtimes/provided/bridge.h duplicate these constants.

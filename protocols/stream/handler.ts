@@ -1,5 +1,5 @@
 /**
- * The serving side of the stream protocol, on the node that hosts the process. It gives the worker a `CallStream` that
+ * The serving side of the stream protocol, on the node that hosts the process. It gives the node a `CallStream` that
  * represents the remote client.
  */
 

@@ -13,11 +13,11 @@ import { systemClock, systemRandom } from '../../node/base/os/adapters.ts';
 import type { Lease, PartitionsView } from '../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../node/llc/partitions/unenforced.ts';
 import { discoverTopology } from '../../node/llc/topology.ts';
+import { AttemptService } from '../../node/worker/attempt-service.ts';
 import { ProcessExecutor } from '../../node/worker/exec/process-executor.ts';
 import { type IsolationOptions, PLAIN, UNLIMITED } from '../../node/worker/isolation/types.ts';
 import type { LauncherClient } from '../../node/worker/launcher/launcher-client.ts';
 import { openLauncher } from '../../node/worker/launcher/open-launcher.ts';
-import { Worker } from '../../node/worker/worker.ts';
 import type { AttemptReport } from '../../protocols/schema/attempt.ts';
 import { fail } from '../../protocols/schema/outcome.ts';
 import { dispatchOf } from '../support/builders/entities.ts';
@@ -93,7 +93,7 @@ async function open(
   const domains = topology.domains.slice(0, 1).map((domain) => (pinned ? domain : { ...domain, cpus: [] }));
   const seen = { ...topology, domains };
   const Partitions = latched ? LatchedPartitions : UnenforcedPartitions;
-  const worker = new Worker(
+  const worker = new AttemptService(
     {},
     {
       ...ports,

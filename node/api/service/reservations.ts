@@ -12,7 +12,7 @@ interface Holder {
 }
 
 /**
- * Lists the holders of reservations by node. The short runs in one lane (a queue on a worker) share a reservation, so
+ * Lists the holders of reservations by node. The short runs in one lane (a queue on a node) share a reservation, so
  * only one run per lane is listed.
  */
 export function holdersByNode(stateStore: StateStore): ReadonlyMap<string, readonly Holder[]> {

@@ -38,7 +38,7 @@ export const WATCH_PERIOD_MS = 5000;
 
 /** Maximum open streams per protocol and connection. libp2p's defaults are 32 inbound and 64 outbound. */
 export const STREAM_LIMITS = {
-  /** A master sends a worker one RPC per run. After a restart, the master sends all of these RPCs at once. */
+  /** A master sends a node one RPC per run. After a restart, the master sends all of these RPCs at once. */
   control: { maxInboundStreams: 512, maxOutboundStreams: 512 },
   /** The link for Raft frames needs one stream, plus a replacement while the old stream is closing. */
   link: { maxInboundStreams: 4, maxOutboundStreams: 4 },

@@ -9,7 +9,7 @@ export interface WayPlacement {
   readonly domain: number;
   readonly ways: number;
   /**
-   * The holder's lane: a worker's queue of short runs that share one reservation. The reservation is counted once per
+   * The holder's lane: a node's queue of short runs that share one reservation. The reservation is counted once per
    * lane.
    */
   readonly lane?: string;

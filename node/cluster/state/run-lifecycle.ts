@@ -1,7 +1,7 @@
 /**
  * The run lifecycle, as pure transitions:
  * `queued -> assigned -> running -> succeeded | failed | timed_out | cancelled | lost`.
- * Every step of an attempt is fenced by (term, attempt), so a late command, or one from a superseded master or worker,
+ * Every step of an attempt is fenced by (term, attempt), so a late command, or one from a superseded master or node,
  * changes nothing. A run therefore has exactly one recorded result.
  */
 import type { Command } from '../../../protocols/schema/command.ts';

@@ -26,7 +26,7 @@ export const dayOf = (atMs: number): number => Math.floor(atMs / DAY_MS);
 const bounded = (sum: number): number => Math.min(sum, Number.MAX_SAFE_INTEGER);
 
 /**
- * Returns the time to charge for a run in a lane (a worker's queue of short runs that share one reservation). The time
+ * Returns the time to charge for a run in a lane (a node's queue of short runs that share one reservation). The time
  * that the run waited behind other runs is excluded.
  */
 function turnMs({ result, startedAtMs }: Run, finishedAtMs: number): number {

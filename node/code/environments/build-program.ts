@@ -84,6 +84,6 @@ try {
   );
   process.exitCode = 1;
 } finally {
-  // This removal fails on files that an install script made read-only. The worker removes those later.
+  // This removal fails on files that an install script made read-only. The node removes those later.
   orNull(() => rmSync(scratchOf(job.workDirectory), { recursive: true, force: true }));
 }

@@ -73,7 +73,7 @@ export class Workspace {
       writeFileSync(withParent(join(home, name)), content, { mode: 0o600 });
     // Install scripts must find the function's Node binary, not the binary that npm was installed with.
     symlinkSync(job.step.runtime === 'node' ? job.interpreter : process.execPath, join(bin, 'node'));
-    // Pass on the FSCHED_ variables, which the worker uses to find a run's stray processes.
+    // Pass on the FSCHED_ variables, which the node uses to find a run's stray processes.
     const marks = Object.fromEntries(
       Object.entries(process.env).filter(([name]) => name.startsWith('FSCHED_')),
     );

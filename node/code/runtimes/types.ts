@@ -1,4 +1,4 @@
-/** What the worker and the master need from a runtime. `registry.ts` lists the implementations. */
+/** What a node and the master need from a runtime. `registry.ts` lists the implementations. */
 import type { Handler, Runtime } from '../../../protocols/schema/function.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { BundleFiles } from '../bundle/types.ts';

@@ -1,4 +1,4 @@
-/** Starts the self-test's victim as a worker starts runs: same launcher, CPU pinning and partition manager. */
+/** Starts the self-test's victim as a node starts runs: same launcher, CPU pinning and partition manager. */
 
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,5 +1,5 @@
 /**
- * The interface between the worker and cache enforcement, implemented with resctrl (`PartitionManager`) or by
+ * The interface between the node and cache enforcement, implemented with resctrl (`PartitionManager`) or by
  * accounting alone (`UnenforcedPartitions`). Gossip, REST and the CLI use the same terms for a lease's `Hold`:
  * - `partition`: the ways are dedicated to the run, or shared among best-effort runs.
  * - `pool`: the run shares ways with runs that gain little from cache or that wait for a partition.

@@ -14,7 +14,7 @@ const MAX_CANDIDATES = 10 * MAX_SEGMENT_RUNS;
  * A finished run stays in memory this long, so that requests which were waiting for it still find the run in memory.
  */
 const SETTLE_MS = 2_000;
-/** How long to wait for a cancelled run's result, because its worker still reports the partial output. */
+/** How long to wait for a cancelled run's result, because its node still reports the partial output. */
 const LATE_RESULT_MS = 60_000;
 
 /** Returns the oldest finished runs of the tenant whose finished runs occupy the most memory. */

@@ -1,5 +1,5 @@
 /**
- * Moves the output files and the return value of an attempt from its worker to a quorum, before the result commits.
+ * Moves the output files and the return value of an attempt from its node to a quorum, before the result commits.
  */
 
 import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
@@ -33,7 +33,7 @@ export interface OutputIntakeDependencies {
 }
 
 export interface IntakeFailure {
-  /** False if the failure is temporary, and the worker should send its report again. */
+  /** False if the failure is temporary, and the node should send its report again. */
   readonly isFinal: boolean;
   readonly message: string;
 }
@@ -103,7 +103,7 @@ export class OutputIntake {
     if (replicated.ok) return null;
     const { message } = replicated.error;
     if (this.#deps.stateStore.blobStorage.current === QUORUM) return this.#failure(run, message);
-    // A bucket outage never fails the run. The result waits on the run's worker for as long as the bucket is down.
+    // A bucket outage never fails the run. The result waits on the run's node for as long as the bucket is down.
     this.#failingSinceMs.delete(run);
     return { isFinal: false, message };
   }
@@ -114,7 +114,7 @@ export class OutputIntake {
     let local = await blobStore.open(sha256);
     if (local === null) {
       const fetched = await mesh.fetchBlob(worker, sha256, size);
-      // The worker may have evicted its copy because another run committed the same content, so try the cluster's
+      // The node may have evicted its copy because another run committed the same content, so try the cluster's
       // copy.
       if (!fetched.ok && !(await ensureBlob(sha256, size))) return fetched.error.message;
       local = await blobStore.open(sha256);

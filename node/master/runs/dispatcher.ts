@@ -1,5 +1,5 @@
 /**
- * Sends assigned runs to their workers. A dispatch is fenced by (term, attempt) and is idempotent. A node that refuses
+ * Sends assigned runs to their nodes. A dispatch is fenced by (term, attempt) and is idempotent. A node that refuses
  * a dispatch or is unreachable is put in backoff, so that queued runs do not use up their attempts on that node.
  */
 
@@ -26,7 +26,7 @@ import { neededBandwidth } from '../scheduler/scores/bandwidth.ts';
 import type { CallCurve } from '../sizing/call-curve.ts';
 import { baseDispatch } from './base-dispatch.ts';
 
-/** A worker may have to fetch the task's file before it responds. */
+/** A node may have to fetch the task's file before it responds. */
 const DISPATCH_TIMEOUT_MS = 60_000;
 const UNREACHABLE_BACKOFF_MS = 5_000;
 const REFUSED_BACKOFF_MS = 500;
@@ -62,7 +62,7 @@ export interface DispatcherDependencies {
    */
   readonly callCurve?: (block: RunSpec, cache: CacheGeometry) => CallCurve | null;
   readonly interference?: (run: RunSpec, cache: CacheGeometry) => PredictedInterference;
-  /** This master's term. Workers reject requests from earlier terms. */
+  /** This master's term. Nodes reject requests from earlier terms. */
   readonly term: () => number;
   readonly call: Mesh['call'];
   /** Absent if tracing is disabled. */
@@ -115,7 +115,7 @@ export class Dispatcher {
     return MAX_UNACKNOWLEDGED - (this.#unacknowledged.get(node) ?? 0);
   }
 
-  /** Whether the worker has acknowledged the run's current attempt; null if this master never sent it. */
+  /** Whether the node has acknowledged the run's current attempt; null if this master never sent it. */
   acknowledged(run: Run): boolean | null {
     const sent = this.#sent.get(run.spec.id);
     return sent && sent.attempt === run.assignment?.attempt ? sent.acknowledged : null;
@@ -125,7 +125,7 @@ export class Dispatcher {
     this.#sent.delete(runId);
   }
 
-  /** Everything that a worker needs for a run or a block. */
+  /** Everything that a node needs for a run or a block. */
   buildDispatch(
     spec: RunSpec,
     assignment: Assignment,
@@ -169,14 +169,14 @@ export class Dispatcher {
       this.#nodeBackoff.delete(assignment.node);
       return;
     }
-    // The worker has a newer attempt or has finished this attempt, so the worker's report will decide the run's state.
+    // The node has a newer attempt or has finished this attempt, so the node's report will decide the run's state.
     if (response.ok && response.value.type === 'refused' && response.value.code === 'STALE') return;
     const why = !response.ok
       ? `its node could not be reached (${response.error.message})`
       : response.value.type === 'refused'
         ? `its node refused it (${response.value.message})`
         : `its node answered ${response.value.type}`;
-    // The run waited behind a slower run in its lane (the worker's queue of short runs), which is not the node's
+    // The run waited behind a slower run in its lane (the node's queue of short runs), which is not the node's
     // fault.
     if (response.ok && response.value.type === 'refused' && response.value.code === 'LANE_BUSY')
       return this.requeue(run, why, { excused: true });
@@ -267,7 +267,7 @@ export class Dispatcher {
     await this.#deps.propose({ type: 'run-finish', runId: spec.id, attempt, term, ...end });
   }
 
-  /** Tells the worker to stop an attempt. If the request is lost, reconciliation repeats the request. */
+  /** Tells the node to stop an attempt. If the request is lost, reconciliation repeats the request. */
   cancel(node: NodeId, runId: string, { attempt, term }: Fence): void {
     void this.#deps.call(node, { type: 'cancel', runId, attempt, term, masterTerm: this.#deps.term() });
   }

@@ -1,6 +1,6 @@
 /**
  * Pipelined dispatch. When a short run finds no free CPU, it is assigned to a lane: the reservation of another run
- * with the same task and needs. The worker passes that reservation from one run to the next without waiting for a
+ * with the same task and needs. The node passes that reservation from one run to the next without waiting for a
  * commit. A lane holds its CPU, memory and ways once, from the proposal of its first run until the log shows that its
  * last run has left the lane.
  *
@@ -23,13 +23,13 @@ import type { Measurements, Reserved } from '../scheduler/types.ts';
 import type { Demands } from './demands.ts';
 
 /**
- * The expected duration of the work in one lane (a worker's queue of short runs that share one reservation). A
+ * The expected duration of the work in one lane (a node's queue of short runs that share one reservation). A
  * function is pipelined if two of the function's runs fit into this time.
  */
 const BACKLOG_MS = 100;
 const MAX_DEPTH = 16;
 /**
- * The limit on runs that wait in one node's lanes (queues of short runs). A worker acknowledges a run only when the
+ * The limit on runs that wait in one node's lanes (queues of short runs). A node acknowledges a run only when the
  * run's turn comes, so this limit stays well below the dispatcher's limit on unacknowledged runs.
  */
 const MAX_WAITING_PER_NODE = 48;
@@ -111,7 +111,7 @@ export class Pipeline {
   }
 
   /**
-   * Yields the queued runs that join a lane (a worker's queue of short runs). Call it after planning, and `hold` each
+   * Yields the queued runs that join a lane (a node's queue of short runs). Call it after planning, and `hold` each
    * run before taking the next.
    */
   *fill(queue: Queue<Run>): Generator<{ readonly run: Run; readonly placement: WayPlacement }, void> {
@@ -156,7 +156,7 @@ export class Pipeline {
     return best?.placement ?? null;
   }
 
-  /** Counts a run in its lane (a worker's queue of short runs). Returns false if the placement has no lane. */
+  /** Counts a run in its lane (a node's queue of short runs). Returns false if the placement has no lane. */
   hold(spec: Demand, { lane: id, node, domain, ways }: WayPlacement, isCommitted: boolean): boolean {
     if (id === undefined) return false;
     const nowMs = this.#deps.clock.monotonicMs();
@@ -205,7 +205,7 @@ export class Pipeline {
   }
 
   /**
-   * Returns how many runs like the given run may share a lane (a worker's queue of short runs on one reservation).
+   * Returns how many runs like the given run may share a lane (a node's queue of short runs on one reservation).
    * Runs with deadlines, preferences or speculation get no lane, because those options assume that a placed run starts
    * at once.
    */

@@ -1,6 +1,6 @@
 /**
- * Periodically compares the attempts that workers hold with the run table. It requeues attempts that a worker lacks,
- * cancels attempts that a worker should not have, and sends attempts that an earlier master never dispatched. Every
+ * Periodically compares the attempts that nodes hold with the run table. It requeues attempts that a node lacks,
+ * cancels attempts that a node should not have, and sends attempts that an earlier master never dispatched. Every
  * step is fenced, so acting on a stale response is harmless.
  */
 
@@ -28,7 +28,7 @@ export interface ReconcilerDependencies {
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly dispatcher: Dispatcher;
   readonly call: Mesh['call'];
-  /** This master's term. Workers reject requests from earlier terms. */
+  /** This master's term. Nodes reject requests from earlier terms. */
   readonly term: () => number;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -197,7 +197,7 @@ export class Reconciler {
   }
 }
 
-/** A worker's list of the attempts that it holds. */
+/** A node's list of the attempts that it holds. */
 type Held = Extract<ControlResponse, { type: 'held' }>;
 
 function keyOf(run: Run): string {

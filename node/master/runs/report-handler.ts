@@ -1,4 +1,4 @@
-/** Commits workers' reports of their attempts, and acknowledges a report only once it is durable. */
+/** Commits nodes' reports of their attempts, and acknowledges a report only once it is durable. */
 
 import type { WritableBlobStore } from '../../../protocols/blob/index.ts';
 import type {
@@ -55,10 +55,10 @@ interface StoredBlobs {
 }
 
 /**
- * A worker is trusted only about its own current attempt. A report is validated before its output is stored, and again
+ * A node is trusted only about its own current attempt. A report is validated before its output is stored, and again
  * before it is proposed, because stale blobs stay on disk for an hour and proposals stay in the log. For the same
- * reason, only one report per run is handled at a time, and a worker that keeps reporting different outputs for one
- * attempt is refused. A correct worker repeats the same report.
+ * reason, only one report per run is handled at a time, and a node that keeps reporting different outputs for one
+ * attempt is refused. A correct node repeats the same report.
  */
 export class ReportHandler {
   readonly #deps: ReportHandlerDependencies;

@@ -8,7 +8,7 @@ export interface ProcessState {
   readonly phase: 'loading' | 'serving' | 'retired' | 'killed' | 'ended';
   /** The time from the creation of the process until the handler was loaded. Null until then. */
   readonly startupMs: number | null;
-  /** Why the worker killed the process. */
+  /** Why the node killed the process. */
   readonly fault: Fault | null;
   readonly launchFailure: LaunchFailure | null;
   /** How the process ended. Null if it has not ended, or if the outcome is unknown. */

@@ -1,4 +1,4 @@
-/** The worker's interface for running programs. `process-executor.ts` implements it, and unit tests use a fake. */
+/** The node's interface for running programs. `process-executor.ts` implements it, and unit tests use a fake. */
 
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { UidLease } from '../isolation/types.ts';

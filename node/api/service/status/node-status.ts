@@ -17,9 +17,9 @@ import type { MachineReading } from '../../../base/os/machine.ts';
 import type { Mesh } from '../../../cluster/mesh/types.ts';
 import { OWN_ARCHITECTURE } from '../../../code/images/start.ts';
 import type { Topology } from '../../../llc/types.ts';
+import type { AttemptService } from '../../../worker/attempt-service.ts';
 import type { Interpreters } from '../../../worker/interpreters.ts';
 import type { ProfilerSet } from '../../../worker/profilers/profiler-set.ts';
-import type { Worker } from '../../../worker/worker.ts';
 import { type ClusterViewDependencies, viewCluster } from '../cluster-view.ts';
 import type { MasterLifecycle } from '../master-lifecycle.ts';
 import type { ModelSync } from '../sync/model-sync.ts';
@@ -38,7 +38,7 @@ export interface NodeStatusReporterDependencies extends ClusterViewDependencies 
   readonly blobStoreSetting?: () => string | null;
   readonly mesh: Pick<Mesh, 'id' | 'addresses' | 'peers' | 'duplicatePeers'>;
   readonly topology: Topology;
-  readonly worker: Pick<Worker, 'capacity' | 'held'>;
+  readonly attempts: Pick<AttemptService, 'capacity' | 'held'>;
   readonly profilers: Pick<ProfilerSet, 'names'>;
   readonly interpreters: Pick<Interpreters, 'missing'>;
   readonly functions: { readonly offers: InterpreterOffers };
@@ -78,7 +78,7 @@ export class NodeStatusReporter {
   }
 
   capacity(): Omit<CapacityNotice, 'sequence'> {
-    const { mesh, topology, worker, profilers, host, enforcement, readMachine, takesRuns, healthWarnings } =
+    const { mesh, topology, attempts, profilers, host, enforcement, readMachine, takesRuns, healthWarnings } =
       this.#deps;
     const { version: modelVersion } = host.info();
     const { name, version, labels, memoryLimit } = this.#options;
@@ -103,7 +103,7 @@ export class NodeStatusReporter {
       cpuModel: topology.cpuModel,
       enforcement: enforcement(),
       ...readMachine(),
-      ...worker.capacity(),
+      ...attempts.capacity(),
       profilers: profilers.names(),
       modelVersion,
       takesRuns: takesRuns(),
@@ -129,14 +129,14 @@ export class NodeStatusReporter {
   }
 
   inspection(): Inspection {
-    const { mesh, worker, stateStore, host, modelSync, lastDigest, rest, executor } = this.#deps;
+    const { mesh, attempts, stateStore, host, modelSync, lastDigest, rest, executor } = this.#deps;
     const { name, version } = this.#options;
     return {
       node: { id: mesh.id, name, version, mesh: mesh.addresses(), rest: rest.url },
       cluster: viewCluster(this.#deps),
       peers: mesh.peers(),
       capacity: this.capacity(),
-      held: worker.held(),
+      held: attempts.held(),
       ...(executor.limitStatus && { limits: executor.limitStatus }),
       digest: lastDigest(),
       model: { ...host.info(), current: stateStore.models.current, trouble: modelSync.healthWarning },

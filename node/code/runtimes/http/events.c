@@ -8,7 +8,7 @@
 #include <sys/uio.h>
 
 /*
- * How long to wait for the server to exit after it breaks a connection. The worker then reports the exit, which is
+ * How long to wait for the server to exit after it breaks a connection. The node then reports the exit, which is
  * more informative than the broken connection.
  */
 #define EXIT_SECONDS 0.1

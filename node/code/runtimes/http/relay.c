@@ -20,7 +20,7 @@
 /* One of the two sockets of a relayed connection, with the bytes that were read from it. */
 struct end {
   int fd;
-  bool is_worker, has_ended, is_unwritable;
+  bool is_caller, has_ended, is_unwritable;
   /* Whether a read may find something, and whether the peer's end of the stream has arrived. */
   bool is_readable, is_closing;
   /* Whether EPOLLOUT is requested. A Unix socket would otherwise report it each time that its peer reads. */
@@ -73,7 +73,7 @@ static void pump(struct end *from) {
     else if (!is_empty) from->sent += count;
     else if (count > 0) from->sent = 0, from->filled = count;
     else from->has_ended = true, shutdown(to->fd, SHUT_WR);
-    if (to->is_unwritable && to->is_worker) return;
+    if (to->is_unwritable && to->is_caller) return;
   }
   await_room(to, false);
 }
@@ -89,28 +89,28 @@ static void close_connection(struct end *end, struct epoll_event *pending, int c
   count_exchange(-1);
 }
 
-static struct end *watch(int fd, bool is_worker) {
+static struct end *watch(int fd, bool is_caller) {
   struct end *end = malloc(sizeof *end);
   struct epoll_event wanted = {.events = READ_EVENTS, .data.ptr = end};
   if (end == NULL || epoll_ctl(poller, EPOLL_CTL_ADD, fd, &wanted) != 0) die("relay a connection");
   // Do not initialize the buffer: unwritten pages take no memory, which keeps a quiet connection cheap.
   end->fd = fd;
-  end->is_worker = is_worker;
+  end->is_caller = is_caller;
   end->has_ended = end->is_unwritable = end->is_readable = end->is_closing = end->awaits_room = false;
   end->sent = end->filled = 0;
   return end;
 }
 
 static void accept_connection(void) {
-  int worker = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+  int caller = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
   // Without free descriptors, the connection waits in the backlog.
-  if (worker < 0) return (void)usleep(1000);
+  if (caller < 0) return (void)usleep(1000);
   int server = connect_to_server(SOCK_NONBLOCK);
   if (server < 0) {
     retire();
-    return (void)close(worker);
+    return (void)close(caller);
   }
-  struct end *near = watch(worker, true), *far = watch(server, false);
+  struct end *near = watch(caller, true), *far = watch(server, false);
   near->other = far;
   far->other = near;
   count_exchange(1);
@@ -122,9 +122,9 @@ static bool handle(struct end *end, uint32_t events) {
   if (events & EPOLLIN || end->is_closing) end->is_readable = true;
   pump(end);
   pump(end->other);
-  struct end *worker = end->is_worker ? end : end->other;
-  bool has_worker_left = worker->is_unwritable || (end == worker && (events & EPOLLHUP) && !end->other->has_ended);
-  return has_worker_left || (end->has_ended && end->other->has_ended);
+  struct end *caller = end->is_caller ? end : end->other;
+  bool has_caller_left = caller->is_unwritable || (end == caller && (events & EPOLLHUP) && !end->other->has_ended);
+  return has_caller_left || (end->has_ended && end->other->has_ended);
 }
 
 void *run_relay(void *unused) {

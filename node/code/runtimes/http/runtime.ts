@@ -1,4 +1,4 @@
-/** The runtime for web servers. A bridge process starts the server and connects the worker to the server's port. */
+/** The runtime for web servers. A bridge process starts the server and connects the node to the server's port. */
 
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';

@@ -1,7 +1,7 @@
 /*
- * The bridge between a web server and the worker. The bridge starts the server and posts the event of each call frame
- * (../protocol.ts) to it. It also relays the worker's own connections from a Unix socket to the server's port, which
- * is usually in a private network namespace. The bridge runs as the function's user, so the worker does not trust it.
+ * The bridge between a web server and the node. The bridge starts the server and posts the event of each call frame
+ * (../protocol.ts) to it. It also relays the node's own connections from a Unix socket to the server's port, which
+ * is usually in a private network namespace. The bridge runs as the function's user, so the node does not trust it.
  */
 #include "../provided/bridge.h"
 
@@ -14,13 +14,13 @@ bool has_served(void);
 bool has_server_exited(void);
 /* Whether the server's process has begun to exit, and has not yet been reaped. */
 bool is_server_exiting(void);
-/* Tells the worker to send no more calls. */
+/* Tells the node to send no more calls. */
 void retire(void);
 _Noreturn void fail_to_start(const char *type, const char *message);
 /* Ends the server and then the bridge. */
 void stop_server(bool has_failed);
 
-/* port.c. `declared` is the function's own port and `assigned` the worker's choice, or 0. Returns the value for PORT. */
+/* port.c. `declared` is the function's own port and `assigned` the node's choice, or 0. Returns the value for PORT. */
 int choose_port(bool is_shared, int declared, int assigned);
 /* Returns when the server accepts connections. */
 void await_server(void);

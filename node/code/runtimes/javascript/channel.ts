@@ -76,7 +76,7 @@ export class Channel {
     if (this.#streams.has(id)) this.send(id, kind, body);
   }
 
-  /** Keeps the event loop alive until the worker next acknowledges or cancels the stream. */
+  /** Keeps the event loop alive until the node next acknowledges or cancels the stream. */
   awaitSignal(id: string): void {
     if (!this.#streams.has(id)) return;
     this.#blocked.add(id);

@@ -1,6 +1,6 @@
 /*
- * The bridge between a Lambda `bootstrap` and the worker. It serves the Runtime API on loopback and speaks the frame
- * protocol of ../protocol.ts. It runs inside the sandbox as the function's user, so the worker does not trust it.
+ * The bridge between a Lambda `bootstrap` and the node. It serves the Runtime API on loopback and speaks the frame
+ * protocol of ../protocol.ts. It runs inside the sandbox as the function's user, so the node does not trust it.
  * https://docs.aws.amazon.com/lambda/latest/dg/runtimes-api.html
  */
 #define _GNU_SOURCE

@@ -1,6 +1,6 @@
 /*
  * The calls in progress and the bootstrap process. A runtime may exit after it reports an error, as Go's does after a
- * panic. The worker may have sent the next call by then, so the bridge starts the bootstrap again for that call.
+ * panic. The node may have sent the next call by then, so the bridge starts the bootstrap again for that call.
  */
 #include "bridge.h"
 

@@ -1,4 +1,4 @@
-/* Code shared with the web server bridge (../http/): the channel to the worker, threads and fatal errors. */
+/* Code shared with the web server bridge (../http/): the channel to the node, threads and fatal errors. */
 #include "bridge.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* Encodes the bodies of response frames. The worker validates values again, and parses error documents. */
+/* Encodes the bodies of response frames. The node validates values again, and parses error documents. */
 #include "bridge.h"
 
 /* Chosen so that a document fits in a 256 KiB exception frame even if escaping turns every byte into six. */

@@ -87,7 +87,7 @@ export class PendingPlacements {
 const changeOf = ({ assignment, isNew }: Pending): number => Number(isNew) - Number(assignment !== null);
 
 /**
- * Whether the run is placed in a lane (a worker's queue of short runs that share one reservation). Such a run needs no
+ * Whether the run is placed in a lane (a node's queue of short runs that share one reservation). Such a run needs no
  * reservation of its own.
  */
 const isInLane = ({ spec, assignment }: Pending): boolean => (assignment?.lane ?? spec.id) !== spec.id;

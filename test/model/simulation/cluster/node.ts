@@ -23,7 +23,7 @@ import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced
 import type { Topology } from '../../../../node/llc/types.ts';
 import { createLocalStarts } from '../../../../node/master/budgets/local-starts.ts';
 import { Master, type MasterOptions } from '../../../../node/master/master.ts';
-import { Worker } from '../../../../node/worker/worker.ts';
+import { AttemptService } from '../../../../node/worker/attempt-service.ts';
 import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
 import type { ControlRequest, ControlResponse } from '../../../../protocols/schema/messages.ts';
@@ -92,7 +92,7 @@ export class WholeNode implements Listener {
   readonly invocations: Invocations;
   readonly #world: World;
   readonly #store: MemoryLogStore;
-  readonly #worker: Worker;
+  readonly #worker: AttemptService;
   readonly #masterLifecycle: MasterLifecycle;
   readonly #control: RpcRouter;
   readonly #startedAtMs: number;
@@ -183,7 +183,7 @@ export class WholeNode implements Listener {
     this.handlers = new SimulatedHandlers(clock, random, world.onCallStart);
     const executor = Object.assign(new FakeExecutor(), { launchResident: this.handlers.launch });
     executor.launch = this.programs.launch;
-    this.#worker = new Worker(
+    this.#worker = new AttemptService(
       {},
       {
         clock,
@@ -223,7 +223,7 @@ export class WholeNode implements Listener {
     this.#control = new RpcRouter({
       ...common,
       master: () => this.master,
-      worker: this.#worker,
+      attempts: this.#worker,
       invocations: this.invocations,
       keys: { keep: async () => refused, handleRequest: () => refused },
       log: { level: 'silent' },

@@ -36,7 +36,7 @@ async function workerOf(bench: WorkerBench) {
         return () => listeners.delete(listener);
       },
     },
-    worker: bench.worker,
+    attempts: bench.worker,
     keys: { keep: ok, handleRequest: () => ({ type: 'ok' }) },
     log: { level: 'silent' },
     onDuplicateReport: () => {},

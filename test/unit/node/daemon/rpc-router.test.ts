@@ -36,7 +36,7 @@ function setUp(
         return () => listeners.delete(listener);
       },
     },
-    worker: {
+    attempts: {
       dispatch: async ({ term }) => {
         done.push(`dispatch of term ${term}`);
         return succeed(undefined);

@@ -38,7 +38,7 @@ function setUp(runs: number) {
           return succeed({ leader: to, term: 2 });
         },
       },
-      worker: {
+      attempts: {
         leave: () => did.push('takes nothing new'),
         held: () => held,
         idle: () => idle.promise,

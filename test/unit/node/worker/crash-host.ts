@@ -3,9 +3,9 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemClock, systemRandom } from '../../../../node/base/os/adapters.ts';
 import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced.ts';
+import { AttemptService } from '../../../../node/worker/attempt-service.ts';
 import { ProcessExecutor } from '../../../../node/worker/exec/process-executor.ts';
 import { PLAIN } from '../../../../node/worker/isolation/types.ts';
-import { Worker } from '../../../../node/worker/worker.ts';
 import { fail } from '../../../../protocols/schema/outcome.ts';
 import { dispatchOf } from '../../../support/builders/entities.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
@@ -20,7 +20,7 @@ const topology = {
   cpuModel: '',
 } as const;
 const ports = { clock: systemClock, random: systemRandom, logger: silentLogger };
-const worker = new Worker(
+const worker = new AttemptService(
   {},
   {
     ...ports,

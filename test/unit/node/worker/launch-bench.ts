@@ -14,12 +14,12 @@ import type { Partitions } from '../../../../node/llc/partitions/types.ts';
 import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced.ts';
 import { discoverTopology } from '../../../../node/llc/topology.ts';
 import type { LlcDomain } from '../../../../node/llc/types.ts';
+import { AttemptService } from '../../../../node/worker/attempt-service.ts';
 import { ProcessExecutor } from '../../../../node/worker/exec/process-executor.ts';
 import { type IsolationOptions, PLAIN } from '../../../../node/worker/isolation/types.ts';
 import { LauncherClient } from '../../../../node/worker/launcher/launcher-client.ts';
 import type { Instrument } from '../../../../node/worker/process/instrument.ts';
 import { type DiskLimits, DiskWatch } from '../../../../node/worker/quota/disk-watch.ts';
-import { Worker } from '../../../../node/worker/worker.ts';
 import type { FunctionServices } from '../../../../node/worker/workspace/step.ts';
 import type { AttemptReport, Dispatch, StartedNotice } from '../../../../protocols/schema/attempt.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
@@ -49,7 +49,7 @@ export interface LaunchBenchOptions {
 export class LaunchBench implements AsyncDisposable {
   readonly directory: string;
   readonly domain: LlcDomain;
-  readonly worker: Worker;
+  readonly worker: AttemptService;
   readonly sites: SiteSet;
   readonly executor: ProcessExecutor;
   readonly native = LAUNCHER_PATH === null ? null : new LauncherClient(LAUNCHER_PATH, silentLogger);
@@ -78,7 +78,7 @@ export class LaunchBench implements AsyncDisposable {
       native: this.native,
       ...(functions && { functions }),
     });
-    this.worker = new Worker(workerOptions, {
+    this.worker = new AttemptService(workerOptions, {
       ...ports,
       topology,
       partitions: partitions ?? new UnenforcedPartitions({ reason: 'test' }, { topology }),

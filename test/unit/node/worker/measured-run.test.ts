@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced.ts';
+import { AttemptService } from '../../../../node/worker/attempt-service.ts';
 import type { Instrument } from '../../../../node/worker/process/instrument.ts';
-import { Worker } from '../../../../node/worker/worker.ts';
 import type { AttemptReport } from '../../../../protocols/schema/attempt.ts';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Measurement } from '../../../../protocols/schema/run.ts';
@@ -60,7 +60,7 @@ async function measuredRun(
       return 'accepted' as const;
     },
   };
-  await using worker = new Worker({}, dependencies);
+  await using worker = new AttemptService({}, dependencies);
   await worker.start();
   await worker.dispatch(dispatchOf({ ways: 1, measure: MEASURE }));
   await settled();

@@ -3,8 +3,8 @@
 import { SiteSet } from '../../../../node/calls/host/site-set.ts';
 import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced.ts';
 import type { Topology } from '../../../../node/llc/types.ts';
+import { AttemptService } from '../../../../node/worker/attempt-service.ts';
 import type { Delivery } from '../../../../node/worker/outbox.ts';
-import { Worker } from '../../../../node/worker/worker.ts';
 import type { AttemptReport, Dispatch, StartedNotice } from '../../../../protocols/schema/attempt.ts';
 import { fail } from '../../../../protocols/schema/outcome.ts';
 import { dispatchOf } from '../../../support/builders/entities.ts';
@@ -32,7 +32,7 @@ export class WorkerBench implements AsyncDisposable {
   taskFile: () => Promise<string | null> = async () => '/shelf/file';
   readEvent: (blob: { sha256: string }) => Promise<string | null> = async () => null;
   readonly partitions = new UnenforcedPartitions({ reason: 'no CAT here' }, { topology: TOPOLOGY });
-  readonly worker = new Worker(
+  readonly worker = new AttemptService(
     { outputLimitBytes: 100 },
     {
       clock: this.clock,

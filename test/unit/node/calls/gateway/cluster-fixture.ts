@@ -63,7 +63,7 @@ export function gatewayCluster(task: Task, { ids = [NODE_A, NODE_B], level = SUP
     sample: () => null,
     openPipes(terms, { session }) {
       const { process } =
-        world.launched.find((each) => each.process.runId === terms.process) ?? assert.fail();
+        world.launched.find((each) => each.process.runId === `resident${terms.process}`) ?? assert.fail();
       process.reader = session;
       const close = () => {
         process.reader = null;

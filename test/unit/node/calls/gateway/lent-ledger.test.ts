@@ -311,7 +311,7 @@ test("a loan passes the gateway's reports to its site, and tells the gateway of 
   member.current = { ...cache, ways: 2 };
   assert.deepEqual(loan.terms, {
     pipes: [],
-    process: dispatchOf().runId,
+    process: 'p',
     timeLimitMs: 5,
     idleMs: 1000,
     cache,

@@ -18,7 +18,7 @@ import type { Topology } from '../llc/types.ts';
 import { Allocation } from './allocation.ts';
 import { Attempt, type DispatchRefusal } from './attempt.ts';
 import { ensureValid } from './attempt-report.ts';
-import { describeCapacity, type WorkerCapacity } from './capacity.ts';
+import { describeCapacity, type WayCapacity } from './capacity.ts';
 import { CoRunnerTracker } from './co-runners.ts';
 import { Fences, isNewer } from './fences.ts';
 import { ProcessPool } from './handlers/process-pool.ts';
@@ -29,18 +29,18 @@ import type { Instrument } from './process/instrument.ts';
 import { usesBundle } from './process/launch.ts';
 import { attemptWorkload, type ProcessSettings } from './workload.ts';
 
-export interface WorkerOptions {
+export interface AttemptServiceOptions {
   /** How many bytes of each output stream of a run are captured. @default 1048576 */
   readonly outputLimitBytes?: number;
 }
 
-export interface WorkerDependencies {
+export interface AttemptServiceDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   readonly topology: Topology;
   readonly executor: Executor;
-  /** Allocates cache ways. The worker starts and stops it. */
+  /** Allocates cache ways. The node starts and stops it. */
   readonly partitions: Partitions;
   /** Finds the profiler for a profiling run. A failure says why it is unavailable on this node. */
   readonly instrument: (measure: Measure) => Outcome<Instrument, string>;
@@ -62,7 +62,7 @@ export interface WorkerDependencies {
 }
 
 /** What durable runs share with other work on the node. */
-interface SharedResources extends Pick<WorkerDependencies, 'clock' | 'topology' | 'partitions'> {
+interface SharedResources extends Pick<AttemptServiceDependencies, 'clock' | 'topology' | 'partitions'> {
   readonly pool: ProcessPool;
   readonly coRunners: CoRunnerTracker;
 }
@@ -78,9 +78,9 @@ const DEFAULT_OUTPUT_LIMIT_BYTES = 1024 * 1024;
 const STOPPING = 'this node is stopping';
 const LANE_BUSY = { code: 'LANE_BUSY', message: 'an earlier run was still using its CPU' } as const;
 
-export class Worker implements AsyncDisposable {
+export class AttemptService implements AsyncDisposable {
   readonly #outputLimitBytes: number;
-  readonly #deps: WorkerDependencies;
+  readonly #deps: AttemptServiceDependencies;
   readonly #outbox: Outbox;
   readonly #fences = new Fences(MAX_FENCES);
   readonly #lanes: Lanes;
@@ -90,11 +90,11 @@ export class Worker implements AsyncDisposable {
   readonly #attempts = new Set<Attempt>();
   /** The attempts that were killed because this node is leaving. */
   #handedBack: readonly HeldAttempt[] = [];
-  /** While `leaving`, the worker finishes its attempts and accepts no new ones. */
+  /** While `leaving`, the node finishes its attempts and accepts no new ones. */
   #state: 'new' | 'running' | 'leaving' | 'stopping' = 'new';
   #stopped: Promise<void> | null = null;
 
-  constructor(options: WorkerOptions, dependencies: WorkerDependencies) {
+  constructor(options: AttemptServiceOptions, dependencies: AttemptServiceDependencies) {
     this.#outputLimitBytes = options.outputLimitBytes ?? DEFAULT_OUTPUT_LIMIT_BYTES;
     this.#deps = dependencies;
     this.#lanes = new Lanes(dependencies.clock);
@@ -108,7 +108,7 @@ export class Worker implements AsyncDisposable {
     return this.#pool.healthWarning;
   }
 
-  /** Adds a user of the worker's resources, which then starts and stops with it. Call this before `start`. */
+  /** Adds a user of the node's resources, which then starts and stops with it. Call this before `start`. */
   attach<T extends Attachment>(create: (resources: SharedResources) => T): T {
     const attachment = create({ ...this.#deps, pool: this.#pool, coRunners: this.#coRunners });
     this.#attachments.push(attachment);
@@ -139,7 +139,7 @@ export class Worker implements AsyncDisposable {
     if (this.#state === 'running') this.#state = 'leaving';
   }
 
-  /** Resolves when the worker has no attempts. */
+  /** Resolves when the node has no attempts. */
   async idle(): Promise<void> {
     while (this.#attempts.size > 0) await Promise.all([...this.#attempts].map((attempt) => attempt.gone));
   }
@@ -222,7 +222,7 @@ export class Worker implements AsyncDisposable {
     return [...this.#handedBack, ...active];
   }
 
-  /** Returns the output captured so far from byte `offset` on, or null if the worker does not have the attempt. */
+  /** Returns the output captured so far from byte `offset` on, or null if the node does not have the attempt. */
   output(
     runId: string,
     attempt: number,
@@ -232,7 +232,7 @@ export class Worker implements AsyncDisposable {
     return this.#find(runId, attempt)?.output(stream, offset) ?? null;
   }
 
-  capacity(): WorkerCapacity {
+  capacity(): WayCapacity {
     return describeCapacity(this.#deps.topology, this.#deps.partitions);
   }
 

@@ -1,4 +1,4 @@
-/** Builds and starts the worker, with its cache partitions and profilers. */
+/** Builds and starts what executes programs: the attempts of runs, the sites of calls, cache partitions and profilers. */
 
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -12,10 +12,10 @@ import { type ChosenPartitions, choosePartitions, partitionFiles } from '../llc/
 import { discoverTopology } from '../llc/topology.ts';
 import { TRAFFIC_ROUND_MS, TrafficLimit } from '../llc/traffic-limit.ts';
 import { COMMON_INTERPRETERS } from '../master/inputs/submission.ts';
+import { AttemptService } from '../worker/attempt-service.ts';
 import { Interpreters } from '../worker/interpreters.ts';
 import { CachegrindProfiler } from '../worker/profilers/cachegrind.ts';
 import { ProfilerSet, resctrlProfiler, wallclockProfiler } from '../worker/profilers/profiler-set.ts';
-import { Worker } from '../worker/worker.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { NodeConfig } from './config/config.ts';
 import type { Context, StartOptions } from './context.ts';
@@ -25,9 +25,9 @@ import { GracefulShutdown } from './shutdown.ts';
 import type { StorageParts } from './storage.ts';
 import type { SyncParts } from './sync.ts';
 
-export type WorkerParts = Awaited<ReturnType<typeof openWorker>>;
+export type ExecutionParts = Awaited<ReturnType<typeof openExecution>>;
 
-export async function openWorker(
+export async function openExecution(
   context: Context,
   parts: StorageParts & ClusterParts & SyncParts,
   announce: () => void,
@@ -57,8 +57,8 @@ export async function openWorker(
   );
   if (llc.kind === 'resctrl' || llc.kind === 'emulated')
     stack.defer(clock.every(TRAFFIC_ROUND_MS, () => traffic.review()));
-  const worker = stack.use(
-    new Worker(
+  const attempts = stack.use(
+    new AttemptService(
       { outputLimitBytes: config.outputLimitBytes },
       {
         ...ports,
@@ -81,14 +81,14 @@ export async function openWorker(
       },
     ),
   );
-  const sites = worker.attach(
+  const sites = attempts.attach(
     (resources) => new SiteSet({ ...resources, isSaturated: (domain) => traffic.isSaturated(domain) }),
   );
 
   stateStore.onApplied((command, { ok }) => {
     if (!ok || command.type !== 'task-delete') return;
     executor.forgetTask(command.taskId);
-    worker.forgetTask(command.taskId);
+    attempts.forgetTask(command.taskId);
   });
 
   const enforcement = (): NodeEnforcement => enforcementOf(llc);
@@ -98,22 +98,22 @@ export async function openWorker(
   );
   const shutdown = new GracefulShutdown(config, {
     ...common,
-    worker,
+    attempts,
     announce,
     deliverGivenBack: (attempt) => deliverGivenBack(attempt, common),
     logger: log('worker'),
   });
-  health.add(() => worker.healthWarning);
+  health.add(() => attempts.healthWarning);
   health.addFirst(() => shutdown.healthWarning);
-  return { worker, sites, topology, profilers, interpreters, enforcement, shutdown };
+  return { attempts, sites, topology, profilers, interpreters, enforcement, shutdown };
 }
 
-export async function startWorker(context: Context, parts: StorageParts & WorkerParts): Promise<void> {
+export async function startExecution(context: Context, parts: StorageParts & ExecutionParts): Promise<void> {
   const { config, stack, log } = context;
   const { reserve, executor, functions } = parts;
-  const { worker, profilers, interpreters } = parts;
+  const { attempts, profilers, interpreters } = parts;
 
-  await worker.start();
+  await attempts.start();
   await stack.use(functions).start(executor.openRoot, executor.root ?? undefined);
   // The work directory may be on a different file system than the data directory.
   if (executor.root !== null) reserve.include(executor.root);
