@@ -21,7 +21,6 @@ import {
   aSiteDomain,
   UnlaunchedProcess,
 } from '../../../../support/builders/calls-host.ts';
-import { dispatchOf } from '../../../../support/builders/entities.ts';
 import { aLaunch, anInstance } from '../../../../support/builders/workloads.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { FakeResident } from '../../../../support/fake-resident.ts';
