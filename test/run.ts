@@ -30,15 +30,14 @@ function bypassPythonShim(): void {
 /** Generates the file that a test process starts with. At its exit, the process writes its CPU time to FILE.cpu. */
 function entryOf(name: string, files: readonly string[], scratch: string): string {
   const entry = join(scratch, `${name.replaceAll('/', '.')}.mjs`);
-  const load = (path: string): string => `(await import(${JSON.stringify(import.meta.resolve(path))}))`;
+  const load = (url: string): string => `(await import(${JSON.stringify(url)}))`;
+  const meter = load(import.meta.resolve('./cpu-times.ts'));
+  const loader = load(import.meta.resolve('./support/test-module.ts'));
   const words = JSON.stringify([name, files.map((file) => join(ROOT, file))]);
   const tests = files.includes(name)
-    ? load(`../${name}`)
-    : `${load('./support/test-module.ts')}.testModule(...${words})`;
-  writeFileSync(
-    entry,
-    `${load('./cpu-times.ts')}.writeCpuTimeAtExit(${JSON.stringify(`${entry}.cpu`)});\n${tests};\n`,
-  );
+    ? load(import.meta.resolve(`../${name}`))
+    : `${loader}.testModule(...${words})`;
+  writeFileSync(entry, `${meter}.writeCpuTimeAtExit(${JSON.stringify(`${entry}.cpu`)});\n${tests};\n`);
   return entry;
 }
 
