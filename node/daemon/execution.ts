@@ -1,4 +1,4 @@
-/** Builds and starts what executes programs: the attempts of runs, the sites of calls, cache partitions and profilers. */
+/** Builds and starts what executes programs: attempts of runs, sites of calls, cache partitions and profilers. */
 
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';

@@ -125,7 +125,7 @@ export const processTypeOf = ({ job }: Pick<Workload, 'job'>): string | undefine
 /** Whether the job resolves or installs dependencies. Such a build gets none of the function's variables or secrets. */
 export const installsDependencies = (job: Job): boolean => job.kind === 'build' && job.step.stage !== 'build';
 
-/** A deployment gains dependencies for more platforms, stored image layers and a recorded revision, but stays the same. */
+/** Drops what a version gains later without changing: builds for more platforms, stored layers, its revision. */
 const withoutAdditions = ({ deployment, ...rest }: ProcessSettings): object => ({
   ...rest,
   ...deployment,

@@ -1,6 +1,6 @@
 /**
- * The interface between the REST server and the daemon. Each part is implemented by one file of ../service/backend/, and
- * the whole by a fake in tests. The methods of `LocalBackend` and `Principals` are called on any node. The others
+ * The interface between the REST server and the daemon. Each part is implemented by one file of ../service/backend/,
+ * and the whole by a fake in tests. The methods of `LocalBackend` and `Principals` are called on any node. The others
  * normally run on the master.
  */
 

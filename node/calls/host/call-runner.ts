@@ -62,7 +62,7 @@ export class CallRunner {
     if (!isReachable(process, kind, holder?.gateway ?? null))
       return holder ? holder.passTo(process.pipeUser ?? null) : passTo(process.pipeUser as PipeUser, call);
     const lent = holder && accessTo(process, holder);
-    // The daemon keeps pipes that are inside a frame, or one of which the handler has closed.
+    // Pipes cannot be lent while a frame is partly read, or after the handler has closed one of them.
     if (holder && lent === null && kind === 'pipes') return holder.passTo(null);
     if (lent === null) {
       process.retire();
@@ -102,7 +102,7 @@ export class CallRunner {
     const endLog = processes.serverLogOf(process)?.begin();
     const { span: begun, leave } = domains.enterCall(domains.at(domain), process);
     const span = begun instanceof Promise ? await begun : begun;
-    // Cold starts are too rare and too slow to be left to chance.
+    // Always sample a cold start. Random sampling would miss most, and they weigh heavily in the mean.
     const isFirst = process.session.served === 0 && process.uses.call === 1;
     const weight = isFirst ? 1 : sampler.draw(workload.taskId);
     const terms = weight === null ? undefined : this.samplingTerms(process, workload, budget.concurrency);

@@ -231,7 +231,8 @@ export class FunctionSite {
     const { loaded } = this.#state.budget;
     const sinceMs = (idleMs: number): number =>
       this.#deps.clock.monotonicMs() - Math.max(MIN_IDLE_MS, idleMs);
-    // The last process may stay longer. It ends with the site's budget if its version is not current.
+    // The last process has a longer idle timeout. That of an old version stops earlier, when the site loses its
+    // budget.
     processes.expire(sinceMs(scaling.idleTimeoutMs), Math.max(1, loaded));
     processes.expire(sinceMs(lastIdleTimeoutMs(scaling)), loaded);
     // If a durable run took one of the processes that the site must keep loaded, take that process back once it is
@@ -268,7 +269,7 @@ export class FunctionSite {
     const domains = new SiteDomains(workload, listed, this.#deps);
     domains.mostWays = this.#state.budget.mostWays;
     const onChange = this.#onChange.bind(this);
-    // The call that showed the need goes first.
+    // Spread to the other domain only after the call that triggered this has been dispatched.
     const onSpread = (domain: SiteDomain): void =>
       queueMicrotask(() => scaler.spread(domain, this.#state.budget));
     const countQueued = (): number => this.#queue.length;
@@ -301,7 +302,7 @@ export class FunctionSite {
     const { running, budget } = this.#state;
     if (running === null) return;
     const { workload, processes, scaler } = running;
-    // An instance that a durable run has taken is still on, and comes back.
+    // Do not replace an always-on instance that a durable run has borrowed: it keeps running, and returns afterwards.
     this.#needsPreload ||=
       workload.policy.alwaysOn === true &&
       this.#deps.pool.find(workload, ({ owner }) => owner === null) === null;

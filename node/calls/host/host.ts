@@ -96,7 +96,7 @@ export class FunctionHost {
     const best = hosted && leastBusy(hosted);
     if (hosted === undefined || best === undefined) return NO_INSTANCE;
     const result = await best.call(call);
-    // A result with a load is that of a call that was passed on, and its error was logged where it ran.
+    // A result has a `load` only if the call was passed on. The process that executed it has already logged its error.
     if (result.type === 'error' && result.load === undefined)
       hosted.log(errorChunk(call.requestId, result.error));
     let capacity = 0;
@@ -237,7 +237,7 @@ export class FunctionHost {
     return {
       ...forCalls,
       onLog: (chunk) => log({ ...chunk, requestId: processType }),
-      // How a worker fares says nothing about where its function's calls should go.
+      // A worker's failures are not reported, because they must not move the function's calls off this node.
       onCondition: async () => false,
       workloadOf: (server) => workerWorkload(server, task, processType),
     };

@@ -186,7 +186,7 @@ export class ServerCall implements StreamProducer, ResponseListener {
   #complete(): void {
     const status = this.#response?.status ?? 0;
     if (this.#discardedBytes === null) this.#request.stream.end();
-    // An error counts without a client too, or impatient clients would hide a sick node.
+    // Count an error even if the client has left. Otherwise clients that give up early would hide a sick node.
     this.#finish(status >= 500 && !this.#isBrokenOff ? serverFailed(status) : null);
   }
 

@@ -81,7 +81,7 @@ export class SiteHealth {
     if (streak.failures === 0) streak.sinceMs = nowMs;
     streak.failures += failures;
     const rate = Math.max(LOWEST_RATE, usual.failures / (usual.calls + 1));
-    // Failures are often quicker than successes, which may still be in progress.
+    // Wait before judging: failures often end sooner than successes, so the first results overstate the failure rate.
     const hasLasted = nowMs - streak.sinceMs >= Math.max(MIN_STREAK_MS, usual.durationMs);
     if (!hasLasted || rate ** streak.failures > CHANCE) return;
     if (nowMs - streak.askedAtMs < REPORT_GAP_MS['calls-failed']) return;

@@ -130,7 +130,7 @@ export class SiteLoans {
         if (this.#deps.domains.sleepsOnWays) this.recallAll();
         const own = [...this.#open].filter((each) => each.process === process);
         for (const each of own) each.weigh(Math.min(1, calls / own.length));
-        // A cache class announces only changes for the worse, so improvements are found here.
+        // A cache class notifies only when it loses ways, so poll here for gains.
         for (const each of this.#open) each.reviewCache();
       },
     });

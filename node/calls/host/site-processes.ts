@@ -222,7 +222,7 @@ export class SiteProcesses implements Owner {
       );
     const { onLog, clock } = this.#deps;
     held.background ??= new CallLog(null, { onLog: held.serverLog?.write ?? onLog, clock });
-    // Without calls, the limits of a call apply to each second.
+    // An always-on process has no calls, so its per-call log limit is reset every second.
     if (process.workload.policy.alwaysOn && clock.monotonicMs() - held.limitedSinceMs >= 1000) {
       held.limitedSinceMs = clock.monotonicMs();
       held.background.resetLimits();

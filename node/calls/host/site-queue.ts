@@ -213,7 +213,7 @@ export class SiteQueue {
         : { ...BUSY, waitedFor: ready + this.executing === 0 ? 'start' : 'process' };
     this.#queue.refuse(({ sinceMs }) => {
       if (nowMs - sinceMs < MAX_WAIT_MS) return null;
-      // The call comes back as a new one, so its wait must count now.
+      // The router resends the call as a new one, so record its wait so far for the scaler now.
       this.#site.running?.scaler.noteWait(nowMs - Math.max(sinceMs, this.#readyAtMs));
       return result;
     });

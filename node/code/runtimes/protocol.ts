@@ -1,5 +1,6 @@
 /**
- * The node's end of the runtime protocol (docs/internals/runtime-protocol.md). A frame is a header line and LENGTH bytes:
+ * The node's end of the runtime protocol (docs/internals/runtime-protocol.md). A frame is a header line and
+ * LENGTH bytes:
  *
  *     to the runtime:    ID DEADLINE TRACEPARENT LENGTH [VARIABLES]
  *     from the runtime:  ID KIND LENGTH

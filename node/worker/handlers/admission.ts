@@ -188,6 +188,6 @@ export class Admission {
 
 function patienceMs({ mayWait, isFirst }: Applicant, { problem, progress }: Refusal): number {
   if (!mayWait) return problem === NO_USERS && progress === 'evicting' ? PATIENCE_MS : 0;
-  // Another node may be ending a process to free a user id, which this node cannot see.
+  // Another node on this machine may be stopping a process to free a user id. This node cannot observe that.
   return progress !== 'none' || (isFirst && problem === NO_USERS) ? PATIENCE_MS : 0;
 }

@@ -91,7 +91,7 @@ export class BorrowedRun {
       if (policy.lowPriority ? priority?.mayLower === false : priority?.isStuckLow) return false;
       return uses.run < limit && uses.call + uses['exclusive-run'] === 0;
     });
-    // The process outlives a run, so it is an instance.
+    // A new process is started as an instance, because it outlives this run. A benchmark's process does not.
     const own: Workload = job.kind === 'benchmark' ? workload : { ...workload, job: { kind: 'instance' } };
     this.#process = found ?? pool.start(own, placement);
     this.#placement = placement;

@@ -75,7 +75,8 @@ export class Shares<H extends Holder> {
     const own = claim.path;
     const isOther = ({ path }: H): boolean => tenantOf(path) !== tenantOf(own);
     const holdsMore = ({ path }: H): boolean => this.compare(path, own) > 0;
-    // Afterwards the holder still has as much as the claim's owner, so the two never take a process back and forth.
+    // After the eviction, its victim still has as much as the claimant. Otherwise the two would evict each other in
+    // turn.
     const hasSurplus = ({ path, size }: H): boolean => this.compare(path, own, -size, claim.size) >= 0;
     return (
       this.takeIdle((each) => isStale(each) || (isOther(each) && holdsMore(each))) ??

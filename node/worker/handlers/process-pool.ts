@@ -124,7 +124,7 @@ export class ProcessPool {
           if (!this.#used.has(family)) family.meter.expectWork();
           this.#used.add(family);
         },
-        // The meter describes the processes that take calls.
+        // Workers are not metered, because the meter's estimates decide how many instances serve calls.
         onReady: (ready) => {
           if (workload.job.kind !== 'worker') family.meter.add(ready, clock.monotonicMs());
         },

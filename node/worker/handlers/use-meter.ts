@@ -211,7 +211,7 @@ export class UseMeter {
     const sample = resident?.sample() ?? null;
     if (sample !== null)
       this.#memoryBytes = Math.max(sample.memoryBytes, Math.round((this.#memoryBytes ?? 0) * MEMORY_DECAY));
-    // A paused process waits for a CPU. Counted as waiting for I/O, the pause would start more processes.
+    // Count a pause as waiting for a CPU. If it counted as waiting for I/O, the scaler would start more processes.
     return sample && { ...sample, queuedMs: sample.queuedMs + (resident?.priority?.pausedMs ?? 0) };
   }
 }
