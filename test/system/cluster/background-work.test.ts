@@ -109,7 +109,8 @@ test('workers follow deploys, rollbacks and the loss of their node', async (t) =
     assert.equal(sink.seen.filter((url) => url.startsWith('/alive')).length, 14);
     assert.deepEqual((await user.json('function', 'list')).functions, []);
     assert.deepEqual((await user.json('schedule', 'list')).schedules, []);
-    assert.match(await user.ok('audit'), /DELETE \/functions\/:name +shop/);
+    const { entries } = await user.json('audit');
+    assert.partialDeepStrictEqual(entries, [{ action: 'DELETE /functions/:name', subject: 'shop' }]);
   });
 });
 
