@@ -4,8 +4,10 @@ import { test } from 'node:test';
 import type { Command } from 'commander';
 import { registerFunction } from '../../../cli/commands/function.ts';
 import { registerTask } from '../../../cli/commands/task.ts';
-import type { FunctionResources } from '../../../client/index.ts';
+import type { FunctionResources, FunctionSummary } from '../../../client/index.ts';
+import { presentTaskDetail } from '../../../node/api/rest/schemas/tasks.ts';
 import { deletionWarnings, ownedFacts } from '../../../node/api/ui/shared/resource-text.ts';
+import { aTask } from '../node/api/rest/fixtures.ts';
 import { runCommand } from './run-command.ts';
 
 const RESOURCES: FunctionResources = {
@@ -89,6 +91,25 @@ test('the list never truncates a URL, and names the nodes that are missing from 
   });
   assert.deepEqual(stdout.split('\n')[1]?.split(/ +/), ['shop', '8', 'server', 'healthy', '4', '0', url]);
   assert.match(stderr, /beta/);
+});
+
+test('show asks for the one function, and prints the command only of a plain program', async (t) => {
+  const task = presentTaskDetail(
+    { task: { ...aTask('t8'), command: './shop' }, profiles: [], drift: null },
+    () => null,
+  );
+  const show = (kind: FunctionSummary['kind']) => {
+    const shop = { task_id: 't8', version: 8, kind, health: 'idle', problems: [], calls: 0, errors: 0 };
+    return runCommand(t, registerFunction, 'function show shop', {
+      ...ANSWERS,
+      'GET /functions': [200, { functions: [shop], unreachable: [] }],
+      'GET /tasks/t8': [200, task],
+    });
+  };
+  const { requests, stdout } = await show('program');
+  assert.ok(requests.includes('GET /functions?name=shop'), requests.join());
+  assert.match(stdout, /^command +\.\/shop$/m);
+  assert.doesNotMatch((await show('server')).stdout, /^command/m);
 });
 
 test('task delete names the version that now serves, if the master reports it', async (t) => {

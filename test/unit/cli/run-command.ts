@@ -41,5 +41,10 @@ export async function runCommand(
   const { exitCode } = process;
   process.exitCode = before;
   const sent = node.seen.filter(({ request }) => !request.startsWith('GET'));
-  return { ...own.printed, exitCode, sent: sent.map(({ request, body }) => `${request} ${body}`.trim()) };
+  return {
+    ...own.printed,
+    exitCode,
+    requests: node.seen.map(({ request }) => request),
+    sent: sent.map(({ request, body }) => `${request} ${body}`.trim()),
+  };
 }

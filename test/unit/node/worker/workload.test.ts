@@ -5,6 +5,7 @@ import {
   attemptWorkload,
   installsDependencies,
   isInterchangeable,
+  type Workload,
 } from '../../../../node/worker/workload.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import { DEFAULT_SCALING } from '../../../../protocols/schema/function.ts';
@@ -68,4 +69,13 @@ test('a process is not reused if anything differs that was fixed at its start', 
     { deployment: { ...deployment, dependencies: { ...dependencies, lock: { ...BLOB, size: 2 } } } },
   ])
     assert.ok(!mayShare(changes), JSON.stringify(changes));
+});
+
+test('a worker is interchangeable only with a worker of its type, even if the settings are equal', () => {
+  const server = anInstance(BASE);
+  const worker = (processType: string): Workload => ({ ...server, job: { kind: 'worker', processType } });
+  assert.deepEqual(
+    [worker('mail'), worker('clock'), server].map((other) => isInterchangeable(worker('mail'), other)),
+    [true, false, false],
+  );
 });

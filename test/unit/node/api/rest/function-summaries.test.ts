@@ -120,3 +120,27 @@ test("a tenant's token sees and deletes only its own functions, and no RabbitMQ 
   assert.equal(await remove('shop', own), 403);
   assert.equal(await remove('shop', { ...admin, 'fsched-tenant': 'acme' }), 200);
 });
+
+test("the list asks the nodes about the caller's tenant, counts its calls, and names silent nodes", async () => {
+  const backend = new FakeBackend();
+  const shop = { tenant: 'acme', name: 'shop' };
+  backend.stateStore.tasks = [{ ...handlerTask('shop'), ...shop }];
+  backend.bound = 'acme';
+  const own = backend.addToken('own', 'read');
+  const { activity } = backend.invoker;
+  const overview = await activity.overview(null);
+  const stats = await activity.stats(TASK);
+  const guarantee = { enforced: 0, emulated: 0, missed: 0 };
+  const called = { ...shop, ...overview.total, taskId: null, guarantee, cache: [] };
+  const asked: (string | null)[] = [];
+  activity.overview = async (within) => {
+    asked.push(within);
+    return { ...overview, functions: [called], unreachable: ['beta'] };
+  };
+  activity.stats = async () => ({ ...stats, total: { ...stats.total, calls: 6 } });
+  await using rest = await startRest({}, backend);
+  const { functions, unreachable } = (await rest.call('GET', '/functions', undefined, own))
+    .json as FunctionList;
+  assert.deepEqual(asked, ['acme']);
+  assert.deepEqual([functions[0]?.calls, unreachable], [6, ['beta']]);
+});

@@ -4,6 +4,7 @@ import { deleteFunction, type ResourceOwners } from '../../../../../node/master/
 import { deleteTask } from '../../../../../node/master/functions/delete-task.ts';
 import { resourcesOf } from '../../../../../node/master/functions/function-resources.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
+import { isSuperseded } from '../../../../../protocols/schema/lambda.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { aliasOf, scheduleOf } from '../../../../support/builders/entities.ts';
 import { aRoute } from '../../../../support/builders/routes.ts';
@@ -125,7 +126,7 @@ function setUp() {
     ...stateStore.activeRuns().map(({ spec }) => spec.id),
   ];
   const remove = (name = 'shop') => deleteFunction({ ...SHOP, name }, stateStore, owners);
-  return { stateStore, log, state, left, remove };
+  return { stateStore, log, state, left, remove, deploy };
 }
 
 const OTHERS = 'task-1 shop-acme other sender bystander other acme foreign routes.test sort.test foreign';
@@ -151,6 +152,13 @@ test('the resources of a function exclude those of other tenants and of similar 
   );
 });
 
+test('a function does not list the domains and projects of its namesake in another tenant', () => {
+  const resources = resourcesOf(setUp().stateStore, { ...SHOP, tenant: 'acme' });
+  assert.ok(resources.ok);
+  assert.deepEqual(resources.value.domains, []);
+  assert.deepEqual(resources.value.namedBy, { routeSets: [], functions: [], projects: [] });
+});
+
 test('a deletion removes the callers first and the newest version last, and nothing else', async () => {
   const { stateStore, remove, left, log } = setUp();
   const before = resourcesOf(stateStore, SHOP);
@@ -159,6 +167,20 @@ test('a deletion removes the callers first and the newest version last, and noth
   assert.equal(left().join(' '), OTHERS);
   assert.equal(stateStore.routeSets.all().length, 2);
   assert.equal(codeOf(await remove()), 'NOT_FOUND');
+});
+
+test('a deletion keeps the superseded versions of other functions and tenants', async () => {
+  const { stateStore, remove, deploy } = setUp();
+  for (const [name, tenant] of [
+    ['shop', 'acme'],
+    ['sender', 'default'],
+  ] as const)
+    for (const suffix of ['superseded', 'latest'])
+      assert.equal(deploy(`${name}#${suffix}`, {}, { tenant, lambda: UNPUBLISHED }), 'OK');
+  const superseded = () => stateStore.tasks().flatMap((task) => (isSuperseded(task) ? task.id : []));
+  assert.deepEqual(superseded(), ['shop-0', 'shop-superseded', 'sender-superseded']);
+  assert.equal(codeOf(await remove()), 'OK');
+  assert.deepEqual(superseded(), ['shop-superseded', 'sender-superseded']);
 });
 
 test('after a failover at any step, the newest version still serves and a repetition finishes', async () => {
