@@ -5,7 +5,7 @@ import { printableJson, printableLines } from '../protocols/schema/text.ts';
 import { CliError, EXIT, messageOf } from './exit-codes.ts';
 import { ERROR_PREFIX, logsToJournal } from './journal.ts';
 import { note, noteLines } from './output.ts';
-import { makeProgram } from './program.ts';
+import { makeProgram, refuseLikelySlips } from './program.ts';
 
 /** The error format for --json. */
 const toJson = (error: unknown) => ({
@@ -39,7 +39,9 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
 try {
   // Without arguments, Commander prints the help as an error.
   const [, , first = '--help', ...rest] = process.argv;
-  await (await makeProgram(process.env, first, ...rest)).parseAsync();
+  const program = await makeProgram(process.env, first, ...rest);
+  refuseLikelySlips(program, [first, ...rest]);
+  await program.parseAsync();
 } catch (error) {
   process.exitCode = report(error);
 }

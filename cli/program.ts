@@ -147,6 +147,17 @@ function asksForBriefHelp([first, ...rest]: readonly string[]): boolean {
   return first === 'help' && rest.length === 0;
 }
 
+/** Commander would suggest `recover` for `remove`, and take a mistyped subcommand for an argument of `list`. */
+export function refuseLikelySlips(program: Command, [first = '', second = 'help']: readonly string[]): void {
+  if (['list', 'show', 'delete', 'remove'].includes(first))
+    program.error(`error: unknown command '${first}'; for functions, use "fsched function ${first}"`);
+  if (!['function', 'node'].includes(first) || second === 'help' || second.startsWith('-')) return;
+  const { commands = [] } = program.commands.find((each) => each.name() === first) ?? {};
+  if (commands.some((each) => each.name() === second || each.aliases().includes(second))) return;
+  const names = commands.map((each) => each.name()).join(', ');
+  program.error(`error: unknown command '${first} ${second}'; "fsched ${first}" has ${names}`);
+}
+
 /** Makes `delete` and `remove` work wherever one of them does. */
 function addSynonyms(command: Command): void {
   if (command.name() === 'delete') command.alias('remove');

@@ -145,7 +145,11 @@ async function deleteTask(wanted: string, flags: ApiFlags & { readonly force?: t
     ...(cancelled.length === 0 ? [] : [`runs cancelled: ${cancelled.length}`]),
     // An older master does not report what is left.
     ...(newest === null ? [`${name} has no other version`] : []),
-    ...(newest ? [`${name}@${newest} now serves; "fsched function delete" deletes all versions`] : []),
+    ...(newest
+      ? [
+          `${name}@${newest} ${newest < version ? 'now' : 'still'} serves; "fsched function delete" deletes all versions`,
+        ]
+      : []),
   ]);
 }
 

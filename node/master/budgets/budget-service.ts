@@ -165,7 +165,8 @@ export class BudgetService {
   async #replace(block: BudgetBlock, reason: string): Promise<boolean> {
     const { spec, assignment, state } = block;
     if (state === 'draining' || this.#ledger.isChanging(block)) return false;
-    this.#deps.logger.warn({ instance: spec.id, node: assignment.node, reason }, 'instance cannot start');
+    if (this.#deps.stateStore.task(spec.taskId) !== undefined)
+      this.#deps.logger.warn({ instance: spec.id, node: assignment.node, reason }, 'instance cannot start');
     this.#autoscaler.scalerOf(spec.taskId)?.budget.avoid(assignment.node, reason);
     return this.#ledger.update(block, { state: 'draining' });
   }

@@ -5,7 +5,7 @@ import { registerNode } from '../../../cli/commands/node.ts';
 import { expectedAt } from '../../../cli/completion/expected.ts';
 import { FUNCTION_OPTION_GROUPS } from '../../../cli/function-settings.ts';
 import { manualPages } from '../../../cli/manual.ts';
-import { makeProgram } from '../../../cli/program.ts';
+import { makeProgram, refuseLikelySlips } from '../../../cli/program.ts';
 import { runCommand } from './run-command.ts';
 
 const program = await makeProgram({});
@@ -84,4 +84,13 @@ test('a subcommand gets the flags that its parent has parsed', async (t) => {
     const { stdout } = await runCommand(t, registerNode, line, { 'GET /cluster': [200, { members }] });
     assert.deepEqual(JSON.parse(stdout), members[1]);
   }
+});
+
+test('a verb without its noun, and a mistyped subcommand, get the commands that exist', async (t) => {
+  t.mock.method(process.stderr, 'write', () => true);
+  const check = (line: string) => () => refuseLikelySlips(program, line.split(' '));
+  assert.throws(check('remove shop'), /"fsched function remove"/);
+  assert.throws(check('function rm shop'), /'function rm'.* list, show, delete/);
+  for (const line of ['function', 'function --json', 'function remove shop', 'node help', 'invoke list'])
+    assert.doesNotThrow(check(line));
 });
