@@ -14,12 +14,7 @@ import { describe, type TestContext, test } from 'node:test';
 import type { BundleSource } from '../../../../node/code/bundle/types.ts';
 import { commandStep } from '../../../../node/worker/workspace/command.ts';
 import { layersStep, withWritableFiles } from '../../../../node/worker/workspace/layers.ts';
-import type {
-  LaunchPlan,
-  RunContext,
-  StepFactory,
-  WorkspaceServices,
-} from '../../../../node/worker/workspace/step.ts';
+import type { LaunchPlan, StepFactory, WorkspaceServices } from '../../../../node/worker/workspace/step.ts';
 import { virtualEnvironmentStep } from '../../../../node/worker/workspace/virtual-environment.ts';
 import { scratch } from '../../../support/builders/directories.ts';
 import { aLaunch } from '../../../support/builders/workloads.ts';
@@ -62,8 +57,12 @@ async function prepare(
     {
       ...aLaunch({ fileName: 'main.py', ...order }),
       directory: at('run'),
+      cwd: at('run/work'),
       owner: null,
-    } as unknown as RunContext,
+      user: { user: { name: 'run', uid: 1, gid: 1 }, own: false, release: async () => {} },
+      kill: new AbortController().signal,
+      isWarm: false,
+    },
     {
       isolator: { lacks, memoryLimitBytes: () => 64 * 1024 ** 2 },
       functions: () => ({ runtimes: () => [python] }),
