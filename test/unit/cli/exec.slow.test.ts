@@ -15,13 +15,15 @@ const aRun = (state: string, more = {}) => ({
   ...more,
 });
 
-const exec = (t: TestContext, run: () => object, flags = '', answers = {}) =>
-  runCommand(t, registerExec, `exec f ${flags}-- ls -l`, {
+async function exec(t: TestContext, run: () => object, flags = '', answers = {}) {
+  const { exitCode, stdout, stderr, sent } = await runCommand(t, registerExec, `exec f ${flags}-- ls -l`, {
     'POST /functions/f/exec': [202, { run_id: 'r' }],
     'GET /runs/r': () => [200, run()],
     'GET /runs/r/output': [200, 'out\n'],
     ...answers,
   });
+  return { exitCode, stdout, stderr, sent };
+}
 
 test("exec exits with the command's status, and explains every other end", async (t) => {
   const own = { error: 'the program ended with exit status 9', result: { exit_status: 9 } };
