@@ -1,21 +1,27 @@
 /** Reads a project file of any format into a checked plan. Pure: other files come through `inputs.read`. */
+
+import { join } from 'node:path/posix';
 import { readJson } from '../../protocols/input/text.ts';
 import { explain, isValid } from '../../protocols/schema/check.ts';
 import { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import { RouteSet, routeSetProblem } from '../../protocols/schema/route-set.ts';
 import { isTooOld, parseRuntimeName, RuntimeName } from '../../protocols/schema/runtime-version.ts';
 import { DEFAULT_TENANT } from '../../protocols/schema/tenant.ts';
-import { withLayerHandler } from './aws/layer-handler.ts';
 import { asServer, detectWebAdapter } from './aws/web-adapter.ts';
 import { readNative } from './native.ts';
 import { withLayerBuilds, withRecipe } from './packaging/builds.ts';
 import { fieldOf, ProjectError } from './reading/document.ts';
 import { type PlannedFunction, type ProjectPlan, referenceTo } from './reading/plan.ts';
-import { treeOf } from './reading/project-tree.ts';
+import { type ProjectTree, treeOf } from './reading/project-tree.ts';
 import { type Finding, type Inputs, type Question, Reading } from './reading/reading.ts';
 import { parseYaml } from './reading/yaml.ts';
 import { readTemplate } from './sam/read.ts';
 import { readServerless } from './serverless/read.ts';
+
+const LAYER_MODULE = 'layer_handler';
+/** The versions of Python for which a layer may have a site-packages directory. */
+const PYTHONS = Array.from({ length: 13 }, (_, index) => `3.${index + 8}`);
+const IN_LAYER = ['.', 'python', ...PYTHONS.map((version) => `python/lib/python${version}/site-packages`)];
 
 export interface ProjectReading {
   /** The plan. While `questions` is not empty, the plan has placeholders and may be incomplete or null. */
@@ -117,4 +123,27 @@ function checkPlan({ name, functions, schedules, http }: ProjectPlan, reading: R
   const routeSet: unknown = { ...http, name, tenant: DEFAULT_TENANT, updatedAtMs: 0 };
   const problem = isValid(RouteSet, routeSet) ? routeSetProblem(http) : explain(RouteSet, routeSet);
   if (problem !== null) throw new ProjectError(problem);
+}
+
+/**
+ * On Lambda, the module of a Python handler may be in a layer, typically as a wrapper of the function's own code.
+ * Gives such a function a module that imports its handler, because a handler's file must be in the code.
+ */
+function withLayerHandler(planned: PlannedFunction, tree: ProjectTree): PlannedFunction {
+  const { code, config } = planned;
+  const [, module, name] = /^(\w+(?:[./]\w+)*)\.(\w+)$/.exec(config.handler ?? '') ?? [];
+  if (code.type !== 'path' || code.recipe !== undefined || module === undefined) return planned;
+  const isIn = (directory: string): boolean =>
+    ['.py', '/__init__.py'].some((end) => tree.has(join(directory, module.replaceAll('.', '/') + end)));
+  const isInLayer = code.layers.some(({ path }) => IN_LAYER.some((each) => isIn(join(path, each))));
+  if (!config.runtime?.startsWith('python') || !isInLayer || isIn(code.path)) return planned;
+  const generated = {
+    ...code.generated,
+    [`${LAYER_MODULE}.py`]: `from ${module.replaceAll('/', '.')} import ${name} as handler\n`,
+  };
+  return {
+    ...planned,
+    code: { ...code, generated },
+    config: { ...config, handler: `${LAYER_MODULE}.handler` },
+  };
 }

@@ -121,7 +121,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   streaming: {
     sources: [
       'node/calls/entries/lambda/response-streams.ts',
-      'node/calls/entries/urls/{client-stream,prelude}.ts',
+      'node/calls/entries/urls/client-stream.ts',
       'node/calls/host/handler-stream.ts',
       'node/code/runtimes/javascript/response-stream.ts',
       'protocols/stream/*.ts',
@@ -294,9 +294,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'cli/projects/packaging/*.ts',
       'cli/projects/reading/!(patterns).ts',
       'node/cluster/state/apply/projects.ts',
-      'node/cluster/state/{projects,table}.ts',
+      'node/cluster/state/table.ts',
       'node/master/projects/*.ts',
     ],
+    partly: { sources: ['node/cluster/state/registry.ts'], mentioning: /put\(project\)/ },
     moreTests: ['cli/projects/layers.slow', 'node/cluster/state/projects'],
   },
   layers: {
@@ -397,7 +398,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     moreTests: ['node/calls/gateway/{granted-calls,paced-pipes,ticket-routing,tickets}'],
   },
   classes: {
-    sources: ['node/llc/classes/!(mount-port|root-group).ts', 'node/llc/traffic-limit.ts'],
+    sources: ['node/llc/classes/!(root-group).ts', 'node/llc/traffic-limit.ts'],
     moreTests: ['node/llc/classes-property.slow'],
   },
   partitions: {

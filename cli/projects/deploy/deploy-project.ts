@@ -36,7 +36,6 @@ import {
 import { ProjectError } from '../reading/document.ts';
 import { defined, type PlannedFunction, type ProjectPlan } from '../reading/plan.ts';
 import type { Finding, Inputs, Question } from '../reading/reading.ts';
-import { deployedOf } from './deployed.ts';
 import { loadProject } from './load.ts';
 import {
   describeFindings,
@@ -47,9 +46,8 @@ import {
   warningsIn,
 } from './plan-view.ts';
 import { type AnswerFlags, answersOf, flagFor } from './questions.ts';
+import { deployedOf, dispensableParts, withSupportedSettings } from './reconcile.ts';
 import { removedTriggers } from './removed-triggers.ts';
-import { withSupportedSettings } from './supported-settings.ts';
-import { dispensableParts } from './unprivileged.ts';
 
 export interface ProjectFlags extends ApiFlags, AnswerFlags {
   readonly stage?: string;

@@ -1,11 +1,12 @@
 /** Reads a project from the disk, and asks for the values that it lacks. */
-import { readFileSync, realpathSync, statSync } from 'node:fs';
-import { basename, dirname, resolve } from 'node:path';
+import { type Dirent, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { orNull } from '../../../node/base/lib/or-null.ts';
 import { messageOf } from '../../exit-codes.ts';
 import type { ProjectFiles } from '../packaging/bundles.ts';
 import { type ProjectReading, readProject } from '../read-project.ts';
 import { ProjectError } from '../reading/document.ts';
-import { fileSearch } from '../reading/file-search.ts';
+import { selectedBy } from '../reading/patterns.ts';
 import { projectTree } from '../reading/project-tree.ts';
 import type { Inputs } from '../reading/reading.ts';
 import { YAML_LIMITS } from '../reading/yaml.ts';
@@ -63,4 +64,33 @@ function readFile(path: string, maxBytes: number = YAML_LIMITS.bytes): Uint8Arra
   } catch (cause) {
     throw new ProjectError(`cannot read ${path}: ${messageOf(cause)}`, { cause });
   }
+}
+
+/** Returns a test of whether a glob matches a file under a directory of `root`. It remembers what it has read. */
+function fileSearch(root: string): (directory: string, glob: string) => boolean {
+  const listings = new Map<string, readonly Dirent[]>();
+  const results = new Map<string, boolean>();
+  const search = (directory: string, glob: string): boolean => {
+    const selects = selectedBy([glob]);
+    const maxDepth = glob.includes('**') ? Infinity : glob.split('/').length;
+    /** @param entered the real paths of the directories above `parent`, to which a link may lead back */
+    const visit = (parent: string, entered: readonly string[]): boolean => {
+      const real = orNull(() => realpathSync.native(resolve(root, directory, parent)));
+      if (real === null || entered.includes(real) || entered.length >= maxDepth) return false;
+      const entries = listings.get(real) ?? orNull(() => readdirSync(real, { withFileTypes: true })) ?? [];
+      listings.set(real, entries);
+      return entries.some((entry) => {
+        const path = join(parent, entry.name);
+        const target = entry.isSymbolicLink() ? orNull(() => statSync(join(real, entry.name))) : entry;
+        return target?.isDirectory() ? selects(path, true) && visit(path, [...entered, real]) : selects(path);
+      });
+    };
+    return visit(/^(?:\.\.?\/)+/.exec(glob)?.[0] ?? '.', []);
+  };
+  return (directory, glob) => {
+    const key = JSON.stringify([directory, glob]);
+    const result = results.get(key) ?? search(directory, glob);
+    results.set(key, result);
+    return result;
+  };
 }

@@ -1,10 +1,12 @@
 /** The Serverless Framework's `${source:address, fallback}` variables, as version 3 defines them. */
+import intersects from 'semver/ranges/intersects.js';
+import validRange from 'semver/ranges/valid.js';
 import { parseJson, readText } from '../../../protocols/input/text.ts';
 import { type Data, fieldOf, isList, isScalar, joinText, ProjectError, textOf } from '../reading/document.ts';
-import type { Reading } from '../reading/reading.ts';
+import type { Inputs, Reading } from '../reading/reading.ts';
 import { parseYaml } from '../reading/yaml.ts';
 import { type Environment, environmentOfVersion3, environmentOfVersion4 } from './dotenv.ts';
-import { versionOf } from './version.ts';
+import { textAt } from './files.ts';
 
 /**
  * Matches the start of a Serverless variable. Text without a source prefix, such as ${AWS::Region} or ${Table},
@@ -219,4 +221,31 @@ function splitVariable(text: string, start: number): { readonly texts: string[];
     }
   }
   throw new ProjectError('a variable lacks its closing brace or quote');
+}
+
+/**
+ * Finds the major version of the Serverless Framework that a file is written for. Returns 3 for any earlier version
+ * too, and undefined if neither the file nor package.json rules one out.
+ */
+function versionOf(document: Data, inputs: Inputs): 3 | 4 | undefined {
+  const useDotenv = fieldOf(document, 'useDotenv');
+  const hasNewKeys =
+    ['stages', 'build', 'licenseKey', 'state'].some((key) => fieldOf(document, key) != null) ||
+    isList(useDotenv) ||
+    (typeof useDotenv === 'string' && !/^(?:\$\{.*\}|true|false)$/.test(useDotenv));
+  return majorOf(fieldOf(document, 'frameworkVersion')) ?? (hasNewKeys ? 4 : installedMajor(inputs));
+}
+
+function majorOf(written: Data): 3 | 4 | undefined {
+  const range = isScalar(written) ? validRange(textOf(written)) : null;
+  if (range === null) return undefined;
+  if (!intersects(range, '>=4.0.0')) return 3;
+  return intersects(range, '<4.0.0-0') ? undefined : 4;
+}
+
+function installedMajor(inputs: Inputs): 3 | 4 | undefined {
+  const json = parseJson(textAt(inputs, 'package.json') ?? '');
+  const declared = (key: string) =>
+    fieldOf(fieldOf(json.ok ? (json.value.value as Data) : null, key), 'serverless');
+  return majorOf(declared('devDependencies') ?? declared('dependencies'));
 }

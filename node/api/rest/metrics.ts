@@ -3,10 +3,8 @@
 import { type Counter, collectDefaultMetrics, type Gauge, Registry } from 'prom-client';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { GatewayPool } from '../../calls/gateway/gateway-pool.ts';
-
 import { asyncEventMetrics } from './async-event-metrics.ts';
 import type { RestBackend } from './backend.ts';
-import { blobMetrics } from './blob-metrics.ts';
 import { InvocationMetrics } from './invocation-metrics.ts';
 import { MASTER_ONLY, metricFactory, setOrRemove } from './metric-factory.ts';
 import { countRuns } from './run-metrics.ts';
@@ -209,5 +207,32 @@ function gatewayMetrics(registers: Registry[], gateways: Pick<GatewayPool, 'stat
     running.set(status.running);
     failures.inc(status.failures);
     for (const [path, count] of Object.entries(status.calls)) calls.inc({ path }, count);
+  };
+}
+
+/** The update reads all metrics of blob storage from the backend. */
+function blobMetrics(registers: Registry[], backend: RestBackend): () => void {
+  const { gauge, counter } = metricFactory(registers);
+  const local = gauge('blob_local_bytes', "Size of the stored files on this node's disk.");
+  const up = gauge('blob_store_up', '1 if this node reaches the S3 store, else 0. Absent without one.');
+  const remaining = gauge('blob_migration_remaining_bytes', 'Bytes that the master has yet to migrate.');
+  const evictions = counter('blob_evictions_total', "Files evicted from this node's cache.");
+  const operations = counter('blob_store_operations_total', 'Operations on the S3 store, after retries.', [
+    'operation',
+    'outcome',
+  ]);
+  const bytes = counter('blob_store_bytes_total', 'Bytes moved to and from the S3 store.', ['direction']);
+
+  return () => {
+    const { localBytes, isStoreUp, counters, ...statistics } = backend.blobStatistics();
+    const migration = backend.authority().kind === 'self' ? backend.blobStorage().migration : null;
+    setOrRemove(local, localBytes);
+    setOrRemove(up, isStoreUp === null ? null : Number(isStoreUp));
+    setOrRemove(remaining, migration && migration.bytes - migration.copiedBytes);
+    for (const each of [evictions, operations, bytes]) each.reset();
+    evictions.inc(statistics.evictions);
+    for (const [direction, count] of Object.entries(counters.bytes)) bytes.inc({ direction }, count);
+    for (const [operation, outcomes] of counters.operations)
+      for (const [outcome, count] of Object.entries(outcomes)) operations.inc({ operation, outcome }, count);
   };
 }

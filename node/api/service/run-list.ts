@@ -5,11 +5,11 @@ import type { Run } from '../../../protocols/schema/run.ts';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
 import { isWithin } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { numbered } from '../../cluster/state/task-versions.ts';
 import { countFailedIn, isFailedEventOf } from '../../cluster/store/history/failed-events.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import type { RunFilter } from '../rest/backend.ts';
 import { matchesFilter, type Page, pageOfRuns } from './run-page.ts';
-import { taskMatcher, textMatcher } from './run-search.ts';
 
 /** A text search has no index, so it reads only this many archive segments: the newest that pass the other filters. */
 const SEARCHED_SEGMENTS = 20;
@@ -77,4 +77,30 @@ function countMatches(segment: Segment, filter: RunFilter, hasTask: (id: string)
   return sumOf(segment.listed, ({ taskId, state, count }) =>
     hasTask(taskId) && (filter.state ?? state) === state ? count : 0,
   );
+}
+
+function taskMatcher(
+  { taskId, function: wanted }: RunFilter,
+  stateStore: StateStore,
+): (id: string) => boolean {
+  const versions = wanted && new Set(stateStore.versionsOf(wanted.name, wanted.tenant).map(({ id }) => id));
+  return (id) => (taskId ?? id) === id && (versions?.has(id) ?? true);
+}
+
+/**
+ * Returns a predicate for a search text. Every search word must be a prefix of the run's id or node id, or occur in
+ * the run's NAME@VERSION, node name or error.
+ */
+function textMatcher(search: string, stateStore: StateStore): (run: Run) => boolean {
+  const words = search.toLowerCase().match(/\S+/g);
+  if (words === null) return () => true;
+  const tasks = numbered(stateStore.tasks().filter(({ staged }) => !staged));
+  const labels = new Map(tasks.map(({ id, name, version }) => [id, `${name}@${version}`]));
+  return ({ spec, assignment, error }) => {
+    const node = assignment?.node ?? '';
+    const ids = [spec.id.toLowerCase(), node.toLowerCase()];
+    const label = labels.get(spec.taskId) ?? spec.functionName;
+    const text = [label, stateStore.member(node)?.name, error].join(' ').toLowerCase();
+    return words.every((word) => text.includes(word) || ids.some((id) => id.startsWith(word)));
+  };
 }

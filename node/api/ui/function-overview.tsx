@@ -4,7 +4,7 @@ import type { TaskDetail } from '../../../client/index.ts';
 import { functionKey } from '../../base/lib/function-reference.ts';
 import { isBad } from '../health/run-state.ts';
 import { type Health, healthOf } from '../health/verdict.ts';
-import { hasOnlyWorkers, workerGroups } from '../health/workers.ts';
+import { hasOnlyWorkers, type WorkerGroup, workerGroups } from '../health/workers.ts';
 import { AddressList } from './address-list.tsx';
 import { fsched } from './api.ts';
 import { CallCharts, CallFigures, MissingNodes, Rejections } from './call-stats.tsx';
@@ -20,8 +20,7 @@ import { QueueNotice } from './queue-notice.tsx';
 import { addressOf } from './route.ts';
 import { maySubmit, now } from './state.ts';
 import { POLL_MS, useApi } from './use-api.ts';
-import { ErrorText, Loading, Section } from './widgets.tsx';
-import { WorkerList } from './worker-list.tsx';
+import { ErrorText, Loading, Section, Table } from './widgets.tsx';
 
 interface OverviewProps {
   readonly task: TaskDetail;
@@ -129,4 +128,27 @@ const Verdict = ({
       </a>
     ))}
   </section>
+);
+
+interface WorkerListProps {
+  readonly groups: readonly WorkerGroup[];
+  readonly reference: string;
+  readonly takesCalls: boolean;
+}
+
+/** The process types of a function, with links to their logs. */
+const WorkerList = ({ groups, reference, takesCalls }: WorkerListProps) => (
+  <Section title="Workers">
+    {!takesCalls && <p class="soft">This function has only workers, so it takes no calls.</p>}
+    <Table
+      rows={groups}
+      keyOf={({ type }) => type}
+      empty="No process type has a scale."
+      columns={{
+        Type: ({ type }) => <a href={addressOf(...pathOfTab(reference, 'logs'), type)}>{type}</a>,
+        Command: ({ command }) => <code>{command}</code>,
+        Running: ({ running, scale }) => `${running} of ${scale}`,
+      }}
+    />
+  </Section>
 );

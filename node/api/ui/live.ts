@@ -6,7 +6,6 @@ import { batch } from '@preact/signals';
 import type { Event } from '../../../client/index.ts';
 import { backOff } from '../../base/lib/back-off.ts';
 import { ApiFailure, bodyOf, clusterNow, fsched, messageOf, useToken } from './api.ts';
-import { Refresher } from './refresher.ts';
 import { readEventPieces } from './shared/sse-reader.ts';
 import {
   caller,
@@ -33,6 +32,34 @@ const EARLIER_ENTRIES = 400;
 const MAX_EVENTS = 300;
 const MAX_RUNS = 400;
 const MAX_TASKS = 1_000;
+
+const MIN_REFRESH_MS = 1_000;
+
+/** Throttles a refresh: it runs immediately on the first request, and then at most once per second. */
+class Refresher {
+  readonly #refresh: () => Promise<void>;
+  readonly #onFailure: (error: unknown) => void;
+  #state: 'idle' | 'asking' | 'asked-again' = 'idle';
+
+  constructor(refresh: () => Promise<void>, onFailure: (error: unknown) => void) {
+    this.#refresh = refresh;
+    this.#onFailure = onFailure;
+  }
+
+  ask(): void {
+    if (this.#state === 'idle') void this.#begin();
+    else this.#state = 'asked-again';
+  }
+
+  async #begin(): Promise<void> {
+    this.#state = 'asking';
+    await this.#refresh().catch(this.#onFailure);
+    await new Promise((resolve) => setTimeout(resolve, MIN_REFRESH_MS));
+    const again = this.#state !== 'asking';
+    this.#state = 'idle';
+    if (again) this.ask();
+  }
+}
 
 const refreshers = {
   cluster: new Refresher(async () => {

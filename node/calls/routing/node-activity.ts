@@ -1,5 +1,6 @@
 /** Answers other members' requests about this node's calls and processes. `ClusterActivity` combines the answers. */
 
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { MAX_OVERVIEW_CLASSES, type NodeOverview } from '../../../protocols/schema/call-overview.ts';
 import {
   MAX_LISTED_PROCESSES,
@@ -13,9 +14,14 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import { keyOfFunction } from '../../cluster/state/task-versions.ts';
 import { incarnationOf } from '../../cluster/state/tenants.ts';
 import type { HostedProcesses } from '../host/host.ts';
+import type { HostedProcess } from '../host/types.ts';
 import type { CallHistory, CallStats } from './call-stats.ts';
-import { withUsage } from './instance-usage.ts';
 import type { RefusalLog } from './refusal-log.ts';
+
+/** Reading blocks the event loop, so only this many processes are read in one turn. */
+const READ_AT_ONCE = 4;
+/** The remaining processes are listed without their usage after this time, so that the response is not late. */
+const READ_WITHIN_MS = 500;
 
 export type ActivityRequest = Extract<
   ControlRequest,
@@ -118,4 +124,23 @@ function classesOf(processes: readonly ProcessReport[]): NodeOverview['classes']
     classes.set(key, { tenant, name, domain, ...cache, instances: (classes.get(key)?.instances ?? 0) + 1 });
   }
   return [...classes.values()];
+}
+
+/** Adds memory and CPU time to a list of this node's processes. They are read from the kernel only on request. */
+export async function withUsage(
+  reports: readonly ProcessReport[],
+  processes: readonly Pick<HostedProcess, 'id' | 'sample'>[],
+  clock: Pick<Clock, 'nowMs'>,
+): Promise<ProcessReport[]> {
+  const samplers = new Map(processes.map(({ id, sample }) => [id, sample]));
+  const untilMs = clock.nowMs() + READ_WITHIN_MS;
+  const measured: ProcessReport[] = [];
+  for (const report of reports) {
+    if (measured.length > 0 && measured.length % READ_AT_ONCE === 0) await nextTurn();
+    if (clock.nowMs() > untilMs) break;
+    const sample = samplers.get(report.id)?.();
+    const usage = sample && { memoryBytes: sample.memoryBytes, cpuSeconds: Math.round(sample.cpuMs) / 1000 };
+    measured.push({ ...report, ...usage });
+  }
+  return [...measured, ...reports.slice(measured.length)];
 }

@@ -3,6 +3,8 @@
  * once and after its parent, and no parent is a link. Symbolic links come last, so nothing is written through one.
  * Size limits apply to the extracted bytes, whatever the headers claim.
  */
+
+import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import {
@@ -17,7 +19,16 @@ import {
 import { pathProblem, resolveLinks } from './paths.ts';
 import { readTar } from './read-tar.ts';
 import { readZip } from './read-zip.ts';
-import { readSignature } from './signature.ts';
+
+const USTAR_OFFSET = 257;
+/** Signatures of unsupported formats, in hexadecimal. */
+const UNSUPPORTED = {
+  xz: 'fd377a585a00',
+  bzip2: '425a68',
+  zstd: '28b52ffd',
+  '7z': '377abcaf271c',
+  RAR: '526172211a07',
+};
 
 export interface FileEntry extends Pick<ArchiveMember, 'isExecutable' | 'mtime' | 'content'> {
   readonly kind: 'file';
@@ -131,4 +142,24 @@ class Tree {
       yield chunk;
     }
   }
+}
+
+/**
+ * Returns the format that the file's first bytes indicate, or null if there is no signature (a V7 tar, or a zip with a
+ * prefix). The extension is unreliable: browsers decompress downloads, and `tar -cf x.zip` writes a plain tar.
+ * @throws ArchiveError for an unsupported format
+ */
+async function readSignature(path: string): Promise<ArchiveFormat | 'gzip' | null> {
+  await using file = await open(path);
+  const { buffer } = await file.read(Buffer.alloc(USTAR_OFFSET + 5));
+  const start = buffer.toString('hex', 0, 6);
+  if (start.startsWith('1f8b')) return 'gzip';
+  if (start.startsWith('504b0304')) return 'zip';
+  if (buffer.toString('latin1', USTAR_OFFSET) === 'ustar') return 'tar';
+  for (const [name, signature] of Object.entries(UNSUPPORTED))
+    if (start.startsWith(signature))
+      throw new ArchiveError(
+        `the archive is in ${name} format, which is not supported: pack it as .tar.gz or .zip`,
+      );
+  return null;
 }

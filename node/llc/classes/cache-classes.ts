@@ -9,14 +9,14 @@ import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { isAbsent } from '../groups/survey.ts';
 import type { Topology } from '../types.ts';
 import { cacheOf } from './call-cache.ts';
+import type { ClassGroup } from './class-groups.ts';
 import { DomainCalls } from './domain-calls.ts';
 import { ClassMembership, type Home, type MemberHost } from './member.ts';
-import type { ClassMount, MountAccess } from './mount-port.ts';
 import { findStrays, groupOf, moveFamilies, moveInto, type PlacementParts } from './placement.ts';
-import { classOf, guaranteeKey } from './plan.ts';
+import { type BestEffortClass, classOf, guaranteeKey } from './plan.ts';
 import type { ClassMember, ClassRequest, GuaranteeRoom, Occupant } from './types.ts';
 import { unenforcedCache } from './unenforced.ts';
-import type { CallDemand, Functions } from './unowned-ways.ts';
+import type { CallDemand, Functions, LeasedWays, UnownedWays } from './unowned-ways.ts';
 
 export interface CacheClassesDependencies extends PlacementParts {
   readonly monitor: () => MountAccess;
@@ -244,4 +244,26 @@ export class CacheClasses implements Functions, MemberHost {
         await mount.unowned.classes.remove(group);
     await mount.rebalance(domain);
   }
+}
+
+/** What the cache classes ask of the resctrl mount. `Mount` and `MountMonitor` of the partitions implement it. */
+interface ClassMount {
+  readonly unowned: UnownedWays;
+  readonly leases: readonly LeasedWays[];
+  classGroup(which: BestEffortClass): Promise<ClassGroup | null>;
+  guaranteedGroup(
+    key: string,
+    calledKeys: (() => ReadonlySet<string | null>) | null,
+  ): Promise<ClassGroup | null>;
+  forget(pid: number): void;
+  rebalance(domain: number): Promise<void>;
+  refit(): Promise<void>;
+}
+
+interface MountAccess {
+  /** Null while resctrl is unavailable. */
+  readonly mount: ClassMount | null;
+  /** Runs `work` with exclusive access to the mount, or `otherwise` if that fails. */
+  alone(work: (mount: ClassMount) => Promise<void>): Promise<void>;
+  alone<T>(work: (mount: ClassMount) => Promise<T>, otherwise: (reason: string) => T): Promise<T>;
 }

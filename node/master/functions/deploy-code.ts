@@ -2,6 +2,7 @@
 
 import { LAYERS_DIRECTORY, type Runtime } from '../../../protocols/schema/function.ts';
 import { CONFIG_FILE, type FunctionConfig } from '../../../protocols/schema/function-config.ts';
+import type { FunctionSettings } from '../../../protocols/schema/function-settings.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { revisionHas } from '../../../protocols/schema/runtime-revision.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -18,9 +19,12 @@ import type { Code, Derived } from './deploy-types.ts';
 import { withDerivedServer } from './derive-config.ts';
 import { configure, type Inspection, inspectBundle, lacksStart, SOURCE_BYTES } from './inspect-bundle.ts';
 import { inspectSource } from './inspect-source.ts';
-import { payloadWarnings } from './payload-hint.ts';
 import { readConfigFile } from './read-config.ts';
 import { foreignWorkers, unusedBuilds, withAdvice } from './unused-builds.ts';
+
+const PAYLOAD_FORMAT_1 = /["']aws-serverless-express["']|\bhttpMethod\b/;
+const PAYLOAD_FORMAT_2 =
+  /\b(?:rawPath|routeKey|rawQueryString)\b|["']http["']\s*[\]),]\s*[[.{]|requestContext\??\.http\b/;
 
 export interface CodeDependencies {
   readonly bundles: Bundles;
@@ -170,4 +174,21 @@ export async function haveSameCode(
   }
   const [one = '', other = ''] = directories;
   return await haveSameFiles(one, other, CONFIG_FILE);
+}
+
+/**
+ * Returns a warning if the handler seems to expect API Gateway's REST events. With the default event format of a
+ * function URL, such handlers fail or see every path as "/".
+ * @param read returns the text of the handler's file
+ */
+export async function payloadWarnings(
+  settings: FunctionSettings | undefined,
+  read: () => Promise<string>,
+): Promise<readonly string[]> {
+  if (settings?.url === undefined || settings.urlPayload !== undefined) return [];
+  const source = await read();
+  if (!PAYLOAD_FORMAT_1.test(source) || PAYLOAD_FORMAT_2.test(source)) return [];
+  return [
+    "the handler seems to expect API Gateway's payload format 1.0, but its URL sends 2.0, as on Lambda; choose with --url-payload 1.0 or 2.0",
+  ];
 }

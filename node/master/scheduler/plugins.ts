@@ -10,13 +10,10 @@ import { enforcement, freeClosids, tenantWayLimit } from './filters/guarantees.t
 import { platform } from './filters/platform.ts';
 import { poisonRuns } from './filters/poison-runs.ts';
 import { alreadyTried, interpreter, startFailures } from './filters/runtime.ts';
-import { affinity } from './scores/affinity.ts';
 import { bandwidth } from './scores/bandwidth.ts';
-import { callLoad } from './scores/call-load.ts';
-import { idleCores } from './scores/idle-cores.ts';
+import { affinity, callLoad, idleCores, spread } from './scores/basic.ts';
 import { interference } from './scores/interference.ts';
 import { slowNodes } from './scores/slow-nodes.ts';
-import { spread } from './scores/spread.ts';
 import type { Filter, Score } from './types.ts';
 
 export const PLUGINS: readonly (Filter | Score)[] = [

@@ -22,7 +22,6 @@ import {
   terminateFrame,
   VERSION,
 } from './frames.ts';
-import { OutputBuffer } from './output-buffer.ts';
 
 /** The launcher's descriptor for the socket to the daemon. */
 const CHANNEL = 3;
@@ -277,5 +276,22 @@ export class LauncherClient implements AsyncDisposable {
     if (lost.length > 0)
       this.#logger.error({ programs: lost.length }, 'the launcher exited, which stopped its programs');
     for (const program of lost) program.onLauncherExit();
+  }
+}
+
+/** Collects the captured chunks of an output stream. */
+class OutputBuffer {
+  #chunks: Uint8Array[] = [];
+
+  append(bytes: Uint8Array): void {
+    this.#chunks.push(bytes);
+  }
+
+  /** Returns the bytes from `offset` on, as a view and not a copy. */
+  from(offset: number): Uint8Array {
+    const [first] = this.#chunks;
+    const whole = this.#chunks.length === 1 && first !== undefined ? first : Buffer.concat(this.#chunks);
+    this.#chunks = [whole];
+    return whole.subarray(Math.max(offset, 0));
   }
 }

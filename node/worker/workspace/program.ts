@@ -1,15 +1,18 @@
 /** The argument vector of a plain program: `COMMAND FILE INPUT_SIZE`, or `COMMAND ARGS`. */
+
+import { createReadStream } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { formatBytes } from '../../base/lib/format.ts';
 import { isInside } from '../../base/os/installation.ts';
+import { SHEBANG_BYTES, shebangOf, substitutesFor } from '../../code/runtimes/shebang.ts';
 import { resolveProgram, splitCommand } from '../command.ts';
 import { MOUNT_POINTS } from '../isolation/types.ts';
 import type { Argv } from '../process/driver.ts';
 import { invalidRun, type LaunchFailure, notStarted } from '../process/launch.ts';
 import { type WarmStart, warmWords } from '../warm/shims.ts';
 import { makeFile } from './directories.ts';
-import { findSubstitute } from './interpreter.ts';
 import { expose, findInterpreter } from './runtime.ts';
 import {
   type LaunchPlan,
@@ -132,4 +135,26 @@ async function findByPath(
   return notStarted(
     `the program "${name}" is not executable; run "chmod +x" on it and deploy again, and check that the node's data directory is not mounted noexec`,
   );
+}
+
+/**
+ * Finds a substitute if this node lacks the interpreter that a `#!` line names, such as a Python in the author's
+ * virtualenv. Returns null if there is none, or if the command did not come from the `#!` line: an explicit command is
+ * never changed.
+ */
+async function findSubstitute(
+  program: string,
+  plan: LaunchPlan,
+  { process, cwd }: RunContext,
+  { findProgram }: WorkspaceServices,
+): Promise<string | null> {
+  const script =
+    plan.file?.source ?? join(plan.access.bundles?.code ?? cwd, process.entry ?? process.fileName);
+  const head = await buffer(createReadStream(script, { end: SHEBANG_BYTES - 1 })).catch(() => null);
+  if (head === null || shebangOf(head) !== process.command) return null;
+  for (const name of substitutesFor(program)) {
+    const found = await findProgram(name);
+    if (found.ok) return found.value;
+  }
+  return null;
 }

@@ -1,16 +1,18 @@
 /** Runs every policy on the same mixes of functions, and compares the results. Pure. */
 import type { FunctionCurve } from '../../curves/types.ts';
-import { type Metrics, metricsOf } from './metrics.ts';
 import { FSCHED } from './policies/fsched.ts';
 import { KPART } from './policies/kpart.ts';
 import { LFOC } from './policies/lfoc.ts';
+import { UCP } from './policies/look-ahead.ts';
 import { improve, ORACLE } from './policies/oracle.ts';
 import { asAsked, EQUAL, SHARED } from './policies/simple.ts';
-import { UCP } from './policies/ucp.ts';
 import type { Cache, Policy, Tenant } from './policy.ts';
 import type { Scenario } from './scenarios.ts';
 import { type Division, slowdownsOf } from './shared-cache.ts';
 import { ASKING } from './tenants.ts';
+
+/** The rounding tolerance for comparing a slowdown with its limit. */
+const EPSILON = 1e-9;
 
 /** The curves that a policy gets: none, predictions for unseen functions and sizes, or the true ones. */
 export type Knowledge = 'nothing' | 'predicted' | 'truth';
@@ -147,4 +149,30 @@ function ratioOf(metrics: readonly Metrics[], reference: readonly Metrics[]): Ro
     metrics.reduce((sum, { stp }, i) => sum + (stp - value * (reference[i]?.stp ?? 0)) ** 2, 0) /
     Math.max(1, metrics.length - 1);
   return { value, spread: (1.96 * Math.sqrt(variance / metrics.length)) / mean };
+}
+
+interface Metrics {
+  /**
+   * System throughput, or weighted speed-up (Eyerman and Eeckhout, IEEE Micro 2008): each function's speed relative to
+   * running alone, averaged over the functions. 1 is best.
+   */
+  readonly stp: number;
+  /** Average normalized turnaround time, from the same paper: the mean slowdown. 1 is best. */
+  readonly antt: number;
+  /** The largest slowdown divided by the smallest (Mutlu and Moscibroda, MICRO 2007). 1 is best. */
+  readonly unfairness: number;
+  /** The share of functions that exceed their slowdown target. */
+  readonly broken: number;
+}
+
+/** Scores one mix of functions. `slowdowns` must not be empty, and each slowdown must be at least 1. */
+export function metricsOf(slowdowns: readonly number[], maxSlowdowns: readonly number[]): Metrics {
+  const mean = (measure: (slowdown: number, i: number) => number): number =>
+    slowdowns.reduce((sum, slowdown, i) => sum + measure(slowdown, i), 0) / slowdowns.length;
+  return {
+    stp: mean((slowdown) => 1 / slowdown),
+    antt: mean((slowdown) => slowdown),
+    unfairness: Math.max(...slowdowns) / Math.min(...slowdowns),
+    broken: mean((slowdown, i) => (slowdown > (maxSlowdowns[i] ?? 1) + EPSILON ? 1 : 0)),
+  };
 }

@@ -9,7 +9,7 @@ import type { CurveSet, FunctionCurve } from '../../../predictor/curves/types.ts
 import { shippedWeights } from '../../../predictor/model/shipped.ts';
 import { decodeWeights } from '../../../predictor/model/weights-file.ts';
 import type { CountedExecution } from '../../../predictor/research/dataset/counts-file.ts';
-import { interpolation } from '../../../predictor/research/eval/baselines/interpolation.ts';
+import { interpolation } from '../../../predictor/research/eval/baselines/simple.ts';
 import { onMachine } from '../../../predictor/research/eval/by-machine.ts';
 import { evaluate, ORACLE, type Report } from '../../../predictor/research/eval/evaluate.ts';
 import { learnedAt } from '../../../predictor/research/eval/learned.ts';

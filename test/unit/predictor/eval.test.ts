@@ -1,11 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { FunctionCurve } from '../../../predictor/curves/types.ts';
-import { bisection } from '../../../predictor/research/eval/baselines/bisection.ts';
-import { interpolation } from '../../../predictor/research/eval/baselines/interpolation.ts';
 import { nearestNeighbour } from '../../../predictor/research/eval/baselines/nearest-neighbour.ts';
 import { originalFit } from '../../../predictor/research/eval/baselines/original-fit.ts';
-import { scaledKnee } from '../../../predictor/research/eval/baselines/scaled-knee.ts';
+import { bisection, interpolation, scaledKnee } from '../../../predictor/research/eval/baselines/simple.ts';
 import { evaluate, ORACLE } from '../../../predictor/research/eval/evaluate.ts';
 import {
   ADAPTIVE,

@@ -2,15 +2,16 @@
  * Finds what a host name serves. If a route set has the name, its routes serve the requests. Otherwise the function or
  * alias with that name does. A custom domain serves the same as its target's host name.
  */
+
+import { hostLabelOf, referenceOf } from '../../../../protocols/schema/alias.ts';
 import { functionOfHost, hostPrefixOf } from '../../../../protocols/schema/function-url.ts';
+import { type LambdaResource, urlAccessOf } from '../../../../protocols/schema/lambda.ts';
 import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import { cookieDomainsAt, type OwnNames, reservedBy } from '../../../base/net/domain-names.ts';
 import type { FunctionHost, Host } from '../../../calls/entries/urls/host.ts';
-import type { ResolvedTask } from '../../../calls/routing/types.ts';
+import type { Invoker, ResolvedTask } from '../../../calls/routing/types.ts';
 import type { RestBackend } from '../backend.ts';
-import { resolveAliasHost } from './alias-url.ts';
-import { configuredHost, referenceOfResource } from './configured-url.ts';
 
 type Backend = Pick<RestBackend, 'invoker' | 'aliases' | 'routeSet' | 'configuredUrl' | 'domain'>;
 
@@ -88,3 +89,47 @@ async function findUrl(
 }
 
 const taskOf = (found: Answer<ResolvedTask>): ResolvedTask | null => (found.ok ? found.value : null);
+
+/** Resolves the alias behind the host label NAME--ALIAS. Returns null unless the alias has a URL. */
+export async function resolveAliasHost(
+  backend: Pick<RestBackend, 'aliases'> & { readonly invoker: Pick<Invoker, 'resolve'> },
+  { name: label, tenant }: QualifiedName,
+): Promise<ResolvedTask | null> {
+  // Try every split, because the function name and the alias name may themselves contain two dashes.
+  for (let at = label.indexOf('--'); at > 0; at = label.indexOf('--', at + 1)) {
+    const name = label.slice(0, at);
+    let found = await backend.invoker.resolve(`${name}@${label.slice(at + 2)}`, tenant);
+    if (!found.ok) {
+      // Host names are in lower case, but alias names may contain capitals.
+      const [only, other] = backend
+        .aliases({ name, tenant })
+        .filter(({ alias }) => hostLabelOf(alias) === label);
+      if (only && !other) found = await backend.invoker.resolve(referenceOf(only.alias), tenant);
+    }
+    if (found.ok && found.value.selection?.url !== undefined) return found.value;
+  }
+  return null;
+}
+
+const referenceOfResource = ({ functionName, alias }: LambdaResource): string =>
+  alias === null ? functionName : `${functionName}@${alias}`;
+
+/**
+ * Returns what a URL that was configured through Lambda's API serves, or null if the resource has no usable URL. Such
+ * URLs belong to a function or alias, and not to a version.
+ * @param task the version that the resource's function or alias resolves to
+ */
+export function configuredHost(resource: LambdaResource, task: ResolvedTask): Host | null {
+  const { tenant, alias, url } = resource;
+  const configured = urlAccessOf(resource);
+  if (url === null || configured === null) return null;
+  if (configured === 'denied') {
+    const message =
+      'this URL has no permission for public access; add one for lambda:InvokeFunctionUrl, or use AWS_IAM';
+    return { type: 'refused', cors: url.cors, failure: { code: 'FORBIDDEN', message } };
+  }
+  // A function that was deployed with "--url token" must not become public.
+  const access = alias === null && task.settings?.url === 'token' ? 'token' : configured;
+  const urlId = hostPrefixOf(url.label, tenant);
+  return { type: 'function', tenant, urlId, access, cors: url.cors, task };
+}

@@ -2,10 +2,13 @@
  * Serves the dashboard's static files. They contain no cluster data and need no token, because a browser cannot send a
  * token with the first request. The page itself asks the user for a token.
  */
+
+import { readdirSync, readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import type { FastifyReply } from 'fastify';
 import Type from 'typebox';
+import { orNull } from '../../../base/lib/or-null.ts';
 import { ApiError } from '../../../calls/http/errors.ts';
-import { readDashboard } from '../dashboard-files.ts';
 import type { App } from './context.ts';
 
 const INDEX = 'index.html';
@@ -93,4 +96,34 @@ export function dashboardRoutes(app: App): void {
     schema: hidden,
     handler: async (_request, reply) => reply.header('vary', 'accept').redirect('ui'),
   });
+}
+
+const isSource = import.meta.url.endsWith('.ts');
+const SHIPPED = fileURLToPath(new URL(isSource ? '../../../../dist/ui/' : './ui/', import.meta.url));
+
+const TYPES: Readonly<Record<string, string>> = {
+  html: 'text/html; charset=utf-8',
+  js: 'text/javascript; charset=utf-8',
+  css: 'text/css; charset=utf-8',
+  woff2: 'font/woff2',
+  svg: 'image/svg+xml',
+};
+
+interface DashboardFile {
+  readonly content: Buffer;
+  readonly type: string;
+}
+
+/**
+ * Returns the files that `cli/bin/build.mjs` built, by name, or none if the dashboard was not built. They are few and
+ * small, so they are kept in memory.
+ */
+function readDashboard(): ReadonlyMap<string, DashboardFile> {
+  const files = new Map<string, DashboardFile>();
+  for (const name of orNull(() => readdirSync(SHIPPED)) ?? []) {
+    const type = TYPES[name.slice(name.lastIndexOf('.') + 1)];
+    // Temporary files of a build in progress have another extension and are skipped.
+    if (type !== undefined) files.set(name, { content: readFileSync(SHIPPED + name), type });
+  }
+  return files;
 }

@@ -1,13 +1,13 @@
 /** Administration of the cluster: members, leadership and backups. */
 
+import type { LogLevel } from '../../../../protocols/schema/fields.ts';
 import type { Member } from '../../../../protocols/schema/member.ts';
-import type { Answer } from '../../../../protocols/schema/outcome.ts';
+import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { ClusterView } from '../../../../protocols/schema/views.ts';
-import type { ClusterBackend } from '../../rest/backend.ts';
+import type { NodeId } from '../../../cluster/consensus/types.ts';
+import type { BlobStorageView, ClusterBackend } from '../../rest/backend.ts';
 import { openBackup } from '../backup.ts';
-import { viewBlobStorage } from '../blob-storage-view.ts';
 import { viewCluster } from '../cluster-view.ts';
-import { setLogLevel } from '../log-level.ts';
 import type { BackendDependencies } from './dependencies.ts';
 import type { MasterAccess } from './master-access.ts';
 
@@ -37,4 +37,49 @@ export function clusterBackend(deps: BackendDependencies, access: MasterAccess):
     blobStorage: () => viewBlobStorage(deps),
     blobStatistics: deps.blobStatistics,
   };
+}
+
+/** Describes where the cluster stores its blobs, and each member's blob storage setting. */
+function viewBlobStorage({
+  stateStore,
+  statusCache,
+  consensus,
+  master,
+}: BackendDependencies): BlobStorageView {
+  const { voters } = consensus.status().configuration;
+  const blobs = master()?.blobs;
+  return {
+    storage: stateStore.blobStorage,
+    migration: blobs?.progress ?? null,
+    obstacle: blobs?.obstacle ?? null,
+    members: stateStore.members().map(({ id, name }) => ({
+      name,
+      voter: voters.includes(id),
+      setting: statusCache.get(id)?.notice.blobStore ?? null,
+    })),
+  };
+}
+
+/** Called on the master to change a member's log level until that member restarts. */
+async function setLogLevel(
+  id: NodeId,
+  level: LogLevel,
+  { stateStore, consensus, mesh }: BackendDependencies,
+): Promise<Answer<void>> {
+  const member = stateStore.member(id);
+  if (member === undefined)
+    return fail({ code: 'NOT_FOUND', message: `${id} is not a member; see /cluster/workers` });
+  const masterTerm = consensus.status().term;
+  const answer = await mesh.call(id, { type: 'log-level', level, masterTerm });
+  if (answer.ok && answer.value.type === 'ok') return succeed(undefined);
+  const why = !answer.ok
+    ? answer.error.message
+    : answer.value.type === 'refused'
+      ? answer.value.message
+      : 'it sent an unexpected response';
+  const advice = 'check that it is running and has this version';
+  return fail({
+    code: 'UNAVAILABLE',
+    message: `${member.name} did not change its log level: ${why}; ${advice}`,
+  });
 }

@@ -1,27 +1,27 @@
 /** The entry `POST /functions/NAME/invoke`: the body is the event, and the response is the return value. */
 
 import type { IncomingHttpHeaders } from 'node:http';
-import type { ExecutedCall } from '../../../../protocols/schema/invocation.ts';
+import { type ExecutedCall, MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
+import type { Steps } from '../../../base/lib/steps.ts';
 import { inTurns } from '../../../base/lib/turns.ts';
 import { identify, needsToken } from '../../http/auth.ts';
-import { type ApiError, unwrap } from '../../http/errors.ts';
+import { type ApiError, eventTooLarge, unwrap } from '../../http/errors.ts';
 import { type Exchange, sendBody } from '../../http/exchange.ts';
 import { preferredWaitMs } from '../../http/http-headers.ts';
-import { checkEncoding, checkJsonType } from '../../http/json-body.ts';
+import { checkEncoding, checkJsonType, readJsonBody } from '../../http/json-body.ts';
 import type { Principal } from '../../http/principal.ts';
 import { tenantAccessOf } from '../../http/tenancy.ts';
 import { refuseUnknownKeys } from '../../http/unknown-keys.ts';
 import { validated } from '../../http/validation.ts';
 import type { ResolvedTask } from '../../routing/types.ts';
 import { cacheHeader } from '../cache-header.ts';
-import type { Control } from '../control.ts';
-import { payerOf } from '../control.ts';
+import { type Control, payerOf } from '../control.ts';
 import type { CallInput, Entry } from '../serve.ts';
-import { EMPTY_EVENT, eventOf } from './event.ts';
 import { InvokeParams, InvokeQuery } from './schema.ts';
 
 export const INVOKE_ROUTE = '/functions/:name/invoke';
 export const JSON_TYPE = 'application/json; charset=utf-8';
+const EMPTY_EVENT = Buffer.from('{}');
 
 /** A parsed query that has not been validated. */
 export type Query = Readonly<Record<string, unknown>>;
@@ -113,4 +113,11 @@ export class InvokeEntry implements Entry {
 function wantsLogs(query: Query): boolean {
   refuseUnknownKeys(InvokeQuery, query);
   return validated(InvokeQuery, query, 'query').logs === true;
+}
+
+/** The body is the event, unless it must be converted from another encoding. @throws ApiError */
+export function* eventOf(body: Buffer): Steps<Buffer> {
+  const event = (yield* readJsonBody(body)) ?? EMPTY_EVENT;
+  if (event.length > MAX_EVENT_BYTES) throw eventTooLarge();
+  return event;
 }

@@ -8,11 +8,21 @@ import type {
   ResponseHead,
   StreamProducer,
 } from '../../../../protocols/schema/call-stream.ts';
+import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
+import { isJson } from '../../../code/runtimes/json-syntax.ts';
 import type { Exchange } from '../../http/exchange.ts';
 import { withCookieDomains } from './cookies.ts';
-import { PRELUDE_TYPE, PreludeReader } from './prelude.ts';
-import { frameStream, permittedHeaders } from './response.ts';
+import {
+  decodeStreamHead,
+  frameStream,
+  type HttpResponse,
+  MAX_HEADER_BYTES,
+  permittedHeaders,
+} from './response.ts';
+
+export const PRELUDE_TYPE = 'application/vnd.awslambda.http-integration-response';
+const DELIMITER = Buffer.alloc(8);
 
 export interface ClientStreamOptions {
   readonly request: RequestHead | null;
@@ -144,5 +154,30 @@ export class ClientStream implements CallStream {
     if (this.#state === 'ended' || this.#state === 'cancelled') return;
     this.#state = 'cancelled';
     this.#producer?.onCancel();
+  }
+}
+
+/**
+ * A handler's stream may begin with the status, headers and cookies as JSON, followed by eight zero bytes. That is
+ * what `awslambda.HttpResponseStream.from` writes. The bytes are untrusted.
+ */
+export class PreludeReader {
+  #bytes = Buffer.alloc(0);
+
+  /**
+   * Adds a chunk. Returns null until the prelude is complete, and then a response whose body is the bytes received
+   * after the prelude.
+   */
+  read(chunk: Uint8Array): Outcome<HttpResponse, string> | null {
+    const from = Math.max(0, this.#bytes.length - DELIMITER.length);
+    this.#bytes = Buffer.concat([this.#bytes, chunk]);
+    const end = this.#bytes.indexOf(DELIMITER, from);
+    if ((end < 0 ? this.#bytes.length - DELIMITER.length : end) > MAX_HEADER_BYTES)
+      return fail(`the stream must have its status and headers in the first ${MAX_HEADER_BYTES} bytes`);
+    if (end < 0) return null;
+    const json = this.#bytes.subarray(0, end);
+    if (!isJson(json)) return fail('the status and headers at the start of the stream are not JSON');
+    const head = decodeStreamHead(json.toString());
+    return head.ok ? succeed({ ...head.value, body: this.#bytes.subarray(end + DELIMITER.length) }) : head;
   }
 }

@@ -4,13 +4,14 @@ import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import type { Served } from '../../entries/control.ts';
 import type { CallReport } from '../../routing/gateway-calls.ts';
 import { CallGroups, REPORT_MS, reportPeriodMs } from '../call-groups.ts';
-import type { CallPath, GatewayReport } from '../messages.ts';
+import type { CallPath, GatewayReport, RequestGroup } from '../messages.ts';
 import type { Accounts } from './accounts.ts';
-import { RequestTally } from './request-tally.ts';
 
 /** Reports that show no demand for instances are not urgent. */
 export const QUIET_REPORT_MS = 500;
 const BUSY_SHARE = 0.1;
+/** Requests whose durations differ by less than about 9 % form one group. */
+const STEPS_PER_DOUBLING = 8;
 
 /** The calls of one function version that the daemon does not see. */
 export class CallTally {
@@ -109,5 +110,29 @@ export class Reports {
 
   #expect(): void {
     this.#cancel ??= this.#deps.clock.after(this.#periodMs, () => this.flush());
+  }
+}
+
+type Sums = { -readonly [Key in keyof RequestGroup]: RequestGroup[Key] };
+
+/** Sums a gateway's requests for the metrics, so that the daemon's work does not grow with the request rate. */
+export class RequestTally {
+  /** By status and duration. A number is a much cheaper key than a new string, and few groups share one. */
+  readonly #groups = new Map<number | string, Sums[]>();
+
+  add(method: string, { route, status, seconds, refusal }: Served): void {
+    const bucket = 1000 * Math.round(STEPS_PER_DOUBLING * Math.log2(seconds + 1e-6)) + status;
+    const key = refusal === undefined ? bucket : JSON.stringify([bucket, refusal]);
+    const alike = this.#groups.get(key) ?? [];
+    const group = alike.find((each) => each.route === route && each.method === method);
+    if (group !== undefined) group.seconds += (seconds - group.seconds) / ++group.count;
+    else if (alike.push({ method, route, status, seconds, count: 1, ...(refusal && { refusal }) }) === 1)
+      this.#groups.set(key, alike);
+  }
+
+  take(): RequestGroup[] {
+    const groups = [...this.#groups.values()].flat();
+    this.#groups.clear();
+    return groups;
   }
 }

@@ -1,4 +1,6 @@
 /** A RabbitMQ queue. The prefetch limit bounds what the node holds, and a failed message returns to the queue. */
+
+import { isUtf8 } from 'node:buffer';
 import type { Message as AmqpMessage } from 'amqplib';
 import type { Backlog, RabbitQueue } from '../../../../protocols/schema/event-source.ts';
 import { type BackOffRange, backOff } from '../../../base/lib/back-off.ts';
@@ -8,6 +10,7 @@ import { type Link, openLink } from '../../../base/net/amqp-link.ts';
 import { checkQueue } from '../../../base/net/amqp-queue-check.ts';
 import {
   type Batch,
+  contentOf,
   type Failure,
   jsonList,
   type Message,
@@ -15,12 +18,17 @@ import {
   type SourceContext,
 } from '../types.ts';
 import { untilRaised } from '../until-raised.ts';
-import { toMessage } from './records.ts';
 
 /** The broker delivers a requeued message again at once, so the consumer waits before it requeues one. */
 const RETRY: BackOffRange = { firstMs: 250, longestMs: 10_000 };
 const MAX_PREFETCH = 10_000;
 const IDLE_MS = 20_000;
+const PROPERTIES =
+  `contentType contentEncoding deliveryMode priority correlationId replyTo expiration messageId type userId
+  appId clusterId`.split(/\s+/);
+
+/** The format of Java's date in Lambda's event, such as `Jan 1, 1970, 12:33:41 AM`. */
+const DATE = new Intl.DateTimeFormat('en-US', { dateStyle: 'medium', timeStyle: 'medium', timeZone: 'UTC' });
 
 export async function connectRabbit(queue: RabbitQueue, context: SourceContext): Promise<Source> {
   const { AMQP_USERNAME: username = 'guest', AMQP_PASSWORD: password = 'guest' } = context.credentials;
@@ -142,3 +150,25 @@ export class RabbitSource implements Source {
     return 0;
   }
 }
+
+/** Turns AMQP messages into the records of Lambda's events for Amazon MQ. */
+export function toMessage({ content, fields, properties }: AmqpMessage): Message {
+  const { headers = {}, timestamp } = properties;
+  const time = new Date(1000 * timestamp);
+  const basicProperties = {
+    ...Object.fromEntries(PROPERTIES.map((name) => [name, Reflect.get(properties, name) ?? null])),
+    headers: Object.fromEntries(Object.entries(headers).map(([name, value]) => [name, headerOf(value)])),
+    timestamp: Number.isNaN(time.getTime()) ? null : DATE.format(time).replace(/\s/g, ' '),
+    bodySize: content.length,
+  };
+  const record = { basicProperties, redelivered: fields.redelivered };
+  return {
+    id: String(fields.deliveryTag),
+    orderKey: '',
+    json: JSON.stringify({ ...record, data: content.toString('base64') }),
+    fields: () => (isUtf8(content) ? { ...record, data: contentOf(String(content)) } : null),
+  };
+}
+
+const headerOf = (value: unknown): unknown =>
+  typeof value === 'string' || Buffer.isBuffer(value) ? { bytes: [...Buffer.from(value)] } : value;

@@ -1,8 +1,10 @@
 /** Imports the function's module and finds its handler. */
+
+import { statSync } from 'node:fs';
+import Module from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type HandlerFunction, type LoadedHandler, neverSettled } from './invoke.ts';
-import { resolveToCodeDirectory } from './mounted-code.ts';
 import { retyped, runtimeError } from './results.ts';
 import { locateSyntaxError } from './syntax.ts';
 
@@ -47,4 +49,26 @@ export async function loadHandler(): Promise<LoadedHandler> {
     'Runtime.HandlerNotFound',
     `${file} exports no function ${name}: export it, or deploy with --handler FILE:FUNCTION`,
   );
+}
+
+function isSameFile(first: string, second: string): boolean {
+  const [a, b] = [first, second].map((url) => statSync(new URL(url), { throwIfNoEntry: false }));
+  return a !== undefined && a.ino === b?.ino && a.dev === b.dev;
+}
+
+/**
+ * A sandbox also mounts the code's directories in the working directory, so each file has two paths. Node identifies a
+ * module by its real path, so `require(path.resolve('models/user'))` would load a second copy with separate state.
+ */
+function resolveToCodeDirectory(codeDirectory: string): void {
+  const workUrl = pathToFileURL(`${process.cwd()}/`).href;
+  const codeUrl = pathToFileURL(`${codeDirectory}/`).href;
+  Module.registerHooks?.({
+    resolve(specifier, context, next) {
+      const resolved = next(specifier, context);
+      if (!resolved.url.startsWith(workUrl)) return resolved;
+      const url = codeUrl + resolved.url.slice(workUrl.length);
+      return isSameFile(url, resolved.url) ? { ...resolved, url } : resolved;
+    },
+  });
 }

@@ -1,12 +1,11 @@
 /** Loads the handler once, and then serves calls until the end of input. */
 import { AsyncLocalStorage, executionAsyncResource } from 'node:async_hooks';
 import { type Channel, MAX_LOG_FRAME_BYTES, PROCESS_ID, type ReceivedCall } from './channel.ts';
-import { createCompletion, exitedEarly } from './completion.ts';
 import { type Completion, invoke, invokeStreaming, type LoadedHandler } from './invoke.ts';
 import { loadHandler, neverLoaded } from './load-handler.ts';
 import { CallRepeater } from './profile.ts';
 import { isStreaming, outletOf } from './response-stream.ts';
-import { encodeException, retyped } from './results.ts';
+import { encodeException, encodeValue, retyped, runtimeError } from './results.ts';
 
 interface ActiveCall {
   readonly received: ReceivedCall;
@@ -164,4 +163,34 @@ export class Server {
       return true;
     };
   }
+}
+
+const exitedEarly = (code: number): Error =>
+  runtimeError('Runtime.ExitError', `the function called process.exit(${code}) before the handler returned`);
+
+/** Turns the first result of a call into its response. */
+function createCompletion(
+  maxValueBytes: number,
+  respond: (kind: 'value' | 'exception', json: string) => void,
+): Completion {
+  let isSettled = false;
+  const settle = (kind: 'value' | 'exception', json: string): void => {
+    if (isSettled) return;
+    isSettled = true;
+    // Defer the response until Node has reported unhandled rejections, so that a rejection fails the call that caused
+    // it.
+    setImmediate(respond, kind, json);
+  };
+  const reject = (error: unknown): void => settle('exception', encodeException(error));
+  return {
+    reject,
+    resolve(value) {
+      try {
+        settle('value', encodeValue(value, maxValueBytes));
+      } catch (error) {
+        reject(error);
+      }
+    },
+    onIdle: () => reject(neverLoaded()),
+  };
 }

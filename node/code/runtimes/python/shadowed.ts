@@ -9,7 +9,6 @@ import { BuildInputs } from '../../manifests/inputs.ts';
 import { declaredNames, readPythonDeclaration } from '../../manifests/python/declaration.ts';
 import { normalizeName } from '../../manifests/python/specifiers.ts';
 import { importsOf } from './outline.ts';
-import { STANDARD_MODULES } from './standard-modules.ts';
 
 const MAX_FILES = 64;
 const MAX_FILE_BYTES = 128 * 1024;
@@ -77,3 +76,23 @@ export async function shadowWarnings(files: BundleFiles, handler: string): Promi
     })
     .slice(0, MAX_WARNINGS);
 }
+
+/**
+ * The public top-level modules of Python's standard library on Linux, without those that Python 3.13 no longer has.
+ */
+const STANDARD_MODULES: ReadonlySet<string> = new Set(
+  `abc argparse array ast asyncio atexit base64 bdb binascii bisect builtins bz2 cProfile calendar cmath cmd code
+  codecs codeop collections colorsys compileall concurrent configparser contextlib contextvars copy copyreg csv
+  ctypes curses dataclasses datetime dbm decimal difflib dis doctest email encodings ensurepip enum errno
+  faulthandler fcntl filecmp fileinput fnmatch fractions ftplib functools gc genericpath getopt getpass gettext
+  glob graphlib grp gzip hashlib heapq hmac html http imaplib importlib inspect io ipaddress itertools json
+  keyword linecache locale logging lzma mailbox marshal math mimetypes mmap modulefinder multiprocessing netrc
+  ntpath nturl2path numbers opcode operator optparse os pathlib pdb pickle pickletools pkgutil platform plistlib
+  poplib posix posixpath pprint profile pstats pty pwd py_compile pyclbr pydoc pydoc_data pyexpat queue quopri
+  random re readline reprlib resource rlcompleter runpy sched secrets select selectors shelve shlex shutil signal
+  site smtplib socket socketserver sqlite3 sre_compile sre_constants sre_parse ssl stat statistics string
+  stringprep struct subprocess symtable sys sysconfig syslog tabnanny tarfile tempfile termios textwrap threading
+  time timeit tkinter token tokenize tomllib trace traceback tracemalloc tty turtle types typing unicodedata
+  unittest urllib uuid venv warnings wave weakref webbrowser wsgiref xml xmlrpc zipapp zipfile zipimport zlib
+  zoneinfo`.split(/\s+/),
+);

@@ -1,3 +1,6 @@
+import type { Policy } from '../policy.ts';
+import { waitingAlone } from '../workload.ts';
+
 /**
  * UCP's lookahead algorithm (Qureshi and Patt, MICRO 2006). Each step gives a block of ways to the function that saves
  * most per way, considering blocks of every size. Pure.
@@ -24,3 +27,15 @@ export function lookAhead(costs: readonly (readonly number[])[], ways: number): 
   for (let i = 0; left > 0; i = (i + 1) % shares.length, left -= 1) shares[i] = (shares[i] ?? 0) + 1;
   return shares;
 }
+
+/**
+ * Utility-based cache partitioning (Qureshi and Patt, MICRO 2006), which minimizes the total misses per second. Each
+ * function gets its own class of service, even if the hardware has fewer.
+ */
+export const UCP: Policy = {
+  name: 'UCP',
+  divide: (tenants, { ways }) => {
+    const misses = tenants.map(({ workload }) => waitingAlone(workload).slice(1));
+    return lookAhead(misses, ways).map((share, member) => ({ members: [member], ways: share }));
+  },
+};

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { withSupportedSettings } from '../../../../cli/projects/deploy/supported-settings.ts';
+import { withSupportedSettings } from '../../../../cli/projects/deploy/reconcile.ts';
 import { planOf, read, serverless } from './read.ts';
 import { arn, lambda, ref, resource, samFunction, template } from './templates.ts';
 

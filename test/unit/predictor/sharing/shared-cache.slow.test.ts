@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { loadCounts, loadCurves } from '../../../../predictor/research/eval/load.ts';
-import { metricsOf } from '../../../../predictor/research/sharing/metrics.ts';
+import { metricsOf } from '../../../../predictor/research/sharing/compare.ts';
 import { slowdownsOf } from '../../../../predictor/research/sharing/shared-cache.ts';
 import { fromCounts, fromSlowdown, fromTimes } from '../../../../predictor/research/sharing/workload.ts';
 import { waitingShare } from '../../../../predictor/sharing/waiting-share.ts';

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { test } from 'node:test';
-import { configuredHost } from '../../../../../node/api/rest/control/configured-url.ts';
+import { configuredHost } from '../../../../../node/api/rest/control/hosts.ts';
 import {
   ARCHITECTURE,
   CreateFunction,

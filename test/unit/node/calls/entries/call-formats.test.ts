@@ -1,8 +1,7 @@
 /** The corners of the mapping between HTTP messages and the payload formats. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { resolveAliasHost } from '../../../../../node/api/rest/control/alias-url.ts';
-import { configuredHost } from '../../../../../node/api/rest/control/configured-url.ts';
+import { configuredHost, resolveAliasHost } from '../../../../../node/api/rest/control/hosts.ts';
 import { finish } from '../../../../../node/base/lib/steps.ts';
 import { withCors } from '../../../../../node/calls/entries/urls/cors.ts';
 import { destinationOf } from '../../../../../node/calls/entries/urls/destination.ts';

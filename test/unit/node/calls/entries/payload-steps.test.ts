@@ -5,7 +5,7 @@ import { hash } from 'node:crypto';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { finish, SLICE_BYTES } from '../../../../../node/base/lib/steps.ts';
-import { eventOf } from '../../../../../node/calls/entries/invoke/event.ts';
+import { eventOf } from '../../../../../node/calls/entries/invoke/entry.ts';
 import { parseInvoke } from '../../../../../node/calls/entries/lambda/invoke-request.ts';
 import { CollectedStream, EventStream } from '../../../../../node/calls/entries/lambda/response-streams.ts';
 import { encodeEvent } from '../../../../../node/calls/entries/urls/event.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { finish } from '../../../../../node/base/lib/steps.ts';
 import { CollectedStream } from '../../../../../node/calls/entries/lambda/response-streams.ts';
-import { PreludeReader } from '../../../../../node/calls/entries/urls/prelude.ts';
+import { PreludeReader } from '../../../../../node/calls/entries/urls/client-stream.ts';
 import { frameStream } from '../../../../../node/calls/entries/urls/response.ts';
 import { mayStream } from '../../../../../node/calls/routing/policy.ts';
 import { TASK } from '../../cluster/state/fixtures.ts';

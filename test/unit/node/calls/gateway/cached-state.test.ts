@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AnswerCache, MAX_AGE_MS } from '../../../../../node/calls/gateway/child/answer-cache.ts';
 import { RateCredits } from '../../../../../node/calls/gateway/child/rate-credits.ts';
-import { RequestTally } from '../../../../../node/calls/gateway/child/request-tally.ts';
+import { RequestTally } from '../../../../../node/calls/gateway/child/reports.ts';
 import { RateLimits, rateLimited } from '../../../../../node/calls/http/rate-limits.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 

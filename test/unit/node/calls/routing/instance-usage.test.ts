@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CallStats } from '../../../../../node/calls/routing/call-stats.ts';
-import { withUsage } from '../../../../../node/calls/routing/instance-usage.ts';
-import { answerActivity } from '../../../../../node/calls/routing/node-activity.ts';
+import { answerActivity, withUsage } from '../../../../../node/calls/routing/node-activity.ts';
 import { RefusalLog } from '../../../../../node/calls/routing/refusal-log.ts';
 import type { ProcessReport } from '../../../../../protocols/schema/function-activity.ts';
 import { aHistory, unexpected } from '../../../../support/builders/calls.ts';

@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ConfirmChannel, ConsumeMessage } from 'amqplib';
-import { toMessage } from '../../../../../node/calls/sources/rabbitmq/records.ts';
-import { RabbitSource } from '../../../../../node/calls/sources/rabbitmq/source.ts';
+import { RabbitSource, toMessage } from '../../../../../node/calls/sources/rabbitmq/source.ts';
 import { anAmqpLink } from '../../../../support/builders/calls-amqp.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { aMessage, asking, settingsOf } from './fixtures.ts';

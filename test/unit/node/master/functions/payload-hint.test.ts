@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { payloadWarnings } from '../../../../../node/master/functions/payload-hint.ts';
+import { payloadWarnings } from '../../../../../node/master/functions/deploy-code.ts';
 
 test('a function URL gets a warning if its handler reads only payload format 1.0 and no format is set', async () => {
   const url = { url: 'public' } as const;

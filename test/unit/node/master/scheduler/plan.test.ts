@@ -17,7 +17,7 @@ import type { Queue } from '../../../../../node/master/scheduler/plan.ts';
 import { FairShare } from '../../../../../node/master/scheduler/queue/fair-share.ts';
 import { RunQueue } from '../../../../../node/master/scheduler/queue/run-queue.ts';
 import { Scheduler } from '../../../../../node/master/scheduler/scheduler.ts';
-import { spread } from '../../../../../node/master/scheduler/scores/spread.ts';
+import { spread } from '../../../../../node/master/scheduler/scores/basic.ts';
 import { select } from '../../../../../node/master/scheduler/select.ts';
 import type { ClusterView, Cost } from '../../../../../node/master/scheduler/types.ts';
 import type { Run } from '../../../../../protocols/schema/run.ts';
