@@ -10,6 +10,16 @@ export const fail = <E>(error: E): { readonly ok: false; readonly error: E } => 
 
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
+/** The base of a module's error class, whose `code` tells callers what went wrong. */
+export abstract class CodedError<Code extends string> extends Error {
+  readonly code: Code;
+
+  constructor(code: Code, message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.code = code;
+  }
+}
+
 /** The API's error codes and their HTTP statuses. `docs/reference/errors.md` gives the remedies. */
 export const FAILURE_STATUS = {
   BAD_REQUEST: 400,

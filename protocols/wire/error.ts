@@ -1,4 +1,6 @@
 /** Why an exchange over a stream failed. */
+import { CodedError } from '../schema/outcome.ts';
+
 export type WireErrorCode =
   /** The bytes violate the protocol. */
   | 'MALFORMED'
@@ -15,14 +17,8 @@ export type WireErrorCode =
   /** The local caller cancelled the exchange. */
   | 'ABORTED';
 
-export class WireError extends Error {
-  readonly code: WireErrorCode;
-
-  constructor(code: WireErrorCode, message: string, options?: { cause?: unknown }) {
-    super(message, options);
-    this.name = 'WireError';
-    this.code = code;
-  }
+export class WireError extends CodedError<WireErrorCode> {
+  override readonly name = 'WireError';
 }
 
 /** Converts any error from a stream operation to a WireError. */

@@ -8,6 +8,7 @@ import type { Duplex } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
 import { hostPrefixOf } from '../../../protocols/schema/function-url.ts';
+import { CodedError } from '../../../protocols/schema/outcome.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
 import { unbracket } from '../../base/net/addresses.ts';
@@ -30,14 +31,8 @@ import { RestMetrics } from './metrics.ts';
 import { NextMaster } from './next-master.ts';
 import type { App } from './routes/context.ts';
 
-export class RestServerError extends Error {
+export class RestServerError extends CodedError<'TLS' | 'LISTEN_FAILED' | 'URL_LISTEN_FAILED' | 'STOPPED'> {
   override readonly name = 'RestServerError';
-  readonly code: 'TLS' | 'LISTEN_FAILED' | 'URL_LISTEN_FAILED' | 'STOPPED';
-
-  constructor(code: RestServerError['code'], message: string, cause?: unknown) {
-    super(message, { cause });
-    this.code = code;
-  }
 }
 
 export interface RestDependencies {
@@ -74,7 +69,7 @@ async function listen(
   } catch (error) {
     const isInUse = (error as NodeJS.ErrnoException).code === 'EADDRINUSE';
     const why = isInUse ? `the address is in use; choose another with ${flag}` : (error as Error).message;
-    throw new RestServerError(code, `${subject} cannot listen on ${host}:${port}: ${why}`, error);
+    throw new RestServerError(code, `${subject} cannot listen on ${host}:${port}: ${why}`, { cause: error });
   }
 }
 
@@ -173,7 +168,7 @@ export class RestServer implements AsyncDisposable {
     const { tls, functionUrls } = this.#options;
     if (this.#state !== 'new') throw new RestServerError('STOPPED', 'the REST server was already started');
     await this.#certificate?.start().catch((error: unknown) => {
-      throw error instanceof TlsError ? new RestServerError('TLS', error.message, error) : error;
+      throw error instanceof TlsError ? new RestServerError('TLS', error.message, { cause: error }) : error;
     });
     await this.#app.ready();
     const address = await listen(this.gateways, this.#options, REST);

@@ -7,20 +7,15 @@
  */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { createInterface, type Interface } from 'node:readline';
+import { CodedError } from '../../../protocols/schema/outcome.ts';
 import { USUAL_PATH } from './search-path.ts';
 import { startProcess } from './start-process.ts';
 
 export type FlockErrorCode = 'FLOCK_MISSING' | 'FLOCK_TIMEOUT' | 'FLOCK_FAILED' | 'FLOCK_LOST';
 
 /** A failure to take or hold the lock. The message includes the remedy. */
-export class FlockError extends Error {
+export class FlockError extends CodedError<FlockErrorCode> {
   override readonly name = 'FlockError';
-  readonly code: FlockErrorCode;
-
-  constructor(code: FlockErrorCode, message: string) {
-    super(message);
-    this.code = code;
-  }
 }
 
 export interface FlockOptions {

@@ -1,6 +1,7 @@
 /** Loads and validates the REST server's TLS certificate, and checks its expiry. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
+import { CodedError } from '../../../protocols/schema/outcome.ts';
 import { readSmallFile } from '../../base/os/small-file.ts';
 
 export interface TlsFiles {
@@ -18,14 +19,8 @@ export interface TlsPair {
 }
 
 /** The certificate or key cannot be used. The message is written for the operator. */
-export class TlsError extends Error {
+export class TlsError extends CodedError<'CERTIFICATE' | 'KEY' | 'MISMATCH'> {
   override readonly name = 'TlsError';
-  readonly code: 'CERTIFICATE' | 'KEY' | 'MISMATCH';
-
-  constructor(code: TlsError['code'], message: string, cause?: unknown) {
-    super(message, { cause });
-    this.code = code;
-  }
 }
 
 /** Older TLS versions are deprecated as insecure (RFC 8996). */
@@ -90,7 +85,7 @@ async function read(file: string, code: TlsError['code']): Promise<string> {
   } catch (cause) {
     const flag = code === 'KEY' ? '--tls-key' : '--tls-cert';
     const why = cause instanceof Error ? cause.message : String(cause);
-    throw new TlsError(code, `${flag}: ${file} cannot be read: ${why}`, cause);
+    throw new TlsError(code, `${flag}: ${file} cannot be read: ${why}`, { cause });
   }
 }
 
@@ -98,6 +93,6 @@ function attempt<T>(work: () => T, code: TlsError['code'], message: string): T {
   try {
     return work();
   } catch (cause) {
-    throw new TlsError(code, message, cause);
+    throw new TlsError(code, message, { cause });
   }
 }

@@ -1,4 +1,6 @@
 /** Violated invariants of the consensus module. Expected failures are returned as values (`ProposalFailure`). */
+import { CodedError } from '../../../protocols/schema/outcome.ts';
+
 export type ConsensusErrorCode =
   /** The log contradicts itself or what was committed. Nothing may be acknowledged any more. */
   | 'CORRUPT'
@@ -9,12 +11,6 @@ export type ConsensusErrorCode =
   /** Called in the wrong lifecycle phase, for example before `start`. */
   | 'MISUSE';
 
-export class ConsensusError extends Error {
-  readonly code: ConsensusErrorCode;
-
-  constructor(code: ConsensusErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.name = 'ConsensusError';
-    this.code = code;
-  }
+export class ConsensusError extends CodedError<ConsensusErrorCode> {
+  override readonly name = 'ConsensusError';
 }

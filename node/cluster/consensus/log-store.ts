@@ -3,6 +3,7 @@
  * implements it on disk, and `test/support/memory-log-store.ts` in memory with injectable crashes.
  */
 
+import { CodedError } from '../../../protocols/schema/outcome.ts';
 import type { Checkpoint, Entry, HardState, Snapshot } from './types.ts';
 
 export interface StoredLog {
@@ -83,12 +84,6 @@ export type LogStoreErrorCode =
   /** Used after `close`. */
   | 'CLOSED';
 
-export class LogStoreError extends Error {
-  readonly code: LogStoreErrorCode;
-
-  constructor(code: LogStoreErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.name = 'LogStoreError';
-    this.code = code;
-  }
+export class LogStoreError extends CodedError<LogStoreErrorCode> {
+  override readonly name = 'LogStoreError';
 }

@@ -18,7 +18,7 @@ import type {
   ProofRefusal,
   ShownProof,
 } from '../../../protocols/schema/messages.ts';
-import type { Outcome } from '../../../protocols/schema/outcome.ts';
+import { CodedError, type Outcome } from '../../../protocols/schema/outcome.ts';
 import type { TokenId } from '../../../protocols/schema/token.ts';
 import type { Inspection, PeerView } from '../../../protocols/schema/views.ts';
 import type { NodeId } from '../consensus/types.ts';
@@ -103,14 +103,8 @@ export interface MeshOptions {
 }
 
 /** Thrown when the mesh cannot start. Once the mesh runs, its methods return failures instead of throwing. */
-export class MeshError extends Error {
+export class MeshError extends CodedError<'KEY_FILE' | 'LISTEN' | 'STATE'> {
   override readonly name = 'MeshError';
-  readonly code: 'KEY_FILE' | 'LISTEN' | 'STATE';
-
-  constructor(code: MeshError['code'], message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.code = code;
-  }
 }
 
 export interface Mesh extends AsyncDisposable {

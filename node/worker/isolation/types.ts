@@ -1,5 +1,6 @@
 /** Types for isolating a program from the machine, the daemon and other programs. */
 
+import { CodedError } from '../../../protocols/schema/outcome.ts';
 import type { UidRange } from '../../base/os/uid-range.ts';
 import type { DirectoryEntry } from '../launcher/frames.ts';
 import type { OptMount } from './opt-view.ts';
@@ -94,14 +95,8 @@ export interface RunAccess {
 export type IsolationErrorCode = 'USER' | 'SANDBOX' | 'WORK_DIRECTORY';
 
 /** The isolation that the operator requested is unavailable. `message` includes the remedy. */
-export class IsolationError extends Error {
+export class IsolationError extends CodedError<IsolationErrorCode> {
   override readonly name = 'IsolationError';
-  readonly code: IsolationErrorCode;
-
-  constructor(code: IsolationErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.code = code;
-  }
 }
 
 export const UNLIMITED: RunLimits = {

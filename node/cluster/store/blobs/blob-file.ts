@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
+import { CodedError } from '../../../../protocols/schema/outcome.ts';
 import { collectBuffers } from '../../../base/os/collect-buffers.ts';
 import type { FileHash } from './hash-pool.ts';
 
@@ -16,14 +17,8 @@ const GATHER_BYTES = 256 * 1024;
  * - `INTERRUPTED`: the source failed, or its content differs from what it announced.
  * - `DISK`: there is not enough free disk space.
  */
-export class BlobWriteError extends Error {
-  readonly code: 'TOO_LARGE' | 'INTERRUPTED' | 'DISK';
-
-  constructor(code: BlobWriteError['code'], message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.name = 'BlobWriteError';
-    this.code = code;
-  }
+export class BlobWriteError extends CodedError<'TOO_LARGE' | 'INTERRUPTED' | 'DISK'> {
+  override readonly name = 'BlobWriteError';
 }
 
 /**

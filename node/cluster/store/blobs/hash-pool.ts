@@ -1,5 +1,6 @@
 /** Hashes files in one worker thread that is started when first needed and stopped when idle. */
 import { Worker } from 'node:worker_threads';
+import { CodedError } from '../../../../protocols/schema/outcome.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 
 export interface HashRequest {
@@ -35,14 +36,8 @@ interface Waiting {
  * The code is `FAILED` if the file could not be read or the thread died. It is `STOPPED` if `stop()` was called before
  * the request completed.
  */
-export class HashError extends Error {
-  readonly code: 'FAILED' | 'STOPPED';
-
-  constructor(code: 'FAILED' | 'STOPPED', message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.name = 'HashError';
-    this.code = code;
-  }
+export class HashError extends CodedError<'FAILED' | 'STOPPED'> {
+  override readonly name = 'HashError';
 }
 
 export class HashPool implements AsyncDisposable {
