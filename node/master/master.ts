@@ -8,7 +8,7 @@ import { generosity } from '../../predictor/choose-ways.ts';
 import type { ModelHost } from '../../predictor/model-host.ts';
 import type { LocalBlobStore } from '../../protocols/blob/index.ts';
 import type { ControlRequest, ControlResponse } from '../../protocols/schema/messages.ts';
-import { type Answer, fail, succeed } from '../../protocols/schema/outcome.ts';
+import { type Answer, conflict, notFound, succeed } from '../../protocols/schema/outcome.ts';
 import { isTerminal, type Run } from '../../protocols/schema/run.ts';
 import type { TokenId } from '../../protocols/schema/token.ts';
 import type { Clock, Logger, Random } from '../base/lib/ports.ts';
@@ -403,12 +403,9 @@ export class Master {
   /** Removes a member, and returns the join tokens that were revoked along with the member. */
   async remove(id: string): Promise<Answer<{ readonly revokedTokens: readonly TokenId[] }>> {
     const member = this.#deps.stateStore.member(id);
-    if (!member) return fail({ code: 'NOT_FOUND', message: `${id} is not a member; see /cluster/workers` });
+    if (!member) return notFound(`${id} is not a member; see /cluster/workers`);
     if (id === this.#deps.mesh.id) {
-      return fail({
-        code: 'CONFLICT',
-        message: "the master can't be removed; stop it, and remove it once another node is master",
-      });
+      return conflict("the master can't be removed; stop it, and remove it once another node is master");
     }
     const { tokens } = this.#deps.stateStore;
     const live = tokens.joinTokens().filter(({ revokedAtMs }) => revokedAtMs === null);
@@ -426,8 +423,7 @@ export class Master {
     for (let round = 0; round < 2; round += 1) {
       const outcome = await this.#propose(command);
       if (!outcome.ok) return unavailable(outcome.error);
-      if (!outcome.value.ok)
-        return fail({ code: 'NOT_FOUND', message: `${id} is not a member; see /cluster/workers` });
+      if (!outcome.value.ok) return notFound(`${id} is not a member; see /cluster/workers`);
     }
     return succeed(undefined);
   }
@@ -437,10 +433,9 @@ export class Master {
     if (!outcome.ok) return unavailable(outcome.error);
     if (outcome.value.ok) return succeed(undefined);
     const known = [0, ...this.#deps.stateStore.models.versions.map((model) => model.version)];
-    return fail({
-      code: 'NOT_FOUND',
-      message: `there is no version ${version} of the model; known: ${known.join(', ')} (0: as shipped)`,
-    });
+    return notFound(
+      `there is no version ${version} of the model; known: ${known.join(', ')} (0: as shipped)`,
+    );
   }
 
   async deleteTask(id: string, force: boolean): Promise<Answer<DeletedTask>> {
@@ -455,12 +450,12 @@ export class Master {
 
   async cancel(id: string): Promise<Answer<Run>> {
     const run = this.#deps.stateStore.run(id) ?? (await this.#deps.history.run(id));
-    if (!run) return fail({ code: 'NOT_FOUND', message: `there is no run ${id}` });
+    if (!run) return notFound(`there is no run ${id}`);
     const outcome = await this.#propose({ type: 'run-cancel', runId: id, atMs: this.#deps.clock.nowMs() });
     if (!outcome.ok) return unavailable(outcome.error);
     const after = this.#deps.stateStore.run(id) ?? run;
     if (!outcome.value.ok && isTerminal(after) && after.state !== 'cancelled') {
-      return fail({ code: 'CONFLICT', message: `run ${id} has already finished (${after.state})` });
+      return conflict(`run ${id} has already finished (${after.state})`);
     }
     return succeed(after);
   }

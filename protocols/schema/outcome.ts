@@ -48,3 +48,8 @@ export interface ApiFailure {
   readonly functionName?: string;
 }
 export type Answer<T> = Outcome<T, ApiFailure>;
+
+export const badRequest = (message: string) => fail({ code: 'BAD_REQUEST', message } as const);
+export const notFound = (message: string) => fail({ code: 'NOT_FOUND', message } as const);
+export const conflict = (message: string) => fail({ code: 'CONFLICT', message } as const);
+export const unprocessable = (message: string) => fail({ code: 'UNPROCESSABLE', message } as const);

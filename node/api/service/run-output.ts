@@ -4,7 +4,7 @@
 
 import { Readable } from 'node:stream';
 import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import { isTerminal, type Output, type Run } from '../../../protocols/schema/run.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
@@ -36,8 +36,7 @@ export class RunOutput {
     stream: 'stdout' | 'stderr',
     options: { readonly follow: boolean; readonly signal: AbortSignal },
   ): Promise<Answer<Readable>> {
-    if (!(await this.#deps.history.run(id)))
-      return fail({ code: 'NOT_FOUND', message: `there is no run ${id}` });
+    if (!(await this.#deps.history.run(id))) return notFound(`there is no run ${id}`);
     return succeed(Readable.from(this.#chunks(id, stream, options)));
   }
 

@@ -1,6 +1,6 @@
 /** Creates, changes and deletes tenants, and reports their usage. */
 
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, conflict, succeed } from '../../../protocols/schema/outcome.ts';
 import {
   DEFAULT_TENANT,
   isWithin,
@@ -64,16 +64,10 @@ export class TenantService {
       (part) => part !== name && tenants.get(part) === undefined,
     );
     if (missingParent !== undefined)
-      return fail({
-        code: 'CONFLICT',
-        message: `the parent tenant ${missingParent} of ${name} does not exist: create it first`,
-      });
+      return conflict(`the parent tenant ${missingParent} of ${name} does not exist: create it first`);
     const known = tenants.get(name);
     if (known === undefined && tenants.all().length >= MAX_TENANTS)
-      return fail({
-        code: 'CONFLICT',
-        message: `the cluster has reached the limit of ${MAX_TENANTS} tenants; delete one first`,
-      });
+      return conflict(`the cluster has reached the limit of ${MAX_TENANTS} tenants; delete one first`);
     const supported = wanted.retention && requireFeature('runHistory', this.#deps);
     if (supported?.ok === false) return supported;
     const emptied = requireFeature('reusedTenantNames', this.#deps);
@@ -85,20 +79,16 @@ export class TenantService {
     const outcome = await propose({ type: 'tenant-put', tenant });
     if (!outcome.ok) return unavailable(outcome.error);
     if (outcome.value.ok) return succeed(this.#view(tenant));
-    return fail({
-      code: 'CONFLICT',
-      message: `a deleted tenant ${name} left tasks, or runs that unfinished runs depend on: delete the tasks and let the runs finish first`,
-    });
+    return conflict(
+      `a deleted tenant ${name} left tasks, or runs that unfinished runs depend on: delete the tasks and let the runs finish first`,
+    );
   }
 
   async delete(name: string): Promise<Answer<void>> {
     const outcome = await this.#deps.propose({ type: 'tenant-delete', name });
     if (!outcome.ok) return unavailable(outcome.error);
     if (!outcome.value.ok && outcome.value.code === 'IN_USE')
-      return fail({
-        code: 'CONFLICT',
-        message: `${name} has sub-tenants, tasks or runs: delete these first`,
-      });
+      return conflict(`${name} has sub-tenants, tasks or runs: delete these first`);
     const cleared = await this.#removeDependents(name);
     return outcome.value.ok || !cleared.ok ? cleared : unknownTenant(name);
   }

@@ -4,7 +4,7 @@ import { type AccessKey, issueAccessKey } from '../../../protocols/proof/access-
 import { apiTokenHash, joinKey, tokenId } from '../../../protocols/proof/token-keys.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { supports } from '../../../protocols/schema/features.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, conflict, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import type { ApiToken, JoinToken, TokenId, TokenState } from '../../../protocols/schema/token.ts';
 import type { Random } from '../../base/lib/ports.ts';
 import { newToken } from '../../base/os/new-token.ts';
@@ -62,7 +62,7 @@ export class TokenService {
     const live = this.list().filter(({ kind, state }) => kind === request.kind && state === 'active');
     if (live.length >= MAX_LIVE_TOKENS) {
       const message = `the limit of ${MAX_LIVE_TOKENS} such tokens is reached; revoke unused ones (fsched token list)`;
-      return fail({ code: 'CONFLICT', message });
+      return conflict(message);
     }
     if (
       request.kind === 'api' &&
@@ -88,7 +88,7 @@ export class TokenService {
     const { name, createdAtMs, expiresAtMs, revokedAtMs } = known.token;
     if (revokedAtMs !== null) {
       const message = `the token ${id} was revoked: create a new one instead (fsched token create)`;
-      return fail({ code: 'CONFLICT', message });
+      return conflict(message);
     }
     const common = { name, ttlMs: expiresAtMs === null ? null : expiresAtMs - createdAtMs };
     const request: TokenRequest =
@@ -145,7 +145,7 @@ export class TokenService {
         : { type: 'join-token-put', token: created.token, replaces };
     const outcome = await propose(command);
     if (!outcome.ok) return unavailable(outcome.error);
-    if (!outcome.value.ok) return fail({ code: 'CONFLICT', message: 'that token already exists; try again' });
+    if (!outcome.value.ok) return conflict('that token already exists; try again');
     return succeed({ ...this.#view(created), text, ...(aws && { accessKey: aws.key }) });
   }
 
@@ -171,5 +171,4 @@ const rightsOf = ({
   ...(tenant !== undefined && { tenant }),
 });
 
-const unknown = (id: TokenId): Answer<never> =>
-  fail({ code: 'NOT_FOUND', message: `there is no token ${id}; GET /tokens lists them` });
+const unknown = (id: TokenId): Answer<never> => notFound(`there is no token ${id}; GET /tokens lists them`);

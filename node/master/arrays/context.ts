@@ -1,6 +1,6 @@
 /** The dependencies and helpers that the array intake, service and controller share. */
 import type { ArraySpec } from '../../../protocols/schema/array.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Logger, Random } from '../../base/lib/ports.ts';
 import type { ArrayView } from '../../cluster/state/array-view.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -19,10 +19,7 @@ export interface ArrayDependencies extends ServiceDependencies {
 }
 
 export const unknownArray = (id: string): Answer<never> =>
-  fail({
-    code: 'NOT_FOUND',
-    message: `there is no array ${JSON.stringify(id)}, or it has expired; GET /arrays lists them`,
-  });
+  notFound(`there is no array ${JSON.stringify(id)}, or it has expired; GET /arrays lists them`);
 
 export function findArray({ arrays }: Pick<StateStore, 'arrays'>, id: string): Answer<ArrayView> {
   const array = arrays.get(id);

@@ -10,7 +10,7 @@ import {
   MAX_ARRAY_BYTES,
   MAX_CHUNK_BYTES,
 } from '../../../protocols/schema/array.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import { Mutex } from '../../base/lib/mutex.ts';
 import { pause } from '../../base/lib/pause.ts';
@@ -64,10 +64,9 @@ export class ArrayIntake {
     if (!created.ok) return created;
     const { spec } = created.value.header;
     if (spec.digest !== digest)
-      return fail({
-        code: 'CONFLICT',
-        message: `the Idempotency-Key already created array ${spec.id} from a different request; use a new key`,
-      });
+      return conflict(
+        `the Idempotency-Key already created array ${spec.id} from a different request; use a new key`,
+      );
     return request.items.length === 0 ? created : this.#append(created.value, 0, request.items);
   }
 
@@ -196,5 +195,5 @@ function misplaced(
     : offset < uploaded
       ? `already has different items at offset ${offset}; create a new one, with a new Idempotency-Key`
       : `has ${uploaded} of its ${spec.size} items, so ${count} more do not fit at offset ${offset}`;
-  return fail({ code: 'CONFLICT', message: `array ${spec.id} ${problem}` });
+  return conflict(`array ${spec.id} ${problem}`);
 }

@@ -1,6 +1,6 @@
 /** Requests that change an array. */
 import { MAX_ARRAY_RETRIES } from '../../../protocols/schema/array.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, conflict, succeed } from '../../../protocols/schema/outcome.ts';
 import { type ArrayView, isFinished } from '../../cluster/state/array-view.ts';
 import { resolveFunction } from '../names.ts';
 import { unavailable } from '../propose.ts';
@@ -13,8 +13,6 @@ interface RetryRequest {
   /** Switch to the newest version of the function, or to the current main version of the array's alias. */
   readonly latest: boolean;
 }
-
-const conflict = (message: string): Answer<never> => fail({ code: 'CONFLICT', message });
 
 export class ArrayService {
   readonly intake: ArrayIntake;

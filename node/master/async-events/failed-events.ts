@@ -3,7 +3,7 @@
  * idempotency key names the old run, so a replay that is repeated after a failover in between creates no second run.
  */
 import pMap from 'p-map';
-import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, type ApiFailure, fail, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
@@ -136,10 +136,7 @@ export class FailedEventService {
     if (submitted.ok) return succeed(submitted.value.spec.id);
     const { functionName } = request.value;
     if (submitted.error.code !== 'NOT_FOUND' || !functionName?.includes('@')) return submitted;
-    return fail({
-      code: 'NOT_FOUND',
-      message: `there is no ${functionName}; replay it to another alias or version`,
-    });
+    return notFound(`there is no ${functionName}; replay it to another alias or version`);
   }
 }
 

@@ -3,7 +3,7 @@
  * condition is checked periodically.
  */
 import type { Member } from '../../../protocols/schema/member.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, conflict, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { chooseSuccessor } from '../../cluster/consensus/transfer.ts';
@@ -63,14 +63,15 @@ export class LeaderTransfer {
     const { consensus, stateStore } = this.#deps;
     const status = consensus.status();
     const to = wanted ?? successorTo(status, this.#deps) ?? chooseSuccessor(status);
-    if (to === null) return refuse('no other voter is responding: start one, or add members');
+    if (to === null) return conflict('no other voter is responding: start one, or add members');
     const member = stateStore.member(to);
-    if (!member) return fail({ code: 'NOT_FOUND', message: `${to} is not a member; see /cluster/workers` });
-    if (to === status.id) return refuse(`${member.name} is master already`);
+    if (!member) return notFound(`${to} is not a member; see /cluster/workers`);
+    if (to === status.id) return conflict(`${member.name} is master already`);
     if (!status.configuration.voters.includes(to))
-      return refuse(`${member.name} is not a voter, so it cannot become master`);
-    if (status.progress.get(to)?.active !== true) return refuse(`${member.name} is not responding: start it`);
-    if (this.#isBusy) return refuse('a leadership transfer is already in progress; try again in a moment');
+      return conflict(`${member.name} is not a voter, so it cannot become master`);
+    if (status.progress.get(to)?.active !== true)
+      return conflict(`${member.name} is not responding: start it`);
+    if (this.#isBusy) return conflict('a leadership transfer is already in progress; try again in a moment');
     void this.#transfer(to);
     return succeed(member);
   }
@@ -92,5 +93,3 @@ export class LeaderTransfer {
     if (!outcome.ok) this.#notBeforeMs = clock.monotonicMs() + backOff(RETRY, this.#failures++);
   }
 }
-
-const refuse = (message: string): Answer<never> => fail({ code: 'CONFLICT', message });

@@ -11,7 +11,7 @@ import {
   referenceOf,
 } from '../../../protocols/schema/alias.ts';
 import { isHostLabel } from '../../../protocols/schema/function-url.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, badRequest, conflict, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { LoadOptions } from '../budgets/version-loader.ts';
@@ -71,9 +71,6 @@ export function viewAlias(stateStore: Pick<StateStore, 'versionsOf'>, alias: Ali
 
 export const unknownAlias = (key: AliasKey): Answer<never> =>
   unknownName('alias', { tenant: key.tenant, name: referenceOf(key) });
-
-const refuse = (message: string): Answer<never> => fail({ code: 'BAD_REQUEST', message });
-const conflict = (message: string): Answer<never> => fail({ code: 'CONFLICT', message });
 
 export class AliasService {
   readonly #deps: AliasServiceDependencies;
@@ -138,11 +135,11 @@ export class AliasService {
   #changed(key: AliasKey, stored: Alias | undefined, change: AliasChange): Answer<Alias> {
     const { stateStore, clock, random } = this.#deps;
     const { tenant, functionName, name } = key;
-    if (!isAliasName(name)) return refuse(`an alias name must have ${ALIAS_NAME_RULE}`);
+    if (!isAliasName(name)) return badRequest(`an alias name must have ${ALIAS_NAME_RULE}`);
     if (stateStore.versionsOf(referenceOf(key), tenant).length > 0)
       return conflict(`a function is named ${referenceOf(key)}; choose another alias name`);
     if ((change.url === 'token' || change.url === 'public') && !isHostLabel(hostLabelOf(key)))
-      return refuse(
+      return badRequest(
         `${hostLabelOf(key)} cannot be the host name of a URL: it needs a function name in lower case, and at most 63 characters`,
       );
     const target = this.#target(key, stored, change);
@@ -179,7 +176,7 @@ export class AliasService {
     const idOf = (wanted: number): Answer<string> => {
       const task = versions.find(({ version }) => version === wanted);
       const message = `${functionName} has no version ${wanted}; "fsched task list" lists its versions`;
-      return task ? succeed(task.id) : fail({ code: 'NOT_FOUND', message });
+      return task ? succeed(task.id) : notFound(message);
     };
     let taskId = change.version === 'latest' ? null : stored?.taskId;
     if (typeof change.version === 'number') {
@@ -188,10 +185,7 @@ export class AliasService {
       taskId = main.value;
     }
     if (taskId === undefined)
-      return fail({
-        code: 'NOT_FOUND',
-        message: `there is no alias ${referenceOf(key)}; give a version to create it`,
-      });
+      return notFound(`there is no alias ${referenceOf(key)}; give a version to create it`);
     let canary = change.canary === null ? undefined : stored?.canary;
     if (change.canary) {
       const other = idOf(change.canary.version);
@@ -199,17 +193,18 @@ export class AliasService {
       canary = { taskId: other.value, weight: change.canary.weight };
     }
     if (canary === undefined) return succeed({ taskId });
-    if (!(canary.weight >= 0 && canary.weight <= 1)) return refuse("the canary's weight must be from 0 to 1");
+    if (!(canary.weight >= 0 && canary.weight <= 1))
+      return badRequest("the canary's weight must be from 0 to 1");
     if (taskId === null)
-      return refuse(
+      return badRequest(
         'an alias that follows the newest version cannot have a canary; give it a version number',
       );
-    if (taskId === canary.taskId) return refuse("the canary must differ from the alias's main version");
+    if (taskId === canary.taskId) return badRequest("the canary must differ from the alias's main version");
     const kinds = versions
       .filter(({ id }) => id === taskId || id === canary.taskId)
       .map(({ deployment }) => !deployment?.handler);
     if (kinds[0] !== kinds[1])
-      return refuse('the main version and the canary must both be handlers, or both plain programs');
+      return badRequest('the main version and the canary must both be handlers, or both plain programs');
     return succeed({ taskId, canary });
   }
 }

@@ -14,7 +14,7 @@ import {
   LOCK_FILE,
   type Runtime,
 } from '../../../protocols/schema/function.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, fail, succeed, unprocessable } from '../../../protocols/schema/outcome.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -196,9 +196,8 @@ export class BuildService {
           ? 'see its output'
           : (error ?? state);
     const log = await logTail(finished.value, this.#deps.blobStore);
-    return fail({
-      code: 'UNPROCESSABLE',
-      message: `the ${stage === 'build' ? 'build command' : 'dependency build'} (run ${runId}) failed, so the function is unchanged: ${cause}${log}`,
-    });
+    return unprocessable(
+      `the ${stage === 'build' ? 'build command' : 'dependency build'} (run ${runId}) failed, so the function is unchanged: ${cause}${log}`,
+    );
   }
 }

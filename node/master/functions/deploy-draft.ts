@@ -3,7 +3,7 @@
  */
 
 import { isHostLabel } from '../../../protocols/schema/function-url.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, badRequest, fail, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import { defaultRevision, hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { type Secret, variableOf } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -31,8 +31,6 @@ import type { Draft, DraftDependencies, Sketch } from './draft-types.ts';
 import { checkSettings } from './read-config.ts';
 import { serverSettingsProblem } from './server-settings.ts';
 import { sketchCode } from './sketch-code.ts';
-
-const badRequest = (message: string) => fail({ code: 'BAD_REQUEST', message } as const);
 
 export async function draftVersion(request: VersionRequest, deps: DraftDependencies): Promise<Answer<Draft>> {
   const supported = requireFeature('functions', deps);
@@ -147,7 +145,7 @@ async function fromStored(
   const base = from === undefined ? newest : deps.stateStore.task(from);
   if (base?.name !== name || base.staged || tenantOf(base) !== tenant) {
     const message = `there is no function ${JSON.stringify(name)} in tenant ${tenant}; give its name without a version or alias`;
-    return fail({ code: 'NOT_FOUND', message });
+    return notFound(message);
   }
   const kept = keptSecrets(base.secrets, request);
   if (kept.length > 0 && !request.mayKeepSecrets) {

@@ -17,7 +17,7 @@ import {
   namesArchive,
   parseImageReference,
 } from '../../../protocols/schema/oci-image.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, badRequest, fail, succeed, unprocessable } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -62,9 +62,6 @@ export interface FoundImage {
 
 /** These architectures are recorded even if no current node has them, because such a node may join later. */
 const USUAL_ARCHITECTURES = ['amd64', 'arm64'];
-
-const badRequest = (message: string) => fail({ code: 'BAD_REQUEST', message } as const);
-const unprocessable = (message: string) => fail({ code: 'UNPROCESSABLE', message } as const);
 
 /**
  * Resolves an image.

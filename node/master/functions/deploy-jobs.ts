@@ -4,7 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -78,10 +78,7 @@ export class DeployJobs<Request extends { readonly tenant: string }, Result> {
     const known = this.#jobs.get(key);
     if (known?.digest === digest) return succeed(known);
     if (known !== undefined)
-      return fail({
-        code: 'CONFLICT',
-        message: 'the Idempotency-Key belongs to a different deployment; use a new key',
-      });
+      return conflict('the Idempotency-Key belongs to a different deployment; use a new key');
     const active = [...this.#jobs.values()].filter(
       (job) => job.tenant === tenant && job.finishedAtMs === null,
     );

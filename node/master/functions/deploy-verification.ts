@@ -1,7 +1,7 @@
 /** The third step of a deployment: loads a version's handler to decide whether the version may go live. */
 import { stripVTControlCharacters } from 'node:util';
 import { isServer } from '../../../protocols/schema/function.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, succeed, unprocessable } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { LoadOptions, LoadResult } from '../budgets/version-loader.ts';
 import { DEPLOY_INTERRUPTED } from './deploy-interrupted.ts';
@@ -30,10 +30,9 @@ export async function verifyVersion(
   if (signal.aborted) return DEPLOY_INTERRUPTED;
   // A command that starts no server is a mistake in the deployment, even if no working version would be replaced.
   if (isServer(task) && result.type === 'failed')
-    return fail({
-      code: 'UNPROCESSABLE',
-      message: `the server of ${task.name} did not start, so nothing was deployed (--no-verify skips this check): ${describe(result)}`,
-    });
+    return unprocessable(
+      `the server of ${task.name} did not start, so nothing was deployed (--no-verify skips this check): ${describe(result)}`,
+    );
   const problem = `${task.name} ${result.type === 'failed' ? 'fails to load' : 'could not be loaded'}`;
   const breaksNothing = other?.type === 'failed' || (other?.type === 'no-node' && result.type === 'no-node');
   if (replaced === undefined || breaksNothing)
@@ -41,10 +40,9 @@ export async function verifyVersion(
       verification: result.type === 'failed' ? 'failed' : 'skipped',
       warnings: [`${problem}: ${describe(result)}`],
     });
-  return fail({
-    code: 'UNPROCESSABLE',
-    message: `the new version of ${problem}, so the previous one stays live (--no-verify skips this check): ${describe(result)}`,
-  });
+  return unprocessable(
+    `the new version of ${problem}, so the previous one stays live (--no-verify skips this check): ${describe(result)}`,
+  );
 }
 
 function describe(result: NotLoaded): string {

@@ -7,7 +7,7 @@ import {
   MAX_DOMAINS_PER_TENANT,
   MAX_GRANTS_PER_TENANT,
 } from '../../../protocols/schema/domain.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, conflict, fail, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { isTenant, unknownTenant } from '../access/tenants.ts';
@@ -25,8 +25,6 @@ export interface DomainServiceDependencies extends ClusterState {
   readonly propose: Propose;
   readonly clock: Pick<Clock, 'nowMs'>;
 }
-
-const conflict = (message: string): Answer<never> => fail({ code: 'CONFLICT', message });
 
 export class DomainService {
   readonly #deps: DomainServiceDependencies;
@@ -127,4 +125,4 @@ export class DomainService {
 }
 
 const unknown = (subject: string): Answer<never> =>
-  fail({ code: 'NOT_FOUND', message: `there is no ${subject}; "fsched domains" (GET /domains) lists them` });
+  notFound(`there is no ${subject}; "fsched domains" (GET /domains) lists them`);

@@ -1,6 +1,6 @@
 /** Stores and deletes HTTP route sets. */
 
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, badRequest, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import {
   calleesOf,
   MAX_ROUTE_SETS_PER_TENANT,
@@ -40,7 +40,7 @@ export class RouteService {
     if (!outcome.ok) return unavailable(outcome.error);
     if (outcome.value.ok) return succeed(routeSet);
     if (outcome.value.code === 'FULL') return tooManyRouteSets(wanted.tenant);
-    return fail({ code: 'CONFLICT', message: 'a function of the routes changed meanwhile; try again' });
+    return conflict('a function of the routes changed meanwhile; try again');
   }
 
   async delete({ tenant, name }: QualifiedName): Promise<Answer<RouteSet>> {
@@ -54,7 +54,7 @@ export class RouteService {
     const { stateStore } = this.#deps;
     const { name, tenant } = wanted;
     const problem = routeSetProblem(wanted);
-    if (problem !== null) return fail({ code: 'BAD_REQUEST', message: problem });
+    if (problem !== null) return badRequest(problem);
     const free = requireFreeHost(
       stateStore,
       wanted,
@@ -67,14 +67,11 @@ export class RouteService {
       if (!task.ok) return fail({ ...task.error, message: `${caller}: ${task.error.message}` });
       if (task.value.deployment?.handler) continue;
       const message = `${caller}: ${functionName} is a plain program, but a route needs a handler`;
-      return fail({ code: 'BAD_REQUEST', message });
+      return badRequest(message);
     }
     return succeed(undefined);
   }
 }
 
 export const tooManyRouteSets = (tenant: string): Answer<never> =>
-  fail({
-    code: 'CONFLICT',
-    message: `tenant ${tenant} has ${MAX_ROUTE_SETS_PER_TENANT} route sets, the limit; delete one`,
-  });
+  conflict(`tenant ${tenant} has ${MAX_ROUTE_SETS_PER_TENANT} route sets, the limit; delete one`);

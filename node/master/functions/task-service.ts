@@ -3,7 +3,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LocalBlobStore } from '../../../protocols/blob/index.ts';
 import { featuresOf } from '../../../protocols/schema/function-config.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import {
+  type Answer,
+  badRequest,
+  conflict,
+  fail,
+  notFound,
+  succeed,
+} from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -96,7 +103,7 @@ export class TaskService {
     if (!stored.ok) return refuseUpload(stored.error);
     const { name, command, entry, environment, secrets, warm, needs, maxRunning, settings } = upload.fields();
     const words = command === null ? null : splitCommand(command);
-    if (words && !words.ok) return fail({ code: 'BAD_REQUEST', message: words.error.message });
+    if (words && !words.ok) return badRequest(words.error.message);
     const started = await this.#readEntryHead(
       upload.fileName,
       stored.value.sha256,
@@ -106,15 +113,14 @@ export class TaskService {
     if (!started.ok) return started;
     const start = command ?? commandFor(entry ?? upload.fileName, started.value);
     const flaw = encodingProblem(entry ?? upload.fileName, started.value.subarray(0, 512), start);
-    if (flaw !== null) return fail({ code: 'BAD_REQUEST', message: flaw });
+    if (flaw !== null) return badRequest(flaw);
     if (start === null && secrets.length > 0) {
-      return fail({
-        code: 'BAD_REQUEST',
-        message: `secrets are bound to one command, and no command is known for ${upload.fileName}: send the field "command" too`,
-      });
+      return badRequest(
+        `secrets are bound to one command, and no command is known for ${upload.fileName}: send the field "command" too`,
+      );
     }
     const obstacle = warm === 0 ? null : whyNotWarmable(start, secrets.length > 0);
-    if (obstacle !== null) return fail({ code: 'BAD_REQUEST', message: obstacle });
+    if (obstacle !== null) return badRequest(obstacle);
     const draft: TaskDraft = {
       name: name ?? functionNameOf(upload.fileName),
       fileName: upload.fileName,
@@ -155,10 +161,9 @@ export class TaskService {
     const { stateStore, statusCache } = this.#deps;
     const isAlias = (stateStore.taskNamed(name, tenant)?.name ?? name) !== name;
     if (isAlias || parseVersion(name) !== null) {
-      return fail({
-        code: 'BAD_REQUEST',
-        message: `${name} looks like NAME@${isAlias ? 'ALIAS' : 'VERSION'}: give another name in the field "name"`,
-      });
+      return badRequest(
+        `${name} looks like NAME@${isAlias ? 'ALIAS' : 'VERSION'}: give another name in the field "name"`,
+      );
     }
     const allowed = requireOptions({ needs }, this.#deps);
     if (!allowed.ok || settings === undefined) return allowed;
@@ -172,17 +177,14 @@ export class TaskService {
       );
     if (host?.ok === false) return host;
     const template = settings.args === undefined ? null : parseTemplate(settings.args);
-    if (template?.ok === false) return fail({ code: 'BAD_REQUEST', message: template.error });
+    if (template?.ok === false) return badRequest(template.error);
     for (const feature of featuresOf(settings)) {
       const supported = requireFeature(feature, this.#deps);
       if (!supported.ok) return supported;
     }
     if (!settings.network || stateStore.members().some(({ id }) => statusCache.get(id)?.notice.allowsNetwork))
       return succeed(undefined);
-    return fail({
-      code: 'CONFLICT',
-      message: `${name} needs network access, which no node allows: start nodes with --allow-network`,
-    });
+    return conflict(`${name} needs network access, which no node allows: start nodes with --allow-network`);
   }
 
   /** Makes an upload the newest version of its function. A quorum must already have its file. */
@@ -214,7 +216,7 @@ export class TaskService {
     const outcome = await this.#deps.propose({ type: 'task-limit', taskId, maxRunning });
     if (!outcome.ok) return unavailable(outcome.error);
     if (outcome.value.ok) return succeed(undefined);
-    return fail({ code: 'NOT_FOUND', message: `there is no task ${taskId}; GET /tasks lists them` });
+    return notFound(`there is no task ${taskId}; GET /tasks lists them`);
   }
 
   /** Applies the concurrency limit of the upload, if it has one. */
@@ -233,14 +235,13 @@ export class TaskService {
   ): Promise<Answer<Uint8Array>> {
     const path = entry === null ? null : this.#deps.blobStore.path(sha256);
     if (entry === null || path === null) return succeed(head);
-    const refuse = (message: string) => fail({ code: 'BAD_REQUEST', message } as const);
     if (!isArchive(fileName))
-      return refuse(
+      return badRequest(
         `"entry" is for archives (.tar, .tar.gz, .tgz, .zip), and ${fileName} is not one: leave it out`,
       );
     const order = { path, fileName, entry, directory: null, owner: null, check: () => undefined };
     const found = await this.#unpackLock.take(() => unpack(order));
-    return found.ok ? succeed(found.value.head) : refuse(found.error);
+    return found.ok ? succeed(found.value.head) : badRequest(found.error);
   }
 }
 

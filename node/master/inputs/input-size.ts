@@ -1,6 +1,6 @@
 /** Determines the input size of a run, on which the run's cache prediction depends. Pure. */
 import type { RunFile } from '../../../protocols/schema/files.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, badRequest, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Profile } from '../../../protocols/schema/task.ts';
 import { memberSpans } from '../../base/lib/json-source.ts';
@@ -39,7 +39,7 @@ export function sizeCall(task: SizedTask, call: Call): Answer<SizedCall> {
   // A handler's caller defines the event, so its input_size field may be anything, such as [224, 224].
   const isHandler = task.deployment?.handler != null;
   if (!isHandler && inputSizeOf(parameters) === null)
-    return refuse(
+    return badRequest(
       `parameters.input_size must be a whole number from 0 to ${Number.MAX_SAFE_INTEGER}; leave it out to use the size of the parameters in bytes`,
     );
   const measured = source === undefined ? succeed(null) : measure(source, call);
@@ -48,7 +48,7 @@ export function sizeCall(task: SizedTask, call: Call): Answer<SizedCall> {
   const sizes = [...new Set([measured.value, call.inputSize, stated].filter((size) => size !== null))];
   const [inputSize] = sizes;
   if (sizes.length > 1)
-    return refuse(
+    return badRequest(
       `the input size and ${source ?? DEFAULT_FIELD} disagree (${sizes.join(' and ')}): give only one`,
     );
   if (inputSize === undefined) return succeed(guess(task, call, Buffer.byteLength(parameters ?? '')));
@@ -56,7 +56,8 @@ export function sizeCall(task: SizedTask, call: Call): Answer<SizedCall> {
   if (measured.value !== null || field === null || field.startsWith(FILE_PREFIX))
     return succeed({ inputSize, parameters });
   const event = setField(parameters ?? '{}', field, inputSize);
-  if (event === null) return refuse(`the event must be a JSON object that can hold the size field ${field}`);
+  if (event === null)
+    return badRequest(`the event must be a JSON object that can hold the size field ${field}`);
   return succeed({ inputSize, parameters: event });
 }
 
@@ -113,7 +114,7 @@ function measure(source: string, { parameters, files }: Call): Answer<number | n
   }
   const size = sizeOf(JSON.parse(json));
   if (size !== null || json === 'null') return succeed(size);
-  return refuse(
+  return badRequest(
     `the event field ${source} gives the input size, so it must be a non-negative number, a string or an array, not ${json.slice(0, 40)}`,
   );
 }
@@ -175,5 +176,3 @@ export function adviseSize(field: string | null, sizeFrom: string | undefined): 
     return `the function takes its size from ${sizeFrom}, which was not available: provide it, or set input_size`;
   return `deploy or upload the function with --size-from ${field ?? 'FIELD'}, or set input_size`;
 }
-
-const refuse = (message: string): Answer<never> => fail({ code: 'BAD_REQUEST', message });

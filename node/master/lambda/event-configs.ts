@@ -1,13 +1,12 @@
 /** Reads and changes the EventInvokeConfig of $LATEST, a version or an alias. Pure. */
-import type { EventConfig } from '../../../protocols/schema/async-event.ts';
-import { parseDestination } from '../../../protocols/schema/async-event.ts';
+import { type EventConfig, parseDestination } from '../../../protocols/schema/async-event.ts';
 import { MAX_EVENT_CONFIGS, type QualifiedEventConfig } from '../../../protocols/schema/lambda.ts';
-import { type Answer, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, badRequest, conflict, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { ownEventConfig } from '../../cluster/state/event-settings.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { destinationProblem } from '../async-events/check-destinations.ts';
-import { conflict, type Found, invalid, notFound } from './lookup.ts';
+import type { Found } from './lookup.ts';
 import type { ResourceChange } from './resources.ts';
 
 /** Null means no configuration. */
@@ -45,7 +44,7 @@ export const changeEventConfig =
       );
     if (config === null && stored === undefined) return noEventConfig(found);
     const problem = config && (destinationProblem(task.name, config) ?? missingFunction(config, exists));
-    if (problem !== null) return invalid(problem);
+    if (problem !== null) return badRequest(problem);
     const next = [
       // The configurations of deleted versions are dropped here.
       ...eventConfigs.filter(
@@ -54,7 +53,7 @@ export const changeEventConfig =
       ...(config ? [{ version: versionOf(found), config, updatedAtMs: nowMs }] : []),
     ];
     if (next.length > MAX_EVENT_CONFIGS)
-      return invalid(`${task.name} has ${MAX_EVENT_CONFIGS} EventInvokeConfigs, the limit; delete one`);
+      return badRequest(`${task.name} has ${MAX_EVENT_CONFIGS} EventInvokeConfigs, the limit; delete one`);
     return succeed({ ...resource, ...(next.length > 0 && { eventConfigs: next }) });
   };
 

@@ -2,7 +2,14 @@
 import { hash } from 'node:crypto';
 import type { Alias } from '../../../protocols/schema/alias.ts';
 import { isUnpublished, type LambdaResource } from '../../../protocols/schema/lambda.ts';
-import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import {
+  type Answer,
+  type ApiFailure,
+  conflict,
+  fail,
+  notFound,
+  succeed,
+} from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -48,10 +55,7 @@ export function find(stateStore: FunctionState, { tenant, name, qualifier }: Tar
       );
   if (task === undefined) return notFound(`${name} has no published version ${qualifier}`);
   if (!task.deployment?.handler)
-    return fail({
-      code: 'CONFLICT',
-      message: `${name} is a plain program; manage it with "fsched function"`,
-    });
+    return conflict(`${name} is a plain program; manage it with "fsched function"`);
   const resource = stateStore.lambdaResources.get({ tenant, functionName: name, alias: alias?.name ?? null });
   return succeed({ task, isLatest, alias, resource });
 }
@@ -87,7 +91,3 @@ export const staleRevision = (name: string): NamedFailure => ({
   exception: 'PreconditionFailedException',
   message: `RevisionId is not the current revision of ${name}; read it again and repeat the change`,
 });
-
-export const notFound = (message: string): Answer<never> => fail({ code: 'NOT_FOUND', message });
-export const conflict = (message: string): Answer<never> => fail({ code: 'CONFLICT', message });
-export const invalid = (message: string): Answer<never> => fail({ code: 'BAD_REQUEST', message });

@@ -13,8 +13,15 @@ import {
   type TagList,
   type UrlConfig,
 } from '../../../protocols/schema/lambda.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import { conflict, type Found, invalid, type NamedFailure, notFound } from './lookup.ts';
+import {
+  type Answer,
+  badRequest,
+  conflict,
+  fail,
+  notFound,
+  succeed,
+} from '../../../protocols/schema/outcome.ts';
+import type { Found, NamedFailure } from './lookup.ts';
 
 export interface ChangeContext {
   readonly nowMs: number;
@@ -43,7 +50,7 @@ export function changedTags(
     ...Object.entries(added).map(([key, value]) => ({ key, value })),
   ];
   return tags.length > MAX_TAGS
-    ? invalid(`a resource can have ${MAX_TAGS} Tags; remove some`)
+    ? badRequest(`a resource can have ${MAX_TAGS} Tags; remove some`)
     : succeed(tags);
 }
 

@@ -4,7 +4,7 @@
  */
 
 import type { ResourceKey } from '../../../protocols/schema/lambda.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, fail, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { KeyedMutex } from '../../base/lib/mutex.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
@@ -22,7 +22,7 @@ import { unavailable } from '../propose.ts';
 import type { SourceService } from '../sources/service.ts';
 import { CHANGED, repeatIfChanged } from './conditions.ts';
 import { changeEventConfig, type EventConfigChange } from './event-configs.ts';
-import { type Found, find, findAt, notFound, staleRevision, type Target, versionsOf } from './lookup.ts';
+import { type Found, find, findAt, staleRevision, type Target, versionsOf } from './lookup.ts';
 import type { ResourceChange } from './resources.ts';
 import { VersionWriter, type VersionWriterDependencies } from './version-writer.ts';
 

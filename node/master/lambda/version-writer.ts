@@ -1,6 +1,6 @@
 /** Creates, updates, publishes and deletes versions for Lambda's API. The caller serializes changes to a function. */
 import { isSuperseded, isUnpublished } from '../../../protocols/schema/lambda.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, badRequest, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
@@ -11,7 +11,7 @@ import type { DeployService } from '../functions/deploy-service.ts';
 import type { DeployRequest } from '../functions/deploy-types.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { CHANGED, repeatIfChanged, writeIfNewest } from './conditions.ts';
-import { conflict, type Found, find, findAt, invalid, type Target, type Version } from './lookup.ts';
+import { type Found, find, findAt, type Target, type Version } from './lookup.ts';
 import {
   type Configuration,
   changesNothing,
@@ -141,7 +141,7 @@ export class VersionWriter {
     if (!found.ok) return found;
     const { task } = found.value;
     if (sha256 !== undefined && sha256 !== task.sha256)
-      return invalid(`CodeSha256 differs from that of ${target.name}'s $LATEST; read the function again`);
+      return badRequest(`CodeSha256 differs from that of ${target.name}'s $LATEST; read the function again`);
     if (isUnpublished(task)) {
       const described = description !== undefined && { description };
       const checked = conditions(this.#deps.stateStore, { ifNewest: task.id });

@@ -1,7 +1,7 @@
 /** Chooses the profiler and the LLC domain for a benchmark. Pure. */
 
 import { isServer } from '../../../protocols/schema/function.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, fail, succeed, unprocessable } from '../../../protocols/schema/outcome.ts';
 import { PROFILERS, type ProfilerName, type Task } from '../../../protocols/schema/task.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { TRAITS } from '../../llc/profiler-traits.ts';
@@ -41,10 +41,9 @@ export function chooseProfiler(
     const domain = quietest(having(wanted));
     if (domain) return succeed({ profiler: wanted, note: null, domain });
     const others = PROFILERS.filter((name) => having(name).length > 0);
-    return fail({
-      code: 'UNPROCESSABLE',
-      message: `no node can measure with ${wanted} now; available profilers: ${others.join(', ') || 'nothing'}`,
-    });
+    return unprocessable(
+      `no node can measure with ${wanted} now; available profilers: ${others.join(', ') || 'nothing'}`,
+    );
   }
   const compiler = warmCalls ? null : compilesAtRunTime(command);
   for (const profiler of PROFILERS) {
@@ -75,7 +74,7 @@ export function chooseHardwareProfiler(
   domains: readonly DomainOffer[],
   profilersOf: (node: NodeId) => readonly string[],
 ): Answer<ProfilerChoice> {
-  if (wanted !== 'auto' && TRAITS[wanted].simulates) return fail({ code: 'UNPROCESSABLE', message: reason });
+  if (wanted !== 'auto' && TRAITS[wanted].simulates) return unprocessable(reason);
   const measuring = (node: NodeId) =>
     PROFILERS.filter((name) => !TRAITS[name].simulates && profilersOf(node).includes(name));
   const choice = chooseProfiler(wanted, '', domains, measuring, true);

@@ -1,7 +1,7 @@
 /** Validates a project before anything is built. Pure. */
 
 import { hostLabelOf, referenceOf } from '../../../protocols/schema/alias.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, badRequest, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { MAX_PROJECTS_PER_TENANT } from '../../../protocols/schema/project.ts';
 import { calleesOf, routeSetProblem } from '../../../protocols/schema/route-set.ts';
 import { hasRoomForProject } from '../../cluster/state/apply/projects.ts';
@@ -12,9 +12,6 @@ import { tooManyRouteSets } from '../functions/route-service.ts';
 import { checkSchedule, MAX_SCHEDULES } from '../triggers/schedule-service.ts';
 import { sourceConflictOf } from './project-sources.ts';
 import type { ProjectRequest } from './types.ts';
-
-const refuse = (message: string): Answer<never> => fail({ code: 'BAD_REQUEST', message });
-const conflict = (message: string): Answer<never> => fail({ code: 'CONFLICT', message });
 
 export function checkProject(request: ProjectRequest, stateStore: StateStore, nowMs: number): Answer<void> {
   return (
@@ -40,7 +37,7 @@ function checkHosts(request: ProjectRequest, stateStore: StateStore): Answer<voi
   for (const [index, [name, owner]] of hosts.entries()) {
     const [, duplicate] = hosts.slice(0, index).find(([other]) => other === name) ?? [];
     if (duplicate !== undefined)
-      return refuse(
+      return badRequest(
         `the ${duplicate.kind} ${duplicate.name} and the ${owner.kind} ${owner.name} need the same host name; rename one`,
       );
     // A new version without a URL releases the function's host name, unless Lambda's API configured a URL.
@@ -65,7 +62,7 @@ function inconsistencyOf(
     ['trigger', sources],
   ] as const) {
     const twice = named.find((each, index) => named.findIndex((other) => other.name === each.name) < index);
-    if (twice !== undefined) return refuse(`the project has the ${kind} ${twice.name} twice`);
+    if (twice !== undefined) return badRequest(`the project has the ${kind} ${twice.name} twice`);
   }
   const targets = functions.flatMap(({ name, alias }) =>
     alias === null ? [name] : [name, referenceOf({ functionName: name, name: alias })],
@@ -73,7 +70,7 @@ function inconsistencyOf(
   const callers = [...(http ? calleesOf(http) : []), ...schedules, ...sources];
   const stray = callers.find(({ functionName }) => !targets.includes(functionName));
   if (stray !== undefined)
-    return refuse(`${stray.name}: ${stray.functionName} is not a function or alias of the project`);
+    return badRequest(`${stray.name}: ${stray.functionName} is not a function or alias of the project`);
   for (const schedule of schedules) {
     const fault = checkSchedule(schedule, nowMs);
     if (fault?.ok === false)
@@ -81,7 +78,7 @@ function inconsistencyOf(
   }
   if (http === null) return null;
   const problem = routeSetProblem(http);
-  return problem === null ? null : refuse(problem);
+  return problem === null ? null : badRequest(problem);
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Converts a submission into an asynchronous event's run, and a failed event back into a submission. Pure. */
 import type { AsyncEvent } from '../../../protocols/schema/async-event.ts';
 import { supports } from '../../../protocols/schema/features.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, conflict, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import { pickRunOptions } from '../../../protocols/schema/run-options.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
@@ -67,10 +67,9 @@ export const replayKeyOf = (runId: string): string => `↻ ${runId}`;
 export function replayOf({ spec }: Run, to?: string): Answer<Omit<SubmitRequest, 'parameters'>> {
   const { id, functionName = '', qualifier = '', inputs, outputs, asyncEvent = {} } = spec;
   if (spec.secrets.length > 0)
-    return fail({
-      code: 'CONFLICT',
-      message: `run ${id} had secrets of its own, which are not retained; submit its event again with them`,
-    });
+    return conflict(
+      `run ${id} had secrets of its own, which are not retained; submit its event again with them`,
+    );
   const { options, timeLimitMs, maxSlowdown, ...asked }: AsyncEvent = asyncEvent;
   const alias = /^\d*$/.test(qualifier) ? null : qualifier;
   return succeed({

@@ -1,7 +1,7 @@
 /** Compares a repeated request with the run that its idempotency key already created. Pure. */
 import { isDeepStrictEqual } from 'node:util';
 import { DEFAULT_MAX_SLOWDOWN } from '../../../predictor/choose-ways.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, conflict, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { hasParameters, hasSecrets } from '../../cluster/state/inputs.ts';
@@ -14,10 +14,9 @@ export function sameOrConflict(run: Run, changed: Compare): Answer<Run> {
   const { spec } = run;
   const what = changed(spec);
   if (what === null) return succeed(run);
-  return fail({
-    code: 'CONFLICT',
-    message: `the Idempotency-Key already created run ${spec.id} from a different request (${what} differs); use a new key`,
-  });
+  return conflict(
+    `the Idempotency-Key already created run ${spec.id} from a different request (${what} differs); use a new key`,
+  );
 }
 
 /** Returns the first request field that differs from the run, or null if none does. */

@@ -3,7 +3,7 @@
 import { parseAlias } from '../../../protocols/schema/alias.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import { MAX_WAYS, type Needs } from '../../../protocols/schema/fields.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, notFound, succeed, unprocessable } from '../../../protocols/schema/outcome.ts';
 import {
   type Mode,
   type Run,
@@ -177,11 +177,10 @@ export class RunService {
       const run = stateStore.run(id);
       return run === undefined || (within !== undefined && !isWithin(tenantOf(run.spec), within));
     });
-    if (missing !== undefined)
-      return fail({ code: 'NOT_FOUND', message: `there is no run ${missing}, which "after" refers to` });
+    if (missing !== undefined) return notFound(`there is no run ${missing}, which "after" refers to`);
     if (request.requiresHandler && !task.deployment?.handler) {
       const message = `${task.name} is a plain program and has no return value: run it with POST /submit`;
-      return fail({ code: 'UNPROCESSABLE', message });
+      return unprocessable(message);
     }
     const call = this.#prepare(task, request, eventLimitOf(task, request, stateStore.featureLevel));
     if (!call.ok) return call;
@@ -334,8 +333,5 @@ export function unknownTask(id: string): {
   readonly ok: false;
   readonly error: { code: 'NOT_FOUND'; message: string };
 } {
-  return fail({
-    code: 'NOT_FOUND',
-    message: `there is no task ${id}; upload it with POST /controller/task/new first`,
-  });
+  return notFound(`there is no task ${id}; upload it with POST /controller/task/new first`);
 }

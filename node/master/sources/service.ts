@@ -15,7 +15,15 @@ import {
 } from '../../../protocols/schema/event-source-fields.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import type { TagList } from '../../../protocols/schema/lambda.ts';
-import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import {
+  type Answer,
+  badRequest,
+  conflict,
+  fail,
+  type Outcome,
+  succeed,
+  unprocessable,
+} from '../../../protocols/schema/outcome.ts';
 import { isWithin, type QualifiedName } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
@@ -58,7 +66,6 @@ export interface SourceServiceDependencies extends Pick<ClusterState, 'statusCac
 export const STOP_MS = 2000 + 1000 * SQS_POLL_SECONDS;
 const STOP_POLL_MS = 100;
 
-const conflict = (message: string): Answer<never> => fail({ code: 'CONFLICT', message });
 const brokerOf = (settings: SourceSettings): string => describeBroker(toSourceFields(settings));
 /** A topic is the same if only its bootstrap brokers differ. */
 const identityOf = (settings: SourceSettings): string => settings.kafka?.topic ?? brokerOf(settings);
@@ -121,9 +128,7 @@ export class SourceService {
       ...(tags && { tags }),
     };
     const checked = stored && source.paused ? succeed(source) : await this.#check(source, !stored);
-    return checked.ok
-      ? this.#write(checked.value, stored)
-      : fail({ code: 'UNPROCESSABLE', message: checked.error });
+    return checked.ok ? this.#write(checked.value, stored) : unprocessable(checked.error);
   }
 
   /** Connects to the broker of a source that a project has just stored, and returns why it cannot be used. */
@@ -197,10 +202,10 @@ export class SourceService {
     const supported = requireFeature(isNewer ? 'kafkaOptions' : 'eventSources', this.#deps);
     if (!supported.ok) return supported;
     const problem = optionsProblem(settings, credentials, this.#deps.clock.nowMs());
-    if (problem !== null) return fail({ code: 'BAD_REQUEST', message: problem });
+    if (problem !== null) return badRequest(problem);
     const known: readonly string[] = CREDENTIALS[kindOf(settings)];
     if (Object.keys(credentials).some((key) => !known.includes(key)))
-      return fail({ code: 'BAD_REQUEST', message: `the credentials of this broker are ${known.join(', ')}` });
+      return badRequest(`the credentials of this broker are ${known.join(', ')}`);
     if (stored?.project)
       return conflict(
         `trigger ${name} belongs to the project ${stored.project.name}; change it in the project file`,

@@ -1,6 +1,6 @@
 /** Creates, shows and deletes webhooks. `WebhookSender` delivers their events. */
 
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, badRequest, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { WebhookState } from '../../../protocols/schema/webhook.ts';
 import type { Random } from '../../base/lib/ports.ts';
@@ -76,12 +76,12 @@ export class WebhookService {
       if (!task.ok) return task;
       if (task.value.name !== functionName) {
         const message = `a webhook covers all versions of a function: give ${JSON.stringify(task.value.name)} instead of ${JSON.stringify(functionName)}`;
-        return fail({ code: 'BAD_REQUEST', message });
+        return badRequest(message);
       }
     }
     if (stateStore.webhooks.all().length >= MAX_WEBHOOKS) {
       const message = `the cluster has reached the limit of ${MAX_WEBHOOKS} webhooks; delete one first`;
-      return fail({ code: 'CONFLICT', message });
+      return conflict(message);
     }
     if (request.tenant === undefined) return null;
     // A member of an older release would ignore the webhook's tenant. As master, that member would send the runs of
@@ -94,10 +94,7 @@ export class WebhookService {
 const INITIAL_STATE = { pending: [], lastSentAtMs: null, lastGivenUp: null, trouble: null };
 
 const taken = (name: string): Answer<never> =>
-  fail({
-    code: 'CONFLICT',
-    message: `webhook ${name} already exists: delete it first, or choose another name`,
-  });
+  conflict(`webhook ${name} already exists: delete it first, or choose another name`);
 
 /** Lists the webhooks, oldest first. */
 export const viewWebhooks = (

@@ -2,7 +2,7 @@
 
 import type { LogLevel } from '../../../../protocols/schema/fields.ts';
 import type { Member } from '../../../../protocols/schema/member.ts';
-import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
+import { type Answer, fail, notFound, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { ClusterView } from '../../../../protocols/schema/views.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
 import type { BlobStorageView, ClusterBackend } from '../../rest/backend.ts';
@@ -67,8 +67,7 @@ async function setLogLevel(
   { stateStore, consensus, mesh }: BackendDependencies,
 ): Promise<Answer<void>> {
   const member = stateStore.member(id);
-  if (member === undefined)
-    return fail({ code: 'NOT_FOUND', message: `${id} is not a member; see /cluster/workers` });
+  if (member === undefined) return notFound(`${id} is not a member; see /cluster/workers`);
   const masterTerm = consensus.status().term;
   const answer = await mesh.call(id, { type: 'log-level', level, masterTerm });
   if (answer.ok && answer.value.type === 'ok') return succeed(undefined);

@@ -1,7 +1,7 @@
 /** Creates and removes queue triggers, and runs one consumer for each trigger in the table. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
+import { type Answer, conflict, fail, succeed, unprocessable } from '../../../../protocols/schema/outcome.ts';
 import { isWithin, type QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import type { Trigger, TriggerSettings } from '../../../../protocols/schema/trigger.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
@@ -95,10 +95,7 @@ export class TriggerService {
     if (!outcome.ok) return unavailable(outcome.error);
     if (outcome.value.ok) return succeed(this.view(trigger));
     if (outcome.value.code === 'STALE') return fail(STALE_KEY);
-    return fail({
-      code: 'CONFLICT',
-      message: `another request changed trigger ${settings.name} or its function; try again`,
-    });
+    return conflict(`another request changed trigger ${settings.name} or its function; try again`);
   }
 
   async remove(name: QualifiedName): Promise<Answer<TriggerView>> {
@@ -121,15 +118,11 @@ export class TriggerService {
       stateStore.eventSources.named(settings) ||
       (existing && !isDeepStrictEqual(existing.settings, settings))
     )
-      return fail({
-        code: 'CONFLICT',
-        message: `trigger ${settings.name} exists with different settings; remove it first, or choose another name`,
-      });
+      return conflict(
+        `trigger ${settings.name} exists with different settings; remove it first, or choose another name`,
+      );
     if (!existing && stateStore.triggers.all().length >= MAX_TRIGGERS)
-      return fail({
-        code: 'CONFLICT',
-        message: `the cluster has reached the limit of ${MAX_TRIGGERS} triggers; remove one first`,
-      });
+      return conflict(`the cluster has reached the limit of ${MAX_TRIGGERS} triggers; remove one first`);
     return resolveFunction(stateStore, { tenant: settings.tenant, name: settings.functionName });
   }
 
@@ -140,10 +133,9 @@ export class TriggerService {
       return succeed(undefined);
     } catch (error) {
       if (signal.aborted) return unavailable({ code: 'NOT_LEADER', leader: null });
-      return fail({
-        code: 'UNPROCESSABLE',
-        message: `the master cannot use queue ${settings.queue} at ${settings.url}: ${reasonOf(error)}`,
-      });
+      return unprocessable(
+        `the master cannot use queue ${settings.queue} at ${settings.url}: ${reasonOf(error)}`,
+      );
     }
   }
 

@@ -2,13 +2,8 @@
 import Type from 'typebox';
 import type { Value } from '../../../../../protocols/schema/fields.ts';
 import { AuthType, type Statement } from '../../../../../protocols/schema/lambda.ts';
-import {
-  type Found,
-  isVersionNumber,
-  notFound,
-  revisionOf,
-  type Target,
-} from '../../../../master/lambda/lookup.ts';
+import { notFound } from '../../../../../protocols/schema/outcome.ts';
+import { type Found, isVersionNumber, revisionOf, type Target } from '../../../../master/lambda/lookup.ts';
 import { addStatement, removeStatement } from '../../../../master/lambda/resources.ts';
 import { RevisionId } from './function-requests.ts';
 import { arnOf, type Call, type Operation, parse, resultOf, targetOf, unsupported } from './operation.ts';
