@@ -4,7 +4,8 @@
  * finds the master reports its new address, which the log then replicates to all members.
  */
 
-import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import { PeriodicService } from '../../base/lib/periodic.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { ConsensusStatus } from '../consensus/types.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { Discovery } from './discovery.ts';
@@ -19,24 +20,16 @@ export interface PeerRediscoveryDependencies {
   readonly logger: Logger;
 }
 
-export class PeerRediscovery {
+export class PeerRediscovery extends PeriodicService {
   readonly #deps: PeerRediscoveryDependencies;
-  #stop: Cancel = () => {};
   #searching = false;
 
   constructor(dependencies: PeerRediscoveryDependencies) {
+    super(dependencies.clock, SEARCH_PERIOD_MS);
     this.#deps = dependencies;
   }
 
-  start(): void {
-    this.#stop = this.#deps.clock.every(SEARCH_PERIOD_MS, () => void this.#search());
-  }
-
-  stop(): void {
-    this.#stop();
-  }
-
-  async #search(): Promise<void> {
+  protected async tick(): Promise<void> {
     if (this.#searching || !this.#isLost()) return;
     this.#searching = true;
     try {

@@ -4,7 +4,8 @@
 
 import { supports } from '../../../protocols/schema/features.ts';
 import { isTerminal, MAX_KEPT_RUNS } from '../../../protocols/schema/run.ts';
-import { type Cancel, type Clock, certainMs } from '../../base/lib/ports.ts';
+import { PeriodicService } from '../../base/lib/periodic.ts';
+import { type Clock, certainMs } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
@@ -22,25 +23,17 @@ export interface RetentionDependencies {
   readonly clock: Clock;
 }
 
-export class Retention {
+export class Retention extends PeriodicService {
   readonly #options: RetentionOptions;
   readonly #deps: RetentionDependencies;
-  #stop: Cancel | null = null;
 
   constructor(options: RetentionOptions, dependencies: RetentionDependencies) {
+    super(dependencies.clock, PERIOD_MS);
     this.#options = options;
     this.#deps = dependencies;
   }
 
-  start(): void {
-    this.#stop = this.#deps.clock.every(PERIOD_MS, () => this.#expire());
-  }
-
-  stop(): void {
-    this.#stop?.();
-  }
-
-  #expire(): void {
+  protected tick(): void {
     const { keepRuns, keepRunsFor } = this.#options;
     const keep = keepRuns ?? MAX_KEPT_RUNS;
     const { stateStore, propose, clock } = this.#deps;

@@ -5,7 +5,8 @@
  */
 import { supports } from '../../../protocols/schema/features.ts';
 import { STEP_MS } from '../../base/lib/guarded-clock.ts';
-import { type Cancel, type Clock, type Logger, systemMs } from '../../base/lib/ports.ts';
+import { PeriodicService } from '../../base/lib/periodic.ts';
+import { type Clock, type Logger, systemMs } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
@@ -20,23 +21,15 @@ export interface ClockRepairDependencies {
   readonly logger: Logger;
 }
 
-export class ClockRepair {
+export class ClockRepair extends PeriodicService {
   readonly #deps: ClockRepairDependencies;
-  #stop: Cancel | null = null;
 
   constructor(dependencies: ClockRepairDependencies) {
+    super(dependencies.clock, PERIOD_MS);
     this.#deps = dependencies;
   }
 
-  start(): void {
-    this.#stop = this.#deps.clock.every(PERIOD_MS, () => void this.#repair());
-  }
-
-  stop(): void {
-    this.#stop?.();
-  }
-
-  async #repair(): Promise<void> {
+  protected async tick(): Promise<void> {
     const { stateStore, propose, clock, logger } = this.#deps;
     if (!supports(stateStore.featureLevel, 'clockSteps')) return;
     const atMs = clock.nowMs();

@@ -10,7 +10,8 @@ import {
   supports,
 } from '../../../protocols/schema/features.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import { PeriodicService } from '../../base/lib/periodic.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import { silenceMs } from '../../cluster/membership/pace.ts';
@@ -69,12 +70,12 @@ export interface LevelRaiserDependencies extends ClusterState {
   readonly logger: Logger;
 }
 
-export class LevelRaiser {
+export class LevelRaiser extends PeriodicService {
   readonly #deps: LevelRaiserDependencies;
-  #timer: Cancel | null = null;
   #isProposing = false;
 
   constructor(dependencies: LevelRaiserDependencies) {
+    super(dependencies.clock, PERIOD_MS);
     this.#deps = dependencies;
   }
 
@@ -82,17 +83,12 @@ export class LevelRaiser {
    * On the node that founds the cluster, the feature level is proposed before this method returns. The level therefore
    * precedes the admission of every member in the log.
    */
-  start(): void {
-    this.#timer = this.#deps.clock.every(PERIOD_MS, () => void this.#raise());
-    void this.#raise();
+  override start(): void {
+    super.start();
+    void this.tick();
   }
 
-  stop(): void {
-    this.#timer?.();
-    this.#timer = null;
-  }
-
-  async #raise(): Promise<void> {
+  protected async tick(): Promise<void> {
     const { stateStore, propose, logger } = this.#deps;
     if (stateStore.featureLevel >= SUPPORTED_LEVEL) return this.stop();
     if (this.#isProposing) return;

@@ -5,7 +5,8 @@
 import type { Member } from '../../../protocols/schema/member.ts';
 import { type Answer, conflict, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
-import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import { PeriodicService } from '../../base/lib/periodic.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { chooseSuccessor } from '../../cluster/consensus/transfer.ts';
 import type { Consensus, ConsensusStatus, NodeId } from '../../cluster/consensus/types.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
@@ -36,23 +37,15 @@ export const successorTo = (
     (id) => !stateStore.isDrained(id) && statusCache.get(id)?.notice.takesRuns !== false,
   );
 
-export class LeaderTransfer {
+export class LeaderTransfer extends PeriodicService {
   readonly #deps: LeaderTransferDependencies;
-  #stop: Cancel | null = null;
   #isBusy = false;
   #failures = 0;
   #notBeforeMs = 0;
 
   constructor(dependencies: LeaderTransferDependencies) {
+    super(dependencies.clock, PERIOD_MS);
     this.#deps = dependencies;
-  }
-
-  start(): void {
-    this.#stop = this.#deps.clock.every(PERIOD_MS, () => this.#step());
-  }
-
-  stop(): void {
-    this.#stop?.();
   }
 
   /**
@@ -76,7 +69,7 @@ export class LeaderTransfer {
     return succeed(member);
   }
 
-  #step(): void {
+  protected tick(): void {
     const { consensus, stateStore, clock } = this.#deps;
     const status = consensus.status();
     if (this.#isBusy || !stateStore.isDrained(status.id) || clock.monotonicMs() < this.#notBeforeMs) return;

@@ -4,7 +4,8 @@ import type { IngestFailure, WritableBlobStore } from '../../../protocols/blob/i
 import { type BlobRef, type StoredFile, UPLOAD_RETENTION_MS } from '../../../protocols/schema/files.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { isWithin, lineageOf } from '../../../protocols/schema/tenant.ts';
-import { type Cancel, certainMs } from '../../base/lib/ports.ts';
+import { PeriodicService } from '../../base/lib/periodic.ts';
+import { certainMs } from '../../base/lib/ports.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import { overQuota } from '../access/storage-quota.ts';
 import { isTenant, unknownTenant, watchDeletion } from '../access/tenants.ts';
@@ -32,23 +33,15 @@ interface Reservation {
   readonly files: readonly BlobRef[];
 }
 
-export class FileService {
+export class FileService extends PeriodicService {
   readonly #options: FileServiceOptions;
   readonly #deps: FileServiceDependencies;
   readonly #reservations = new Set<Reservation>();
-  #stop: Cancel | null = null;
 
   constructor(options: FileServiceOptions, dependencies: FileServiceDependencies) {
+    super(dependencies.clock, EXPIRY_PERIOD_MS);
     this.#options = options;
     this.#deps = dependencies;
-  }
-
-  start(): void {
-    this.#stop = this.#deps.clock.every(EXPIRY_PERIOD_MS, () => this.#expire());
-  }
-
-  stop(): void {
-    this.#stop?.();
   }
 
   /**
@@ -134,7 +127,7 @@ export class FileService {
     return deleted.ok && run.rival ? writer.deleteOutputs(run.rival.runId) : deleted;
   }
 
-  #expire(): void {
+  protected tick(): void {
     const { stateStore, propose, clock } = this.#deps;
     const uploadedBeforeMs = certainMs(clock) - UPLOAD_RETENTION_MS;
     if (

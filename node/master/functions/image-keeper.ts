@@ -21,7 +21,8 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { backOff } from '../../base/lib/back-off.ts';
-import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import { PeriodicService } from '../../base/lib/periodic.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { BundleFailure } from '../../code/bundle/types.ts';
@@ -62,7 +63,7 @@ export interface ImageKeeperDependencies extends LoginReader {
   readonly logger: Logger;
 }
 
-export class ImageKeeper {
+export class ImageKeeper extends PeriodicService {
   readonly #options: FileServiceOptions;
   readonly #deps: ImageKeeperDependencies;
   readonly #stopped = new AbortController();
@@ -70,19 +71,15 @@ export class ImageKeeper {
   readonly #retries = new Map<string, { readonly atMs: number; readonly failures: number }>();
   /** Each tenant stores one image at a time, so that a slow registry delays only its own tenant. */
   readonly #busyTenants = new Set<string>();
-  #stop: Cancel | null = null;
 
   constructor(options: FileServiceOptions, dependencies: ImageKeeperDependencies) {
+    super(dependencies.clock, PERIOD_MS);
     this.#options = options;
     this.#deps = dependencies;
   }
 
-  start(): void {
-    this.#stop = this.#deps.clock.every(PERIOD_MS, () => this.#check());
-  }
-
-  stop(): void {
-    this.#stop?.();
+  override stop(): void {
+    super.stop();
     this.#stopped.abort();
   }
 
@@ -151,7 +148,7 @@ export class ImageKeeper {
     return (runnable.length > 0 ? runnable : [mainVariant(image)]).filter((each) => open.includes(each));
   }
 
-  #check(): void {
+  protected tick(): void {
     const { stateStore, clock, logger } = this.#deps;
     const pending = new Set<string>();
     for (const task of stateStore.tasks().toReversed()) {
@@ -165,7 +162,7 @@ export class ImageKeeper {
       this.#busyTenants.add(tenant);
       void this.#storeVersion(task, image)
         .finally(() => this.#busyTenants.delete(tenant))
-        .then(() => this.#stopped.signal.aborted || this.#check())
+        .then(() => this.#stopped.signal.aborted || this.tick())
         .catch((err: unknown) => logger.error({ err, taskId: task.id }, 'image could not be stored'));
     }
     for (const key of this.#retries.keys()) if (!pending.has(key)) this.#retries.delete(key);

@@ -8,7 +8,8 @@ import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { platformOn, requirementOf } from '../../base/lib/interpreter-choice.ts';
-import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import { PeriodicService } from '../../base/lib/periodic.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { fitsSystem } from '../../base/lib/system-platform.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
@@ -44,23 +45,15 @@ export function platformsFor(
   return [...groups].sort(([, a], [, b]) => b.length - a.length).map(([platform]) => platform);
 }
 
-export class PlatformBuilds {
+export class PlatformBuilds extends PeriodicService {
   readonly #deps: PlatformBuildsDependencies;
   readonly #retryAtMs = new Map<string, number>();
   /** The tenants with a platform build in progress. Each tenant has at most one at a time. */
   readonly #busyTenants = new Set<string>();
-  #stop: Cancel | null = null;
 
   constructor(dependencies: PlatformBuildsDependencies) {
+    super(dependencies.clock, PERIOD_MS);
     this.#deps = dependencies;
-  }
-
-  start(): void {
-    this.#stop = this.#deps.clock.every(PERIOD_MS, () => this.#check());
-  }
-
-  stop(): void {
-    this.#stop?.();
   }
 
   /** Why the run has to wait for a build; null if a node can run it now, or if waiting would not help. */
@@ -82,7 +75,7 @@ export class PlatformBuilds {
     );
   }
 
-  #check(): void {
+  protected tick(): void {
     const { stateStore, clock, logger } = this.#deps;
     for (const [key, atMs] of this.#retryAtMs) if (atMs <= clock.monotonicMs()) this.#retryAtMs.delete(key);
     const tasks = stateStore.tasks().filter(({ deployment }) => deployment?.dependencies);

@@ -2,7 +2,9 @@
  * Monitors event loop lag. Lag delays heartbeats, so a master that is repeatedly late will soon lose an election. Such
  * a master transfers leadership first, which avoids the downtime of an election.
  */
-import type { Cancel, Clock, Logger } from '../../../base/lib/ports.ts';
+
+import { PeriodicService } from '../../../base/lib/periodic.ts';
+import type { Clock, Logger } from '../../../base/lib/ports.ts';
 
 const PERIOD_MS = 1_000;
 /**
@@ -29,7 +31,7 @@ export interface EventLoopMonitorDependencies {
   readonly logger: Logger;
 }
 
-export class EventLoopMonitor {
+export class EventLoopMonitor extends PeriodicService {
   readonly #boundMs: number;
   readonly #deps: EventLoopMonitorDependencies;
   /** The monotonic times of the periods in which the event loop lagged, oldest first. */
@@ -37,21 +39,17 @@ export class EventLoopMonitor {
   #worstMs = 0;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
   #transferredAtMs = Number.NEGATIVE_INFINITY;
-  #stop: Cancel | null = null;
 
   constructor({ electionTimeoutMs }: EventLoopMonitorOptions, dependencies: EventLoopMonitorDependencies) {
+    super(dependencies.clock, PERIOD_MS);
     this.#boundMs = electionTimeoutMs / 2;
     this.#deps = dependencies;
   }
 
-  start(): void {
+  override start(): void {
     // Discard the lag from startup, when no peer depended on this node yet.
     this.#deps.readLag();
-    this.#stop = this.#deps.clock.every(PERIOD_MS, () => this.#look());
-  }
-
-  stop(): void {
-    this.#stop?.();
+    super.start();
   }
 
   /** A health warning for the operator, or null. */
@@ -61,7 +59,7 @@ export class EventLoopMonitor {
     return `it is overloaded: its event loop was blocked for ${Math.round(this.#worstMs)} ms, and late heartbeats can cause an election`;
   }
 
-  #look(): void {
+  protected tick(): void {
     const { readLag, transferLeadership, clock, logger } = this.#deps;
     const lagMs = readLag();
     if (lagMs < this.#boundMs) return;
