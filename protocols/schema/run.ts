@@ -401,6 +401,28 @@ export const RunSpec = Type.Object({
 /** A run's requirements, which are fixed when it is accepted. */
 export type RunSpec = Value<typeof RunSpec>;
 
+type SpecIdentity = Pick<RunSpec, 'id' | 'taskId' | 'timeLimitMs' | 'createdAtMs'>;
+
+/**
+ * The spec of a run that has no input, no secrets and no prediction. It must have only the fields of the first
+ * release, because backups for that release's CLI contain it.
+ */
+export const placeholderSpec = (identity: SpecIdentity): Omit<RunSpec, 'command'> => ({
+  ...identity,
+  inputSize: 0,
+  parameters: null,
+  droppedParameters: null,
+  secrets: [],
+  purpose: 'run',
+  mode: 'INOP',
+  ways: 1,
+  choice: null,
+  sensitive: false,
+  pinnedTo: null,
+  measure: null,
+  idempotencyKey: null,
+});
+
 /** When this many nodes have failed to start a run, the run itself is considered faulty. */
 export const MAX_UNFIT = 3;
 /** A run becomes `lost` after this many attempts without a result. */

@@ -8,7 +8,7 @@
  * that they print: task names, missing data and the number of runs. Only fields of release 6155459 may appear here.
  */
 import { runCount } from '../../../protocols/schema/archive.ts';
-import type { Run } from '../../../protocols/schema/run.ts';
+import { placeholderSpec, type Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { encodeRows, type Row } from '../state/snapshot.ts';
 import type { StateStore } from '../state/state-store.ts';
@@ -55,23 +55,8 @@ const outlineTask = (task: Task, files: ReadonlySet<string>): Task => ({
 
 const placeholderRun = (index: number): Run => ({
   spec: {
-    id: `outline-${index}`,
-    taskId: 'outline',
+    ...placeholderSpec({ id: `outline-${index}`, taskId: 'outline', timeLimitMs: 1, createdAtMs: 0 }),
     command: 'outline',
-    inputSize: 0,
-    parameters: null,
-    droppedParameters: null,
-    secrets: [],
-    purpose: 'run',
-    mode: 'INOP',
-    ways: 1,
-    choice: null,
-    pinnedTo: null,
-    sensitive: false,
-    measure: null,
-    timeLimitMs: 1,
-    idempotencyKey: null,
-    createdAtMs: 0,
   },
   state: 'cancelled',
   assignment: null,

@@ -5,7 +5,7 @@
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { BudgetBlock } from '../../../protocols/schema/budget.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import type { RunSpec } from '../../../protocols/schema/run.ts';
+import { placeholderSpec, type RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { KeyRing } from '../../base/secrets/key-ring.ts';
@@ -74,23 +74,8 @@ export function createLocalStarts(
 }
 
 const specOf = ({ id, command, tenant, needs }: Task, timeLimitMs: number, createdAtMs: number): RunSpec => ({
-  id: `provisional-${id}`,
-  taskId: id,
+  ...placeholderSpec({ id: `provisional-${id}`, taskId: id, timeLimitMs, createdAtMs }),
   command: command ?? '',
-  inputSize: 0,
-  parameters: null,
-  droppedParameters: null,
-  secrets: [],
-  purpose: 'run',
-  mode: 'INOP',
-  ways: 1,
-  choice: null,
-  sensitive: false,
-  pinnedTo: null,
-  measure: null,
-  timeLimitMs,
-  idempotencyKey: null,
-  createdAtMs,
   ...(tenant !== undefined && { tenant }),
   ...(needs !== undefined && { needs }),
 });

@@ -1,6 +1,6 @@
 /** The fields that build steps, release commands and one-off commands have in common as runs. */
 import { supports } from '../../../protocols/schema/features.ts';
-import type { RunSpec } from '../../../protocols/schema/run.ts';
+import { placeholderSpec, type RunSpec } from '../../../protocols/schema/run.ts';
 import { MAX_PRIORITY } from '../../../protocols/schema/run-options.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
@@ -17,24 +17,10 @@ export const stageSpec = (
   timeLimitMs: number,
   { stateStore, clock, random }: StageDependencies,
 ): Omit<RunSpec, 'command'> => ({
-  id: random.id(),
-  taskId: task.id,
+  ...placeholderSpec({ id: random.id(), taskId: task.id, timeLimitMs, createdAtMs: clock.nowMs() }),
   ...(supports(stateStore.featureLevel, 'oneOffCommands') && { functionName: task.name }),
   purpose,
-  inputSize: 0,
-  parameters: null,
-  droppedParameters: null,
-  secrets: [],
-  mode: 'INOP',
-  ways: 1,
-  choice: null,
-  sensitive: false,
-  pinnedTo: null,
-  measure: null,
-  timeLimitMs,
   // A person is waiting for the run, so it should not queue behind the backlog of its own tenant.
   priority: MAX_PRIORITY,
-  idempotencyKey: null,
-  createdAtMs: clock.nowMs(),
   ...(task.tenant !== undefined && { tenant: task.tenant }),
 });
