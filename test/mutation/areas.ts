@@ -167,7 +167,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
     moreTests: ['node/cluster/store/blob-store.slow'],
   },
   pacing: {
-    sources: ['node/api/rest/json-bodies.ts', 'node/base/lib/{json-reader,json-writer,pacer,read-whole}.ts'],
+    sources: [
+      'node/api/rest/json-bodies.ts',
+      'node/base/lib/{json-reader,json-source,json-writer,pacer,read-whole}.ts',
+    ],
   },
   locks: {
     sources: ['node/base/lib/mutex.ts'],

@@ -3,6 +3,7 @@
  * take 50 ms for one megabyte. Nothing is recursive, so deep nesting is safe.
  */
 import { StringDecoder } from 'node:string_decoder';
+import { closes, OPEN_ARRAY, opens, Scanner, separates } from './json-source.ts';
 import type { Steps } from './steps.ts';
 
 /** The key that marks a schema whose value is read as its JSON text, exactly as it was written. */
@@ -21,52 +22,6 @@ export const MAX_UNKNOWN_KEYS = 64;
 const CHARACTERS_PER_STEP = 16 * 1024;
 /** Building a value takes as long as scanning this many characters. */
 const VALUE_CHARACTERS = 64;
-const QUOTE = 0x22;
-const BACKSLASH = 0x5c;
-const COMMA = 0x2c;
-const COLON = 0x3a;
-const OPEN_ARRAY = 0x5b;
-const CLOSE_ARRAY = 0x5d;
-const OPEN_OBJECT = 0x7b;
-const CLOSE_OBJECT = 0x7d;
-
-const opens = (code: number): boolean => code === OPEN_OBJECT || code === OPEN_ARRAY;
-const closes = (code: number): boolean => code === CLOSE_OBJECT || code === CLOSE_ARRAY;
-const separates = (code: number): boolean => code <= 0x20 || code === COMMA || code === COLON;
-
-/** Finds the end of one value, in as many calls as that takes. */
-class Scanner {
-  at = 0;
-  readonly #text: string;
-  #depth = 0;
-  #isInString = false;
-
-  constructor(text: string) {
-    this.#text = text;
-  }
-
-  /** Advances to the end of the value and returns true, or advances to `limit` and returns false. */
-  skipValue(limit: number): boolean {
-    const text = this.#text;
-    let { at } = this;
-    let depth = this.#depth;
-    let isInString = this.#isInString;
-    let hasEnded = false;
-    while (!hasEnded && at < limit) {
-      const code = text.charCodeAt(at++);
-      if (code === QUOTE) isInString = !isInString;
-      else if (isInString) at += code === BACKSLASH ? 1 : 0;
-      else if (opens(code)) depth++;
-      else if (closes(code)) depth--;
-      if (depth > 0 || isInString) continue;
-      hasEnded = at === text.length || separates(text.charCodeAt(at)) || closes(text.charCodeAt(at));
-    }
-    this.at = at;
-    this.#depth = depth;
-    this.#isInString = isInString;
-    return hasEnded;
-  }
-}
 
 /** An array or an object whose end has not been read yet. */
 class Container {

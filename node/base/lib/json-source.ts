@@ -4,6 +4,68 @@
  * recursive, so deep nesting is safe, and each call reads each character once.
  */
 
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+const COMMA = 0x2c;
+const COLON = 0x3a;
+export const OPEN_ARRAY = 0x5b;
+const OPEN_OBJECT = 0x7b;
+const CLOSE_OBJECT = 0x7d;
+/** The bit by which `[` differs from `{`, and `]` from `}`. Setting it lets one comparison match both kinds. */
+const CURLY = 0x20;
+
+export const opens = (code: number): boolean => (code | CURLY) === OPEN_OBJECT;
+export const closes = (code: number): boolean => (code | CURLY) === CLOSE_OBJECT;
+export const separates = (code: number): boolean => code <= 0x20 || code === COMMA || code === COLON;
+
+/** Finds the end of one value, in as many calls as that takes. */
+export class Scanner {
+  at = 0;
+  readonly #text: string;
+  #depth = 0;
+  #isInString = false;
+
+  constructor(text: string) {
+    this.#text = text;
+  }
+
+  /** Advances to the next key or value. Returns false at the end of the array or object. */
+  findValue(): boolean {
+    while (separates(this.#text.charCodeAt(this.at))) this.at++;
+    return this.at < this.#text.length && !closes(this.#text.charCodeAt(this.at));
+  }
+
+  /** Advances to the end of the value at once, and returns that offset. */
+  endOfValue(): number {
+    this.skipValue(this.#text.length);
+    return this.at;
+  }
+
+  /** Advances to the end of the value and returns true, or advances to `limit` and returns false. */
+  skipValue(limit: number): boolean {
+    const text = this.#text;
+    let { at } = this;
+    let depth = this.#depth;
+    let isInString = this.#isInString;
+    let hasEnded = false;
+    while (!hasEnded && at < limit) {
+      const code: number = isInString ? QUOTE : text.charCodeAt(at++);
+      if (code === QUOTE) {
+        while (at < limit && text.charCodeAt(at) !== QUOTE) at += text.charCodeAt(at) === BACKSLASH ? 2 : 1;
+        isInString = at >= limit;
+        if (!isInString) at++;
+      } else if (opens(code)) depth++;
+      else if (closes(code)) depth--;
+      if (depth > 0 || isInString) continue;
+      hasEnded = at === text.length || separates(text.charCodeAt(at)) || closes(text.charCodeAt(at));
+    }
+    this.at = at;
+    this.#depth = depth;
+    this.#isInString = isInString;
+    return hasEnded;
+  }
+}
+
 /**
  * Returns the JSON text of an object's member, or null if it is absent. As in `JSON.parse`, the last duplicate wins.
  */
@@ -21,25 +83,18 @@ export function memberSpan(object: string, key: string): [number, number] | null
 
 /** Lists the members of an object, with the offsets of their values. */
 export function* memberSpans(object: string): Generator<{ name: string; start: number; end: number }, void> {
-  for (let at = skipTo(object, 0, '{') + 1; ; ) {
-    const name = skipSpace(object, at);
-    if (object[name] !== '"') return;
-    const nameEnd = endOfString(object, name);
-    const start = skipSpace(object, skipTo(object, nameEnd, ':') + 1);
-    const end = endOfValue(object, start);
-    yield { name: nameOf(object.slice(name, nameEnd)), start, end };
-    at = skipSpace(object, end) + 1;
+  const scanner = enter(object, '{');
+  while (scanner.findValue()) {
+    const name = nameOf(object.slice(scanner.at, scanner.endOfValue()));
+    scanner.findValue();
+    yield { name, start: scanner.at, end: scanner.endOfValue() };
   }
 }
 
 export function elementSources(array: string): readonly string[] {
   const found: string[] = [];
-  let at = skipSpace(array, skipTo(array, 0, '[') + 1);
-  while (at < array.length && array[at] !== ']') {
-    const end = endOfValue(array, at);
-    found.push(array.slice(at, end));
-    at = skipSpace(array, skipSpace(array, end) + 1);
-  }
+  const scanner = enter(array, '[');
+  while (scanner.findValue()) found.push(array.slice(scanner.at, scanner.endOfValue()));
   return found;
 }
 
@@ -47,55 +102,12 @@ export function elementSources(array: string): readonly string[] {
 const nameOf = (written: string): string =>
   written.includes('\\') ? JSON.parse(written) : written.slice(1, -1);
 
-function skipSpace(text: string, from: number): number {
-  let at = from;
-  while (isSpace(text.charCodeAt(at))) at++;
-  return at;
-}
-
-const isSpace = (code: number): boolean => code === 0x20 || (code >= 0x09 && code <= 0x0d);
-
-/** Skips white space, after which the expected character must follow. */
-function skipTo(text: string, from: number, character: string): number {
-  const at = skipSpace(text, from);
-  if (text[at] !== character)
-    throw new Error(`no ${character} at ${at}: this is not the JSON that was checked`);
-  return at;
-}
-
-function endOfString(text: string, from: number): number {
-  let at = from + 1;
-  while (at < text.length && text.charCodeAt(at) !== QUOTE) at += text.charCodeAt(at) === BACKSLASH ? 2 : 1;
-  return at + 1;
-}
-
-const QUOTE = 0x22;
-const BACKSLASH = 0x5c;
-/**
- * The bit by which `[` differs from `{`, and `]` from `}`. Setting this bit lets one comparison match both kinds of
- * bracket.
- */
-const CURLY = 0x20;
-const OPEN = 0x7b;
-const CLOSE = 0x7d;
-
-function endOfValue(text: string, from: number): number {
-  let at = from;
-  let depth = 0;
-  do {
-    const code = text.charCodeAt(at);
-    const isOpening = (code | CURLY) === OPEN;
-    if (depth === 0 && !isOpening && code !== QUOTE) return endOfWord(text, at);
-    if (isOpening) depth++;
-    else if ((code | CURLY) === CLOSE) depth--;
-    at = code === QUOTE ? endOfString(text, at) : at + 1;
-  } while (depth > 0 && at < text.length);
-  return at;
-}
-
-/** Finds the end of a number, true, false or null. */
-function endOfWord(text: string, from: number): number {
-  let at = from;
-  while (at < text.length && !isSpace(text.charCodeAt(at)) && !',]}'.includes(text[at] as string)) at++;
-  return at;
+/** Returns a scanner that stands after the bracket with which the text must begin. */
+function enter(text: string, bracket: '{' | '['): Scanner {
+  const scanner = new Scanner(text);
+  scanner.findValue();
+  if (text[scanner.at] !== bracket)
+    throw new Error(`no ${bracket} at ${scanner.at}: this is not the JSON that was checked`);
+  scanner.at++;
+  return scanner;
 }
