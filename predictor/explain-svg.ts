@@ -3,7 +3,7 @@
  */
 import { quantileCurve } from './choose-ways.ts';
 import { dotLabel, type MeasuredDot, measuredDots } from './measured-dots.ts';
-import { escapeXml } from './svg-page.ts';
+import { columnLabel, escapeXml, gridRow, MARGINS, round, WIDTH } from './svg-page.ts';
 import type { CacheGeometry, MeasuredCurve, Prediction } from './types.ts';
 
 export interface ExplainedPicture {
@@ -19,9 +19,8 @@ export interface ExplainedPicture {
   readonly maxSlowdown: number;
 }
 
-const WIDTH = 720;
 const HEIGHT = 428;
-const PLOT = { left: 64, right: 24, top: 100, bottom: 72 } as const;
+const PLOT = { ...MARGINS, top: 100, bottom: 72 } as const;
 const MAX_TICKS = 16;
 const CHARACTERS_PER_LINE = 104;
 /** The y axis extends at least to this slowdown, so that a flat curve looks flat. */
@@ -105,15 +104,11 @@ function grid({ ways, wayBytes }: CacheGeometry, top: number, { x, y }: Scale): 
   );
   const below = HEIGHT - PLOT.bottom;
   return [
-    ...rows.map(
-      (slowdown) =>
-        `<line class="grid" x1="${PLOT.left}" x2="${WIDTH - PLOT.right}" y1="${y(slowdown)}" y2="${y(slowdown)}"/>` +
-        `<text class="soft" text-anchor="end" x="${PLOT.left - 8}" y="${y(slowdown) + 4}">${slowdownLabel(slowdown)}</text>`,
-    ),
+    ...rows.map((slowdown) => gridRow(y(slowdown), slowdownLabel(slowdown))),
     ...columns.map(
       (count) =>
         `<text text-anchor="middle" x="${x(count)}" y="${below + 18}">${count}</text>` +
-        `<text class="soft" text-anchor="middle" x="${x(count)}" y="${below + 34}">${mebibytes(count * wayBytes)}</text>`,
+        columnLabel(x(count), below + 34, mebibytes(count * wayBytes)),
     ),
     `<text class="soft" text-anchor="end" x="${PLOT.left - 14}" y="${below + 18}">ways</text>`,
     `<text class="soft" text-anchor="end" x="${PLOT.left - 14}" y="${below + 34}">MiB</text>`,
@@ -160,7 +155,6 @@ function legend({ slowdown, curves }: ExplainedPicture, hasDots: boolean, hasBan
   return `<g transform="translate(${PLOT.left},${HEIGHT - PLOT.bottom + 60})">${drawn.join('')}</g>`;
 }
 
-const round = (value: number): number => Math.round(value * 10) / 10;
 const slowdownLabel = (value: number): string => `${value.toFixed(value < 10 ? 2 : 0)}×`;
 const mebibytes = (bytes: number): string => String(Number((bytes / 2 ** 20).toPrecision(3)));
 

@@ -1,8 +1,13 @@
 /** The common frame of the SVG line charts, with light and dark themes. Pure. */
 import { printable } from '../protocols/schema/text.ts';
 
+/** The usual width of a chart, and the margins to the left and right of its plot. */
+export const WIDTH = 720;
+export const MARGINS = { left: 64, right: 24 } as const;
+
 export interface SvgPage {
-  readonly width: number;
+  /** @default WIDTH */
+  readonly width?: number;
   readonly height: number;
   /** The accessible label, for screen readers. */
   readonly label: string;
@@ -13,7 +18,7 @@ export interface SvgPage {
   readonly parts: readonly string[];
 }
 
-export function svgPage({ width, height, label, title, subtitle, lines, parts }: SvgPage): string {
+export function svgPage({ width = WIDTH, height, label, title, subtitle, lines, parts }: SvgPage): string {
   const rules = (paper: string, ink: string, soft: string, grid: string, side: 0 | 1): string => `
   .paper { fill: ${paper}; } text { font: 13px system-ui, sans-serif; fill: ${ink}; }
   .title { font-size: 17px; font-weight: 600; } .soft { fill: ${soft}; font-size: 12px; } .grid { stroke: ${grid}; }
@@ -32,6 +37,22 @@ ${parts.join('\n')}
 </svg>
 `;
 }
+
+/** Rounds a coordinate. */
+export const round = (value: number): number => Math.round(value * 10) / 10;
+
+/** A horizontal grid line, with its label on the y axis. */
+export const gridRow = (y: number, label: string): string =>
+  `<line class="grid" x1="${MARGINS.left}" x2="${WIDTH - MARGINS.right}" y1="${y}" y2="${y}"/>` +
+  `<text class="soft" text-anchor="end" x="${MARGINS.left - 8}" y="${y + 4}">${label}</text>`;
+
+/** A label on the x axis. */
+export const columnLabel = (x: number, y: number, label: string): string =>
+  `<text class="soft" text-anchor="middle" x="${x}" y="${y}">${label}</text>`;
+
+/** A sample of the line with the CSS class `line`, followed by its name. */
+export const legendEntry = (line: string, x: number, y: number, name: string): string =>
+  `<path class="${line}" d="M${x},${y - 4}h20"/><text x="${x + 26}" y="${y}">${escapeXml(name)}</text>`;
 
 const ENTITIES: Readonly<Record<string, string>> = {
   '&': '&amp;',

@@ -1,11 +1,10 @@
 /** Plots a program's slowdown against the cache size, with one line per input size. Pure. */
-import { svgPage } from '../svg-page.ts';
+import { columnLabel, gridRow, legendEntry, MARGINS, round, svgPage, WIDTH } from '../svg-page.ts';
 import type { CacheGeometry } from '../types.ts';
 import type { ProfileSummary } from './profile-summary.ts';
 
-const WIDTH = 720;
 const HEIGHT = 420;
-const PLOT = { left: 64, right: 24, top: 76, bottom: 88 } as const;
+const PLOT = { ...MARGINS, top: 76, bottom: 88 } as const;
 /** The y axis extends at least to this slowdown, so that a flat curve looks flat. */
 const MIN_AXIS_TOP = 1.2;
 const COLOURS: readonly (readonly [string, string])[] = [
@@ -22,8 +21,6 @@ export interface ProfilePicture {
   readonly cache: CacheGeometry;
   readonly summaries: readonly ProfileSummary[];
 }
-
-const round = (value: number): number => Math.round(value * 10) / 10;
 
 export function profileSvg({ title, cache, summaries }: ProfilePicture): string {
   const sizes = summaries.flatMap(({ curve }) => curve.map(({ bytes }) => bytes));
@@ -43,15 +40,8 @@ export function profileSvg({ title, cache, summaries }: ProfilePicture): string 
   const every = Math.ceil(cache.ways / MAX_WAY_LINES);
   const ways = Array.from({ length: cache.ways }, (_, i) => i + 1).filter((count) => count % every === 0);
   const parts = [
-    ...rows.map(
-      (slowdown) =>
-        `<line class="grid" x1="${PLOT.left}" x2="${WIDTH - PLOT.right}" y1="${y(slowdown)}" y2="${y(slowdown)}"/>` +
-        `<text class="soft" text-anchor="end" x="${PLOT.left - 8}" y="${y(slowdown) + 4}">${slowdown.toFixed(2)}×</text>`,
-    ),
-    ...doublings.map(
-      (bytes) =>
-        `<text class="soft" text-anchor="middle" x="${x(bytes)}" y="${below + 18}">${short(bytes)}</text>`,
-    ),
+    ...rows.map((slowdown) => gridRow(y(slowdown), `${slowdown.toFixed(2)}×`)),
+    ...doublings.map((bytes) => columnLabel(x(bytes), below + 18, short(bytes))),
     ...ways.map(
       (count) =>
         `<line class="grid" x1="${x(count * cache.wayBytes)}" x2="${x(count * cache.wayBytes)}" y1="${PLOT.top}" y2="${below}"/>`,
@@ -65,11 +55,10 @@ export function profileSvg({ title, cache, summaries }: ProfilePicture): string 
       if (inputSize === null) return '';
       const left = PLOT.left + (i % 4) * 160;
       const line = below + 44 + Math.floor(i / 4) * 18;
-      return `<path class="size${i % COLOURS.length}" d="M${left},${line - 4}h20"/><text x="${left + 26}" y="${line}">size ${inputSize}</text>`;
+      return legendEntry(`size${i % COLOURS.length}`, left, line, `size ${inputSize}`);
     }),
   ];
   return svgPage({
-    width: WIDTH,
     height: HEIGHT,
     label: `${title}: slowdown with less cache`,
     title,

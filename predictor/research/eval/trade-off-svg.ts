@@ -1,7 +1,7 @@
 /**
  * Plots the share of choices that meet the slowdown target against the ways used, for each `ChoiceOptions.risk`. Pure.
  */
-import { escapeXml, svgPage } from '../../svg-page.ts';
+import { columnLabel, gridRow, legendEntry, MARGINS, round, svgPage, WIDTH } from '../../svg-page.ts';
 
 interface TradeOff {
   /** See `ChoiceOptions.risk`. */
@@ -18,9 +18,8 @@ interface TradeOffPicture {
   readonly chosen: number;
 }
 
-const WIDTH = 720;
 const HEIGHT = 420;
-const PLOT = { left: 64, right: 24, top: 76, bottom: 88 } as const;
+const PLOT = { ...MARGINS, top: 76, bottom: 88 } as const;
 const COLOURS: readonly (readonly [string, string])[] = [
   ['#18794e', '#4fd08f'],
   ['#0b62b8', '#6cb2ff'],
@@ -28,8 +27,6 @@ const COLOURS: readonly (readonly [string, string])[] = [
 ];
 /** The spacing of the grid lines. */
 const STEP = { within: 0.02, ways: 0.1 } as const;
-
-const round = (value: number): number => Math.round(value * 10) / 10;
 
 export function tradeOffSvg({ lines, chosen }: TradeOffPicture): string {
   const points = lines.flatMap((line) => line.points);
@@ -51,15 +48,8 @@ export function tradeOffSvg({ lines, chosen }: TradeOffPicture): string {
     round(PLOT.left + shareOf(ratio, columns) * (WIDTH - PLOT.left - PLOT.right));
   const y = (within: number): number => round(below - shareOf(within, rows) * (below - PLOT.top));
   const parts = [
-    ...rows.map(
-      (within) =>
-        `<line class="grid" x1="${PLOT.left}" x2="${WIDTH - PLOT.right}" y1="${y(within)}" y2="${y(within)}"/>` +
-        `<text class="soft" text-anchor="end" x="${PLOT.left - 8}" y="${y(within) + 4}">${Math.round(100 * within)} %</text>`,
-    ),
-    ...columns.map(
-      (ratio) =>
-        `<text class="soft" text-anchor="middle" x="${x(ratio)}" y="${below + 18}">${ratio.toFixed(1)}×</text>`,
-    ),
+    ...rows.map((within) => gridRow(y(within), `${Math.round(100 * within)} %`)),
+    ...columns.map((ratio) => columnLabel(x(ratio), below + 18, `${ratio.toFixed(1)}×`)),
     ...lines.map(({ points: own }, i) => {
       const path = own.map(({ waysRatio, within }) => `${x(waysRatio)},${y(within)}`);
       return `<path class="line${i}" d="M${path.join('L')}"/>`;
@@ -74,11 +64,10 @@ export function tradeOffSvg({ lines, chosen }: TradeOffPicture): string {
     ...lines.map(({ name }, i) => {
       const left = PLOT.left + i * 215;
       const line = below + 48;
-      return `<path class="line${i}" d="M${left},${line - 4}h20"/><text x="${left + 26}" y="${line}">${escapeXml(name)}</text>`;
+      return legendEntry(`line${i}`, left, line, name);
     }),
   ];
   return svgPage({
-    width: WIDTH,
     height: HEIGHT,
     label: 'Share of choices that are fast enough against the ways that they take',
     title: 'What a run that is too slow counts for, in caches',

@@ -1,5 +1,5 @@
 /** Plots each policy's throughput against the number of functions in the cache. Pure. */
-import { escapeXml, svgPage } from '../../svg-page.ts';
+import { columnLabel, gridRow, legendEntry, MARGINS, round, svgPage, WIDTH } from '../../svg-page.ts';
 import type { Knowledge, Row } from './compare.ts';
 
 interface Line {
@@ -21,17 +21,14 @@ const LINES: readonly Line[] = [
   { policy: 'equal shares', knows: 'nothing', name: 'equal shares', colours: ['#7a6a00', '#d8c24a'] },
 ];
 
-const WIDTH = 720;
 const HEIGHT = 440;
-const PLOT = { left: 64, right: 24, top: 76, bottom: 110 } as const;
+const PLOT = { ...MARGINS, top: 76, bottom: 110 } as const;
 /** The spacing of the throughput grid lines. */
 const STEP = 0.02;
 const LEGEND = { columns: 3, width: 215, line: 22 } as const;
 
 /** The rounding tolerance. */
 const TIE = 1e-9;
-
-const round = (value: number): number => Math.round(value * 10) / 10;
 
 /** Returns the plot as SVG. `rows` must cover at least two different numbers of functions on a single cache. */
 export function policiesSvg(rows: readonly Row[]): string {
@@ -64,15 +61,9 @@ export function policiesSvg(rows: readonly Row[]): string {
     ...Array.from({ length: high - low + 1 }, (_, i) => {
       const gain = (low + i) * STEP;
       const sign = gain > TIE ? '+' : gain < -TIE ? '−' : '';
-      return (
-        `<line class="grid" x1="${PLOT.left}" x2="${WIDTH - PLOT.right}" y1="${y(gain)}" y2="${y(gain)}"/>` +
-        `<text class="soft" text-anchor="end" x="${PLOT.left - 8}" y="${y(gain) + 4}">${sign}${Math.round(Math.abs(100 * gain))} %</text>`
-      );
+      return gridRow(y(gain), `${sign}${Math.round(Math.abs(100 * gain))} %`);
     }),
-    ...columns.map(
-      (functions) =>
-        `<text class="soft" text-anchor="middle" x="${x(functions)}" y="${below + 18}">${functions}</text>`,
-    ),
+    ...columns.map((functions) => columnLabel(x(functions), below + 18, String(functions))),
     ...lines.map(
       ({ points }, i) =>
         `<path class="line${i}" d="M${points.map(({ functions, gain }) => `${x(functions)},${y(gain)}`).join('L')}"/>`,
@@ -80,11 +71,10 @@ export function policiesSvg(rows: readonly Row[]): string {
     ...lines.map(({ name }, i) => {
       const left = PLOT.left + (i % LEGEND.columns) * LEGEND.width;
       const line = below + 50 + Math.floor(i / LEGEND.columns) * LEGEND.line;
-      return `<path class="line${i}" d="M${left},${line - 4}h20"/><text x="${left + 26}" y="${line}">${escapeXml(name)}</text>`;
+      return legendEntry(`line${i}`, left, line, name);
     }),
   ];
   return svgPage({
-    width: WIDTH,
     height: HEIGHT,
     label: 'Throughput by policy and number of functions that share a cache',
     title: 'Throughput of functions that share a cache',
