@@ -1,19 +1,19 @@
 /** Finds the client behind the reverse proxies that an operator trusts (`--trusted-proxy`). Pure. */
 import { type BlockList, isIP, SocketAddress } from 'node:net';
+import { memoized } from '../../base/lib/memoized.ts';
 import { networks } from '../../base/net/dial-rules.ts';
 
 /** Networks in CIDR notation, or single addresses. Pass the same array each time, because it is parsed once. */
 export type ProxyRanges = readonly string[];
 
-const parsed = new WeakMap<ProxyRanges, BlockList>();
+const parsed = memoized<ProxyRanges, BlockList>(networks);
 /** Some proxies add the client's port, and then put an IPv6 address in brackets. */
 const WITH_PORT = /^(?:\[([^\]]+)\](?::\d{1,5})?|([\d.]+):\d{1,5})$/;
 
 export function isTrustedProxy(address: string, ranges: ProxyRanges): boolean {
   const version = ranges.length === 0 ? 0 : isIP(address);
   if (version === 0) return false;
-  if (!parsed.has(ranges)) parsed.set(ranges, networks(ranges));
-  return parsed.get(ranges)?.check(address, version === 4 ? 'ipv4' : 'ipv6') === true;
+  return parsed(ranges).check(address, version === 4 ? 'ipv4' : 'ipv6');
 }
 
 /**

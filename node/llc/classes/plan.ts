@@ -5,6 +5,7 @@ import { DEFAULT_VIOLATION_COST } from '../../../predictor/sharing/divide-ways.t
 import { costsTogether } from '../../../predictor/sharing/sharing-cost.ts';
 import { type UtilityCurve, utilityCurveOf } from '../../../predictor/sharing/utility-curve.ts';
 import type { CacheClass } from '../../../protocols/schema/invocation.ts';
+import { memoized } from '../../base/lib/memoized.ts';
 import { overlap, type Span, spanMask, spansOf } from '../allocation/spans.ts';
 import type { DomainState, Step } from '../allocation/types.ts';
 import { unite, without } from '../masks.ts';
@@ -99,13 +100,12 @@ export function divideClasses(
   };
 }
 
-const utilityCurves = new WeakMap<Curve, UtilityCurve>();
-
-function utilityCurveFor(curve: Curve): UtilityCurve {
-  const estimate = { slowdown: curve.slowdowns, quantiles: [] };
-  const found =
-    utilityCurves.get(curve) ??
-    utilityCurveOf(estimate, curve.waiting, DEFAULT_MAX_SLOWDOWN, DEFAULT_VIOLATION_COST);
-  utilityCurves.set(curve, found);
-  return found;
-}
+const utilityCurveFor = memoized(
+  ({ slowdowns, waiting }: Curve): UtilityCurve =>
+    utilityCurveOf(
+      { slowdown: slowdowns, quantiles: [] },
+      waiting,
+      DEFAULT_MAX_SLOWDOWN,
+      DEFAULT_VIOLATION_COST,
+    ),
+);

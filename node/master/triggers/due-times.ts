@@ -1,6 +1,7 @@
 /** Computes when a schedule is due, and which due time to handle next. Pure. */
 import type { Schedule, ScheduleState } from '../../../protocols/schema/schedule.ts';
 import { type CronExpression, parseCron } from '../../base/lib/cron.ts';
+import { memoized } from '../../base/lib/memoized.ts';
 
 /** A run that is this late still counts as on time, to allow for an election or a briefly full queue. */
 export const ON_TIME_MS = 60_000;
@@ -10,35 +11,21 @@ export const ON_TIME_MS = 60_000;
  */
 const CATCH_UP_MS = 86_400_000;
 
-const expressions = new WeakMap<Schedule, CronExpression | null>();
-
 /**
  * Parses a schedule's expression. Returns null if an earlier release accepted the expression and this release rejects
  * it.
  */
-function expressionOf(schedule: Schedule): CronExpression | null {
-  let expression = expressions.get(schedule);
-  if (expression === undefined) {
-    const read = parseCron(schedule);
-    expression = read.ok ? read.value : null;
-    expressions.set(schedule, expression);
-  }
-  return expression;
-}
-
-const nextTimes = new WeakMap<ScheduleState, number | null>();
+const expressionOf = memoized((schedule: Schedule): CronExpression | null => {
+  const read = parseCron(schedule);
+  return read.ok ? read.value : null;
+});
 
 /**
  * The first due time that is not yet handled, or null. It is cached, because every schedule is checked each second.
  */
-export function nextDue(state: ScheduleState): number | null {
-  let next = nextTimes.get(state);
-  if (next === undefined) {
-    next = expressionOf(state.schedule)?.after(state.settledAtMs) ?? null;
-    nextTimes.set(state, next);
-  }
-  return next;
-}
+export const nextDue = memoized(
+  (state: ScheduleState): number | null => expressionOf(state.schedule)?.after(state.settledAtMs) ?? null,
+);
 
 export interface DueStep {
   readonly dueAtMs: number;

@@ -12,6 +12,7 @@ import {
   type Segment,
   segmentsOf,
 } from '../../../../protocols/schema/route-set.ts';
+import { memoized } from '../../../base/lib/memoized.ts';
 
 export interface RouteMatch {
   readonly route: Route;
@@ -39,9 +40,6 @@ interface PathView {
 }
 
 const SEGMENT_RANK = { literal: 0, parameter: 1, greedy: 2 } as const;
-/** Caches the sorted patterns of each route list. This is safe because route sets are replaced and never mutated. */
-const sortedPatterns = new WeakMap<readonly Route[], readonly Pattern[]>();
-
 /** No client needs to encode a letter, a digit or one of "-._". Routers such as Express's do not decode them. */
 const NEEDLESSLY_ENCODED = /%(2[de]|3\d|[46][1-9a-f]|[57][\da]|5f)/i;
 
@@ -106,20 +104,17 @@ export function viewOf(rawPath: string, payload: Route['payload']): PathView {
   return { path, parts, texts: parts };
 }
 
-function patternsOf(routes: readonly Route[]): readonly Pattern[] {
-  const known = sortedPatterns.get(routes);
-  if (known !== undefined) return known;
-  const patterns = routes
+/** Caches the sorted patterns of each route list. This is safe because route sets are replaced and never mutated. */
+const patternsOf = memoized((routes: readonly Route[]): readonly Pattern[] =>
+  routes
     .map((route) => ({ route, segments: route.path === DEFAULT_ROUTE ? null : segmentsOf(route.path) }))
     .map((pattern) => ({
       ...pattern,
       rank: rankOf(pattern),
       foldedSegments: pattern.segments?.map(folded) ?? null,
     }))
-    .sort((left, right) => Number(left.rank > right.rank) - Number(left.rank < right.rank));
-  sortedPatterns.set(routes, patterns);
-  return patterns;
-}
+    .sort((left, right) => Number(left.rank > right.rank) - Number(left.rank < right.rank)),
+);
 
 const folded = (segment: Segment): Segment =>
   segment.type === 'literal' ? { ...segment, text: foldCase(segment.text) } : segment;
