@@ -13,6 +13,7 @@ import { afterUnpaused } from '../../base/lib/paused-time.ts';
 import { type Cancel, type Clock, systemMs } from '../../base/lib/ports.ts';
 import type { HandlerResponse } from '../../code/runtimes/protocol.ts';
 import { workOf } from '../isolation/priority/managed-process.ts';
+import { BoundedOutput } from '../process/bounded-output.ts';
 import {
   KILLED,
   type LaunchedProcess,
@@ -27,7 +28,6 @@ import { callOf, EXITED_EARLY, STOPPED } from '../workspace/handler.ts';
 import { variablesOf } from '../workspace/variables.ts';
 import type { HandlerProcess, ProcessPlacement, Use } from './handler-process.ts';
 import type { ProcessPool } from './process-pool.ts';
-import { RunOutput } from './run-output.ts';
 
 type RunLaunch = Omit<LaunchSpec<AttemptJob>, 'user'>;
 type Ending = HandlerResponse | 'queued' | 'unread' | 'read';
@@ -128,8 +128,8 @@ export class BorrowedRun {
     if (kill.aborted) return fail(KILLED);
     kill.addEventListener('abort', () => this.#interrupt('killed') && this.#process.kill(), { once: true });
     const output = {
-      stdout: new RunOutput(workload.outputLimitBytes),
-      stderr: new RunOutput(workload.outputLimitBytes),
+      stdout: new BoundedOutput(workload.outputLimitBytes),
+      stderr: new BoundedOutput(workload.outputLimitBytes),
     };
     let deadlineMs: number | undefined;
     const end = (ending: Ending): void => {
@@ -183,7 +183,7 @@ export class BorrowedRun {
 
   #submit(
     workload: RunLaunch,
-    output: Record<OutputStream, RunOutput>,
+    output: Record<OutputStream, BoundedOutput>,
     onSend: () => number,
     end: (ending: Ending) => void,
   ): void {
@@ -206,7 +206,7 @@ export class BorrowedRun {
   }
 
   /** Each call has the run's time limit. */
-  async #callAgain(workload: RunLaunch, output: Record<OutputStream, RunOutput>): Promise<number | null> {
+  async #callAgain(workload: RunLaunch, output: Record<OutputStream, BoundedOutput>): Promise<number | null> {
     if (!this.#process.takesWork) return null;
     const call = {
       ...workload,
@@ -243,7 +243,7 @@ export class BorrowedRun {
 
   async #finish(
     process: ResidentProcess,
-    output: Record<OutputStream, RunOutput>,
+    output: Record<OutputStream, BoundedOutput>,
     repeat?: () => Promise<Partial<Verdict>>,
   ): Promise<ProcessEnd | null> {
     const before = this.#wasShared ? null : this.#isNew ? NO_USAGE : process.usage();

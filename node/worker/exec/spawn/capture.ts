@@ -6,8 +6,8 @@ import type { CapturedOutput } from '../../../../protocols/schema/attempt.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import { USUAL_PATH } from '../../../base/os/search-path.ts';
+import { BoundedOutput } from '../../process/bounded-output.ts';
 
-const FIRST_BYTES = 4096;
 /**
  * How long to wait for the end of a pipe. A pipe ends as soon as all its writers are dead, so only an escaped process
  * could keep it open for longer.
@@ -20,11 +20,8 @@ const DRAIN_MS = 1000;
  */
 export class Capture {
   readonly #stream: Readable | null;
-  readonly #limitBytes: number;
+  readonly #output: BoundedOutput;
   readonly #closed: Promise<void>;
-  #bytes: Uint8Array;
-  #length = 0;
-  #truncated = false;
   readonly #pipeFd: number | null;
   /** The `cat` process that discards the excess, or null while this process reads the stream. */
   #drainer: ChildProcess | null = null;
@@ -32,9 +29,8 @@ export class Capture {
   /** @param pipeFd the descriptor of the pipe that the stream reads, or null if it is not a pipe */
   constructor(stream: Readable | null, limitBytes: number, pipeFd: number | null = null) {
     this.#stream = stream;
-    this.#limitBytes = limitBytes;
+    this.#output = new BoundedOutput(limitBytes);
     this.#pipeFd = pipeFd;
-    this.#bytes = new Uint8Array(Math.min(FIRST_BYTES, limitBytes));
     this.#closed = new Promise((resolve) => {
       if (stream === null) return resolve();
       stream.once('close', () => {
@@ -43,13 +39,15 @@ export class Capture {
       });
       // A broken pipe is treated as the end of the stream; 'close' follows.
       stream.on('error', () => undefined);
-      stream.on('data', (chunk: Buffer) => this.#append(chunk));
+      stream.on('data', (chunk: Buffer) => {
+        if (this.#output.append(chunk)) this.#handOver();
+      });
     });
   }
 
   /** Returns a copy of the captured bytes from `offset` on. */
   from(offset: number): Uint8Array {
-    return this.#bytes.slice(Math.min(Math.max(offset, 0), this.#length), this.#length);
+    return this.#output.from(offset);
   }
 
   /**
@@ -59,23 +57,7 @@ export class Capture {
     const giveUp = clock.after(DRAIN_MS, () => this.#stream?.destroy());
     await this.#closed;
     giveUp();
-    return { bytes: this.from(0), truncated: this.#truncated };
-  }
-
-  #append(chunk: Uint8Array): void {
-    const kept = chunk.subarray(0, this.#limitBytes - this.#length);
-    if (kept.length < chunk.length && !this.#truncated) {
-      this.#truncated = true;
-      this.#handOver();
-    }
-    const length = this.#length + kept.length;
-    if (length > this.#bytes.length) {
-      const larger = new Uint8Array(Math.min(this.#limitBytes, Math.max(length, this.#bytes.length * 2)));
-      larger.set(this.#bytes.subarray(0, this.#length));
-      this.#bytes = larger;
-    }
-    this.#bytes.set(kept, this.#length);
-    this.#length = length;
+    return this.#output.captured;
   }
 
   /**

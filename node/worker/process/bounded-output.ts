@@ -1,9 +1,9 @@
-/** The first bytes of one output stream of a durable run. */
+/** The first bytes of one output stream of a run. */
 import type { CapturedOutput } from '../../../protocols/schema/attempt.ts';
 
 const EMPTY = new Uint8Array();
 
-export class RunOutput {
+export class BoundedOutput {
   readonly #limitBytes: number;
   #bytes = EMPTY;
   #length = 0;
@@ -17,11 +17,13 @@ export class RunOutput {
     return { bytes: this.from(0), truncated: this.#isTruncated };
   }
 
+  /** Returns a copy of the bytes from `offset` on. */
   from(offset: number): Uint8Array {
     return this.#bytes.slice(Math.max(offset, 0), this.#length);
   }
 
-  append(chunk: Uint8Array): void {
+  /** Returns whether this chunk is the first that exceeds the limit. */
+  append(chunk: Uint8Array): boolean {
     const kept = chunk.subarray(0, this.#limitBytes - this.#length);
     const length = this.#length + kept.length;
     if (length > this.#bytes.length) {
@@ -31,6 +33,8 @@ export class RunOutput {
     }
     this.#bytes.set(kept, this.#length);
     this.#length = length;
-    this.#isTruncated ||= kept.length < chunk.length;
+    if (this.#isTruncated || kept.length === chunk.length) return false;
+    this.#isTruncated = true;
+    return true;
   }
 }
