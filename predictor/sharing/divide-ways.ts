@@ -29,8 +29,6 @@ export interface DivideOptions {
   readonly ways: number;
   /** The number of available classes of service, at least 1. @default unlimited */
   readonly classes?: number;
-  /** The cost of exceeding a slowdown target. @default DEFAULT_VIOLATION_COST */
-  readonly promise?: number;
 }
 
 /** A group of functions that share ways. `members` are indexes into the demands. */
@@ -70,9 +68,9 @@ const FAVOURITES = 3;
  * service than exist.
  */
 export function divideWays(demands: readonly Demand[], options: DivideOptions): Divided | null {
-  const { ways, classes = Number.POSITIVE_INFINITY, promise = DEFAULT_VIOLATION_COST } = options;
+  const { ways, classes = Number.POSITIVE_INFINITY } = options;
   const utilities = demands.map(({ predictedCurve, maxSlowdown, waiting = 0 }) =>
-    utilityCurveOf(predictedCurve, waiting, maxSlowdown, promise),
+    utilityCurveOf(predictedCurve, waiting, maxSlowdown, DEFAULT_VIOLATION_COST),
   );
   const utilityOf = (member: number): UtilityCurve => utilities[member] as UtilityCurve;
   const promised = [...demands.keys()].filter((i) => (demands[i]?.promised ?? 0) > 0);
