@@ -50,7 +50,6 @@ export const LatencySplit = Type.Object(
   },
   { description: 'The mean latency by phase. Absent without samples. Nodes of an older release take none.' },
 );
-export type LatencySplit = Value<typeof LatencySplit>;
 
 const share = (description: string) => amount({ maximum: 1, description });
 
@@ -67,4 +66,3 @@ export const TargetOutcome = Type.Object(
       "An estimate that compares each sampled call's latency with that latency less queue, cold start and waiting for a CPU. Delays of up to 1 ms per node, plus the round trip between two nodes, are no miss. It does not see computing that cache contention slowed. Absent without samples of versions with a target.",
   },
 );
-export type TargetOutcome = Value<typeof TargetOutcome>;

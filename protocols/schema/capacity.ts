@@ -48,7 +48,6 @@ export const DomainMasks = Type.Object(
   },
   { description: 'Bit masks of the ways that belong to no single run. Bit n is way n.' },
 );
-export type DomainMasks = Value<typeof DomainMasks>;
 
 export const DomainCapacity = Type.Object({
   id: DomainId,

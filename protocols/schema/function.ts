@@ -77,7 +77,6 @@ export type HandlerException = Value<typeof HandlerException>;
  * placement.
  */
 export const Platforms = Type.Object({ python: Type.Optional(Platform), node: Type.Optional(Platform) });
-export type Platforms = Value<typeof Platforms>;
 
 /** Installed dependencies for one platform, as a gzipped tar archive. */
 export const BuiltEnvironment = Type.Object({ platform: Platform, ...BlobRef.properties });

@@ -62,7 +62,6 @@ export const NewModel = Type.Object({
   size: whole({ description: 'Bytes.' }),
   ...DroppedModel.properties,
 });
-export type NewModel = Value<typeof NewModel>;
 
 export const ModelVersion = Type.Object({
   version: whole({ minimum: 1 }),

@@ -445,7 +445,6 @@ export const SpeculativeAttempt = Type.Object({
   beaten: Type.Optional(Assignment),
 });
 /** A speculative attempt of a run that is taking much longer than expected. */
-export type SpeculativeAttempt = Value<typeof SpeculativeAttempt>;
 
 /**
  * The limit for `Run.earlierAttempts`. It exceeds the largest possible sum of retries, lost attempts and uncounted

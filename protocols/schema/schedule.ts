@@ -28,7 +28,6 @@ export const Missed = oneOf(['skip', 'once', 'all'], {
   description:
     'Policy for missed occurrences. skip: ignore those more than a minute late. once: run the latest. all: run all from the last 24 hours.',
 });
-export type Missed = Value<typeof Missed>;
 
 export const Overlap = oneOf(['allow', 'skip'], {
   description: "Whether to create a run while the schedule's previous run is unfinished.",

@@ -15,7 +15,6 @@ export const TenantName = Type.String({
   'x-expected': 'a tenant name: up to four dot-separated parts of lower-case letters, digits and hyphens',
   examples: ['acme.web'],
 });
-export type TenantName = Value<typeof TenantName>;
 
 const limit = (description: string) => nullable(whole({ description: `${description}. Null for no limit.` }));
 
