@@ -3,9 +3,10 @@
 import type { Command } from '../../protocols/schema/command.ts';
 import { type ApiFailure, fail, type Outcome } from '../../protocols/schema/outcome.ts';
 import { WireError } from '../../protocols/wire/error.ts';
-import type { Logger } from '../base/lib/ports.ts';
+import type { Clock, Logger } from '../base/lib/ports.ts';
 import type { Consensus, ProposalFailure } from '../cluster/consensus/types.ts';
 import { encodeCommand } from '../cluster/state/commands.ts';
+import type { StateStore } from '../cluster/state/state-store.ts';
 import type { ApplyResult } from '../cluster/state/types.ts';
 
 /** `INVALID` means that the command violates its schema, and so never reaches the log. */
@@ -15,6 +16,13 @@ export type ProposeFailure = ProposalFailure | { readonly code: 'INVALID'; reado
  * another node.
  */
 export type Propose = (command: Command) => Promise<Outcome<ApplyResult, ProposeFailure>>;
+
+/** What a service needs to change the replicated state. */
+export interface ProposerDependencies {
+  readonly stateStore: StateStore;
+  readonly propose: Propose;
+  readonly clock: Clock;
+}
 
 export function proposeTo(
   consensus: Pick<Consensus<ApplyResult>, 'propose'>,

@@ -7,14 +7,13 @@ import { randomBytes } from 'node:crypto';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { KEY_BYTES, type SealedSecret, type Secret } from '../../../protocols/schema/secret.ts';
-import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
+import type { Cancel, Logger } from '../../base/lib/ports.ts';
 import type { KeyRing } from '../../base/secrets/key-ring.ts';
 import { keyIdOf, type Owner, open, ownerOfLogin, seal } from '../../base/secrets/sealing.ts';
 import type { Configuration, NodeId } from '../../cluster/consensus/types.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
-import type { StateStore } from '../../cluster/state/state-store.ts';
 import { storeOnMajority } from '../../cluster/store/majority.ts';
-import type { Propose } from '../propose.ts';
+import type { ProposerDependencies } from '../propose.ts';
 
 /** The interval at which a failed rotation or resealing is retried. */
 const PERIOD_MS = 5_000;
@@ -25,15 +24,12 @@ export const STALE_KEY = {
   retryAfterSeconds: 1,
 } as const;
 
-export interface SecretServiceDependencies {
+export interface SecretServiceDependencies extends ProposerDependencies {
   readonly self: NodeId;
   readonly keys: KeyRing;
-  readonly stateStore: StateStore;
   readonly configuration: () => Configuration;
   readonly term: () => number;
   readonly call: Mesh['call'];
-  readonly propose: Propose;
-  readonly clock: Clock;
   readonly logger: Logger;
 }
 

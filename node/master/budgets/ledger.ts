@@ -5,20 +5,16 @@
 
 import { type BudgetBlock, fenceOf, isGuarantee, processesOf } from '../../../protocols/schema/budget.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
-import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import { policyOf } from '../../calls/routing/policy.ts';
 import { ownerOf, WORKERS } from '../../cluster/state/blocks.ts';
-import type { StateStore } from '../../cluster/state/state-store.ts';
-import type { Propose } from '../propose.ts';
+import type { ProposerDependencies } from '../propose.ts';
 import type { Demands } from '../runs/demands.ts';
 import { type DomainOffer, keyOf } from '../scheduler/capacity/offers.ts';
 import { Tally } from '../scheduler/capacity/tally.ts';
 
-export interface LedgerDependencies {
-  readonly stateStore: StateStore;
+export interface LedgerDependencies extends ProposerDependencies {
   readonly demands: Pick<Demands, 'charged' | 'reserve' | 'reserveProcesses' | 'unreserve'>;
-  readonly propose: Propose;
-  readonly clock: Clock;
 }
 
 export class BlockLedger {

@@ -16,7 +16,7 @@ import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import { silenceMs } from '../../cluster/membership/pace.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-import type { Propose } from '../propose.ts';
+import type { Propose, ProposerDependencies } from '../propose.ts';
 
 const PERIOD_MS = 250;
 const MAX_NAMED_MEMBERS = 10;
@@ -26,12 +26,8 @@ export interface ClusterState {
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
 }
 
-/** What every service that changes the replicated state needs. */
-export interface ServiceDependencies extends ClusterState {
-  readonly stateStore: StateStore;
-  readonly propose: Propose;
-  readonly clock: Clock;
-}
+/** What a service needs whose changes depend on the feature level. */
+export interface ServiceDependencies extends ProposerDependencies, Pick<ClusterState, 'statusCache'> {}
 
 /** Returns the conditions of a command, or none while some members would ignore them. */
 export const conditions = <T extends object>(

@@ -3,13 +3,12 @@ import { isSuperseded, isUnpublished } from '../../../protocols/schema/lambda.ts
 import { type Answer, badRequest, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Cancel, Clock } from '../../base/lib/ports.ts';
-import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { Cancel } from '../../base/lib/ports.ts';
 import { conditions } from '../cluster/feature-level.ts';
 import type { FileService } from '../files/file-service.ts';
 import type { DeployService } from '../functions/deploy-service.ts';
 import type { DeployRequest } from '../functions/deploy-types.ts';
-import { type Propose, unavailable } from '../propose.ts';
+import { type ProposerDependencies, unavailable } from '../propose.ts';
 import { CHANGED, repeatIfChanged, writeIfNewest } from './conditions.ts';
 import { type Found, find, findAt, type Target, type Version } from './lookup.ts';
 import {
@@ -46,14 +45,11 @@ interface Publication {
   readonly revisionId?: string | undefined;
 }
 
-export interface VersionWriterDependencies {
-  readonly stateStore: StateStore;
+export interface VersionWriterDependencies extends ProposerDependencies {
   readonly files: Pick<FileService, 'upload'>;
   readonly deploys: Pick<DeployService, 'deploy' | 'secretsOf'>;
   /** Deletes a task. With `force`, the task's unfinished runs are cancelled. */
   readonly deleteTask: (taskId: string, force: boolean) => Promise<Answer<unknown>>;
-  readonly propose: Propose;
-  readonly clock: Clock;
 }
 
 export class VersionWriter {

@@ -17,13 +17,11 @@ import { type Answer, fail, type Outcome, succeed } from '../../../protocols/sch
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Hierarchy } from '../../../protocols/schema/simulation.ts';
 import { type Measure, PROFILERS, type Profile, type ProfilePoint } from '../../../protocols/schema/task.ts';
-import type { Clock } from '../../base/lib/ports.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
-import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { LlcGeometry } from '../../llc/geometry.ts';
 import { measuredGeometry, TRAITS } from '../../llc/profiler-traits.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
-import { type Propose, unavailable } from '../propose.ts';
+import { type ProposerDependencies, unavailable } from '../propose.ts';
 import type { BenchmarkRequest } from '../requests.ts';
 import { logTail } from '../runs/run-log-tail.ts';
 import { findVisibleTask, type RunService, unknownTask } from '../runs/run-service.ts';
@@ -56,18 +54,15 @@ export interface BenchmarkServiceOptions {
   readonly timeLimitMs: number;
 }
 
-export interface BenchmarkServiceDependencies {
-  readonly stateStore: StateStore;
+export interface BenchmarkServiceDependencies extends ProposerDependencies {
   readonly statusCache: NodeStatusCache;
   readonly domains: () => readonly DomainOffer[];
   readonly runs: Pick<RunService, 'measure'>;
   /** Resolves with the run once it has finished. */
   readonly finished: (runId: string, signal: AbortSignal) => Promise<Answer<Run>>;
   readonly cancel: (runId: string) => Promise<Answer<Run>>;
-  readonly propose: Propose;
   readonly blobStore: Pick<BlobTransferStore, 'open'>;
   readonly predictor: Pick<Predictor, 'predict'>;
-  readonly clock: Clock;
 }
 
 /** The parameters of one benchmark in progress. */

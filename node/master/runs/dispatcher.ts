@@ -12,14 +12,13 @@ import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { type Assignment, isPlaced, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
 import type { TraceParent } from '../../../protocols/schema/trace.ts';
 import { backOff } from '../../base/lib/back-off.ts';
-import type { Clock, Logger } from '../../base/lib/ports.ts';
+import type { Logger } from '../../base/lib/ports.ts';
 import { type Tracing, traced } from '../../base/tracing/tracing.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
-import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
-import type { Propose } from '../propose.ts';
+import type { ProposerDependencies } from '../propose.ts';
 import { minimumWays } from '../scheduler/capacity/offers.ts';
 import { isBestEffort, isGuaranteedRun } from '../scheduler/demand.ts';
 import { neededBandwidth } from '../scheduler/scores/bandwidth.ts';
@@ -47,10 +46,8 @@ type Fence = Pick<Dispatch, 'attempt' | 'term'>;
 /** The flags that are recorded with an abandoned attempt. */
 type RequeueFlags = Pick<Extract<Command, { type: 'run-requeue' }>, 'excused' | 'died'>;
 
-export interface DispatcherDependencies {
-  readonly stateStore: StateStore;
+export interface DispatcherDependencies extends ProposerDependencies {
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
-  readonly propose: Propose;
   readonly secretService: Pick<SecretService, 'open'>;
   /** The run's predicted slowdown with 1, 2, … ways of a cache; null if the run should get no spare cache ways. */
   readonly slowdowns: (run: RunSpec, ways: number, cache: CacheGeometry) => readonly number[] | null;
@@ -67,7 +64,6 @@ export interface DispatcherDependencies {
   readonly call: Mesh['call'];
   /** Absent if tracing is disabled. */
   readonly tracing?: Tracing;
-  readonly clock: Clock;
   readonly logger: Logger;
 }
 

@@ -12,23 +12,19 @@ import { supports } from '../../../protocols/schema/features.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import { isPlaced, type Run, type RunResult } from '../../../protocols/schema/run.ts';
-import type { Clock, Logger } from '../../base/lib/ports.ts';
+import type { Logger } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { retryAfterMs, startRun } from '../../cluster/state/run-lifecycle.ts';
-import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { OutputIntake } from '../files/output-intake.ts';
-import type { Propose } from '../propose.ts';
+import type { ProposerDependencies } from '../propose.ts';
 import { storeOutput } from './outputs.ts';
 
-export interface ReportHandlerDependencies {
-  readonly stateStore: StateStore;
-  readonly propose: Propose;
+export interface ReportHandlerDependencies extends ProposerDependencies {
   readonly blobStore: WritableBlobStore;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
   readonly outputs: Pick<OutputIntake, 'take'>;
   /** Whether a run that node `from` could not start may move to another node. */
   readonly mayMove: (run: Run, from: NodeId) => boolean;
-  readonly clock: Clock;
   readonly logger: Logger;
 }
 

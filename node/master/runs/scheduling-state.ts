@@ -1,13 +1,12 @@
 import { isPlaced, isTerminal, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
-import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
+import type { Logger, Random } from '../../base/lib/ports.ts';
 import type { Consensus, NodeId } from '../../cluster/consensus/types.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
-import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { ApplyResult } from '../../cluster/state/types.ts';
 import { COMMON_INTERPRETERS } from '../inputs/submission.ts';
-import type { Propose } from '../propose.ts';
+import type { ProposerDependencies } from '../propose.ts';
 import { OfferCache } from '../scheduler/capacity/offer-cache.ts';
 import { PendingPlacements } from '../scheduler/capacity/pending-placements.ts';
 import { type Demand, demandOf } from '../scheduler/demand.ts';
@@ -24,18 +23,15 @@ import type { Dispatcher } from './dispatcher.ts';
 import { MeasuredUse } from './measured-use.ts';
 import { Pipeline } from './pipeline.ts';
 
-export interface SchedulingStateDependencies {
+export interface SchedulingStateDependencies extends ProposerDependencies {
   readonly self: NodeId;
   readonly consensus: Pick<Consensus<ApplyResult>, 'status'>;
-  readonly stateStore: StateStore;
   readonly statusCache: NodeStatusCache;
   readonly dispatcher: Dispatcher;
-  readonly propose: Propose;
   /** The predicted behavior of a run on a cache; null if there is no prediction. */
   readonly expected: NonNullable<ClusterView['expected']>;
   /** Why a run has to wait for its dependencies to be built; null if it does not. */
   readonly awaitsBuild?: (spec: RunSpec) => string | null;
-  readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
 }

@@ -11,10 +11,9 @@ import type { TrainingResult, TrainingTask } from '../../../predictor/types.ts';
 import type { WritableBlobStore } from '../../../protocols/blob/index.ts';
 import type { DroppedModel, LearnedFrom, ModelScore } from '../../../protocols/schema/model.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
+import type { Cancel, Logger, Random } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
-import type { StateStore } from '../../cluster/state/state-store.ts';
-import type { Propose } from '../propose.ts';
+import type { ProposerDependencies } from '../propose.ts';
 import { cachePoints, isTimeToTrain, TRAINING_RULE, type TrainingRule } from './training-plan.ts';
 
 const CHECK_PERIOD_MS = 15_000;
@@ -34,14 +33,11 @@ export interface TrainerOptions {
   readonly rule?: TrainingRule;
 }
 
-export interface TrainerDependencies {
+export interface TrainerDependencies extends ProposerDependencies {
   readonly self: NodeId;
-  readonly stateStore: StateStore;
   readonly host: ModelHost;
   readonly blobStore: Pick<WritableBlobStore, 'ingest'>;
   readonly replicate: (sha256: string) => Promise<Answer<void>>;
-  readonly propose: Propose;
-  readonly clock: Clock;
   readonly random: Pick<Random, 'next'>;
   readonly logger: Logger;
 }
