@@ -2,17 +2,13 @@
  * Draws a prediction and the measurements behind it as a self-contained SVG figure, with light and dark themes. Pure.
  */
 import { quantileCurve } from './choose-ways.ts';
-import { dotLabel, type MeasuredDot, measuredDots } from './measured-dots.ts';
+import { type DotsQuestion, dotLabel, type MeasuredDot, measuredDots } from './measured-dots.ts';
 import { columnLabel, escapeXml, gridRow, MARGINS, round, WIDTH } from './svg-page.ts';
-import type { CacheGeometry, MeasuredCurve, Prediction } from './types.ts';
+import type { CacheGeometry, Prediction } from './types.ts';
 
-export interface ExplainedPicture {
+export interface ExplainedPicture extends DotsQuestion {
   readonly title: string;
   readonly subtitle: string;
-  readonly geometry: CacheGeometry;
-  readonly inputSize: number;
-  readonly curves: readonly MeasuredCurve[];
-  readonly slowdown: Prediction['slowdown'];
   readonly quantiles: Prediction['quantiles'];
   /** The chosen number of cache ways. Null if the number was not chosen from the curve. */
   readonly chosenWays: number | null;

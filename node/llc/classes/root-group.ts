@@ -23,7 +23,7 @@ export interface RootMaskStore {
   save(text: string | null): Promise<void>;
 }
 
-interface RootGroupParts {
+export interface RootGroupParts {
   readonly fs: ResctrlFs;
   readonly topology: ResctrlTopology;
   readonly note: RootMaskStore;

@@ -5,31 +5,25 @@
  */
 
 import { messageOf } from '../../../protocols/schema/outcome.ts';
-import type { Logger } from '../../base/lib/ports.ts';
 import { nominalSpan } from '../allocation/domain.ts';
 import { type Span, sameSpan, spanMask } from '../allocation/spans.ts';
 import { mayKeepSpare } from '../allocation/spare.ts';
 import type { DomainState, PoolLimits, Step, WayState } from '../allocation/types.ts';
-import type { ClassGroup } from '../classes/class-groups.ts';
+import type { ClassGroup, ClassGroupsParts } from '../classes/class-groups.ts';
 import type { BestEffortClass } from '../classes/plan.ts';
-import { RootGroup, type RootMaskStore } from '../classes/root-group.ts';
+import { RootGroup, type RootGroupParts, type RootMaskStore } from '../classes/root-group.ts';
 import { type Functions, UnownedWays } from '../classes/unowned-ways.ts';
-import type { GroupNames } from '../groups/group-names.ts';
 import { isAbsent, openState, removeGroup, type Survey, survey } from '../groups/survey.ts';
 import { type ListFamilies, readTasks, type ThreadsOf } from '../groups/tasks.ts';
 import { intersect, unite } from '../masks.ts';
-import { ResctrlError, type ResctrlFs } from '../resctrl/port.ts';
+import { ResctrlError } from '../resctrl/port.ts';
 import type { ResctrlTopology } from '../resctrl/resctrl-topology.ts';
 import { enforceableLimits, OwnGroups, type OwnGroupsParts } from './groups.ts';
 import { type HeldLease, updateMasks } from './held-lease.ts';
 import { unenforced } from './types.ts';
 
-export interface MountParts extends Pick<OwnGroupsParts, 'runBandwidth'> {
+export interface MountParts extends Pick<OwnGroupsParts, 'runBandwidth'>, ClassGroupsParts, RootGroupParts {
   readonly redistribute: (mount: Mount, domain: number) => Promise<void>;
-  readonly fs: ResctrlFs;
-  readonly logger: Logger;
-  readonly topology: ResctrlTopology;
-  readonly names: GroupNames;
   readonly functions: Functions;
   /** Preserves the root group's mask across a crash. */
   readonly note: RootMaskStore;

@@ -26,13 +26,12 @@ import {
 } from '../../../protocols/schema/outcome.ts';
 import { isWithin, type QualifiedName } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
-import type { Clock, Random } from '../../base/lib/ports.ts';
+import type { Random } from '../../base/lib/ports.ts';
 import { accessOf, type Checked, type SourceAccess } from '../../calls/sources/host.ts';
-import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { SecretService } from '../access/secret-service.ts';
-import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
+import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
 import { resolveFunction, unknownName } from '../names.ts';
-import { type Propose, unavailable } from '../propose.ts';
+import { unavailable } from '../propose.ts';
 import { SourceCoordinator } from './coordinator.ts';
 import { credentialsOf, toSecrets, type Variables, variablesOf } from './credentials.ts';
 import { eventFormat, optionsProblem } from './kafka-options.ts';
@@ -53,12 +52,9 @@ export interface SourceView {
   readonly status: SourceStatus | null;
 }
 
-export interface SourceServiceDependencies extends Pick<ClusterState, 'statusCache'> {
-  readonly stateStore: StateStore;
+export interface SourceServiceDependencies extends ServiceDependencies {
   readonly secretService: Pick<SecretService, 'seal' | 'open'>;
   readonly checkSource: (access: SourceAccess) => Promise<Checked>;
-  readonly propose: Propose;
-  readonly clock: Clock;
   readonly random: Pick<Random, 'id'>;
 }
 

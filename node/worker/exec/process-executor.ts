@@ -7,7 +7,6 @@ import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
 import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { Mutex } from '../../base/lib/mutex.ts';
-import type { Clock, Logger } from '../../base/lib/ports.ts';
 import { type TtlCache, ttlCache } from '../../base/lib/ttl-cache.ts';
 import { LoopDelay } from '../../base/os/loop-delay.ts';
 import { readNodeMemory } from '../../base/os/node-memory.ts';
@@ -15,7 +14,7 @@ import { openProcessSlots } from '../../base/os/process-slots.ts';
 import { readMemoryBytes } from '../../base/os/procfs.ts';
 import { type CommandFailure, resolveProgram } from '../command.ts';
 import { readAccounts } from '../isolation/accounts.ts';
-import { openIsolation } from '../isolation/open-isolation.ts';
+import { type IsolationDependencies, openIsolation } from '../isolation/open-isolation.ts';
 import type { PriorityPolicy } from '../isolation/priority/types.ts';
 import { killAttempt } from '../isolation/reaper.ts';
 import { recoverClaims } from '../isolation/run-users.ts';
@@ -64,7 +63,7 @@ export interface ProcessExecutorOptions {
   readonly isolation?: IsolationOptions;
 }
 
-export interface ProcessExecutorDependencies {
+export interface ProcessExecutorDependencies extends IsolationDependencies {
   /** The native launcher. @default null: the daemon spawns programs itself */
   readonly native?: LauncherClient | null;
   /** Enforces the disk limits of runs. @default null: disk use is not watched */
@@ -77,8 +76,6 @@ export interface ProcessExecutorDependencies {
    * @default runs that need these services fail
    */
   readonly functions?: () => FunctionServices;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 const SWEEP_CONCURRENCY = 4;
