@@ -40,11 +40,11 @@ export function onlyOne<T>(
 export function pickMember<T extends Pick<Worker, 'id' | 'name'>>(members: readonly T[], wanted: string): T {
   const named = members.filter(({ id, name }) => id === wanted || name === wanted);
   const fitting = named.length > 0 ? named : members.filter(({ id }) => id.startsWith(wanted));
-  const member = onlyOne('members', wanted, fitting, 'use the peer id; "fsched node list" lists them');
+  const member = onlyOne('nodes', wanted, fitting, 'use the peer id; "fsched node list" lists them');
   if (member !== null) return member;
   throw new CliError(
     EXIT.NOT_FOUND,
-    `there is no member ${JSON.stringify(wanted)}: "fsched node list" lists them`,
+    `there is no node ${JSON.stringify(wanted)}: "fsched node list" lists them`,
   );
 }
 

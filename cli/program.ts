@@ -138,6 +138,10 @@ export async function makeProgram(environment: Environment, ...words: readonly s
       makeProgram,
     );
   addSynonyms(program);
+  // Commander's own help command reads only one name.
+  const showHelp = () => words.slice(1).reduce(subcommandOf, program).help();
+  if (first === 'help' && isName(words[1]))
+    program.command('help <names...>').allowUnknownOption().action(showHelp);
   // The help command is declared last, so that it appears under the last heading instead of under a new one.
   return program.helpCommand('help [command]', 'show the help of a command; --all lists all commands');
 }
@@ -147,15 +151,23 @@ function asksForBriefHelp([first, ...rest]: readonly string[]): boolean {
   return first === 'help' && rest.length === 0;
 }
 
-/** Commander would suggest `recover` for `remove`, and take a mistyped subcommand for an argument of `list`. */
-export function refuseLikelySlips(program: Command, [first = '', second = 'help']: readonly string[]): void {
+/** Commander would suggest `recover` for `remove`, and take a mistyped subcommand for an argument of its parent. */
+export function refuseLikelySlips(program: Command, [first = '', second, third]: readonly string[]): void {
   if (['list', 'show', 'delete', 'remove'].includes(first))
     program.error(`error: unknown command '${first}'; for functions, use "fsched function ${first}"`);
-  if (!['function', 'node'].includes(first) || second === 'help' || second.startsWith('-')) return;
-  const { commands = [] } = program.commands.find((each) => each.name() === first) ?? {};
-  if (commands.some((each) => each.name() === second || each.aliases().includes(second))) return;
-  const names = commands.map((each) => each.name()).join(', ');
-  program.error(`error: unknown command '${first} ${second}'; "fsched ${first}" has ${names}`);
+  const parent = program.commands.find((each) => each.name() === first);
+  if (parent?.registeredArguments.length === 0) subcommandOf(parent, second === 'help' ? third : second);
+}
+
+const isName = (word = ''): boolean => /^\w/.test(word);
+
+/** Returns `parent` itself if the word cannot name a subcommand. Reports a usage error for an unknown name. */
+function subcommandOf(parent: Command, word = ''): Command {
+  const found = parent.commands.find((each) => each.name() === word || each.aliases().includes(word));
+  if (found || !isName(word) || parent.commands.length === 0) return found ?? parent;
+  const names = parent.commands.map((each) => each.name()).join(', ');
+  const advice = parent.parent ? `"fsched ${parent.name()}" has ${names}` : '"fsched help --all" lists them';
+  return parent.error(`error: unknown command '${word}'; ${advice}`);
 }
 
 /** Makes `delete` and `remove` work wherever one of them does. */

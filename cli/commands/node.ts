@@ -86,7 +86,7 @@ async function remove(wanted: string, flags: ApiFlags): Promise<void> {
   const answer = await client.delete('/cluster/workers/{id}', { path: { id } });
   // Older nodes omit `revoked_tokens`.
   show(flags, answer, ({ revoked_tokens: revoked = [] }) => [
-    `${name} (${id}) is no longer a member`,
+    `${name} (${id}) was removed from the cluster`,
     ...revoked.map((id) => `revoked join token ${id} so that the node cannot rejoin with it`),
   ]);
 }

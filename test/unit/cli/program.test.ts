@@ -90,7 +90,29 @@ test('a verb without its noun, and a mistyped subcommand, get the commands that 
   t.mock.method(process.stderr, 'write', () => true);
   const check = (line: string) => () => refuseLikelySlips(program, line.split(' '));
   assert.throws(check('remove shop'), /"fsched function remove"/);
-  assert.throws(check('function rm shop'), /'function rm'.* list, show, delete/);
-  for (const line of ['function', 'function --json', 'function remove shop', 'node help', 'invoke list'])
+  assert.throws(check('function rm shop'), /'rm'; "fsched function" has list, show, delete/);
+  for (const line of ['schedule rm', 'array rm', 'task help rm']) assert.throws(check(line), /'rm'; .* list/);
+  for (const line of ['function', 'function --json', 'function remove shop', 'task help', 'invoke list'])
     assert.doesNotThrow(check(line));
+});
+
+test('help follows subcommands, and names an unknown command', async (t) => {
+  t.mock.method(process.stderr, 'write', () => true);
+  assert.equal(await helpOf('help function remove'), await helpOf('function delete --help'));
+  assert.equal(await helpOf('help task --all'), await helpOf('task --help'));
+  assert.equal(await helpOf('help invoke hello'), await helpOf('invoke --help'));
+  for (const words of [
+    ['help', 'nosuch'],
+    ['help', 'function', 'nosuch'],
+  ]) {
+    const parsed = (await makeProgram({}, ...words)).parseAsync(words, { from: 'user' });
+    await assert.rejects(parsed, /unknown command 'nosuch'/);
+  }
+});
+
+test('commands call an unknown node a node', async (t) => {
+  const removed = runCommand(t, registerNode, 'node remove nosuch', {
+    'GET /cluster/worker/list': [200, {}],
+  });
+  await assert.rejects(removed, /there is no node "nosuch"/);
 });

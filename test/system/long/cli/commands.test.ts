@@ -457,7 +457,7 @@ describe('other commands', () => {
     assert.equal((await fsched(['cancel', 'run1'], answers)).stdout, 'run run123 is cancelled\n');
     assert.match(
       (await fsched(['workers', 'remove', 'beta'], answers)).stdout,
-      /^beta .* no longer a member/,
+      /^beta .* was removed from the cluster/,
     );
     assert.equal((await fsched(['workers', 'remove', 'nobody'], answers)).exitCode, 6);
   });
