@@ -81,7 +81,7 @@ async function list(flags: ApiFlags & { readonly limit: string }): Promise<void>
 function fetchResources(client: ApiClient, name: string): Promise<FunctionResources> {
   // URLs drop these path segments.
   if (['', '.', '..'].includes(name))
-    throw new CliError(EXIT.USAGE, `expected the name of a function, not ${JSON.stringify(name)}`);
+    throw new CliError(EXIT.USAGE, `a URL cannot name the function "${name}": use "fsched task"`);
   return client.get('/functions/{name}/resources', { path: { name } }).catch(explainOlderNode);
 }
 
@@ -98,16 +98,15 @@ async function showFunction(name: string, flags: ApiFlags): Promise<void> {
     ['function', `${name}@${summary.version}, ${summary.kind}`],
     ['health', [summary.health, ...summary.problems].join('; ')],
     ['calls', `${summary.calls} in the last 15 minutes, ${summary.errors} failed`],
-    ['address', summary.url ?? ''],
+    ['url', [task.settings?.url, summary.url].filter(Boolean).join(', ')],
     ...ownedFacts(resources),
     ['routes', routeSets.join(', ')],
     ['destination of', senders.join(', ')],
     ['project', projects.join(', ')],
   ];
   // The command of a handler or a server is internal to its runtime.
-  const settings = describeVersion(task).filter(
-    ([label]) => label !== 'command' || summary.kind === 'program',
-  );
+  const hidden = summary.kind === 'program' ? ['url'] : ['url', 'command'];
+  const settings = describeVersion(task).filter(([label]) => !hidden.includes(label));
   show(flags, { ...summary, resources, task }, () =>
     formatPairs([...pairs.filter(([, value]) => value !== ''), ...settings]),
   );

@@ -133,6 +133,8 @@ async function limitTask(wanted: string, runs: string, flags: ApiFlags): Promise
   show(flags, answer, (task) => [`${task.name}: ${saysLimit(task)}`]);
 }
 
+const DELETE_ALL = '"fsched function delete" deletes all versions';
+
 async function deleteTask(wanted: string, flags: ApiFlags & { readonly force?: true }): Promise<void> {
   const client = makeClient(flags);
   const { task_id, name, version } = await findTask(client, wanted);
@@ -145,11 +147,7 @@ async function deleteTask(wanted: string, flags: ApiFlags & { readonly force?: t
     ...(cancelled.length === 0 ? [] : [`runs cancelled: ${cancelled.length}`]),
     // An older master does not report what is left.
     ...(newest === null ? [`${name} has no other version`] : []),
-    ...(newest
-      ? [
-          `${name}@${newest} ${newest < version ? 'now' : 'still'} serves; "fsched function delete" deletes all versions`,
-        ]
-      : []),
+    ...(newest ? [`${name}@${newest} ${newest < version ? 'now' : 'still'} serves; ${DELETE_ALL}`] : []),
   ]);
 }
 

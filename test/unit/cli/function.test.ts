@@ -112,18 +112,35 @@ test('show asks for the one function, and prints the command only of a plain pro
   assert.doesNotMatch((await show('server')).stdout, /^command/m);
 });
 
-test('task delete names the version that now serves, if the master reports it', async (t) => {
+test('show prints the URL and its access in one line', async (t) => {
+  const stored = { ...aTask('t8'), settings: { url: 'public' } } as const;
+  const task = presentTaskDetail({ task: stored, profiles: [], drift: null }, () => null);
+  const linesFor = async (url: string | null) => {
+    const { stdout } = await runCommand(t, registerFunction, 'function show shop', {
+      ...ANSWERS,
+      'GET /functions': [200, { functions: [{ task_id: 't8', problems: [], url }], unreachable: [] }],
+      'GET /tasks/t8': [200, task],
+    });
+    return stdout.replaceAll(/ +/g, ' ').match(/^(url|address) .*/gm);
+  };
+  assert.deepEqual(await linesFor('http://shop.localhost'), ['url public, http://shop.localhost']);
+  assert.deepEqual(await linesFor(null), ['url public']);
+});
+
+test('a function whose name a URL would drop is referred to the task command', async (t) => {
+  await assert.rejects(runCommand(t, registerFunction, 'function delete .', {}), /use "fsched task"/);
+});
+
+test('task delete names the version that now or still serves, if the master reports it', async (t) => {
   const printed = async (more: object) => {
-    const { stdout } = await runCommand(t, registerTask, 'task delete shop', {
-      'GET /functions/shop': [200, { task_id: 't3', name: 'shop', version: 3 }],
+    const { stdout } = await runCommand(t, registerTask, 'task delete shop@3', {
+      'GET /functions/shop%403': [200, { task_id: 't3', name: 'shop', version: 3 }],
       'DELETE /tasks/t3': [200, { task_id: 't3', name: 'shop', cancelled_runs: [], ...more }],
     });
-    return stdout
-      .trim()
-      .split('\n')
-      .map((line) => /shop(@\d)?/.exec(line)?.[0]);
+    return stdout.match(/shop(@\d)?( \w+ serves)?/g);
   };
-  assert.deepEqual(await printed({ newest_version: 2 }), ['shop@3', 'shop@2']);
+  assert.deepEqual(await printed({ newest_version: 2 }), ['shop@3', 'shop@2 now serves']);
+  assert.deepEqual(await printed({ newest_version: 4 }), ['shop@3', 'shop@4 still serves']);
   assert.deepEqual(await printed({ newest_version: null }), ['shop@3', 'shop']);
   assert.deepEqual(await printed({}), ['shop@3']);
 });
