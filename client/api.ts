@@ -3969,7 +3969,7 @@ export type Paths = {
       };
       responses: {
         200: JsonBody<FunctionList>;
-      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
     /** Deploy a function. Deploys code that was uploaded with POST /files: runs the build command, detects the handler, installs the dependencies, runs the release command, loads the handler and commits a new version. Fields override fsched.json. A failed build, release or load returns 422 with its output and leaves the previous version live. With an Idempotency-Key and `Prefer: respond-async, wait=SECONDS`, a slow deployment returns 202; repeat the request to poll it. */
     post: {
@@ -4041,7 +4041,7 @@ export type Paths = {
       };
       responses: {
         200: JsonBody<FunctionResources>;
-      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/aliases": {

@@ -30,6 +30,11 @@ export interface ResourceOwners extends VersionOwners {
 /** An object that a concurrent request has already deleted is no failure. */
 const hasFailed = (answer: Answer<unknown>): boolean => !answer.ok && answer.error.code !== 'NOT_FOUND';
 
+export function beingDeployed({ name }: QualifiedName): Answer<never> {
+  const message = `a deployment of ${name} is in progress; wait for it, or stop its build or release with "fsched cancel RUN"`;
+  return fail({ code: 'CONFLICT', message });
+}
+
 /** Deletes a function with its schedules, triggers and domains. Returns what it had before. */
 export async function deleteFunction(
   wanted: QualifiedName,
@@ -37,10 +42,7 @@ export async function deleteFunction(
   owners: ResourceOwners,
 ): Promise<Answer<FunctionResources>> {
   const { tenant } = wanted;
-  if (owners.functions.service.isDeploying(wanted)) {
-    const message = `a deployment of ${wanted.name} is in progress and would create it again; wait for it, or stop its build or release with "fsched cancel RUN"`;
-    return fail({ code: 'CONFLICT', message });
-  }
+  if (owners.functions.service.isDeploying(wanted)) return beingDeployed(wanted);
   const resources = resourcesOf(stateStore, wanted);
   if (!resources.ok) return resources;
   const { schedules, triggers, domains } = resources.value;

@@ -7,6 +7,7 @@ import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.t
 import { refersTo } from '../../base/lib/function-reference.ts';
 import { eventSettingsOf } from '../../cluster/state/event-settings.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { isTenant, unknownTenant } from '../access/tenants.ts';
 import { destinationsOf } from '../async-events/check-destinations.ts';
 
 export interface FunctionResources extends QualifiedName {
@@ -65,11 +66,11 @@ const namesOf = (all: readonly { readonly name: string }[]): string[] => [
 ];
 
 function notAFunction(stateStore: StateStore, { tenant, name }: QualifiedName): Answer<never> {
-  const owner = stateStore.taskNamed(name, tenant)?.name;
-  if (owner === undefined) {
-    const message = `there is no function ${JSON.stringify(name)} in tenant ${tenant}; "fsched function list" (GET /functions) lists them`;
-    return fail({ code: 'NOT_FOUND', message });
-  }
-  const message = `${name} is a version or an alias of the function ${owner}; use "fsched task" for a version, and "fsched alias" for an alias`;
-  return fail({ code: 'BAD_REQUEST', message });
+  if (!isTenant(stateStore, tenant)) return unknownTenant(tenant);
+  const owner = stateStore.taskNamed(name.replace(/@[^@]*$/, ''), tenant)?.name;
+  const advice = owner
+    ? `"${owner}" is the function with all its versions; use "fsched task" for one version, and "fsched alias" for an alias`
+    : '"fsched function list" (GET /functions) lists them';
+  const message = `there is no function ${JSON.stringify(name)} in tenant ${tenant}; ${advice}`;
+  return fail({ code: stateStore.taskNamed(name, tenant) ? 'BAD_REQUEST' : 'NOT_FOUND', message });
 }

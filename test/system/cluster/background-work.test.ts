@@ -111,6 +111,14 @@ test('workers follow deploys, rollbacks and the loss of their node', async (t) =
     assert.deepEqual((await user.json('schedule', 'list')).schedules, []);
     const { entries } = await user.json('audit');
     assert.partialDeepStrictEqual(entries, [{ action: 'DELETE /functions/:name', subject: 'shop' }]);
+
+    const deploying = user.run('deploy', 'shop', '--release', 'sleep 600');
+    const release = await eventually('the release of a first version', async () =>
+      (await user.json('runs')).runs.find(({ state }: { state: string }) => state === 'running'),
+    );
+    assert.match((await user.run('function', 'delete', 'shop')).stderr, /deployment of shop is in progress/);
+    await user.ok('cancel', release.run_id);
+    await deploying;
   });
 });
 

@@ -4,6 +4,7 @@ import type { QualifiedName } from '../../../../protocols/schema/tenant.ts';
 import { functionKey } from '../../../base/lib/function-reference.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { qualify, tenantAccessOf } from '../../../calls/http/tenancy.ts';
+import { unknownTenant } from '../../../master/access/tenants.ts';
 import { summarize } from '../function-summaries.ts';
 import { toJson } from '../json.ts';
 import { masterErrors } from '../schemas/fields.ts';
@@ -23,9 +24,10 @@ export function functionRoutes(app: App, context: RouteContext): void {
     summary: 'List functions with their health',
     config: { scope: 'read' },
     querystring: FunctionQuery,
-    response: { 200: FunctionList, ...masterErrors() },
+    response: { 200: FunctionList, ...masterErrors(404) },
     handler: async (request) => {
       const { name, ...paging } = request.query;
+      const { within } = tenantAccessOf(request);
       const wanted = name === undefined ? null : functionKey(qualify(request, name));
       const versions = visibleTo(request, backend.tasks(), (task) => task);
       // Versions are in the order of their creation, so each key ends up with the newest.
@@ -33,7 +35,11 @@ export function functionRoutes(app: App, context: RouteContext): void {
         .filter((task) => wanted === null || functionKey(task) === wanted)
         .sort((a, b) => b.createdAtMs - a.createdAtMs);
       const { items, ...page } = pageOf(newest, paging, (task) => task);
-      return { ...(await summarize(items, tenantAccessOf(request).within, context)), ...page };
+      // Only the master lists tenants, and `summarize` fails on any other node.
+      const summaries = await summarize(items, within, context);
+      if (within && page.total === 0 && !backend.tenants().some(({ tenant }) => tenant.name === within))
+        unwrap(unknownTenant(within));
+      return { ...summaries, ...page };
     },
   });
 
@@ -54,7 +60,7 @@ export function functionRoutes(app: App, context: RouteContext): void {
     summary: 'List what belongs to a function',
     config: { scope: 'read' },
     params: WholeFunctionParams,
-    response: { 200: FunctionResources, ...masterErrors(404) },
+    response: { 200: FunctionResources, ...masterErrors(404, 409) },
     handler: async (request) =>
       toJson(unwrap(backend.functionResources(qualify(request, request.params.name)))),
   });

@@ -6,7 +6,7 @@ import type { Task } from '../../../../protocols/schema/task.ts';
 import { type QualifiedName, tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { numbered } from '../../../cluster/state/task-versions.ts';
 import { viewAlias } from '../../../master/functions/alias-service.ts';
-import { deleteFunction } from '../../../master/functions/delete-function.ts';
+import { beingDeployed, deleteFunction } from '../../../master/functions/delete-function.ts';
 import { viewDomain } from '../../../master/functions/domain-targets.ts';
 import { resourcesOf } from '../../../master/functions/function-resources.ts';
 import { resolveFunction } from '../../../master/names.ts';
@@ -67,7 +67,10 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
       return task.ok ? succeed(viewTask(task.value)) : task;
     },
 
-    functionResources: (name) => resourcesOf(deps.stateStore, name),
+    functionResources(name) {
+      const found = resourcesOf(deps.stateStore, name);
+      return !found.ok && deps.master()?.functions.service.isDeploying(name) ? beingDeployed(name) : found;
+    },
     deleteFunction: (name) =>
       access.runAndPropagate(async (master) => {
         const deleted = await deleteFunction(name, deps.stateStore, master);

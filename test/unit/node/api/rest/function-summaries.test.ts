@@ -5,6 +5,7 @@ import { unwrap } from '../../../../../node/calls/http/errors.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../../../protocols/schema/run.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
+import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { spec, TASK } from '../../cluster/state/fixtures.ts';
@@ -143,4 +144,15 @@ test("the list asks the nodes about the caller's tenant, counts its calls, and n
     .json as FunctionList;
   assert.deepEqual(asked, ['acme']);
   assert.deepEqual([functions[0]?.calls, unreachable], [6, ['beta']]);
+});
+
+test('the list of an unknown tenant is an error, and that of an unused tenant is empty', async () => {
+  const backend = new FakeBackend();
+  await backend.putTenant('acme', { weight: 1, limits: NO_LIMITS });
+  await using rest = await startRest({}, backend);
+  const list = (tenant: string) => rest.call('GET', '/functions', undefined, { 'fsched-tenant': tenant });
+  assert.partialDeepStrictEqual(await list('acme'), { status: 200, json: { total: 0 } });
+  const { status, json } = await list('typo');
+  assert.equal(status, 404);
+  assert.match(JSON.stringify(json), /there is no tenant typo/);
 });

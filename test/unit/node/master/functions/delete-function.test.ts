@@ -212,6 +212,18 @@ test('a version, an alias and a function that is being deployed are refused befo
   assert.deepEqual(log.commands, []);
 });
 
+test('an unknown name gets the reason: its tenant, or its version or alias', () => {
+  const { stateStore } = setUp();
+  const refusalOf = (name: string, tenant = 'default') => {
+    const answer = resourcesOf(stateStore, { tenant, name });
+    return answer.ok ? assert.fail() : `${answer.error.code} ${answer.error.message}`;
+  };
+  for (const name of ['shop@99', 'shop@nosuch'])
+    assert.match(refusalOf(name), /^NOT_FOUND .*"shop" is the function with all its versions/);
+  assert.match(refusalOf('nosuch@1'), /^NOT_FOUND .*"fsched function list"/);
+  assert.match(refusalOf('shop', 'typo'), /^NOT_FOUND there is no tenant typo/);
+});
+
 test('a function counts as being deployed from its build until its commit or failure', async (t) => {
   const { functions, stateStore, apply, deploy, build, complete } = setUpDeploys(t);
   const isDeploying = (tenant = 'default') => functions.service.isDeploying({ tenant, name: 'f' });
