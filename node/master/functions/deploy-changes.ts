@@ -203,10 +203,17 @@ function partsOf(task: Task, secrets: Named): string[] {
 
 export function droppedSince(previous: Task | undefined, task: Task, secrets: Named): readonly string[] {
   const current = new Set(partsOf(task, secrets));
-  return previous === undefined
-    ? []
-    : partsOf(previous, previous.secrets).filter((part) => !current.has(part));
+  return previous ? partsOf(previous, previous.secrets).filter((part) => !current.has(part)) : [];
 }
+
+/** Returns a warning for each process type that has fewer workers in the new version. */
+export const stoppedWorkers = (previous: Task | undefined, { settings }: Task): string[] =>
+  (previous?.settings?.scale ?? []).flatMap(({ type, value }) => {
+    const left = settings?.scale?.find((each) => each.type === type)?.value ?? 0;
+    return left < value
+      ? `this version stops background workers: "${type}" goes from ${value} to ${left}`
+      : [];
+  });
 
 /**
  * Returns the Lambda metadata that a version inherits when fsched derives it from another version. The new version

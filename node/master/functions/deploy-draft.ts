@@ -21,6 +21,7 @@ import {
   keptSecrets,
   needlessRemovals,
   patchConfig,
+  stoppedWorkers,
   withoutShadowed,
 } from './deploy-changes.ts';
 import type { RevisionFor } from './deploy-code.ts';
@@ -48,8 +49,8 @@ export async function draftVersion(request: VersionRequest, deps: DraftDependenc
   if (!valid.ok) return valid;
   const previous = newest ?? deps.stateStore.taskNamed(task.name, request.tenant);
   // An update drops only the settings that the request names, so an update needs no warning about dropped settings.
-  const dropped =
-    'changes' in request && request.from === undefined ? [] : droppedSince(previous, task, secrets);
+  const replaced = 'changes' in request && request.from === undefined ? undefined : previous;
+  const dropped = droppedSince(replaced, task, secrets);
   const warning = `the previous version had settings that this one lacks: ${dropped.join(', ')}`;
   const isChosen = 'changes' in request || sketch.value.task.settings?.runtimeRevision !== undefined;
   const offered = isChosen ? null : defaultRevision(deps.stateStore.featureLevel);
@@ -62,6 +63,7 @@ export async function draftVersion(request: VersionRequest, deps: DraftDependenc
       ...warnings,
       ...revisionWarnings(previous, task, offered),
       ...(dropped.length > 0 ? [warning] : []),
+      ...stoppedWorkers(replaced, task),
     ],
   });
 }

@@ -200,3 +200,21 @@ test('a deploy names the URL that it opens or removes', async (t) => {
     [undefined, undefined, 'is now public', undefined, 'lacks: url'],
   );
 });
+
+test('a rollback and a deploy name the workers that they stop, and an update does not', async (t) => {
+  const { deploy, update, apply, live, said } = setUpStages(t);
+  apply(LEVEL_6);
+  const files = { 'a.js': '', Procfile: 'web: node a.js\nmail: node a.js\npdf: node a.js' };
+  const stopped = () => said().match(/"\w+" goes from .*/g);
+  await deploy(files, { scale: { mail: 1 } });
+  const from = live().id;
+  await update({ scale: { mail: 4, pdf: 2 } });
+  await update({ scale: { mail: 3 } });
+  assert.equal(stopped(), null);
+  await update({}, { from });
+  assert.deepEqual(stopped(), ['"mail" goes from 3 to 1', '"pdf" goes from 2 to 0']);
+  await deploy(files, { scale: { mail: 1, pdf: 1 } });
+  assert.equal(stopped(), null);
+  await deploy(files, { scale: { pdf: 1 } });
+  assert.deepEqual(stopped(), ['"mail" goes from 1 to 0']);
+});
