@@ -29,6 +29,7 @@ const START_KEYS = ['handler', 'entry', 'command', 'args', 'serve'] as const;
 const PROCESS = /^[ \t]*([\w-]{1,64})[ \t]*:[ \t]*(\S.*)$/;
 const COMMENT_OR_BLANK = /^\s*(?:#|$)/;
 const MAX_NAMED = 5;
+const AS_SERVER = `the default export is a web application, so ${PROCFILE} starts it: to call it as a handler instead`;
 
 /** With one of these settings the Procfile wins over a detected handler. Before a build, detection is incomplete. */
 const SERVER_KEYS = ['build', 'port', 'event_path', 'health_path', 'scale'] as const;
@@ -88,11 +89,7 @@ export function withProcfile(
       return value === undefined ? [] : { setting, value, source: PROCFILE };
     }),
     warnings: [
-      ...(rival === null || serve === undefined
-        ? []
-        : [
-            `${PROCFILE} is used, because the default export is a web application: to call it as a handler instead, add --handler ${rival.handler}`,
-          ]),
+      ...(rival && serve !== undefined ? [`${AS_SERVER}, add --handler ${rival.handler}`] : []),
       ...ignored
         .slice(0, MAX_NAMED)
         .map((line) => `line ${line} of ${PROCFILE} is ignored: write it as TYPE: COMMAND`),

@@ -197,7 +197,7 @@ test('a bundle with a handler stays a handler beside a Procfile, unless it expor
   const application = { 'index.mjs': 'const app = express();\nexport default app;\n', Procfile };
   assert.deepEqual(await deploy(application, {}), [4, 'release']);
   assert.equal(live().settings?.serve, 'node index.mjs');
-  assert.match(said(), /Procfile is used.*--handler index.mjs:default/);
+  assert.match(said(), /is a web application, so Procfile starts it.*--handler index.mjs:default/);
   await deploy(application, { handler: 'index.mjs:default' });
   assert.deepEqual([live().deployment?.handler?.name, live().settings?.serve], ['default', undefined]);
   await deploy({ ...APP, Procfile }, { port: 3000 });
