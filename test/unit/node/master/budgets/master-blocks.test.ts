@@ -293,3 +293,16 @@ test('a limited function activates its idle instances at once, and never holds m
   await pass(500);
   assert.equal(blocks().length, 3);
 });
+
+test('an instance that cannot start is logged, unless its version was deleted', async (t) => {
+  for (const isDeleted of [false, true]) {
+    const { report, tell, apply, dependencies } = masterRig([f]);
+    await report({ f: 1 });
+    const { mock } = t.mock.method(dependencies.logger, 'warn');
+    if (isDeleted) assert.ok(apply({ type: 'task-delete', taskId: 'f', atMs: 1, keepsVersions: true }).ok);
+    assert.equal(await tell('instance-unfit', 'i1'), 'ok');
+    const warnings = mock.calls.map((call) => call.arguments[1]);
+    assert.deepEqual(warnings, isDeleted ? [] : ['instance cannot start']);
+    mock.restore();
+  }
+});
