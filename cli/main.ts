@@ -1,33 +1,6 @@
-/** The entry point of `fsched`: parses the command line, and turns any error into a message and an exit code. */
-import { inspect } from 'node:util';
-import { CommanderError } from 'commander';
-import { printableJson, printableLines } from '../protocols/schema/text.ts';
-import { CliError, EXIT, messageOf } from './exit-codes.ts';
-import { ERROR_PREFIX, logsToJournal } from './journal.ts';
-import { note, noteLines } from './output.ts';
-import { makeProgram, refuseLikelySlips } from './program.ts';
-
-/** The error format for --json. */
-const toJson = (error: unknown) => ({
-  error: messageOf(error),
-  /** The API's error code, if there is one. */
-  code: error instanceof Error && 'code' in error ? error.code : null,
-  exit_code: error instanceof CliError ? error.exitCode : EXIT.INTERNAL,
-});
-
-/** Prints the error and returns the exit code. */
-function report(error: unknown): number {
-  // Commander has already printed its message, or the help that was asked for.
-  if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.OK : EXIT.USAGE;
-  const isExpected = error instanceof CliError;
-  if (process.argv[2] === 'start' && logsToJournal(process.env)) process.stderr.write(ERROR_PREFIX);
-  if (process.env.FSCHED_DEBUG) process.stderr.write(`${printableLines(inspect(error))}\n`);
-  else if (process.argv.includes('--json'))
-    process.stderr.write(`${printableJson(JSON.stringify(toJson(error)))}\n`);
-  else if (isExpected) noteLines(error.message);
-  else note(`internal error: ${messageOf(error)} (set FSCHED_DEBUG=1 for a stack trace)`);
-  return isExpected ? error.exitCode : EXIT.INTERNAL;
-}
+/** The entry point of `fsched`. */
+import { runCommandLine } from './command-line.ts';
+import { EXIT } from './exit-codes.ts';
 
 // If standard error fails, there is nowhere to report that.
 process.stderr.on('error', () => undefined);
@@ -36,12 +9,4 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   process.exit(error.code === 'EPIPE' ? (process.exitCode ?? EXIT.OK) : EXIT.INTERNAL);
 });
 
-try {
-  // Without arguments, Commander prints the help as an error.
-  const [, , first = '--help', ...rest] = process.argv;
-  const program = await makeProgram(process.env, first, ...rest);
-  refuseLikelySlips(program, [first, ...rest]);
-  await program.parseAsync();
-} catch (error) {
-  process.exitCode = report(error);
-}
+await runCommandLine();

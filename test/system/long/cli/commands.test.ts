@@ -438,7 +438,7 @@ describe('other commands', () => {
     ]) {
       const { exitCode, stderr, seen } = await fsched([...command, ''], answers);
       assert.equal(exitCode, 2, stderr);
-      assert.match(stderr, /empty.* (runs|tasks|tokens|members)/);
+      assert.match(stderr, /empty.* (runs|tasks|tokens|nodes)/);
       assert.ok(seen.every(({ request }) => request.startsWith('GET ')));
     }
   });
