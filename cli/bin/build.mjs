@@ -41,12 +41,8 @@ const workers = ['node', 'predictor']
 
 /** CommonJS packages that are bundled into an ES module still expect `require`, `__filename` and `__dirname`. */
 const banner = [
-  "import { createRequire as __createRequire } from 'node:module';",
-  "import { fileURLToPath as __toPath } from 'node:url';",
-  "import { dirname as __toFolder } from 'node:path';",
-  'const require = __createRequire(import.meta.url);',
-  'const __filename = __toPath(import.meta.url);',
-  'const __dirname = __toFolder(__filename);',
+  "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);",
+  'const { filename: __filename, dirname: __dirname } = import.meta;',
 ].join('');
 
 /**

@@ -25,15 +25,26 @@ interface Shape {
   readonly 'x-expected'?: string;
 }
 
-const validators = new WeakMap<TSchema, Validator>();
+type Checker = Pick<Validator, 'Check'>;
+const validators = new WeakMap<TSchema, Checker>();
 
 /** Compiles a schema on first use, because a process never uses most schemas. */
-function validatorOf(schema: TSchema): Validator {
+function validatorOf(schema: TSchema): Checker {
   const known = validators.get(schema);
   if (known !== undefined) return known;
-  const made = Compile(schema) as Validator;
+  const made = byType(schema as Shape) ?? Compile(schema);
   validators.set(schema, made);
   return made;
+}
+
+/** Checks a union that is tagged by `type` against the value's variant alone, so that no other one is compiled. */
+function byType({ anyOf = [] }: Shape): Checker | null {
+  const variants = Map.groupBy(anyOf, (each) => each.properties?.type?.const);
+  if (variants.size === 0 || variants.has(undefined)) return null;
+  if (!anyOf.every((variant) => isRequired(variant, 'type'))) return null;
+  const Check = (value: unknown): value is unknown =>
+    isObject(value) && (variants.get(value.type) ?? []).some((variant) => isValid(variant, value));
+  return { Check };
 }
 
 export function isValid<S extends TSchema>(schema: S, value: unknown): value is Value<S> {

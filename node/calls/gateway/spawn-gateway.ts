@@ -10,8 +10,8 @@ import type { SpawnGateway } from './gateway-link.ts';
 import type { FromGateway } from './messages.ts';
 
 const PROGRAM = import.meta.url.endsWith('.ts') ? './child/gateway-worker.ts' : './gateway-worker.js';
-/** The variables that configure the export of spans. */
-const INHERITED = /^(OTEL_.*|NODE_EXTRA_CA_CERTS|SSL_CERT_(FILE|DIR))$/;
+/** The variables that configure the export of spans, and Node's compile cache. */
+const INHERITED = /^(OTEL_.*|NODE_(EXTRA_CA_CERTS|COMPILE_CACHE)|SSL_CERT_(FILE|DIR))$/;
 const GC_FLAGS = [
   // Large bodies count against the heap's limit. With a small heap, every second one would cause a major collection.
   '--heap-growing-percent=400',

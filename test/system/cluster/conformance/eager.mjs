@@ -6,12 +6,10 @@
  * each call to the borrower for up to a second, and starts the gateway from its sources.
  */
 import childProcess from 'node:child_process';
-import { enableCompileCache, flushCompileCache, syncBuiltinESMExports } from 'node:module';
+import { flushCompileCache, syncBuiltinESMExports } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 if (process.argv[1] === import.meta.filename) {
-  // A gateway inherits no environment, and so no compile cache.
-  enableCompileCache(`${import.meta.dirname}/../../../../node_modules/.cache/tests`);
   // The daemon's first messages arrive before the gateway listens.
   const early = [];
   const hold = (messages) => early.push(messages);

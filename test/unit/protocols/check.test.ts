@@ -1,0 +1,31 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import Type from 'typebox';
+import { Compile } from 'typebox/schema';
+import { isValid } from '../../../protocols/schema/check.ts';
+
+const tagged = (type: string, fields = {}) => Type.Object({ type: Type.Literal(type), ...fields });
+
+test('a union accepts the same values as when it is compiled whole', () => {
+  const variants = [tagged('a', { n: Type.Integer() }), tagged('a', { s: Type.String() }), tagged('b')];
+  const values = [
+    ...[null, 1, 'a', [], new Uint8Array(1), {}, { type: 1 }, { type: 'c' }, { type: 'toString' }],
+    ...[{ type: 'b' }, { type: 'a' }, { type: 'a', n: 1 }, { type: 'a', n: 'x' }, { type: 'a', s: 'x' }],
+  ];
+  const others = [
+    [],
+    [Type.Null()],
+    [Type.Object({ type: Type.String() })],
+    [Type.Object({ type: Type.Optional(Type.Literal('c')) })],
+  ];
+  for (const union of others.map((more) => Type.Union([...variants, ...more])))
+    for (const value of values)
+      assert.equal(isValid(union, value), Compile(union).Check(value), JSON.stringify([union, value]));
+});
+
+test("a tagged union compiles only the value's variant", () => {
+  const uncompilable = tagged('b', { text: { type: 'string', pattern: '(' } });
+  const union = Type.Union([tagged('a'), uncompilable]);
+  assert.ok(isValid(union, { type: 'a' }));
+  assert.throws(() => isValid(union, { type: 'b' }), SyntaxError);
+});
