@@ -6,12 +6,13 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, dirname, join, relative } from 'node:path';
+import { delimiter, dirname, join, matchesGlob, relative } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
+import { Admission } from './admission.ts';
 import { readCpuTimes, recordCpuTimes, shardOf } from './cpu-times.ts';
-import { processesOf, ROOT, SUITES, testsOf } from './suites.ts';
+import { processesOf, ROOT, SUITES, testsOf, WITH_ONE_PYTHON } from './suites.ts';
 import { readArguments, refuse } from './support/arguments.ts';
 
 const COSTLIEST_SHOWN = 10;
@@ -23,11 +24,14 @@ function bypassPythonShim(): void {
   if (!shim.includes('/shims/')) return;
   const real = dirname(spawnSync('python3', ['-c', script], { encoding: 'utf8' }).stdout.trim());
   const directories = (process.env.PATH ?? '').split(delimiter);
-  directories.splice(directories.indexOf(dirname(shim.trim())), 0, real);
+  directories.splice(directories.indexOf(dirname(shim.trim())), 1, real);
   process.env.PATH = directories.join(delimiter);
 }
 
-/** Generates the file that a test process starts with. At its exit, the process writes its CPU time to FILE.cpu. */
+/**
+ * Generates the file that a test process starts with. The process waits for its admission, and writes its CPU time to
+ * FILE.cpu at its exit.
+ */
 function entryOf(name: string, files: readonly string[], scratch: string): string {
   const entry = join(scratch, `${name.replaceAll('/', '.')}.mjs`);
   const load = (url: string): string => `(await import(${JSON.stringify(url)}))`;
@@ -37,7 +41,13 @@ function entryOf(name: string, files: readonly string[], scratch: string): strin
   const tests = files.includes(name)
     ? load(import.meta.resolve(`../${name}`))
     : `${loader}.testModule(...${words})`;
-  writeFileSync(entry, `${meter}.writeCpuTimeAtExit(${JSON.stringify(`${entry}.cpu`)});\n${tests};\n`);
+  const lines = [
+    `${meter}.writeCpuTimeAtExit(${JSON.stringify(`${entry}.cpu`)});`,
+    `await ${load(import.meta.resolve('./admission.ts'))}.untilAdmitted(${JSON.stringify(entry)});`,
+    matchesGlob(name, WITH_ONE_PYTHON) ? `process.env.PYENV_ROOT = ${JSON.stringify(scratch)};` : '',
+    `${tests};`,
+  ];
+  writeFileSync(entry, lines.join('\n'));
   return entry;
 }
 
@@ -54,20 +64,20 @@ async function runFiles(
   const names = new Map(
     Array.from(processesOf(files), ([name, own]) => [entryOf(name, own, scratch.path), name]),
   );
-  const wallSeconds = new Map<string, number>();
   let totals = { passed: false, text: 'no totals' };
+  using admission = new Admission([...names.keys()], concurrency);
   const events = run({ files: [...names.keys()], concurrency });
+  events.on('test:complete', ({ name }) => admission.ended(name));
   events.on('test:summary', ({ file, duration_ms: ms, success, counts }) => {
     const failed = counts.tests - counts.passed - counts.skipped - counts.todo;
     const text = `${counts.passed} passed, ${failed} failed, ${counts.skipped} skipped, in ${Math.round(ms / 1000)} s`;
     if (file === undefined) totals = { passed: success, text };
-    else wallSeconds.set(file, ms / 1000);
   });
   await pipeline(events, new spec(), process.stdout, { end: false });
   const costs = Array.from(names, ([entry, name]) => ({
     name,
     cpu: existsSync(`${entry}.cpu`) ? Number(readFileSync(`${entry}.cpu`, 'utf8')) : 0,
-    wall: wallSeconds.get(entry) ?? 0,
+    wall: admission.secondsOf(entry),
   })).sort((a, b) => b.cpu - a.cpu);
   const column = (seconds: number): string => `${seconds.toFixed(0).padStart(6)} s`;
   console.log('\n     CPU    Wall  Most expensive, with their child processes');
@@ -100,7 +110,7 @@ const { values, positionals } = readArguments(
     thorough: { type: 'boolean' },
     shard: { type: 'string', default: '1/1' },
     record: { type: 'boolean', default: false },
-    // Tests often wait for timeouts and disks, so it takes several files to keep a core busy.
+    // The upper limit. Below it, `Admission` starts another process whenever a CPU is idle.
     concurrency: { type: 'string', default: '7' },
   },
 );

@@ -21,6 +21,9 @@ export const SUITES: readonly string[] = RULES.flatMap(([, suite]) => suite ?? [
 /** These files start daemons or change the environment, so each has its own process. */
 const ALONE = 'test/{*,{system,release,model}/*}/*.test.ts';
 
+/** These tests name no Python version, so their daemons need not examine every version that pyenv has installed. */
+export const WITH_ONE_PYTHON = 'test/system/{cluster,hostile,ui}/!(async-events|projects).test.ts';
+
 /** The slowest files start first; otherwise one of them finishes alone while the other cores idle. */
 export const START_FIRST: readonly string[] = [
   'release/compat/{redeploy,rolling,guarantee}-upgrade',

@@ -42,7 +42,8 @@ export async function functionBench(
       ...FIXED_DEFAULTS,
       dataDir: await mkdtemp(join(bench.directory, 'data-')),
       searchPath,
-      environment: process.env,
+      // Only the default Python is used, so the other versions of pyenv need not be probed.
+      environment: { ...process.env, PYENV_ROOT: bench.directory },
     },
     {
       ...ports,
