@@ -23,13 +23,17 @@ export const RUN_AS: readonly string[] =
   process.getuid?.() === 0 && spawnSync('bwrap', ['--version']).status !== 0 ? ['--run-as', 'root'] : [];
 /** Gives tests the same cache geometry on every machine. */
 const GEOMETRY: readonly string[] = ['--llc-geometry', '16x1MiB'];
-/** A leader steps down if its disk stalls for an election timeout, so loaded test machines need a longer one. */
-const LONG_ELECTION_TIMEOUT: readonly string[] = ['--election-timeout-ms', '3000'];
+/**
+ * A leader steps down if its disk stalls for an election timeout, so loaded test machines need a longer one. As with
+ * the defaults, it lasts six heartbeats.
+ */
+const LONG_ELECTION_TIMEOUT: readonly string[] = ['--election-timeout-ms', '3000', '--heartbeat-ms', '500'];
 /** Turns off draining, so that a node that a test stops does not wait for its runs. */
 const NO_DRAIN: readonly string[] = ['--drain-timeout', '0ms'];
 /** Restores the default timeouts, for benchmarks. */
 export const AS_SHIPPED: readonly string[] = [
   ...['--election-timeout-ms', String(FIXED_DEFAULTS.electionTimeoutMs)],
+  ...['--heartbeat-ms', String(FIXED_DEFAULTS.heartbeatMs)],
   ...['--drain-timeout', `${FIXED_DEFAULTS.drainTimeout}ms`],
 ];
 

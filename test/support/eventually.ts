@@ -10,6 +10,9 @@ const POLL_MS = 10;
  * at least the probe's duration divided by this share.
  */
 const PROBE_SHARE = 0.2;
+/** Pauses grow with the time waited so far, so that a long wait ends at most this share late. */
+const BACKOFF_SHARE = 0.1;
+const MAX_BACKOFF_MS = 250;
 
 /**
  * Polls until `probe` returns a value other than null, undefined or false, and returns that value. On a timeout,
@@ -19,9 +22,9 @@ export async function eventually<T>(
   what: string,
   probe: () => T | null | undefined | false | Promise<T | null | undefined | false>,
 ): Promise<T> {
-  const deadline = performance.now() + HANG_MS;
+  const startedMs = performance.now();
   let last: unknown = null;
-  while (performance.now() < deadline) {
+  while (performance.now() < startedMs + HANG_MS) {
     const began = performance.now();
     try {
       const value = await probe();
@@ -29,7 +32,8 @@ export async function eventually<T>(
     } catch (error) {
       last = error;
     }
-    const pause = Math.max(POLL_MS, (performance.now() - began) / PROBE_SHARE);
+    const backoffMs = Math.min(MAX_BACKOFF_MS, (began - startedMs) * BACKOFF_SHARE);
+    const pause = Math.max(POLL_MS, backoffMs, (performance.now() - began) / PROBE_SHARE);
     await new Promise((resolve) => setTimeout(resolve, pause));
   }
   throw new Error(`not within ${HANG_MS} ms: ${what}`, { cause: last });
