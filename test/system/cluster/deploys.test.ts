@@ -43,18 +43,23 @@ test('a version that fails to load goes live only if no working version would be
 
   user.write({ 'f.py': source('good') });
   assert.equal((await user.json('deploy', 'f.py')).verification, 'loaded');
-  const [loaded] = (await node.get('/functions/f/stats')).json.instances;
-  const { json: good, headers } = await node.post('/functions/f/invoke', {});
-  assert.doesNotMatch(headers.get('server-timing') ?? assert.fail(), /cold-start/);
+  const instances = async (): Promise<string[]> =>
+    (await node.get('/functions/f/stats')).json.instances.map(({ id }: { id: string }) => id);
+  const callWarm = async () => {
+    const { json, headers } = await node.post('/functions/f/invoke', {});
+    assert.doesNotMatch(headers.get('server-timing') ?? assert.fail(), /cold-start/);
+    return json;
+  };
+  const [loaded = assert.fail()] = await instances();
+  const good = await callWarm();
   assert.deepEqual([good.tag, good.calls, good.version], ['good', 1, '3']);
-  assert.deepEqual(
-    (await node.get('/functions/f/stats')).json.instances.map(({ id }: { id: string }) => id),
-    [loaded.id ?? assert.fail()],
-  );
+  assert.deepEqual(await instances(), [loaded]);
 
   user.write({ 'f.py': BROKEN });
   assert.match(await user.fails(1, 'deploy', 'f.py'), /f\.py", line 2.*starting up/s);
-  assert.equal((await invoke('f')).process, good.process);
+  // The check that the previous version still loads may have started a second process, on the other node.
+  assert.ok((await instances()).includes(loaded));
+  assert.partialDeepStrictEqual(await callWarm(), { tag: 'good', version: '3' });
   assert.equal(await user.ok('deploy', 'f.py', '--no-verify'), 'f@4');
   assert.equal(await user.ok('rollback', 'f'), 'f@5');
   assert.equal((await invoke('f')).tag, 'good');
