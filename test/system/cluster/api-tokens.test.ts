@@ -8,6 +8,7 @@ import { describe, test } from 'node:test';
 import { promisify } from 'node:util';
 import { tokenId } from '../../../protocols/proof/token-keys.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
+import { sharedCluster } from '../../support/shared-cluster.ts';
 
 const BUNDLE = join(import.meta.dirname, '../../../dist/fsched.js');
 const SANDBOXES = ['auto', 'off'] as const;
@@ -29,6 +30,8 @@ for api in '${url}' '${url.replace('127.0.0.1', '[::ffff:127.0.0.1]')}'; do
   ask POST $api/tokens -d '{"kind": "api", "scope": "admin"}'
 done
 `;
+
+const oneNode = sharedCluster(1);
 
 describe('a program that calls the API of its node', () => {
   for (const sandbox of SANDBOXES) {
@@ -75,18 +78,6 @@ test('a new node creates an owner-only API token, never logs it, and keeps it ac
   assert.ok(!first.logs.includes(token.slice(1)));
 });
 
-test("a node's API token works on every node until that member is removed", async () => {
-  await using cluster = await TestCluster.of(3);
-  const master = await cluster.master();
-  const follower = await cluster.follower();
-  const authorization = `Bearer ${(await readFile(follower.apiTokenFile, 'utf8')).trim()}`;
-  for (const node of cluster.nodes)
-    assert.equal((await node.request('/cluster', { headers: { authorization } })).status, 200, node.name);
-  assert.equal((await master.request(`/cluster/workers/${follower.peer}`, { method: 'DELETE' })).status, 200);
-  const stranger = await master.request('/cluster', { headers: { authorization } });
-  assert.equal(stranger.status, 401, JSON.stringify(stranger.json));
-});
-
 test('--api-token-file sets the location of the token', async () => {
   await using cluster = await TestCluster.create();
   const folder = await mkdtemp(join(tmpdir(), 'fsched-token-'));
@@ -98,7 +89,7 @@ test('--api-token-file sets the location of the token', async () => {
   assert.equal((await first.request('/cluster', { headers: { authorization } })).status, 200);
 });
 
-test('a new token works on every node at once, within its scope, and on none after it is revoked', async () => {
+test('a new token works on every node at once, within its scope, and on none after it is revoked', async (t) => {
   await using cluster = await TestCluster.of(3, ['--log-level', 'debug']);
   const master = await cluster.master();
   const follower = await cluster.follower();
@@ -148,6 +139,17 @@ test('a new token works on every node at once, within its scope, and on none aft
   ]);
 
   await cluster.untilStatesAreEqual();
+  await t.test("a node's API token works on every node until that member is removed", async () => {
+    assert.deepEqual(await statuses('/cluster', follower.apiToken), [200, 200, 200]);
+    assert.equal(
+      (await master.request(`/cluster/workers/${follower.peer}`, { method: 'DELETE' })).status,
+      200,
+    );
+    const stranger = await master.request('/cluster', {
+      headers: { authorization: `Bearer ${follower.apiToken}` },
+    });
+    assert.equal(stranger.status, 401, JSON.stringify(stranger.json));
+  });
   for (const node of cluster.nodes) {
     await node.kill('SIGTERM');
     for (const token of [reader, next]) {
@@ -162,7 +164,7 @@ test('a new token works on every node at once, within its scope, and on none aft
 });
 
 test('the token of a worker-only member can submit runs, but cannot manage members or tokens', async () => {
-  await using cluster = await TestCluster.of(1);
+  const cluster = await oneNode();
   const { first } = cluster;
   const made = await first.post('/tokens', { kind: 'join', role: 'worker' });
   assert.equal(made.status, 201, JSON.stringify(made.json));
@@ -197,7 +199,7 @@ test('the token of a worker-only member can submit runs, but cannot manage membe
 
 describe('the curl commands of the original API', () => {
   test("the node's own user needs no token for the original API if programs run as other users", async () => {
-    await using cluster = await TestCluster.of(1);
+    const cluster = await oneNode();
     const { first } = cluster;
     const curl = (...args: string[]) =>
       new Promise<string>((resolve) => {

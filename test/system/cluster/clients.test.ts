@@ -8,6 +8,7 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
+import { sharedCluster } from '../../support/shared-cluster.ts';
 
 const root = join(import.meta.dirname, '../../..');
 /** Another `python3` on PATH may be a shim that starts hundreds of processes, each of which valgrind would follow. */
@@ -15,8 +16,10 @@ process.env.PATH = `/usr/bin:${process.env.PATH}`;
 const EXAMPLE = join(root, 'docs/examples/client.py');
 const FUNCTION = 'import sys\nprint(sum(range(int(sys.argv[1]))))\n';
 
+const oneNode = sharedCluster(1);
+
 test('the documented Python example works', async () => {
-  await using cluster = await TestCluster.of(1);
+  const cluster = await oneNode();
   const { rest, apiToken } = cluster.first;
   const env = { ...process.env, FSCHED_API_TOKEN: apiToken };
   const { stdout } = await promisify(execFile)('python3', [EXAMPLE, rest], { env });
@@ -54,7 +57,7 @@ console.log(JSON.stringify([task.data?.environment, run?.result?.stdout, refusal
 `;
 
 test("the package's client compiles and works in an external project", async () => {
-  await using cluster = await TestCluster.of(1);
+  const cluster = await oneNode();
   const folder = await mkdtemp(join(tmpdir(), 'fsched-client-'));
   try {
     const run = promisify(execFile);

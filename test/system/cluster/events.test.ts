@@ -4,17 +4,20 @@ import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import type { Event } from '../../../client/index.ts';
-import { BUNDLE, type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
+import { BUNDLE, type DaemonProcess } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { follow } from '../../support/follow-events.ts';
+import { sharedCluster } from '../../support/shared-cluster.ts';
 
 const uploaded = (name: string) => (event: Event) =>
   event.type === 'task-uploaded' && event.function_name === name;
 const ofTasks = (events: readonly Event[]) =>
   events.flatMap((event) => (event.type === 'task-uploaded' ? [event.function_name] : []));
 
+const threeNodes = sharedCluster(3);
+
 test('after a failover, a subscriber resumes at any node and gets each event once, with the same id', async () => {
-  await using cluster = await TestCluster.of(3);
+  const cluster = await threeNodes();
   const master = await cluster.master();
   const follower = await cluster.follower();
   const names = Array.from({ length: 12 }, (_, index) => `f${index}`);
@@ -50,11 +53,13 @@ test('after a failover, a subscriber resumes at any node and gets each event onc
 });
 
 test('fsched events reconnects when its node is back', async () => {
-  await using cluster = await TestCluster.of(3);
+  const cluster = await threeNodes();
   const node = await cluster.follower();
   const other = cluster.up.find((each) => each !== node);
   assert.ok(other);
-  const args = [BUNDLE, 'events', '--json', '--type', 'task-uploaded', '--after', '0'];
+  await node.upload('f.sh', 'earlier', { name: 'earlier', command: 'sh' });
+  const lastId = (await follow(node, 0, uploaded('earlier'))).at(-1)?.id;
+  const args = [BUNDLE, 'events', '--json', '--type', 'task-uploaded', '--after', String(lastId)];
   const follower = spawn(process.execPath, args, {
     env: node.environment,
     stdio: ['ignore', 'pipe', 'pipe'],

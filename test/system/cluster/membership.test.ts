@@ -4,7 +4,12 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
+import { sharedCluster } from '../../support/shared-cluster.ts';
 import { NODE, SLEEPER, SQUARES, UNTIL_WOKEN, wakeUntil } from './programs.ts';
+
+const threeNodes = sharedCluster(3);
+
+const oneNode = sharedCluster(1);
 
 test('the number of voters stays odd: 1 of 2 members, 3 of 3, 3 of 4, 5 of 5', async () => {
   await using cluster = await TestCluster.of(2);
@@ -29,7 +34,7 @@ test('the number of voters stays odd: 1 of 2 members, 3 of 3, 3 of 4, 5 of 5', a
 });
 
 test('a node with a wrong join token does not start, and the error names the token', async () => {
-  await using cluster = await TestCluster.of(1);
+  const cluster = await oneNode();
   const wrong = join(cluster.first.dataDir, '..', 'wrong-token');
   await writeFile(wrong, 'this is not the token of the cluster\n');
   await assert.rejects(
@@ -40,7 +45,7 @@ test('a node with a wrong join token does not start, and the error names the tok
 });
 
 test('a node that starts before its cluster waits for it, and joins', async () => {
-  await using cluster = await TestCluster.of(1);
+  const cluster = await oneNode();
   const { meshTarget, tokenFile } = cluster.first;
   await cluster.first.kill('SIGKILL');
   const early = await cluster.add(['--join', meshTarget, '--token-file', tokenFile]);
@@ -53,7 +58,7 @@ test('a node that starts before its cluster waits for it, and joins', async () =
 });
 
 test('a member that comes back at another address is found again by its peer id', async () => {
-  await using cluster = await TestCluster.of(3);
+  const cluster = await threeNodes();
   const follower = await cluster.follower();
   await follower.kill('SIGTERM');
   const before = follower.mesh;
@@ -69,22 +74,22 @@ test('a member that comes back at another address is found again by its peer id'
   await cluster.untilStatesAreEqual();
 });
 
-test('worker/add invites a node, and returns 500 if the node is unreachable and 409 if it has tasks', async () => {
+test('worker/add invites a node, and returns 500 if the node is unreachable and 409 if it has tasks', async (t) => {
   await using cluster = await TestCluster.of(1);
   const { first } = cluster;
   const host = (node: DaemonProcess): { host: string } => ({ host: node.meshTarget });
-  const waiting = await cluster.add(['--token-file', cluster.tokenFile]);
-  const added = await first.post('/cluster/worker/add', host(waiting));
+  const invited = await cluster.add(['--token-file', cluster.tokenFile]);
+  const added = await first.post('/cluster/worker/add', host(invited));
   assert.deepEqual([added.status, added.json], [200, { message: 'worker node successfully added' }]);
   await eventually('two members', async () => {
-    const { workers } = (await waiting.get('/cluster/workers')).json;
+    const { workers } = (await invited.get('/cluster/workers')).json;
     return (
       workers?.length === 2 && workers.every((row: object) => Object.keys(row).sort().join() === 'host,id')
     );
   });
   await cluster.untilStatesAreEqual();
 
-  const again = await first.post('/cluster/worker/add', host(waiting));
+  const again = await first.post('/cluster/worker/add', host(invited));
   assert.equal(again.status, 200, 'adding it again changes nothing');
 
   const missing = await first.post('/cluster/worker/add', {});
@@ -103,28 +108,21 @@ test('worker/add invites a node, and returns 500 if the node is unreachable and 
   assert.equal(untrusted.status, 500);
   assert.match(untrusted.json.message, /token/i);
   assert.equal((await stranger.get('/tasks')).status, 200, 'the uninvited node keeps running alone');
-});
 
-test('an invited node runs functions for its new cluster', async () => {
-  await using cluster = await TestCluster.of(1);
-  const invited = await cluster.add(['--token-file', cluster.tokenFile]);
-  await cluster.first.post('/cluster/worker/add', { host: invited.meshTarget });
-  await eventually(
-    'two members',
-    async () => (await invited.get('/cluster/workers')).json.workers?.length === 2,
-  );
-  const task = await invited.upload('squares.mjs', SQUARES);
-  const request = { command: NODE, task_id: task, input_size: 10 };
-  await eventually(
-    'the benchmark',
-    async () => (await invited.post('/controller/task/benchmark', request)).status === 200,
-  );
-  const { result } = (await invited.post('/controller/task/run', request)).json;
-  assert.equal(result.stdout, '285\n');
+  await t.test('an invited node runs functions for its new cluster', async () => {
+    const task = await invited.upload('squares.mjs', SQUARES);
+    const request = { command: NODE, task_id: task, input_size: 10 };
+    await eventually(
+      'the benchmark',
+      async () => (await invited.post('/controller/task/benchmark', request)).status === 200,
+    );
+    const { result } = (await invited.post('/controller/task/run', request)).json;
+    assert.equal(result.stdout, '285\n');
+  });
 });
 
 test('a removed member loses its runs at once, kills them, and reports its removal', async () => {
-  await using cluster = await TestCluster.of(3);
+  const cluster = await threeNodes();
   const master = await cluster.master();
   const leaver = await cluster.follower();
   await master.upload('sleeper.mjs', SLEEPER, { command: NODE });

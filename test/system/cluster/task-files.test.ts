@@ -7,6 +7,7 @@ import { test } from 'node:test';
 import { storedZip } from '../../support/builders/archives.ts';
 import { type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
+import { sharedCluster } from '../../support/shared-cluster.ts';
 import { NODE, SLEEPER, SQUARES, UNTIL_WOKEN } from './programs.ts';
 
 const sha256 = createHash('sha256').update(SQUARES).digest('hex');
@@ -22,6 +23,8 @@ async function overwrite(node: DaemonProcess): Promise<void> {
   await file.write("console.log('wrong')".padEnd(SQUARES.length));
   await file.utimes(1, 1);
 }
+
+const twoNodes = sharedCluster(2);
 
 test('a task file that is corrupted on all nodes but one is never run, and is repaired', async () => {
   await using cluster = await TestCluster.of(3);
@@ -50,7 +53,7 @@ test('a task file that is corrupted on all nodes but one is never run, and is re
 });
 
 test('an archive is validated at upload, and unpacked for its runs on any node', async () => {
-  await using cluster = await TestCluster.of(2);
+  const cluster = await twoNodes();
   const follower = await cluster.follower();
   const main = "import word from './lib/word.mjs'; console.log(word, process.env.MODE)";
   const archive = storedZip({ 'src/main.mjs': main, 'src/lib/word.mjs': 'export default "unpacked"' });
@@ -73,7 +76,7 @@ test('an archive is validated at upload, and unpacked for its runs on any node',
 });
 
 test('a task can be deleted through any node and uploaded again, and force cancels its runs', async () => {
-  await using cluster = await TestCluster.of(2);
+  const cluster = await twoNodes();
   const follower = await cluster.follower();
   const old = await follower.upload('sleeper.mjs', `${SLEEPER}\n`, { command: NODE });
   const task = await follower.upload('sleeper.mjs', SLEEPER, { command: NODE });
@@ -93,7 +96,9 @@ test('a task can be deleted through any node and uploaded again, and force cance
   assert.equal((await follower.upload('sleeper.mjs', SLEEPER, { command: NODE })) === task, false);
   const first = { function_name: 'sleeper@1', parameters: { input_size: 1 } };
   assert.equal((await follower.post('/submit?wait=300', first)).json.task_id, old);
-  const versions = (await follower.get('/tasks')).json.tasks as { task_id: string; version: number }[];
+  const tasks: { task_id: string; name: string; version: number }[] = (await follower.get('/tasks')).json
+    .tasks;
+  const versions = tasks.filter(({ name }) => name !== 'words');
   assert.deepEqual(
     versions.map(({ version }) => version),
     [2, 1],

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import Type from 'typebox';
+import Type, { type TSchema } from 'typebox';
 import { Compile } from 'typebox/schema';
 import { isValid } from '../../../protocols/schema/check.ts';
 
@@ -12,7 +12,7 @@ test('a union accepts the same values as when it is compiled whole', () => {
     ...[null, 1, 'a', [], new Uint8Array(1), {}, { type: 1 }, { type: 'c' }, { type: 'toString' }],
     ...[{ type: 'b' }, { type: 'a' }, { type: 'a', n: 1 }, { type: 'a', n: 'x' }, { type: 'a', s: 'x' }],
   ];
-  const others = [
+  const others: TSchema[][] = [
     [],
     [Type.Null()],
     [Type.Object({ type: Type.String() })],
