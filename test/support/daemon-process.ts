@@ -23,11 +23,10 @@ export const RUN_AS: readonly string[] =
   process.getuid?.() === 0 && spawnSync('bwrap', ['--version']).status !== 0 ? ['--run-as', 'root'] : [];
 /** Gives tests the same cache geometry on every machine. */
 const GEOMETRY: readonly string[] = ['--llc-geometry', '16x1MiB'];
-/**
- * A leader steps down if its disk stalls for an election timeout, so loaded test machines need a longer one. As with
- * the defaults, it lasts six heartbeats.
- */
-const LONG_ELECTION_TIMEOUT: readonly string[] = ['--election-timeout-ms', '3000', '--heartbeat-ms', '500'];
+/** A leader steps down if its disk stalls for an election timeout, so loaded test machines need a longer one. */
+const LONG_ELECTION_TIMEOUT: readonly string[] = ['--election-timeout-ms', '3000'];
+/** A sixth of that timeout, as with the defaults. It saves CPU time. Upgrades keep the releases' own heartbeat. */
+const SLOW_HEARTBEAT: readonly string[] = ['--heartbeat-ms', '500'];
 /** Turns off draining, so that a node that a test stops does not wait for its runs. */
 const NO_DRAIN: readonly string[] = ['--drain-timeout', '0ms'];
 /** Restores the default timeouts, for benchmarks. */
@@ -257,7 +256,8 @@ export class TestCluster implements AsyncDisposable {
   static async create(flags: readonly string[] = [], bundle = BUNDLE): Promise<TestCluster> {
     const geometry = flags.includes('--llc-geometry') ? [] : GEOMETRY;
     const root = await mkdtemp(join(tmpdir(), 'fsched-test-'));
-    return new TestCluster(root, [...geometry, ...LONG_ELECTION_TIMEOUT, ...NO_DRAIN, ...flags], bundle);
+    const timeouts = [...LONG_ELECTION_TIMEOUT, ...(bundle === BUNDLE ? SLOW_HEARTBEAT : []), ...NO_DRAIN];
+    return new TestCluster(root, [...geometry, ...timeouts, ...flags], bundle);
   }
 
   /** Starts `size` nodes, and waits until all of them see every member and the expected number of voters. */
