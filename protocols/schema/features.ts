@@ -10,7 +10,7 @@ import { whole } from './fields.ts';
  */
 export const BASE_LEVEL = 1;
 /** The highest level that this build supports. */
-export const SUPPORTED_LEVEL = 6;
+export const SUPPORTED_LEVEL = 7;
 
 export const FeatureLevel = whole({ minimum: BASE_LEVEL, maximum: 0xffff });
 
@@ -67,6 +67,9 @@ export const FEATURES = {
   kafkaOptions: { level: 6, title: 'Kafka triggers with a start time, bisection or a client certificate' },
   asyncEvents: { level: 6, title: 'settings of asynchronous events, replays and large durable events' },
   backgroundWork: { level: 6, title: 'workers, always-on instances and health paths' },
+  workHealth: { level: 7, title: 'health reports of workers and runs, and rolling deploys of workers' },
+  eventOutcomes: { level: 7, title: 'events that outlive their version, and ages that only expire events' },
+  tenantShares: { level: 7, title: "tenants' shares of the cluster's limits" },
 } as const;
 export type Feature = keyof typeof FEATURES;
 
