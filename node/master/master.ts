@@ -378,6 +378,7 @@ export class Master {
       case 'instance-released':
       case 'instance-unfit':
       case 'instance-condition':
+      case 'instance-workers':
         return this.budgets.handle(from, request);
       case 'source-sync':
         return this.sources.coordinator.sync(from, request);

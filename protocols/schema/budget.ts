@@ -172,3 +172,19 @@ export const SiteCondition = Type.Object({
   reason: Type.String({ maxLength: 1024 }),
 });
 export type SiteCondition = Value<typeof SiteCondition>;
+
+/** How the worker of one block fares on its node. */
+export const WorkerReport = Type.Object({
+  id: RunId,
+  /** How long its process has been running. Null while it has none. */
+  upMs: nullable(whole()),
+  /** Its unplanned exits and failed launches in a row. */
+  exits: whole(),
+  /** How long the process ran before the last of these. */
+  ranMs: whole(),
+  /** Whether its next process is overdue. */
+  isStuck: Type.Boolean(),
+  /** Why it is stuck, or else why it last exited. */
+  reason: SiteCondition.properties.reason,
+});
+export type WorkerReport = Value<typeof WorkerReport>;

@@ -2,7 +2,7 @@
 
 import Type from 'typebox';
 import { AttemptReport, Dispatch, Fence, HeldAttempt, OutputStream, StartedNotice } from './attempt.ts';
-import { BlockFence, LoadReport, MAX_REPORTED, Shortage, SiteCondition } from './budget.ts';
+import { BlockFence, LoadReport, MAX_REPORTED, Shortage, SiteCondition, WorkerReport } from './budget.ts';
 import { LinkKind, LinkPass } from './call-link.ts';
 import { NodeOverview } from './call-overview.ts';
 import { ConsumerOrder, ConsumerReport, MAX_EVENT_SOURCES } from './event-source.ts';
@@ -140,6 +140,8 @@ export const ControlRequest = Type.Union([
   variant('instance-unfit', { ...BlockFence.properties, reason: sentence() }),
   /** To the master, which responds with `ok` if it has ejected the sender for this version. Needs the feature `ejections`. */
   variant('instance-condition', { taskId: TaskId, ...SiteCondition.properties }),
+  /** To the master, every second: the state of the sender's workers. Needs the feature `workHealth`. */
+  variant('instance-workers', { workers: listOf(WorkerReport, MAX_REPORTED) }),
   /**
    * From the master: preload a version. The receiver responds once the load has a result, or after one second at most.
    * Needs the feature `verifiedDeploys`.
@@ -196,6 +198,8 @@ export const ControlResponse = Type.Union([
   variant('output', { bytes: bytes(MAX_OUTPUT_BYTES), ended: Type.Boolean() }),
   variant('instance-load', { shortages: listOf(Shortage, MAX_REPORTED) }),
   variant('instance-order', { dispatch: Dispatch }),
+  /** The reported workers that must stop. A node that no longer applies the log has no other way to learn that. */
+  variant('instance-workers', { dismissed: listOf(RunId, MAX_REPORTED) }),
   variant('version-load', PreloadStatus.properties),
   variant('function-logs', NodeLog.properties),
   variant('function-stats', NodeStats.properties),

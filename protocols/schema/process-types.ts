@@ -7,6 +7,10 @@ export const MAX_PROCESS_TYPES = 32;
 export const MAX_WORKERS = 100;
 /** The time between SIGTERM and SIGKILL for the workers of a function that sets none, as on Heroku. */
 export const WORKER_GRACE_MS = 30_000;
+/** A worker counts as started once it has run for this long, as with Nomad's `min_healthy_time`. */
+export const WORKER_STEADY_MS = 10_000;
+/** An exit after this long is no part of a crash loop. */
+export const WORKER_RECOVERED_MS = 60_000;
 
 export const ProcessType = Type.String({
   pattern: '^[A-Za-z0-9_-]{1,64}$',

@@ -92,6 +92,8 @@ export const Task = Type.Object(
     environment: Type.Optional(Variables),
     /** The task's encrypted secrets. They are encrypted again when the cluster key changes. */
     secrets: SealedSecrets,
+    /** The version that was given these secrets, if this one has inherited all of them. Needs the feature `workHealth`. */
+    secretsFrom: Type.Optional(TaskId),
     createdAtMs: moment(),
     warm: Type.Optional(Warm),
     /** The default resource needs of the task's runs. */

@@ -33,6 +33,7 @@ import {
   type RoutedCall,
   type SiteListener,
 } from './types.ts';
+import { type WorkerState, workerStateOf } from './worker-state.ts';
 
 /**
  * The minimum idle timeout, so that a process survives the gaps between consecutive calls even if the function sets 0.
@@ -80,6 +81,11 @@ export class FunctionSite {
 
   get workload(): Workload | null {
     return this.#state.running?.workload ?? null;
+  }
+
+  /** Precondition: the site is that of a worker. */
+  get workerState(): WorkerState {
+    return workerStateOf(this.#state.running, this.#deps.clock.monotonicMs());
   }
 
   hasDomain(id: number): boolean {

@@ -14,6 +14,7 @@ import { PlacedSite, type PlacedSiteDependencies, type SiteRole } from './placed
 import { combine } from './site-preload.ts';
 import type { SiteSet } from './site-set.ts';
 import type { Borrower, HostedProcess, Loan, LogWriter, RoutedCall } from './types.ts';
+import type { WorkerState } from './worker-state.ts';
 
 export interface HostDependencies extends PlacedSiteDependencies {
   readonly sites: Pick<SiteSet, 'open' | 'domainsLike'>;
@@ -40,7 +41,7 @@ interface HostedFunction {
   isReserved: boolean;
   /** The function's sites (call queues with their processes), by the list of their LLC domains. */
   readonly sites: Map<string, PlacedSite>;
-  /** The sites of its workers, by process type and domains. */
+  /** The sites of its workers, one for each, by block id. */
   readonly workers: Map<string, PlacedSite>;
 }
 
@@ -143,6 +144,10 @@ export class FunctionHost {
     );
   }
 
+  workerState({ spec }: BudgetBlock): WorkerState | undefined {
+    return this.#functions.get(spec.taskId)?.workers.get(spec.id)?.site.workerState;
+  }
+
   /** Kills the process, and fails its calls. Returns false if this node has no such process. */
   stopProcess(id: string): boolean {
     return this.#sites().some(({ site }) => site.stopProcess(id));
@@ -208,7 +213,7 @@ export class FunctionHost {
     const domainsOf = ({ assignment: { domain } }: BudgetBlock): readonly number[] =>
       hosted.isReserved ? [domain] : this.#deps.sites.domainsLike(domain);
     const bySite = Map.groupBy(records, (record) =>
-      [record.processType ?? [], domainsOf(record)].flat().join(),
+      record.processType === undefined ? domainsOf(record).join() : record.spec.id,
     );
     for (const [key, [first]] of bySite)
       if (!sites.has(key) && first !== undefined)
@@ -237,7 +242,7 @@ export class FunctionHost {
     return {
       ...forCalls,
       onLog: (chunk) => log({ ...chunk, requestId: processType }),
-      // A worker's failures are not reported, because they must not move the function's calls off this node.
+      // A worker's failures are reported separately, because they must not move the function's calls off this node.
       onCondition: async () => false,
       workloadOf: (server) => workerWorkload(server, task, processType),
     };

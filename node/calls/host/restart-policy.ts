@@ -1,4 +1,6 @@
 /** Decides when a function may start its next process after a crash or a load failure. */
+import type { WorkerReport } from '../../../protocols/schema/budget.ts';
+import { WORKER_RECOVERED_MS, WORKER_STEADY_MS } from '../../../protocols/schema/process-types.ts';
 import { backOff } from '../../base/lib/back-off.ts';
 import type { Fault } from '../../worker/process/faults.ts';
 
@@ -12,12 +14,16 @@ const AFTER_CRASH = { firstMs: 50, longestMs: 1000 };
 /** The backoff after the handler failed to load. Calls fail immediately until it has passed. */
 const AFTER_INIT_FAILURE = { firstMs: 100, longestMs: 10_000 };
 
-/** The backoff of a worker. It starts over once a worker has run for the longest backoff. */
+/** The backoff of a worker. */
 const AFTER_WORKER_END = { firstMs: 1000, longestMs: 60_000 };
+
+export type WorkerExits = Pick<WorkerReport, 'exits' | 'ranMs' | 'reason'>;
+export const NO_EXITS: WorkerExits = { exits: 0, ranMs: 0, reason: '' };
 
 export class RestartPolicy {
   /** Why the last process could not load the handler. */
   initFault: Fault | null = null;
+  workerExits: WorkerExits = NO_EXITS;
   #failures = 0;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
 
@@ -34,11 +40,12 @@ export class RestartPolicy {
     this.initFault = null;
   }
 
-  recordWorkerEnd(ranMs: number, nowMs: number): void {
-    // Workers that end during one backoff count once, because they probably have the same cause.
-    if (nowMs < this.#notBeforeMs) return;
-    this.#failures = ranMs >= AFTER_WORKER_END.longestMs ? 1 : this.#failures + 1;
-    this.#notBeforeMs = nowMs + backOff(AFTER_WORKER_END, this.#failures - 1);
+  /** @param isClean whether the worker exited with status 0, as one does that ends after a number of jobs */
+  recordWorkerEnd(ranMs: number, isClean: boolean, reason: string, nowMs: number): void {
+    const hadRecovered = ranMs >= (isClean ? WORKER_STEADY_MS : WORKER_RECOVERED_MS);
+    const exits = hadRecovered ? 1 : this.workerExits.exits + 1;
+    this.workerExits = { exits, ranMs: Math.round(ranMs), reason };
+    this.#notBeforeMs = nowMs + backOff(AFTER_WORKER_END, exits - 1);
   }
 
   recordEnd(hasServed: boolean, initFault: Fault | null, nowMs: number): void {

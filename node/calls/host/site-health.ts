@@ -1,18 +1,13 @@
 /**
  * Notices when a function fails on this node, and asks the master whether other nodes should take it over. Only the
- * master can compare nodes (../../master/budgets/outliers.ts). The host sees every call, from any entry node or gateway.
+ * master can compare nodes (../../master/scheduler/outliers.ts). The host sees every call, from any entry node or gateway.
  */
+
 import type { SiteCondition } from '../../../protocols/schema/budget.ts';
+import { FailureStreak } from '../../base/lib/failure-streak.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { Fault } from '../../worker/process/faults.ts';
 
-/** Failures in a row count once they are this unlikely at the function's usual failure rate. */
-const CHANCE = 1e-6;
-/** The lowest rate that is assumed. It makes five failures enough. */
-const LOWEST_RATE = 0.05;
-const REMEMBERED_CALLS = 100;
-/** Failures count only if they last this long, so that one client's burst of bad events moves nothing. */
-export const MIN_STREAK_MS = 1000;
 /** A site reports each state at most this often. */
 export const REPORT_GAP_MS = { loaded: 1000, 'load-failed': 1000, 'calls-failed': 5000 };
 export const ANSWER_WAIT_MS = 2000;
@@ -26,9 +21,8 @@ export interface SiteHealthDependencies {
 
 export class SiteHealth {
   readonly #deps: SiteHealthDependencies;
-  /** The calls before the streak, with older ones weighing less. */
-  readonly #usual = { calls: 0, failures: 0, durationMs: 0 };
-  readonly #streak = { failures: 0, sinceMs: 0, askedAtMs: Number.NEGATIVE_INFINITY };
+  readonly #streak = new FailureStreak();
+  #askedAtMs = Number.NEGATIVE_INFINITY;
   #verdict: { readonly isEjected: Promise<boolean>; untilMs: number } | null = null;
   #loadReportedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -38,15 +32,8 @@ export class SiteHealth {
 
   /** Records finished calls, in any order. @param durationMs their mean duration */
   record(calls: number, failures: number, durationMs: number): void {
-    const usual = this.#usual;
-    const streak = this.#streak;
-    if (failures < calls) {
-      const kept = Math.min(1, REMEMBERED_CALLS / (usual.calls + 1));
-      usual.calls = kept * usual.calls + streak.failures + calls;
-      usual.failures = kept * usual.failures + streak.failures + failures;
-      usual.durationMs = durationMs;
-      streak.failures = 0;
-    } else if (failures > 0) this.#extendStreak(failures);
+    if (failures < calls) this.#streak.end(calls, failures, durationMs);
+    else if (failures > 0) this.#extendStreak(failures);
   }
 
   noteLoaded(): void {
@@ -75,24 +62,19 @@ export class SiteHealth {
   }
 
   #extendStreak(failures: number): void {
-    const usual = this.#usual;
     const streak = this.#streak;
     const nowMs = this.#deps.clock.monotonicMs();
-    if (streak.failures === 0) streak.sinceMs = nowMs;
-    streak.failures += failures;
-    const rate = Math.max(LOWEST_RATE, usual.failures / (usual.calls + 1));
-    // Wait before judging: failures often end sooner than successes, so the first results overstate the failure rate.
-    const hasLasted = nowMs - streak.sinceMs >= Math.max(MIN_STREAK_MS, usual.durationMs);
-    if (!hasLasted || rate ** streak.failures > CHANCE) return;
-    if (nowMs - streak.askedAtMs < REPORT_GAP_MS['calls-failed']) return;
-    streak.askedAtMs = nowMs;
-    void this.#deps.report({ state: 'calls-failed', reason: `${streak.failures} calls in a row failed` });
+    if (!streak.extend(failures, nowMs) || nowMs - this.#askedAtMs < REPORT_GAP_MS['calls-failed']) return;
+    this.#askedAtMs = nowMs;
+    void this.#deps.report({ state: 'calls-failed', reason: `${streak.length} calls in a row failed` });
   }
 }
 
 /** Returns one short line, because the text is the function's and reaches the operator's health warnings. */
-export const reasonOf = ({ type, message }: Fault['error']): string =>
-  `${type}: ${message}`
+export const shortLine = (text: string): string =>
+  text
     .slice(0, MAX_REASON_CHARS)
     .toWellFormed()
     .replace(/\p{C}+/gu, ' ');
+
+export const reasonOf = ({ type, message }: Fault['error']): string => shortLine(`${type}: ${message}`);

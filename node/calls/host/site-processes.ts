@@ -261,9 +261,10 @@ export class SiteProcesses implements Owner {
     const { onLog, onChange, clock } = this.#deps;
     const nowMs = clock.monotonicMs();
     const isPlanned = fault === EVICTED || fault === INSTANCE_STOPPED;
-    if (!isPlanned) this.restarts.recordWorkerEnd(nowMs - (launchedAtMs ?? nowMs), nowMs);
     const cause = launchFailure?.message ?? describeWorkerEnd(isPlanned ? null : fault, end);
-    const next = isPlanned ? '' : `; it starts again in ${Math.ceil(this.restarts.delayMs(nowMs) / 1000)} s`;
+    const ranMs = nowMs - (launchedAtMs ?? nowMs);
+    if (!isPlanned) this.restarts.recordWorkerEnd(ranMs, end?.exitStatus === 0, cause, nowMs);
+    const next = isPlanned ? '' : `; it starts again in ${Math.round(this.restarts.delayMs(nowMs) / 1000)} s`;
     onLog({
       requestId: null,
       stream: isPlanned ? 'stderr' : 'error',

@@ -41,6 +41,7 @@ import { onlyWorkers, Resolver } from './resolver.ts';
 import { Router, type RouterDependencies } from './router.ts';
 import type { DroppedLogs, FinishedCall, Refusal, ResolvedTask } from './types.ts';
 import { UsableBlocks, type UsableBlocksDependencies } from './usable-blocks.ts';
+import { WorkerReporter } from './worker-reporter.ts';
 
 const PRELOAD = { waitMs: 1_000, pollMs: 5 };
 
@@ -75,6 +76,7 @@ export class Invocations implements DirectInvocations {
   readonly #deps: InvocationsDependencies;
   readonly #blocks: UsableBlocks;
   readonly #host: FunctionHost;
+  readonly #workers: WorkerReporter;
   readonly #work: HostedWork;
   readonly #router: Router;
   readonly #stats: CallStats;
@@ -109,10 +111,10 @@ export class Invocations implements DirectInvocations {
     this.#stats = dependencies.history?.recent ?? new CallStats();
     this.#host = new FunctionHost({
       ...common,
-      records: () => this.#blocks.hosted(),
+      records: () => this.#workers.withDismissals(this.#blocks.hosted()),
       localDispatch: (block) => this.#blocks.localDispatch(block),
       onUnfit: (block, reason) => {
-        this.#blocks.noteUnfit(block.spec.taskId, reason);
+        if (block.processType === undefined) this.#blocks.noteUnfit(block.spec.taskId, reason);
         this.#followSoon(block);
         void callMaster({ type: 'instance-unfit', ...fenceOf(block), reason });
       },
@@ -132,6 +134,11 @@ export class Invocations implements DirectInvocations {
         return (await callMaster({ type: 'instance-condition', taskId, ...condition }))?.type === 'ok';
       },
       logWriterFor: (task) => dependencies.history?.writerFor(task) ?? (() => {}),
+    });
+    this.#workers = new WorkerReporter({
+      ...common,
+      stateOf: (block) => this.#host.workerState(block),
+      onDismissal: () => this.#followSoon(),
     });
     this.#work = new HostedWork({
       ...common,
@@ -186,11 +193,12 @@ export class Invocations implements DirectInvocations {
         followFunctions();
         this.#followSoon();
       }),
+      this.#workers.start(),
       clock.every(TICK_MS, () => {
         this.lease.review();
         this.#blocks.review();
         this.#router.refuseQueued((taskId) => this.#blocks.obstacle(taskId));
-        this.#host.review(stateStore.changes);
+        this.#host.review(stateStore.changes + Number(this.lease.wasCurrent));
         const uses = sites.takeUses();
         this.#work.tick(uses);
         this.#router.tick(uses);

@@ -61,6 +61,11 @@ export class Lease implements Leases {
     return this.#isOutage;
   }
 
+  /** Whether the state has been current at some time since this node started. */
+  get wasCurrent(): boolean {
+    return Number.isFinite(this.#currentAtMs);
+  }
+
   /** Call this periodically. */
   review(): void {
     const { leader, clock, isStoredStateWhole } = this.#deps;
@@ -86,9 +91,7 @@ export class Lease implements Leases {
     if (this.#deps.isRemoved())
       return { code: 'UNAVAILABLE', message: 'this node was removed from its cluster; use another node' };
     const ended = this.holds('calls') ? kind : 'calls';
-    const since = Number.isFinite(this.#currentAtMs)
-      ? `in the last ${this.#limitMs(ended) / 1000} s`
-      : 'since it started';
+    const since = this.wasCurrent ? `in the last ${this.#limitMs(ended) / 1000} s` : 'since it started';
     const isStarting = this.#hasNoState() && this.#leaderlessMs() < RESTART_MS;
     return {
       code: 'UNAVAILABLE',
@@ -110,7 +113,7 @@ export class Lease implements Leases {
   }
 
   #hasNoState(): boolean {
-    return !Number.isFinite(this.#currentAtMs) && !this.#usesStoredState;
+    return !this.wasCurrent && !this.#usesStoredState;
   }
 
   #limitMs(kind: LeaseKind): number {

@@ -37,7 +37,7 @@ export interface UsableBlocksDependencies {
   readonly self: NodeId;
   readonly stateStore: StateStore;
   readonly statusCache: Pick<NodeStatusCache, 'fresh'>;
-  readonly lease: Pick<Lease, 'isOutage' | 'holds' | 'refusal'>;
+  readonly lease: Pick<Lease, 'isOutage' | 'wasCurrent' | 'holds' | 'refusal'>;
   readonly localStarts: LocalStarts;
   /** Called when a function's provisional block has changed or ended, and before any call is sent to a new one. */
   readonly onChange: (taskId: string) => void;
@@ -93,9 +93,16 @@ export class UsableBlocks {
 
   /** Returns the blocks that this node hosts. A site takes its dispatch from its last block, so the log's come last. */
   hosted(): readonly BudgetBlock[] {
-    const { stateStore, self } = this.#deps;
+    const { stateStore, lease, self } = this.#deps;
     const all = [...this.#provisional.values(), ...stateStore.blocks.onNode(self)];
-    return all.filter(({ spec }) => this.#mayUse(spec.taskId));
+    const usable = all.filter(({ spec }) => this.#mayUse(spec.taskId));
+    if (lease.wasCurrent) return usable;
+    // The stored state may be of any age, so no background work starts from it. A block with a count is not preloaded.
+    return usable
+      .filter(({ processType }) => processType === undefined)
+      .map((block) =>
+        stateStore.task(block.spec.taskId)?.settings?.alwaysOn ? { processes: 1, ...block } : block,
+      );
   }
 
   /** Returns why a call of the version should not wait for an instance, or null. */

@@ -10,19 +10,21 @@ import type { Cancel } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { changesFunctions } from '../../cluster/state/references.ts';
 import { isTenant } from '../access/tenants.ts';
+import { describeSickNodes } from '../scheduler/ejections.ts';
 import type { FunctionScalerDependencies } from './function-budget.ts';
-import { describeSickNodes } from './function-ejector.ts';
 import { type Contention, FunctionScaler } from './function-scaler.ts';
 import { Loads } from './loads.ts';
 import { NodeConditions } from './node-conditions.ts';
 import { REBALANCE_MS, rebalance } from './rebalance.ts';
 import { ReviewTurns } from './review-turns.ts';
 import { isLost } from './scale-down.ts';
-import { WorkerScaler } from './worker-scaler.ts';
+import { WorkerScaler, type WorkerScalerDependencies } from './workers/scaler.ts';
 
 const REVIEW_MS = 250;
+const EXPIRY_MS = 1000;
 
-export type AutoscalerDependencies = Omit<FunctionScalerDependencies, 'loads' | 'nodes'>;
+export type AutoscalerDependencies = Omit<FunctionScalerDependencies, 'loads' | 'nodes'> &
+  Pick<WorkerScalerDependencies, 'statusCache'>;
 
 export class Autoscaler {
   readonly workers: WorkerScaler;
@@ -54,6 +56,7 @@ export class Autoscaler {
     return [
       clock.every(REVIEW_MS, () => this.#review()),
       clock.every(REBALANCE_MS, () => this.#rebalance()),
+      clock.every(EXPIRY_MS, () => demands.ejections.expire()),
       demands.beforeRuns(() => this.#grow((scaler) => scaler.overtakesRuns)),
       stateStore.onApplied((command) => {
         const { type } = command;
@@ -106,11 +109,9 @@ export class Autoscaler {
     return scaler;
   }
 
-  /** Names the nodes that cannot load a handler which other nodes load. */
+  /** Names the nodes on which a function fails that works on others. */
   get healthWarning(): string | null {
-    const sick = [...this.#scalers.values()].flatMap(({ task, budget }) =>
-      budget.outliers.sick().map(([node, { reason }]) => ({ node, task, reason })),
-    );
+    const sick = [...this.#deps.demands.ejections.sick(), ...this.workers.health.sick()];
     const nameOf = (node: NodeId): string => this.#deps.stateStore.member(node)?.name ?? node;
     return describeSickNodes(sick, nameOf);
   }

@@ -12,7 +12,7 @@ import type { NodeId } from '../../cluster/consensus/types.ts';
 import { isTenant } from '../access/tenants.ts';
 import type { Dispatcher } from '../runs/dispatcher.ts';
 import { Autoscaler, type AutoscalerDependencies } from './autoscaler.ts';
-import { CallEvidence, type CallEvidenceDependencies } from './call-evidence.ts';
+import { CallEvidence } from './call-evidence.ts';
 import { BlockLedger, type LedgerDependencies } from './ledger.ts';
 import {
   type LoadOptions,
@@ -37,7 +37,6 @@ const NOT_EJECTED: ControlResponse = {
 
 export interface BudgetServiceDependencies
   extends Omit<AutoscalerDependencies, 'ledger'>,
-    Pick<CallEvidenceDependencies, 'statusCache'>,
     Pick<LedgerDependencies, 'propose'> {
   readonly dispatcher: Pick<Dispatcher, 'buildDispatch'>;
   /** Receives the nodes' measurements, for the placement of runs. */
@@ -84,7 +83,7 @@ export class BudgetService {
     return this.#autoscaler.healthWarning;
   }
 
-  get workers(): Pick<Autoscaler['workers'], 'healthWarning'> {
+  get workers(): Pick<Autoscaler['workers'], 'healthWarning' | 'statuses'> {
     return this.#autoscaler.workers;
   }
 
@@ -119,6 +118,8 @@ export class BudgetService {
       this.#autoscaler.reconsider([scaler]);
       return OK;
     }
+    if (request.type === 'instance-workers')
+      return { type: request.type, dismissed: this.#autoscaler.workers.report(from, request.workers) };
     const block = stateStore.blocks.get(request.id);
     if (block?.generation !== request.generation || block.assignment.node !== from) return STALE;
     if (request.type === 'instance-order') return this.#order(block);
@@ -147,7 +148,8 @@ export class BudgetService {
           ...(maxSlowdown && { maxSlowdown }),
         },
       };
-    void this.#replace(block, order.error.message);
+    // A running worker needs no new dispatch, and any other is reported as stuck.
+    if (block.processType === undefined) void this.#replace(block, order.error.message);
     return { type: 'refused', ...order.error };
   }
 
@@ -158,7 +160,13 @@ export class BudgetService {
     const isDone = await (block.state === 'draining'
       ? this.#ledger.remove(block)
       : this.#ledger.update(block, { state: 'idle', isAllocated: false }));
-    if (isDone && scaler !== undefined && this.#stops.length > 0) this.#autoscaler.reconsider([scaler]);
+    if (!isDone || this.#stops.length === 0) return isDone;
+    // A worker's replacement gets the freed capacity before queued runs do.
+    if (block.processType !== undefined) {
+      this.#autoscaler.updateNodes();
+      this.#autoscaler.workers.review();
+    }
+    if (scaler !== undefined) this.#autoscaler.reconsider([scaler]);
     return isDone;
   }
 
@@ -167,6 +175,10 @@ export class BudgetService {
     if (state === 'draining' || this.#ledger.isChanging(block)) return false;
     if (this.#deps.stateStore.task(spec.taskId) !== undefined)
       this.#deps.logger.warn({ instance: spec.id, node: assignment.node, reason }, 'instance cannot start');
+    if (block.processType !== undefined) {
+      this.#autoscaler.workers.health.noteUnfit(spec.id, reason);
+      return true;
+    }
     this.#autoscaler.scalerOf(spec.taskId)?.budget.avoid(assignment.node, reason);
     return this.#ledger.update(block, { state: 'draining' });
   }

@@ -16,13 +16,13 @@ import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Demands } from '../runs/demands.ts';
 import { type DomainOffer, waysOn } from '../scheduler/capacity/offers.ts';
+import type { Outliers } from '../scheduler/outliers.ts';
 import type { WayPlanner } from '../sizing/way-planner.ts';
 import { budgetFor, type Need } from './block-placement.ts';
 import { countedWays, PeakSize } from './block-ways.ts';
 import { Candidates, type CandidatesDependencies, type NodeCandidate } from './candidates.ts';
 import type { BlockLedger } from './ledger.ts';
 import type { NodeConditions } from './node-conditions.ts';
-import { Outliers } from './outliers.ts';
 
 /** A node that could not start the function is avoided for this long. */
 const UNFIT_MS = 5_000;
@@ -53,7 +53,7 @@ export interface FunctionScalerDependencies extends CandidatesDependencies {
 export class FunctionBudget {
   readonly task: Task;
   readonly candidates: Candidates;
-  readonly outliers = new Outliers();
+  readonly outliers: Outliers;
   readonly #deps: FunctionScalerDependencies;
   readonly #unfit = new Map<NodeId, Unfit>();
   /** The input size of the latest calls. */
@@ -64,6 +64,7 @@ export class FunctionBudget {
   constructor(task: Task, dependencies: FunctionScalerDependencies) {
     this.task = task;
     this.#deps = dependencies;
+    this.outliers = dependencies.demands.ejections.of(task.id);
     this.candidates = new Candidates(task, dependencies);
     const earlier = this.live().at(-1)?.spec;
     this.#inputSize = earlier === undefined || earlier.sizeGuess ? null : earlier.inputSize;

@@ -4,17 +4,15 @@
  */
 import type { BudgetBlock, SiteCondition } from '../../../protocols/schema/budget.ts';
 import { NODE_UNREACHABLE } from '../../../protocols/schema/invocation.ts';
-import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
+import { NODE_EJECTED } from '../scheduler/ejections.ts';
 import { bestCandidate } from './block-placement.ts';
 import type { NodeCandidate } from './candidates.ts';
 import type { FunctionBudget, FunctionScalerDependencies } from './function-budget.ts';
 
-export const NODE_EJECTED = 'a function is moved away from a node';
 export const MOVE_BEGINS = 'a replacement is loaded before a function leaves a node';
 const UNREACHABLE = NODE_UNREACHABLE.message;
-const MAX_NAMED = 10;
 /** A move ends after this time even without a report from its destination, which may have been lost. */
 export const MOVE_WAIT_MS = 60_000;
 
@@ -79,7 +77,6 @@ export class FunctionEjector {
     if (move !== null && this.used().length === 0) this.#move = null;
     else if (move !== null && (nowMs >= move.untilMs || !this.#isFaulty(move.from))) this.#endMove(move);
     if (outliers.isEmpty) return;
-    outliers.expire(nowMs);
     // The other nodes may have left since the ejection.
     if (budget.usable().length + budget.places([]).length === 0) outliers.readmitAll();
     if (!loads.hasCalls(task.id) || budget.need().room <= 0) return;
@@ -151,15 +148,4 @@ export class FunctionEjector {
       logger.warn({ function: task.name, tenant: tenantOf(task), peer: node, reason }, NODE_EJECTED);
     for (const block of blocks) void ledger.update(block, { state: 'draining' });
   }
-}
-
-export function describeSickNodes(
-  sick: readonly { readonly node: NodeId; readonly task: Task; readonly reason: string }[],
-  nameOf: (node: NodeId) => string,
-): string | null {
-  const [first] = sick;
-  if (first === undefined) return null;
-  const nodes = [...new Set(sick.map(({ node }) => nameOf(node)))];
-  const example = `${first.task.name} of tenant ${tenantOf(first.task)} on ${nameOf(first.node)}: ${first.reason}`;
-  return `handlers that other nodes load fail to load on ${nodes.slice(0, MAX_NAMED).join(', ')}${nodes.length > MAX_NAMED ? ' and others' : ''}, so their calls go elsewhere; check the runtimes and the network there (${example})`;
 }

@@ -14,6 +14,7 @@ export class NodeConditions {
   /** Whether no node with instances is unresponsive or leaving. */
   isSettled = true;
   #silentSinceMs = new Map<NodeId, number>();
+  #openSinceMs = new Map<NodeId, number>();
   #takesCalls = new Map<NodeId, boolean>();
   #nowMs = 0;
 
@@ -30,9 +31,17 @@ export class NodeConditions {
     this.cpusByNode.clear();
     for (const { node, cpus } of domains)
       if (this.#takesCalls.get(node)) this.cpusByNode.set(node, (this.cpusByNode.get(node) ?? 0) + cpus);
+    this.#openSinceMs = new Map(
+      this.cpusByNode.keys().map((node) => [node, this.#openSinceMs.get(node) ?? nowMs]),
+    );
     this.isSettled = hosts.every((node) => this.cpusByNode.has(node));
     const silent = hosts.filter((node) => !this.#takesCalls.has(node));
     this.#silentSinceMs = new Map(silent.map((node) => [node, this.#silentSinceMs.get(node) ?? nowMs]));
+  }
+
+  /** How long the node has been neither unresponsive nor leaving. */
+  openMs(node: NodeId): number {
+    return this.#nowMs - (this.#openSinceMs.get(node) ?? this.#nowMs);
   }
 
   of(node: NodeId): Pick<Situation, 'silentMs' | 'mustLeave'> {

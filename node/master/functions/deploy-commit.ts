@@ -89,11 +89,34 @@ export class VersionCommitter {
   }
 
   /** Returns the task with its secrets encrypted, as the log stores it. */
-  async seal(task: Task, { request, secrets }: Pick<Pending, 'request' | 'secrets'>): Promise<Answer<Task>> {
+  async seal(
+    task: Task,
+    { request, secrets, previous }: Pick<Pending, 'request' | 'secrets' | 'previous'>,
+  ): Promise<Answer<Task>> {
     const sealed = await this.#deps.secretService.seal(`task ${task.id}`, secrets);
     if (!sealed.ok) return sealed;
     const limit = this.#limitOf(task, request);
-    return succeed({ ...task, secrets: sealed.value, ...(limit !== null && { maxRunning: limit }) });
+    const { secretsFrom: _, ...own } = task;
+    const secretsFrom = secrets.length > 0 && this.#originOfSecrets(request, previous);
+    return succeed({
+      ...own,
+      secrets: sealed.value,
+      ...(secretsFrom && { secretsFrom }),
+      ...(limit !== null && { maxRunning: limit }),
+    });
+  }
+
+  /** Values are not compared, because a worker that keeps running would then confirm a guessed secret. */
+  #originOfSecrets(request: Pending['request'], previous: Task | undefined): string | undefined {
+    const { stateStore } = this.#deps;
+    if (
+      !('changes' in request) ||
+      request.secrets?.length ||
+      !supports(stateStore.featureLevel, 'workHealth')
+    )
+      return undefined;
+    const base = request.from === undefined ? previous : stateStore.task(request.from);
+    return base?.secretsFrom ?? base?.id;
   }
 
   checkQuota(tasks: readonly Task[]): Answer<void> {

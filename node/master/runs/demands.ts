@@ -12,6 +12,7 @@ import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
 import type { DomainOffer } from '../scheduler/capacity/offers.ts';
 import type { PendingPlacements } from '../scheduler/capacity/pending-placements.ts';
 import type { Demand } from '../scheduler/demand.ts';
+import type { Ejections } from '../scheduler/ejections.ts';
 import { AwaitedWays, type AwaitedWaysDependencies } from '../scheduler/queue/awaited-ways.ts';
 import type { ConcurrencyLimits } from '../scheduler/queue/concurrency-limits.ts';
 import type { FairShare } from '../scheduler/queue/fair-share.ts';
@@ -21,6 +22,7 @@ import type { Reserved } from '../scheduler/types.ts';
 
 export interface DemandsDependencies extends AwaitedWaysDependencies {
   readonly scheduler: Scheduler;
+  readonly ejections: Ejections;
   readonly shares: FairShare;
   readonly pending: PendingPlacements;
   readonly limits: ConcurrencyLimits;
@@ -44,6 +46,10 @@ export class Demands {
   constructor(dependencies: DemandsDependencies) {
     this.#deps = dependencies;
     this.#awaited = new AwaitedWays(dependencies);
+  }
+
+  get ejections(): Ejections {
+    return this.#deps.ejections;
   }
 
   get hasQueuedRuns(): boolean {
@@ -165,12 +171,14 @@ export class Demands {
   }
 
   /**
-   * The domains that can run the demand, regardless of free capacity. Nodes that the demand should avoid are included
-   * only if no other node is suitable.
+   * The domains that can run the demand, regardless of free capacity and ejections. Nodes that the demand should avoid
+   * are included only if no other node is suitable.
    */
   suitable(demand: Demand, domains: readonly DomainOffer[]): readonly DomainOffer[] {
     const { scheduler } = this.#deps;
-    const preferred = domains.filter(scheduler.accepts(demand, ['static', 'soft']));
+    const preferred = domains.filter(
+      scheduler.accepts({ ...demand, ignoresEjections: true }, ['static', 'soft']),
+    );
     if (preferred.length > 0) return preferred;
     const possible = domains.filter(scheduler.accepts(demand, ['static']));
     if (possible.length > 0) return possible;

@@ -72,7 +72,11 @@ export class SchedulingState {
     triggers: PlacementTriggers,
   ) {
     this.#deps = dependencies;
-    this.health = new NodeHealth(COMMON_INTERPRETERS, dependencies);
+    this.health = new NodeHealth(COMMON_INTERPRETERS, {
+      ...dependencies,
+      suitableNodes: (demand) =>
+        this.demands.suitable(demand, this.offers.current().all).map(({ node }) => node),
+    });
     this.shares = new FairShare({ tenants: dependencies.stateStore.tenants, clock: dependencies.clock });
     this.limits = new ConcurrencyLimits(dependencies);
     this.queue = new RunQueue(this.shares, this.limits);
@@ -112,6 +116,7 @@ export class SchedulingState {
     this.demands = new Demands({
       clock,
       scheduler: this.scheduler,
+      ejections: this.health.ejections,
       shares: this.shares,
       pending: this.pending,
       limits: this.limits,

@@ -1,7 +1,7 @@
 /** What the scheduler places: a request for CPUs, memory and cache ways, made for a run or a block. */
 import type { CacheGeometry } from '../../../predictor/types.ts';
 import type { BuildStep } from '../../../protocols/schema/function.ts';
-import type { RunChoice } from '../../../protocols/schema/run.ts';
+import type { Run, RunChoice, RunSpec } from '../../../protocols/schema/run.ts';
 import type { RunOptions } from '../../../protocols/schema/run-options.ts';
 import type { Measure } from '../../../protocols/schema/task.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
@@ -48,7 +48,7 @@ interface History {
   readonly deaths?: readonly NodeId[];
 }
 
-export interface Demand extends WayDemand, RunOptions, History {
+export interface Demand extends WayDemand, RunOptions, History, Pick<RunSpec, 'asyncEvent'> {
   /** The id of the run or of the budget block. It is unique across both kinds. */
   readonly id: string;
   readonly purpose: 'run' | 'instance' | 'benchmark' | 'build' | 'release' | 'exec';
@@ -61,6 +61,10 @@ export interface Demand extends WayDemand, RunOptions, History {
   readonly build?: BuildStep;
   /** The measured CPU and memory need, which `sizing.ts` sets for the duration of one placement decision. */
   readonly measured?: MeasuredNeed;
+  /** The nodes on which earlier attempts of the run failed, once for each attempt. */
+  readonly failedOn?: readonly NodeId[];
+  /** Set by a caller that applies the function's ejections itself. */
+  readonly ignoresEjections?: true;
   readonly createdAtMs: number;
 }
 
@@ -72,11 +76,12 @@ export const isGuaranteedRun = (demand: Demand): boolean =>
   demand.purpose === 'run' && !isBestEffort(demand) && (demand.choice ?? demand.sizeGuess) !== undefined;
 
 /** A queue entry. A run record already has this shape, so planning copies nothing. */
-export interface Queued extends History {
+export interface Queued extends History, Pick<Run, 'earlierAttempts'> {
   readonly spec: Demand;
 }
 
-export const demandOf = ({ spec, unfit, deaths }: Queued): Demand =>
-  unfit === undefined && deaths === undefined
-    ? spec
-    : { ...spec, ...(unfit && { unfit }), ...(deaths && { deaths }) };
+export function demandOf({ spec, unfit, deaths, earlierAttempts }: Queued): Demand {
+  if ((unfit ?? deaths ?? earlierAttempts) === undefined) return spec;
+  const failedOn = earlierAttempts?.flatMap(({ state, node }) => (state === 'lost' ? [] : node));
+  return { ...spec, ...(unfit && { unfit }), ...(deaths && { deaths }), ...(failedOn && { failedOn }) };
+}

@@ -6,6 +6,7 @@
 import { dispatchCredit, drain, freeWays, labels, pinned, starvation } from './filters/basic.ts';
 import { contention } from './filters/contention.ts';
 import { cpuCount, freeCpus, freeMemory, measuredMemory, memorySize } from './filters/cpu-memory.ts';
+import { earlierFailures, ejected } from './filters/failing-runs.ts';
 import { enforcement, freeClosids, tenantWayLimit } from './filters/guarantees.ts';
 import { platform } from './filters/platform.ts';
 import { poisonRuns } from './filters/poison-runs.ts';
@@ -28,6 +29,7 @@ export const PLUGINS: readonly (Filter | Score)[] = [
   alreadyTried,
   startFailures,
   poisonRuns,
+  ejected,
   enforcement,
 
   freeCpus,
@@ -42,6 +44,7 @@ export const PLUGINS: readonly (Filter | Score)[] = [
 
   slowNodes,
   affinity,
+  earlierFailures,
   idleCores,
   spread,
   callLoad,

@@ -44,6 +44,8 @@ export interface ClusterView {
   readonly health?: {
     readonly platforms: { unfitFor: NodesFor };
     readonly runtimes: { lacking: NodesFor; failing: NodesFor };
+    readonly ejections: { ejected(taskId: string): ReadonlySet<NodeId> | null };
+    readonly runs: { suspects(demand: Demand): readonly NodeId[] };
     readonly slow: { readonly isEmpty: boolean; has(node: NodeId): boolean };
     readonly contention: { limitsFor(demand: Demand): ((node: NodeId) => number) | null };
   };

@@ -85,6 +85,7 @@ const {
   environment: _environment,
   deployment: _deployment,
   settings: _settings,
+  secretsFrom: _secretsFrom,
   staged: _staged,
   lambda: _lambda,
   ...shownProperties

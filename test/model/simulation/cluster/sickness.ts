@@ -1,5 +1,5 @@
 /** Makes one node sick under direct calls, and then cuts one link. Checks that calls go elsewhere. */
-import { EJECTION } from '../../../../node/master/budgets/outliers.ts';
+import { EJECTION } from '../../../../node/master/scheduler/outliers.ts';
 import type { FakeClock } from '../../../support/fake-clock.ts';
 import { Violation } from '../checker.ts';
 import type { Prng } from '../prng.ts';

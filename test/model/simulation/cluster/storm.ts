@@ -6,8 +6,9 @@
 
 import type { Logger } from '../../../../node/base/lib/ports.ts';
 import { encodeCommand } from '../../../../node/cluster/state/commands.ts';
-import { MOVE_BEGINS, NODE_EJECTED } from '../../../../node/master/budgets/function-ejector.ts';
+import { MOVE_BEGINS } from '../../../../node/master/budgets/function-ejector.ts';
 import { BUDGET_MOVES } from '../../../../node/master/budgets/function-spreader.ts';
+import { NODE_EJECTED } from '../../../../node/master/scheduler/ejections.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
 import { isTerminal, MAX_ATTEMPTS, type Run } from '../../../../protocols/schema/run.ts';
 import { memberOf, peerId } from '../../../support/builders/entities.ts';

@@ -46,7 +46,11 @@ export function cluster(
   { cpus = 2, domains = 1, ids = [NODE_A, NODE_B], level = SUPPORTED_LEVEL, leases = LEASES } = {},
   { callGateway = unexpected, history }: Ports = {},
 ) {
-  const notices = ids.map((id) => ({ ...notice(id, 16, cpus), platforms: { python: 'p' } }));
+  const notices = ids.map((id) => ({
+    ...notice(id, 16, cpus),
+    memoryBytes: 64 * 1024 * MIB,
+    platforms: { python: 'p' },
+  }));
   const world = setUp({ queueLimit: 1000, nodes: notices });
   const { stateStore, apply, clock, scheduler, statusCache } = world;
   apply({ type: 'feature-level', level, members: ids });
@@ -69,7 +73,17 @@ export function cluster(
     for (const each of notices)
       if (!silent.has(each.node)) statusCache.receive({ ...each, sequence: clock.monotonicMs() });
   });
-  const state = { hasMaster: true, commits: 0, running: 0, peak: 0, started: 0, ids: 0 };
+  const state = {
+    hasMaster: true,
+    commits: 0,
+    running: 0,
+    peak: 0,
+    started: 0,
+    ids: 0,
+    onLaunch: (_node: string, _taskId: string, _process: FakeResident) => {},
+  };
+  /** The requests that do not reach the master, as node and type. */
+  const dropped = new Set<string>();
   const machine = { fetchMs: 0, loadMs: 20, memoryBytes: 64 * 1024 * MIB, processBytes: 10 * MIB };
   /** `broken` nodes cannot start a process. A process exits while it loads on `damaged` nodes, and during its call on `crashing` ones. */
   const faults = new Map<string, 'broken' | 'damaged' | 'crashing' | 'throwing'>();
@@ -155,6 +169,7 @@ export function cluster(
       clock.after(machine.loadMs, () =>
         faults.get(node) === 'damaged' ? process.exit() : process.write('-', 'ready'),
       );
+      state.onLaunch(node, order.taskId, process);
       return succeed(process);
     };
 
@@ -184,7 +199,9 @@ export function cluster(
     });
     sites.start();
     const call: Mesh['call'] = async (_to, request) =>
-      succeed(await master.handle(id, request as Parameters<typeof master.handle>[1]));
+      dropped.has(`${id} ${request.type}`)
+        ? succeed({ type: 'not-master', master: null })
+        : succeed(await master.handle(id, request as Parameters<typeof master.handle>[1]));
     const unlessHindered = <T>(outcome: T) => {
       const obstacle = obstacles.get(id);
       return obstacle === undefined ? outcome : fail(obstacle);
@@ -269,6 +286,7 @@ export function cluster(
     faults,
     bodies,
     silent,
+    dropped,
     unreachable,
     obstacles,
     master,

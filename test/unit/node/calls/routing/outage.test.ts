@@ -91,7 +91,7 @@ test('a host that refuses its own calls does not grant itself more than the maxi
     stateStore,
     statusCache,
     clock,
-    lease: { isOutage: true, holds: () => true, refusal: () => null },
+    lease: { isOutage: true, wasCurrent: true, holds: () => true, refusal: () => null },
     localStarts: { place: () => assert.fail('a block was placed'), order: () => assert.fail() },
     onChange: () => undefined,
     logger: silentLogger,

@@ -12,6 +12,7 @@ import type { FunctionScalerDependencies } from '../../../../../node/master/budg
 import { BlockLedger } from '../../../../../node/master/budgets/ledger.ts';
 import { Loads } from '../../../../../node/master/budgets/loads.ts';
 import { NodeConditions } from '../../../../../node/master/budgets/node-conditions.ts';
+import { Ejections } from '../../../../../node/master/scheduler/ejections.ts';
 import { type BudgetBlock, fenceOf, type LoadReport } from '../../../../../protocols/schema/budget.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
@@ -59,6 +60,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     beforeRuns: () => {},
   };
   const demands: BudgetServiceDependencies['demands'] = {
+    ejections: new Ejections({ stateStore, clock }),
     get hasQueuedRuns() {
       return world.hasQueuedRuns;
     },

@@ -49,6 +49,7 @@ const cheapest = (domains: readonly DomainOffer[], cost: Cost) =>
 function withoutRuby(node: string): NodeHealth {
   const health = new NodeHealth(['ruby'], {
     stateStore: new StateStore(),
+    suitableNodes: () => [],
     clock: new FakeClock(),
     logger: silentLogger,
   });

@@ -6,7 +6,7 @@ import {
   MEMORY_MS,
   Outliers,
   TRUCE,
-} from '../../../../../node/master/budgets/outliers.ts';
+} from '../../../../../node/master/scheduler/outliers.ts';
 
 function setUp(nodes: string) {
   const outliers = new Outliers();

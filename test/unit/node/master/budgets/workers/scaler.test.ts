@@ -2,25 +2,19 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { dayOf } from '../../../../../node/cluster/state/tenants.ts';
-import { planWorkers } from '../../../../../node/master/budgets/worker-plan.ts';
-import { WARN_AFTER_MS } from '../../../../../node/master/budgets/worker-scaler.ts';
-import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
-import { type FunctionConfig, toSettings } from '../../../../../protocols/schema/function-config.ts';
-import type { Task } from '../../../../../protocols/schema/task.ts';
-import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
-import { handlerTask } from '../../../../support/builders/handler-task.ts';
-import { masterRig } from './master-rig.ts';
+import { dayOf } from '../../../../../../node/cluster/state/tenants.ts';
+import { WARN_AFTER_MS } from '../../../../../../node/master/budgets/workers/status.ts';
+import { SUPPORTED_LEVEL } from '../../../../../../protocols/schema/features.ts';
+import type { Task } from '../../../../../../protocols/schema/task.ts';
+import { NO_LIMITS } from '../../../../../../protocols/schema/tenant.ts';
+import { masterRig } from '../master-rig.ts';
+import { version } from './fixture.ts';
 
-const version = (id: string, config: FunctionConfig, more: Partial<Task> = {}): Task => ({
-  ...handlerTask('shop'),
-  id,
-  settings: toSettings(config),
-  ...more,
-});
+/** At this level, nodes do not report their workers. */
+const UNREPORTED = 6;
 
 function rig(scale: Record<string, number>, more: Partial<Task> = {}) {
-  const all = masterRig([version('v1', { scale }, more)], { nodes: ['a', 'b'], level: SUPPORTED_LEVEL });
+  const all = masterRig([version('v1', { scale }, more)], { nodes: ['a', 'b'], level: UNREPORTED });
   const records = () => all.stateStore.blocks.all().filter(({ processType }) => processType !== undefined);
   return {
     ...all,
@@ -56,11 +50,11 @@ test('a new version starts each worker only after an old one has exited, and a s
   apply({ type: 'task-create', task: version('staged', { scale: { worker: 3 } }, { staged: true }) });
   assert.deepEqual(await workers(), ['v1 worker a', 'v1 worker b']);
   apply({ type: 'task-create', task: version('v2', { scale: { worker: 2 } }) });
-  assert.deepEqual(await workers(5000), ['v1 worker a draining', 'v1 worker b draining']);
+  assert.deepEqual(await workers(5000), ['v1 worker a', 'v1 worker b draining']);
   await exit();
-  assert.deepEqual(await workers(), ['v1 worker b draining', 'v2 worker a']);
+  assert.deepEqual(await workers(), ['v1 worker a draining', 'v2 worker b']);
   await exit();
-  assert.deepEqual(await workers(), ['v2 worker a', 'v2 worker b']);
+  assert.deepEqual(await workers(), ['v2 worker b', 'v2 worker a']);
 });
 
 test('the workers of a deleted version end before those of the previous one start', async () => {
@@ -91,6 +85,7 @@ test('a worker moves when its node is lost, drained or unfit, but not during a s
   assert.deepEqual(await workers(), ['v1 worker a']);
   world.offers = [a, b];
   await tell('instance-unfit', stateStore.blocks.all()[0]?.spec.id ?? '');
+  assert.deepEqual(await workers(), ['v1 worker a draining']);
   await exit();
   assert.deepEqual(await workers(), ['v1 worker b']);
 });
@@ -163,17 +158,6 @@ test("a worker counts as one way of its tenant's limit", async () => {
     tenant: { name: 'default', weight: 1, limits: { ...NO_LIMITS, ways: 3 }, createdAtMs: 1 },
   });
   assert.equal((await workers()).length, 2);
-});
-
-test('process types share a limit in turns', () => {
-  const limits = [{ name: 'quota', processes: 5 }];
-  const many = { key: 'many', taskId: 'a', count: 9, limits };
-  const few = { key: 'few', taskId: 'b', count: 1, limits };
-  const { start, limited } = planWorkers([many, few], []);
-  assert.deepEqual(
-    [start.map(({ key }) => key), [...limited]],
-    [['many', 'many', 'many', 'few'], [[many, 'quota']]],
-  );
 });
 
 test('an always-on version keeps an instance, which stops soon after the version is replaced', async () => {

@@ -3,7 +3,7 @@
  * growing time, and then readmitted. The version's budget moves, so an ejection adds no instances. Pure.
  *
  * An ejection is only a trial, because the function or its events may be at fault. A node counts as sick only if
- * another node loads what it could not: no event takes part in that.
+ * another node loads what it could not, or succeeds where the events cannot explain the difference.
  */
 import type { SiteCondition } from '../../../protocols/schema/budget.ts';
 import type { NodeId } from '../../../protocols/schema/fields.ts';
@@ -24,10 +24,18 @@ export const MEMORY_MS = 60_000;
 /** A load on another node counts as a comparison if it came at most this long before the failure. */
 const SIMULTANEOUS_MS = 5_000;
 
+/** The times that depend on the kind of work. */
+export interface Pace {
+  readonly ejection: Readonly<Record<Failure, BackOffRange>>;
+  /** The least length of an ejection that is only a trial. It must outlast the trials of the other nodes. */
+  readonly trialMs: number;
+  readonly leastTruceMs: () => number;
+}
+
 export interface Ejection {
   readonly failure: Failure;
   readonly reason: string;
-  readonly untilMs: number;
+  untilMs: number;
   /** The number of earlier ejections in a row. */
   readonly repeats: number;
   isSick: boolean;
@@ -35,9 +43,14 @@ export interface Ejection {
 }
 
 export class Outliers {
+  readonly #pace: Pace;
   readonly #ejections = new Map<NodeId, Ejection>();
   readonly #truces = new Map<Failure, { readonly untilMs: number; readonly repeats: number }>();
   #loaded: { readonly node: NodeId; readonly atMs: number } | null = null;
+
+  constructor(pace: Pace = { ejection: EJECTION, trialMs: 0, leastTruceMs: () => 0 }) {
+    this.#pace = pace;
+  }
 
   get isEmpty(): boolean {
     return this.#ejections.size + this.#truces.size === 0;
@@ -47,7 +60,7 @@ export class Outliers {
     return [...this.#ejections].filter(([, { untilMs }]) => nowMs < untilMs);
   }
 
-  /** The nodes that cannot load what another node can. A node stays here after its ejection, until a probe succeeds. */
+  /** The nodes that fail where another node succeeds. A node stays here after its ejection, until a probe succeeds. */
   sick(): [NodeId, Ejection][] {
     return [...this.#ejections].filter(([, { isSick }]) => isSick);
   }
@@ -74,7 +87,8 @@ export class Outliers {
       return false;
     }
     const repeats = isRepeat ? earlier.repeats + 1 : 0;
-    const untilMs = nowMs + backOff(EJECTION[failure], repeats);
+    const { ejection, trialMs } = this.#pace;
+    const untilMs = nowMs + Math.max(backOff(ejection[failure], repeats), isSick ? 0 : trialMs);
     this.#ejections.set(node, { failure, reason, untilMs, repeats, isSick, isProbed: false });
     return true;
   }
@@ -85,12 +99,30 @@ export class Outliers {
     this.#loaded = { node, atMs: nowMs };
     this.#truces.delete('load-failed');
     if (own?.failure === 'load-failed') this.#ejections.delete(node);
-    for (const each of this.#ejections.values()) each.isSick ||= each.failure === 'load-failed';
+    for (const each of this.#ejections.values()) {
+      if (each.failure !== 'load-failed') continue;
+      each.isSick = true;
+      each.untilMs = Math.min(each.untilMs, nowMs + backOff(this.#pace.ejection[each.failure], each.repeats));
+    }
   }
 
-  /** Returns the sick nodes whose ejection has ended, once for each ejection. */
+  /**
+   * Records a successful run. It shows that an ejected node is at fault if that node has failed the same run, or has
+   * failed again after a readmission.
+   */
+  noteSuccess(node: NodeId, failedOn: readonly NodeId[], nowMs: number): void {
+    for (const [other, each] of this.#ejections) {
+      if (each.failure !== 'calls-failed') continue;
+      if (other !== node) each.isSick ||= each.repeats > 0 || failedOn.includes(other);
+      else if (nowMs >= each.untilMs) this.#ejections.delete(node);
+    }
+  }
+
+  /** Returns the nodes that could not load the handler and whose ejection has ended, once for each ejection. */
   takeProbes(nowMs: number): NodeId[] {
-    const due = this.sick().filter(([, { untilMs, isProbed }]) => nowMs >= untilMs && !isProbed);
+    const due = this.sick().filter(
+      ([, { failure, untilMs, isProbed }]) => failure === 'load-failed' && nowMs >= untilMs && !isProbed,
+    );
     for (const [, ejection] of due) ejection.isProbed = true;
     return due.map(([node]) => node);
   }
@@ -113,6 +145,7 @@ export class Outliers {
   #endTrials(failure: Failure, nowMs: number): void {
     for (const [node, each] of this.#ejections) if (each.failure === failure) this.#ejections.delete(node);
     const repeats = (this.#truces.get(failure)?.repeats ?? -1) + 1;
-    this.#truces.set(failure, { untilMs: nowMs + backOff(TRUCE, repeats), repeats });
+    const lengthMs = Math.max(backOff(TRUCE, repeats), this.#pace.leastTruceMs());
+    this.#truces.set(failure, { untilMs: nowMs + lengthMs, repeats });
   }
 }

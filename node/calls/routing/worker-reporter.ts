@@ -1,0 +1,72 @@
+/** Reports this node's workers to the master, and stops those that the master has dismissed. It needs no disk. */
+import { type BudgetBlock, MAX_REPORTED, type WorkerReport } from '../../../protocols/schema/budget.ts';
+import { supports } from '../../../protocols/schema/features.ts';
+import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { CallMaster } from '../host/placed-site.ts';
+import { shortLine } from '../host/site-health.ts';
+import { WITHOUT_SETTINGS, type WorkerState } from '../host/worker-state.ts';
+
+const REPORT_MS = 1000;
+
+export interface WorkerReporterDependencies {
+  readonly self: NodeId;
+  readonly stateStore: Pick<StateStore, 'blocks' | 'featureLevel'>;
+  readonly stateOf: (block: BudgetBlock) => WorkerState | undefined;
+  readonly callMaster: CallMaster;
+  readonly onDismissal: () => void;
+  readonly clock: Pick<Clock, 'every' | 'monotonicMs'>;
+}
+
+export class WorkerReporter {
+  readonly #deps: WorkerReporterDependencies;
+  #dismissed: ReadonlySet<string> = new Set();
+  /** Since when each worker has had its current obstacle. */
+  #sinceMs = new Map<string, number>();
+
+  constructor(dependencies: WorkerReporterDependencies) {
+    this.#deps = dependencies;
+  }
+
+  start(): Cancel {
+    return this.#deps.clock.every(REPORT_MS, () => void this.#send());
+  }
+
+  /** Marks the dismissed blocks as draining, even if this node has not applied that change. */
+  withDismissals(blocks: readonly BudgetBlock[]): readonly BudgetBlock[] {
+    if (this.#dismissed.size === 0) return blocks;
+    return blocks.map((block) =>
+      this.#dismissed.has(block.spec.id) ? { ...block, state: 'draining' } : block,
+    );
+  }
+
+  async #send(): Promise<void> {
+    const { stateStore, callMaster, onDismissal } = this.#deps;
+    const workers = this.#reports();
+    if (workers.length === 0) this.#dismissed = new Set();
+    if (workers.length === 0 || !supports(stateStore.featureLevel, 'workHealth')) return;
+    const response = await callMaster({ type: 'instance-workers', workers });
+    if (response?.type !== 'instance-workers') return;
+    const before = this.#dismissed;
+    this.#dismissed = new Set(response.dismissed);
+    if (this.#dismissed.symmetricDifference(before).size > 0) onDismissal();
+  }
+
+  #reports(): WorkerReport[] {
+    const { self, stateStore, stateOf, clock } = this.#deps;
+    const nowMs = clock.monotonicMs();
+    const before = this.#sinceMs;
+    this.#sinceMs = new Map();
+    const blocks = stateStore.blocks.onNode(self).filter(({ processType }) => processType !== undefined);
+    return blocks.slice(0, MAX_REPORTED).map((block) => {
+      const { id } = block.spec;
+      const { obstacle, reason, ...state } = stateOf(block) ?? WITHOUT_SETTINGS;
+      const key = `${id} ${obstacle?.text}`;
+      const sinceMs = before.get(key) ?? nowMs;
+      this.#sinceMs.set(key, sinceMs);
+      const isStuck = obstacle !== null && nowMs - sinceMs >= obstacle.patienceMs;
+      return { id, ...state, isStuck, reason: isStuck ? obstacle.text : shortLine(reason) };
+    });
+  }
+}

@@ -1,0 +1,247 @@
+/**
+ * Keeps the workers of each function's newest version running. A worker is a block of one preloaded process with a
+ * process type, so nodes host it like any other instance. A new master finds it in the block table, and learns its
+ * health from the next report.
+ */
+import type { BudgetBlock, WorkerReport } from '../../../../protocols/schema/budget.ts';
+import { supports } from '../../../../protocols/schema/features.ts';
+import { WORKER_GRACE_MS } from '../../../../protocols/schema/process-types.ts';
+import { isWithin, tenantOf } from '../../../../protocols/schema/tenant.ts';
+import type { NodeId } from '../../../cluster/consensus/types.ts';
+import type { FunctionScalerDependencies } from '../function-budget.ts';
+import type { FunctionScaler } from '../function-scaler.ts';
+import { isLost } from '../scale-down.ts';
+import { fingerprintOf } from './fingerprint.ts';
+import { type Group, type Kind, scaleOf, WorkerGroups, type WorkerGroupsDependencies } from './groups.ts';
+import { type Verdict, WorkerHealth } from './health.ts';
+import { keyOfBlock, type Obstacle, WorkerPlacer, type WorkerPlacerDependencies } from './placer.ts';
+import { type PlannedWorker, workersToStop } from './plan.ts';
+import { describeShortfalls, statusOf, WARN_AFTER_MS, type WorkerStatus } from './status.ts';
+
+/** A worker counts as ended this long after its grace period, even if its node cannot confirm that. */
+export const UNCONFIRMED_MS = 15_000;
+/** The time between two looks for a better place, and the longest that one move delays the next. */
+const SPREAD_MS = { shortest: 250, longest: 30_000 };
+
+export interface WorkerScalerDependencies
+  extends WorkerGroupsDependencies,
+    Omit<WorkerPlacerDependencies, 'avoided' | 'gap'>,
+    Pick<FunctionScalerDependencies, 'clock' | 'logger'> {}
+
+interface Worker extends PlannedWorker, Verdict {
+  readonly block: BudgetBlock;
+  /** Undefined if its version is deleted. */
+  readonly kind: Kind | undefined;
+}
+
+/** The outcome of a group's last review. */
+interface Reviewed {
+  readonly group: Group;
+  readonly status: WorkerStatus;
+  /** Whether all its workers are current and steady, and none is being started or stopped. */
+  readonly isSteady: boolean;
+  readonly shortfall: (Obstacle & { readonly sinceMs: number }) | null;
+  /** The earlier version that worked, until the newest has a steady worker. */
+  readonly fallback: Kind | undefined;
+}
+
+export class WorkerScaler {
+  readonly health: WorkerHealth;
+  readonly #deps: WorkerScalerDependencies;
+  readonly #groups: WorkerGroups;
+  readonly #placer: WorkerPlacer;
+  /** By group key. */
+  #reviewed = new Map<string, Reviewed>();
+  /** By block id. The grace period is remembered, because the version may be deleted. */
+  readonly #graces = new Map<string, { readonly lengthMs: number; sinceMs: number }>();
+  #spread = { turn: 0, atMs: 0, movedId: '' };
+
+  constructor(dependencies: WorkerScalerDependencies) {
+    this.#deps = dependencies;
+    this.#groups = new WorkerGroups(dependencies);
+    this.#placer = new WorkerPlacer({
+      ...dependencies,
+      avoided: (kind) => this.health.avoided(kind),
+      gap: () => Math.max(1, ...this.waiting.map(({ task }) => task.needs?.cpus ?? 0)),
+    });
+    this.health = new WorkerHealth({
+      ...dependencies,
+      isReported: () => supports(dependencies.stateStore.featureLevel, 'workHealth'),
+      suitableNodes: (kind) => this.#placer.candidates(kind).map(({ node }) => node),
+    });
+  }
+
+  get isNeeded(): boolean {
+    return this.#groups.kinds.length + this.#reviewed.size + this.#deps.ledger.workers().length > 0;
+  }
+
+  /** The functions with a worker that waits for a CPU, or for a slot under a limit. */
+  get waiting(): FunctionScaler[] {
+    return [...this.#reviewed.values()].flatMap(({ shortfall }) => shortfall?.waiting ?? []);
+  }
+
+  /** The process types of the newest versions. One that has not been reviewed yet is `starting`. */
+  statuses(): WorkerStatus[] {
+    return this.#groups.kinds.map((kind) => {
+      const status = this.#reviewed.get(kind.key)?.status;
+      if (status?.task.id === kind.task.id) return status;
+      const { running = 0, failing = 0 } = status ?? {};
+      return {
+        ...kind,
+        state: 'starting',
+        wanted: scaleOf(kind),
+        running,
+        outdated: running,
+        failing,
+        reason: null,
+      };
+    });
+  }
+
+  /** Names a function only to a caller who may see its tenant. */
+  healthWarning(within?: string): string | null {
+    return describeShortfalls(
+      this.statuses().filter(({ task }) => within === undefined || isWithin(tenantOf(task), within)),
+    );
+  }
+
+  forgetTasks(): void {
+    this.#groups.forgetTasks();
+  }
+
+  /** Returns the ids of the reported workers that must stop. */
+  report(from: NodeId, reports: readonly WorkerReport[]): string[] {
+    return reports.flatMap(({ id, ...report }) => {
+      const block = this.#deps.stateStore.blocks.get(id);
+      if (block?.assignment.node !== from || block.state === 'draining') return id;
+      this.health.note(id, report);
+      return [];
+    });
+  }
+
+  review(): void {
+    const { ledger } = this.#deps;
+    const blocks = ledger.workers();
+    const ids = new Set(blocks.map(({ spec }) => spec.id));
+    const byKey = Map.groupBy(blocks, keyOfBlock);
+    const groups = this.#groups.list(
+      (key) => (this.#reviewed.get(key)?.group.count ?? byKey.get(key)?.length ?? 0) > 0,
+    );
+    for (const id of this.#graces.keys()) if (!ids.has(id)) this.#graces.delete(id);
+    for (const block of blocks) if (this.#hasEnded(block)) void ledger.remove(block);
+    const reviewed = new Map<string, Reviewed>();
+    const kinds: Kind[] = [...groups];
+    for (const group of groups) {
+      const workers = (byKey.get(group.key) ?? []).map((block) => this.#workerOf(block, group));
+      kinds.push(...workers.flatMap(({ kind }) => kind ?? []));
+      reviewed.set(group.key, this.#reviewGroup(group, workers));
+    }
+    this.#reviewed = reviewed;
+    for (const [key, own] of byKey) if (!reviewed.has(key)) for (const block of own) this.#stop(block);
+    this.health.retain(ids, kinds);
+    this.#spreadNext(ids);
+  }
+
+  #hasEnded({ spec, assignment, state }: BudgetBlock): boolean {
+    const { stateStore, nodes, clock } = this.#deps;
+    const nowMs = clock.monotonicMs();
+    const lengthMs = stateStore.task(spec.taskId)?.settings?.graceMs ?? WORKER_GRACE_MS;
+    const grace = this.#graces.get(spec.id) ?? { lengthMs, sinceMs: nowMs };
+    this.#graces.set(spec.id, grace);
+    if (state !== 'draining') grace.sinceMs = nowMs;
+    return isLost(nodes.of(assignment.node)) || nowMs - grace.sinceMs >= grace.lengthMs + UNCONFIRMED_MS;
+  }
+
+  #workerOf(block: BudgetBlock, { key, type, task: newest }: Group): Worker {
+    const { stateStore, nodes } = this.#deps;
+    const task = stateStore.task(block.spec.taskId);
+    const kind = task && { key, task, type };
+    const isDraining = block.state === 'draining';
+    const verdict: Verdict =
+      kind && !isDraining
+        ? this.health.judge(block, kind)
+        : { condition: 'starting', isUp: false, remedy: null };
+    return {
+      ...verdict,
+      block,
+      kind,
+      isDraining,
+      isCurrent: task !== undefined && fingerprintOf(task, type) === fingerprintOf(newest, type),
+      mustLeave: task === undefined || verdict.remedy === 'move' || nodes.of(block.assignment.node).mustLeave,
+    };
+  }
+
+  #reviewGroup(group: Group, workers: readonly Worker[]): Reviewed {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const before = this.#reviewed.get(group.key);
+    const steady = workers.filter(({ condition }) => condition === 'steady');
+    const fallback = steady.some(({ isCurrent }) => isCurrent)
+      ? undefined
+      : (steady[0]?.kind ?? before?.fallback);
+    const failure = this.health.failureOf(group);
+    const { started, obstacle } = this.#startMissing(group, workers, failure === null ? undefined : fallback);
+    const lack = obstacle ?? (group.limit === null ? null : { reason: group.limit });
+    const sinceMs = (before?.group.task.id === group.task.id ? before.shortfall?.sinceMs : null) ?? nowMs;
+    const hasLasted = nowMs - sinceMs >= WARN_AFTER_MS;
+    // Old workers may hold the CPUs that a larger new one needs, so a long wait for capacity stops one more of them.
+    const isBlocked = obstacle !== null && !(obstacle.waiting !== undefined && hasLasted);
+    const isFailing =
+      failure !== null && workers.some((each) => each.isCurrent && each.condition !== 'steady');
+    const stop = workersToStop(
+      { retained: group.retained, isHalted: started > 0 || isBlocked || isFailing },
+      workers,
+    );
+    for (const { block } of stop) this.#stop(block);
+    const isHopeless = workers.some((each) => each.isCurrent && each.remedy === 'none');
+    return {
+      group,
+      fallback,
+      isSteady:
+        started + stop.length === 0 && workers.every((each) => each.isCurrent && each.condition === 'steady'),
+      shortfall: lack && { ...lack, sinceMs: obstacle !== null && stop.length > 0 ? nowMs : sinceMs },
+      status: statusOf(group, workers, {
+        failure,
+        isHopeless,
+        obstacle: lack !== null && hasLasted && stop.length === 0 ? lack.reason : null,
+      }),
+    };
+  }
+
+  /** @param fallback the version that replaces its own lost workers, while one worker tries the failing newest version */
+  #startMissing(
+    group: Group,
+    workers: readonly Worker[],
+    fallback: Kind | undefined,
+  ): { readonly started: number; readonly obstacle: Obstacle | null } {
+    const outdated = workers.filter(({ isCurrent }) => !isCurrent).length;
+    const earlier = fallback && this.#deps.stateStore.task(fallback.task.id) ? scaleOf(fallback) : 0;
+    const restored = Math.min(earlier, group.count - 1) - outdated;
+    let obstacle = outdated > 0 ? this.#placer.lackOfNodes(group) : null;
+    let started = 0;
+    while (obstacle === null && workers.length + started < group.count) {
+      obstacle = this.#placer.start(fallback && started < restored ? fallback : group);
+      if (obstacle === null) started += 1;
+    }
+    return { started, obstacle };
+  }
+
+  /** Checks one worker in turn, and stops it if its replacement gets a better place. */
+  #spreadNext(ids: ReadonlySet<string>): void {
+    const { ledger, nodes, clock } = this.#deps;
+    const { turn, atMs, movedId } = this.#spread;
+    const nowMs = clock.monotonicMs();
+    if (!nodes.isSettled || nowMs - atMs < SPREAD_MS[ids.has(movedId) ? 'longest' : 'shortest']) return;
+    this.#spread = { turn: turn + 1, atMs: nowMs, movedId: '' };
+    const blocks = ledger.workers();
+    const block = blocks[turn % blocks.length];
+    const reviewed = block && this.#reviewed.get(keyOfBlock(block));
+    if (block === undefined || !reviewed?.isSteady || !this.#placer.hasBetterPlace(reviewed.group, block))
+      return;
+    this.#spread.movedId = block.spec.id;
+    this.#stop(block);
+  }
+
+  #stop(block: BudgetBlock): void {
+    if (block.state !== 'draining') void this.#deps.ledger.update(block, { state: 'draining' });
+  }
+}
