@@ -23,7 +23,7 @@ export const FUNCTION_OPTION_GROUPS: OptionGroups = {
     --unset --unset-env --unset-secret`,
   'What to run': '--handler --runtime --runtime-revision --image --image-mode',
   'Web servers and background workers': `--serve --port --health-path --event-path --always-on --no-always-on
-    --process --scale`,
+    --process --scale --require-workers`,
   'Plain programs': '--entry --command --args --accept-input --output',
   'Build and release': '--build --build-secret --upgrade --release --skip-release --no-verify',
   'Scaling and resources': `--min-instances --max-instances --concurrency --idle-timeout --max-running --cpus

@@ -1318,7 +1318,7 @@ export type FunctionList = {
   /** Total number of entries across all pages. */
   total: number;
   next: string | null;
-  /** The nodes whose calls and workers are missing, because they did not respond. */
+  /** The nodes whose calls are missing, because they did not respond. */
   unreachable: Array<string>;
 };
 
@@ -1943,6 +1943,29 @@ export type PauseEventSource = {
 
 export type Probe = {
   status: "ok";
+};
+
+export type ProcessTypeList = {
+  process_types: Array<ProcessTypeStatus>;
+};
+
+export type ProcessTypeStatus = {
+  tenant: string;
+  function_name: string;
+  /** The id of the function's newest version. */
+  task_id: string;
+  type: string;
+  /** ready: all workers are up to date and stay up. starting: some are being started, replaced or moved. blocked: a limit or a lack of nodes keeps some from starting. failing: one keeps exiting, and no other node is left to try. */
+  state: "ready" | "starting" | "blocked" | "failing";
+  /** The scale. */
+  wanted: number;
+  /** The workers of any version that are up and in no crash loop. */
+  running: number;
+  /** The workers that a deploy has yet to replace. */
+  outdated: number;
+  /** The workers that keep exiting or cannot start. */
+  failing: number;
+  reason: string | null;
 };
 
 export type Profile = {
@@ -4042,6 +4065,20 @@ export type Paths = {
       responses: {
         200: JsonBody<FunctionResources>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/process-types": {
+    /** List the state of background workers. */
+    get: {
+      parameters: {
+        query?: {
+          /** Only this function of the caller's tenant. */
+          function_name?: string | undefined;
+        } | undefined;
+      };
+      responses: {
+        200: JsonBody<ProcessTypeList>;
+      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/aliases": {

@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander';
 import { collect, makeClient, withApiOptions } from '../api-command.ts';
 import { reportFor } from '../deploy/await-deployment.ts';
+import { awaitWorkers, REQUIRE_WORKERS } from '../deploy/await-workers.ts';
 import { uploadCode } from '../deploy/bundle.ts';
 import {
   type DeployFields,
@@ -49,7 +50,8 @@ export function registerDeploy(program: Command): void {
     .description('deploy a handler, server, program or image; prints NAME@VERSION')
     .option('--name <name>', 'function name (default: the name of PATH or the image)')
     .option('--upgrade', 'resolve the dependencies and build again, to get newer versions')
-    .option('--no-verify', 'do not load the handler before the version goes live')
+    .option('--no-verify', 'do not load the handler before the version goes live, or wait for workers')
+    .addOption(new Option(...REQUIRE_WORKERS).conflicts('watch'))
     .option('--dry-run', 'show the derived commands and what would be dropped, and deploy nothing')
     .addOption(new Option('--watch', 'deploy again on every save, and follow the logs').conflicts('dryRun'))
     .option('--yes', 'do not ask before dropping settings of the previous version')
@@ -135,7 +137,9 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
         ...plan.warnings.map((warning) => `warning: ${warning}`),
       ]);
     const deployed = await deployCode(client, body, options);
-    show(flags, deployed, (task) => [`${task.name}@${task.version}`]);
+    state = `${deployed.name}@${deployed.version} is live, and the cluster continues to replace its workers`;
+    const warnings = [...deployed.warnings, ...(await awaitWorkers(client, [deployed], flags))];
+    show(flags, { ...deployed, warnings }, (task) => [`${task.name}@${task.version}`]);
   } finally {
     forget();
   }

@@ -59,7 +59,7 @@ const COLUMNS: readonly Column<FunctionSummary>[] = [
 const URL_COLUMN: Column<FunctionSummary> = { title: 'URL', value: ({ url }) => url ?? '-' };
 
 function noteUnreachable(nodes: readonly string[]): void {
-  for (const node of nodes) note(`node ${node} did not respond, so its calls and workers are not counted`);
+  for (const node of nodes) note(`node ${node} did not respond, so its calls are not counted`);
 }
 
 async function list(flags: ApiFlags & { readonly limit: string }): Promise<void> {

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
-import type { Cluster, HealthAnswer } from '../../client/index.ts';
+import type { Cluster, HealthAnswer, ProcessTypeStatus } from '../../client/index.ts';
+import { describeWorkers } from '../../node/api/health/workers.ts';
 import { cpuUsage } from '../../node/api/ui/shared/cpu-usage.ts';
 import { BASE_LEVEL } from '../../protocols/schema/features.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
@@ -22,7 +23,16 @@ async function showStatus(flags: ApiFlags): Promise<void> {
   const health = await client.get('/healthz');
   try {
     const cluster = await asked;
-    show(flags, cluster, () => formatPairs([...describeNode(health), ...describeCluster(cluster)]));
+    // An older master lacks this route, and no other node can answer it.
+    const types =
+      flags.json || cluster.master === null ? null : await client.get('/process-types').catch(() => null);
+    show(flags, cluster, () =>
+      formatPairs([
+        ...describeNode(health),
+        ...describeCluster(cluster),
+        ...describeTypes(types?.process_types ?? []),
+      ]),
+    );
   } catch (error) {
     if (!(error instanceof CliError) || error.exitCode !== EXIT.NO_MASTER) throw error;
     const why = 'message' in health ? (health.message ?? '') : '';
@@ -74,6 +84,14 @@ function describeLevel({ feature_level: level = BASE_LEVEL, members }: Cluster):
   const behind = members.filter((member) => !member.alive || (member.feature_level ?? level) < next);
   if (next === level || behind.length === 0) return `level ${level}`;
   return `level ${level}; for level ${next}, upgrade or start ${behind.map(({ name }) => name).join(', ')}`;
+}
+
+function describeTypes(types: readonly ProcessTypeStatus[]): readonly Pair[] {
+  if (types.length === 0) return [];
+  const total = { wanted: 0, running: 0, outdated: 0, failing: 0 };
+  for (const each of types)
+    for (const key of Object.keys(total) as (keyof typeof total)[]) total[key] += each[key];
+  return [['workers', describeWorkers(total)]];
 }
 
 function describeCpus({ members, queued }: Cluster): string {

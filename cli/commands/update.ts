@@ -3,8 +3,9 @@ import type { Deployment, FunctionUpdate } from '../../client/index.ts';
 import { SETTINGS } from '../../protocols/schema/function-config.ts';
 import { flagNameOf } from '../../protocols/schema/setting-kinds.ts';
 import type { ApiClient } from '../api-client.ts';
-import { type ApiFlags, collect, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
+import { collect, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
 import { awaitDeployment, reportFor, summarize } from '../deploy/await-deployment.ts';
+import { awaitWorkers, REQUIRE_WORKERS, type WorkerFlags } from '../deploy/await-workers.ts';
 import { isImageFile } from '../deploy/image.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import {
@@ -19,7 +20,10 @@ import { show } from '../output.ts';
 import { readFunctionSecrets, type SecretFlags, secretEnvOption, secretOption } from '../secrets.ts';
 
 const SKIP_RELEASE = ['--skip-release', 'do not run the release command'] as const;
-const NO_VERIFY = ['--no-verify', 'do not load the handler before the version goes live'] as const;
+const NO_VERIFY = [
+  '--no-verify',
+  'do not load the handler before the version goes live, or wait for workers',
+] as const;
 
 const UPDATE_HELP = `
 The new version has the code, dependencies, secrets and settings of the newest
@@ -45,6 +49,7 @@ export function registerUpdate(program: Command): void {
     .option('--unset-env <name>', 'remove a plain or secret variable; repeatable', collect)
     .option('--unset-secret <name>', 'remove a secret; repeatable', collect)
     .option(...NO_VERIFY)
+    .option(...REQUIRE_WORKERS)
     .option(...SKIP_RELEASE);
   withApiOptions(command, { patient: true }).action(update);
   withLongHelp(command, UPDATE_HELP, FUNCTION_OPTION_GROUPS);
@@ -55,13 +60,14 @@ export function registerRollback(program: Command): void {
     .command('rollback <function> [version]')
     .description('return to an earlier version, as a new one; prints NAME@VERSION')
     .option(...NO_VERIFY)
+    .option(...REQUIRE_WORKERS)
     .option(...SKIP_RELEASE);
   withApiOptions(command, { patient: true })
     .addHelpText('after', '\nVERSION defaults to the one before the newest. No version is deleted.')
     .action(rollBack);
 }
 
-interface RollbackFlags extends ApiFlags {
+interface RollbackFlags extends WorkerFlags {
   readonly verify: boolean;
   readonly skipRelease?: true;
 }
@@ -117,7 +123,7 @@ async function update(name: string, flags: UpdateFlags): Promise<void> {
   };
   const send = (headers: Record<string, string>) =>
     client.patch('/functions/{name}', { ...request, headers });
-  finish(flags, await awaitDeployment(send, reportFor(flags), client));
+  await finish(client, flags, await awaitDeployment(send, reportFor(flags), client));
 }
 
 async function rollBack(name: string, written: string | undefined, flags: RollbackFlags): Promise<void> {
@@ -132,7 +138,7 @@ async function rollBack(name: string, written: string | undefined, flags: Rollba
     client.post('/functions/{name}/rollback', { ...request, headers });
   const deployed = await awaitDeployment(send, reportFor(flags), client);
   if (deployed.created) reportFor(flags)(`${name}@${deployed.version} is a copy of version ${version}`);
-  finish(flags, deployed);
+  await finish(client, flags, deployed);
 }
 
 async function versionBefore(client: ApiClient, name: string): Promise<number> {
@@ -150,7 +156,8 @@ async function versionBefore(client: ApiClient, name: string): Promise<number> {
   return earlier.version;
 }
 
-function finish(flags: ApiFlags, deployed: Deployment): void {
+async function finish(client: ApiClient, flags: WorkerFlags, deployed: Deployment): Promise<void> {
   for (const line of summarize(deployed)) reportFor(flags)(line);
-  show(flags, deployed, (task) => [`${task.name}@${task.version}`]);
+  const warnings = [...deployed.warnings, ...(await awaitWorkers(client, [deployed], flags))];
+  show(flags, { ...deployed, warnings }, (task) => [`${task.name}@${task.version}`]);
 }

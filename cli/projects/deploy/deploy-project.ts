@@ -13,6 +13,7 @@ import { BASE_LEVEL, supports } from '../../../protocols/schema/features.ts';
 import { type ApiClient, ApiFailure, ifFound } from '../../api-client.ts';
 import { type ApiFlags, makeClient } from '../../api-command.ts';
 import { awaitDeployment, type Report, reportFor, summarize } from '../../deploy/await-deployment.ts';
+import { awaitWorkers, type WorkerFlags } from '../../deploy/await-workers.ts';
 import {
   confirmDrops,
   type DeployFields,
@@ -49,7 +50,7 @@ import { type AnswerFlags, answersOf, flagFor } from './questions.ts';
 import { deployedOf, dispensableParts, withSupportedSettings } from './reconcile.ts';
 import { removedTriggers } from './removed-triggers.ts';
 
-export interface ProjectFlags extends ApiFlags, AnswerFlags {
+export interface ProjectFlags extends WorkerFlags, AnswerFlags {
   readonly stage?: string;
   readonly region?: string;
   readonly dryRun?: true;
@@ -152,7 +153,7 @@ async function run(
     const open = stored === null ? openEndpointsOf(plan) : [];
     if (open.length > 0) report(`open without an fsched token: ${open.join(', ')}`);
     if (removed.length > 0) warn(`removed triggers: ${removed.join(', ')}`);
-    warnings.push(...deployed.warnings);
+    warnings.push(...deployed.warnings, ...(await awaitWorkers(client, deployed.functions, flags)));
     show(flags, { ...deployed, warnings, ...(stored === null && { open }), unsupported: findings }, () =>
       deployed.functions.map((task) => `${task.name}@${task.version}`),
     );

@@ -30,7 +30,7 @@ export interface HealthSources {
   };
   /** The finished runs, newest first. */
   readonly runs: readonly Pick<Run, 'state'>[];
-  readonly workers: readonly Omit<WorkerGroup, 'command'>[];
+  readonly workers: readonly WorkerGroup[];
   /** The newest crash of a worker. Its request id is the process type. */
   readonly crash: LoggedError | undefined;
   readonly nowMs: number;
@@ -67,10 +67,10 @@ export function healthOf(sources: HealthSources): Health {
     [missed > MANY_MISSES, `${formatShare(missed)} of calls missed the slowdown target`, 'instances'],
     [hasCrashed, `a worker of type ${crash?.request_id} crashed`, 'logs'],
     ...workers.map(
-      ({ type, running, scale }) =>
+      ({ type, running, wanted, failing }) =>
         [
-          running < scale,
-          `${running} of ${plural(scale, 'worker')} of type ${type} running`,
+          running < wanted,
+          `${running} of ${plural(wanted, 'worker')} of type ${type} running${failing > 0 ? `, ${failing} in a crash loop` : ''}`,
           'instances',
         ] as const,
     ),
@@ -82,6 +82,8 @@ export function healthOf(sources: HealthSources): Health {
   const problems = candidates.flatMap(([applies, text, tab]) => (applies ? { text, tab } : []));
   const isIdle = calls === 0 && runs.length === 0 && workers.every(({ running }) => running === 0);
   if (problems.length === 0) return { verdict: isIdle ? 'Idle' : 'Healthy', problems };
-  const isFailing = calls + unserved > 0 && errors + bad + unserved >= FAILING * (calls + unserved);
+  const isFailing =
+    (calls + unserved > 0 && errors + bad + unserved >= FAILING * (calls + unserved)) ||
+    workers.some(({ running, failing }) => running === 0 && failing > 0);
   return { verdict: isFailing ? 'Failing' : 'Needs attention', problems };
 }

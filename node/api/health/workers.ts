@@ -1,29 +1,34 @@
 /** The workers of a function: how many run, and which log entries report their crashes. Pure. */
-import type { FunctionLog, FunctionStats, Task } from '../../../client/index.ts';
+import type { FunctionLog, FunctionStats, ProcessTypeStatus, Task } from '../../../client/index.ts';
 
 type Version = Pick<Task, 'deployment' | 'settings'>;
 
-export interface WorkerGroup {
-  readonly type: string;
-  readonly command: string | undefined;
-  readonly scale: number;
-  readonly running: number;
-}
+export type WorkerGroup = Pick<ProcessTypeStatus, 'type' | 'wanted' | 'running' | 'outdated' | 'failing'>;
+
+export const describeWorkers = ({ wanted, running, outdated, failing }: Omit<WorkerGroup, 'type'>): string =>
+  [
+    `${running} of ${wanted} running`,
+    ...(failing > 0 ? [`${failing} in a crash loop`] : []),
+    ...(outdated > 0 ? [`${outdated} of an earlier version`] : []),
+  ].join(', ');
 
 /** This is `lacksWebProcess` for a version as the API reports it. An image has a command of its own. */
 export const hasOnlyWorkers = ({ deployment, settings }: Version): boolean =>
   deployment?.handler?.runtime === 'http' && deployment.image === undefined && settings?.serve === undefined;
 
-/** Workers of older versions count as running, because a deploy starts a replacement only after they have exited. */
+/** Counts the processes of each type. The master's counts take precedence, because only it knows of crash loops. */
 export function workerGroups(
   { settings }: Pick<Task, 'settings'>,
   instances: readonly Pick<FunctionStats['instances'][number], 'process_type'>[],
+  statuses: readonly WorkerGroup[] = [],
 ): readonly WorkerGroup[] {
-  return Object.entries(settings?.scale ?? {}).map(([type, scale]) => ({
+  return Object.entries(settings?.scale ?? {}).map(([type, wanted]) => ({
     type,
-    command: settings?.processes?.[type],
-    scale,
+    wanted,
     running: instances.filter(({ process_type }) => process_type === type).length,
+    outdated: 0,
+    failing: 0,
+    ...statuses.find((each) => each.type === type),
   }));
 }
 

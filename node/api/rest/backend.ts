@@ -35,6 +35,7 @@ import type { IssuedToken, TokenView } from '../../master/access/token-service.t
 import type { ArrayService } from '../../master/arrays/service.ts';
 import type { OutletStatus } from '../../master/async-events/delivery-loop.ts';
 import type { FailedEventService } from '../../master/async-events/failed-events.ts';
+import type { WorkerStatus } from '../../master/budgets/workers/status.ts';
 import type { MigrationProgress } from '../../master/files/blob-migration.ts';
 import type { AliasService, AliasView } from '../../master/functions/alias-service.ts';
 import type { DeletedTask } from '../../master/functions/delete-task.ts';
@@ -294,6 +295,7 @@ export interface FunctionsBackend {
    * canary.
    */
   functionNamed(name: QualifiedName): Answer<TaskView>;
+  processTypes(): Answer<readonly WorkerStatus[]>;
   functionResources(name: QualifiedName): Answer<FunctionResources>;
   /** Resolves once all reachable nodes have applied the deletion. */
   deleteFunction(name: QualifiedName): Promise<Answer<FunctionResources>>;

@@ -8,7 +8,7 @@ import { functionKey, refersTo } from '../../base/lib/function-reference.ts';
 import { unwrap } from '../../calls/http/errors.ts';
 import { isBad } from '../health/run-state.ts';
 import { countBadResponses, type Health, healthOf } from '../health/verdict.ts';
-import { hasOnlyWorkers, workerGroups } from '../health/workers.ts';
+import { hasOnlyWorkers } from '../health/workers.ts';
 import type { RestBackend } from './backend.ts';
 import { toJson } from './json.ts';
 import type { RouteContext } from './routes/context.ts';
@@ -39,6 +39,7 @@ export async function summarize(
   const deploys = unwrap(await backend.failedDeploys());
   const { failed, outlets } = backend.asyncEvents();
   const failedEvents = new Map(Array.from(failed, (each) => [functionKey(each), each.count]));
+  const workers = Map.groupBy(unwrap(backend.processTypes()), ({ task }) => task.id);
   const lastRuns = lastRunsOf(backend);
 
   async function summaryOf(stored: Task): Promise<FunctionSummaryJson> {
@@ -50,8 +51,7 @@ export async function summarize(
     const { tenant, name } = task;
     const isOwn = (each: { readonly tenant: string; readonly functionName: string }): boolean =>
       each.tenant === tenant && each.functionName === name;
-    const hasActivity = active.has(key) || task.settings?.scale !== undefined;
-    const stats: FunctionStats | null = hasActivity
+    const stats: FunctionStats | null = active.has(key)
       ? toJson(await backend.invoker.activity.stats(stored))
       : null;
     const lastRun = lastRuns.get(key);
@@ -63,8 +63,8 @@ export async function summarize(
         destinations: outlets.filter(({ outlet }) => isOwn(outlet)),
       },
       runs: lastRun ? [lastRun] : [],
-      workers: workerGroups(task, stats?.instances ?? []),
-      // Finding a crash would take a search of every node's log. A worker that stays down is noticed without it.
+      workers: workers.get(stored.id) ?? [],
+      // Finding a crash would take a search of every node's log. A crash loop is noticed without it.
       crash: undefined,
       nowMs: clock.nowMs(),
     });

@@ -10,6 +10,7 @@ import { MASTER_ONLY, metricFactory, setOrRemove } from './metric-factory.ts';
 import { countRuns } from './run-metrics.ts';
 import { sourceMetrics } from './source-metrics.ts';
 import { WeightedHistogram } from './weighted-histogram.ts';
+import { workerMetrics } from './worker-metrics.ts';
 
 export class RestMetrics {
   readonly #registry = new Registry();
@@ -47,6 +48,7 @@ export class RestMetrics {
       clusterMetrics(registers, backend),
       blobMetrics(registers, backend),
       asyncEventMetrics([ofAllTenants], backend),
+      workerMetrics([ofAllTenants], backend),
       sourceMetrics([ofAllTenants], backend),
     ];
     this.#stops = [

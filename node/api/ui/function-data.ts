@@ -1,6 +1,14 @@
 /** The requests that several tabs of a function's page share. Only the open tab sends them. */
 import { useMemo } from 'preact/hooks';
-import type { Alias, FunctionLog, FunctionStats, RouteSet, RunList, Task } from '../../../client/index.ts';
+import type {
+  Alias,
+  FunctionLog,
+  FunctionStats,
+  ProcessTypeList,
+  RouteSet,
+  RunList,
+  Task,
+} from '../../../client/index.ts';
 import { isWorkerCrash } from '../health/workers.ts';
 import { bodyOf, fsched } from './api.ts';
 import { headersFor } from './function-names.ts';
@@ -48,6 +56,14 @@ export function useLastCrash(
     return { data: { crash: log.crash }, response: new Response() };
   };
   return useApi(types.length > 0 ? loadNewer : null, [log], POLL_MS);
+}
+
+/** The value stays null for a version without a scale. */
+export function useProcessTypes(task: Task): Loaded<ProcessTypeList> {
+  const params = { query: { function_name: task.name } };
+  const ask = (signal: AbortSignal) =>
+    fsched.GET('/process-types', { params, headers: headersFor(task), signal });
+  return useApi(task.settings?.scale ? ask : null, [task.task_id], POLL_MS);
 }
 
 /** Loads the newest runs of all versions. */

@@ -4,11 +4,11 @@ import type { TaskDetail } from '../../../client/index.ts';
 import { functionKey } from '../../base/lib/function-reference.ts';
 import { isBad } from '../health/run-state.ts';
 import { type Health, healthOf } from '../health/verdict.ts';
-import { hasOnlyWorkers, type WorkerGroup, workerGroups } from '../health/workers.ts';
+import { describeWorkers, hasOnlyWorkers, type WorkerGroup, workerGroups } from '../health/workers.ts';
 import { AddressList } from './address-list.tsx';
 import { fsched } from './api.ts';
 import { CallCharts, CallFigures, MissingNodes, Rejections } from './call-stats.tsx';
-import { useLastCrash, useRuns, useStats } from './function-data.ts';
+import { useLastCrash, useProcessTypes, useRuns, useStats } from './function-data.ts';
 import { headersFor, versions } from './function-names.ts';
 import { finishedRuns, RunStats } from './function-runs.tsx';
 import type { Failure } from './function-status.ts';
@@ -35,7 +35,10 @@ export function OverviewTab({ task, reference, failures }: OverviewProps) {
   const runs = useRuns(task);
   // Workers run the newest version, whichever version the page shows.
   const newest = versions.value.get(functionKey(task))?.[0] ?? task;
-  const workers = isHandler ? workerGroups(newest, stats?.instances ?? []) : [];
+  const types = useProcessTypes(newest);
+  const workers = isHandler
+    ? workerGroups(newest, stats?.instances ?? [], types.error === null ? types.value?.process_types : [])
+    : [];
   const crashes = useLastCrash(
     task,
     workers.map(({ type }) => type),
@@ -80,7 +83,12 @@ export function OverviewTab({ task, reference, failures }: OverviewProps) {
       <div class="columns">
         {takesCalls && <AddressList task={task} />}
         {(workers.length > 0 || hasOnlyWorkers(newest)) && (
-          <WorkerList groups={workers} reference={reference} takesCalls={takesCalls} />
+          <WorkerList
+            groups={workers}
+            commands={newest.settings?.processes ?? {}}
+            reference={reference}
+            takesCalls={takesCalls}
+          />
         )}
         <LastFailure
           task={task}
@@ -132,12 +140,13 @@ const Verdict = ({
 
 interface WorkerListProps {
   readonly groups: readonly WorkerGroup[];
+  readonly commands: Readonly<Record<string, string>>;
   readonly reference: string;
   readonly takesCalls: boolean;
 }
 
 /** The process types of a function, with links to their logs. */
-const WorkerList = ({ groups, reference, takesCalls }: WorkerListProps) => (
+const WorkerList = ({ groups, commands, reference, takesCalls }: WorkerListProps) => (
   <Section title="Workers">
     {!takesCalls && <p class="soft">This function has only workers, so it takes no calls.</p>}
     <Table
@@ -146,8 +155,8 @@ const WorkerList = ({ groups, reference, takesCalls }: WorkerListProps) => (
       empty="No process type has a scale."
       columns={{
         Type: ({ type }) => <a href={addressOf(...pathOfTab(reference, 'logs'), type)}>{type}</a>,
-        Command: ({ command }) => <code>{command}</code>,
-        Running: ({ running, scale }) => `${running} of ${scale}`,
+        Command: ({ type }) => <code>{commands[type]}</code>,
+        State: describeWorkers,
       }}
     />
   </Section>

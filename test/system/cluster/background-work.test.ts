@@ -10,6 +10,7 @@ import { FunctionUser } from '../../support/function-user.ts';
 
 /** A worker holds a request open for as long as it lives, and ends a moment after SIGTERM. */
 const WORKER = `const { SINK, K_REVISION, FSCHED_PROCESS_TYPE: type, TOKEN } = process.env;
+if (process.env.CRASH) throw new Error('no such module');
 console.log('working with', TOKEN, process.env.GREETING);
 require('node:http').get(SINK + '/alive/' + K_REVISION + '/' + type);
 process.on('SIGTERM', () => fetch(SINK + '/term/' + K_REVISION).then(() => setTimeout(process.exit, 500)));`;
@@ -68,7 +69,7 @@ test('workers follow deploys, rollbacks and the loss of their node', async (t) =
 
   await user.ok('update', 'shop', '--env', 'A=1');
   await sink.until(three(3));
-  await user.ok('rollback', 'shop');
+  await user.ok('rollback', 'shop', '--no-verify');
   await sink.until(three(4));
   assert.deepEqual(
     sink.seen.filter((url) => url.startsWith('/term')),
@@ -120,6 +121,51 @@ test('workers follow deploys, rollbacks and the loss of their node', async (t) =
     await user.ok('cancel', release.run_id);
     await deploying;
   });
+});
+
+test('a deploy watches its workers, and restarts only those that it affects', async () => {
+  using sink = await startSink();
+  await using cluster = await TestCluster.of(1, ['--allow-network']);
+  using user = new FunctionUser(cluster.first);
+  user.write(SHOP);
+  await user.ok(
+    'deploy',
+    'shop',
+    ...sink.flags,
+    '--secret-env',
+    'TOKEN=token',
+    '--scale',
+    'worker=2',
+    '--require-workers',
+  );
+  await user.ok('update', 'shop', '--max-instances', '3', '--serve', 'node ./server.js', '--require-workers');
+  assert.deepEqual(
+    [sink.alive(), sink.seen.filter((url) => url.startsWith('/term'))],
+    ['shop-1/worker shop-1/worker', []],
+  );
+
+  const warned = await user.run('update', 'shop', '--env', 'CRASH=1');
+  assert.match(warned.stderr, /warning: worker of shop@3: 1 of 2 running.*\| Error: no such module/s);
+  assert.deepEqual([warned.exitCode, sink.alive()], [0, 'shop-1/worker']);
+  assert.match(
+    await user.fails(1, 'update', 'shop', '--max-instances', '4', '--require-workers'),
+    /no such module/,
+  );
+  await eventually('a warning', async () =>
+    /degraded.*workers +1 of 2 running, 1 in a crash loop/s.test(await user.ok('status')),
+  );
+  assert.equal((await user.json('function', 'show', 'shop')).health, 'degraded');
+  assert.match(
+    await (await cluster.first.fetch('/metrics')).text(),
+    /fsched_workers_failing\{tenant="default",function="shop",type="worker"\} 1/,
+  );
+
+  await user.ok('rollback', 'shop', '2', '--require-workers');
+  assert.equal(sink.alive(), 'shop-1/worker shop-5/worker');
+  // A secret that is given again counts as changed, so that no guess can be confirmed.
+  await user.ok('update', 'shop', '--secret-env', 'TOKEN=token', '--no-verify');
+  await sink.until('shop-6/worker shop-6/worker');
+  assert.equal(sink.most, 2);
 });
 
 test('background work and health checks on one node', async (t) => {

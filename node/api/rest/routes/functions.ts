@@ -10,6 +10,7 @@ import { toJson } from '../json.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { FunctionList, FunctionQuery, FunctionResources, WholeFunctionParams } from '../schemas/functions.ts';
 import { pageOf } from '../schemas/pages.ts';
+import { ProcessTypeList, ProcessTypeQuery, presentProcessType } from '../schemas/process-types.ts';
 import { FunctionParams, presentTaskDetail, TaskDetail } from '../schemas/tasks.ts';
 import { auditSubject, OPERATES_TENANT, visibleTo } from './caller.ts';
 import type { App, RouteContext } from './context.ts';
@@ -63,6 +64,24 @@ export function functionRoutes(app: App, context: RouteContext): void {
     response: { 200: FunctionResources, ...masterErrors(404, 409) },
     handler: async (request) =>
       toJson(unwrap(backend.functionResources(qualify(request, request.params.name)))),
+  });
+
+  route('GET', '/process-types', {
+    operationId: 'listProcessTypes',
+    summary: 'List the state of background workers',
+    config: { scope: 'read' },
+    querystring: ProcessTypeQuery,
+    response: { 200: ProcessTypeList, ...masterErrors() },
+    handler: async (request) => {
+      const { function_name: name } = request.query;
+      const wanted = name === undefined ? null : functionKey(qualify(request, name));
+      const all = visibleTo(request, unwrap(backend.processTypes()), ({ task }) => task);
+      return {
+        process_types: all
+          .filter(({ task }) => wanted === null || functionKey(task) === wanted)
+          .map(presentProcessType),
+      };
+    },
   });
 
   route('DELETE', '/functions/:name', {

@@ -39,7 +39,7 @@ export const FunctionList = documented('FunctionList', {
   properties: {
     functions: Type.Array(FunctionSummary),
     ...pageProperties,
-    unreachable: textList('The nodes whose calls and workers are missing, because they did not respond.'),
+    unreachable: textList('The nodes whose calls are missing, because they did not respond.'),
   },
   examples: [
     {

@@ -1,7 +1,7 @@
 /** Functions, their deployment, and the names and routes that lead to them. */
 
 import { isSuperseded } from '../../../../protocols/schema/lambda.ts';
-import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
+import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { type QualifiedName, tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { numbered } from '../../../cluster/state/task-versions.ts';
@@ -16,7 +16,7 @@ import { taskEvidence, viewDrift } from '../../../master/sizing/way-planner.ts';
 import type { FunctionsBackend, TaskView } from '../../rest/backend.ts';
 import { propagate } from '../propagation.ts';
 import type { BackendDependencies } from './dependencies.ts';
-import type { MasterAccess } from './master-access.ts';
+import { type MasterAccess, NO_MASTER } from './master-access.ts';
 
 export function functionsBackend(deps: BackendDependencies, access: MasterAccess): FunctionsBackend {
   function viewTask(stored: Task): TaskView {
@@ -65,6 +65,11 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
     functionNamed(name: QualifiedName): Answer<TaskView> {
       const task = resolveFunction(deps.stateStore, name);
       return task.ok ? succeed(viewTask(task.value)) : task;
+    },
+
+    processTypes() {
+      const master = deps.master();
+      return master === null ? fail(NO_MASTER) : succeed(master.budgets.workers.statuses());
     },
 
     functionResources(name) {

@@ -5,7 +5,7 @@ import type { Master } from '../../../master/master.ts';
 import { propagate } from '../propagation.ts';
 import type { BackendDependencies } from './dependencies.ts';
 
-const NO_MASTER: ApiFailure = {
+export const NO_MASTER: ApiFailure = {
   code: 'NO_MASTER',
   message: 'this node is no longer the master; try again',
   retryAfterSeconds: 1,

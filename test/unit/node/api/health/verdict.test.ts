@@ -49,11 +49,15 @@ test('failed deploys, runs, events and deliveries and a missed target need atten
     assert.deepEqual(judge(sources), ['Needs attention', tab]);
 });
 
-const workers = (running: number, scale: number) => [{ type: 'mail', running, scale }];
+const workers = (running: number, wanted: number, failing = 0) => [
+  { type: 'mail', running, wanted, failing, outdated: 0 },
+];
 const crash = { at: at(5), request_id: 'mail', text: '[mail ended: exit status 127]\n' };
 
 test('running workers make a function healthy, and missing ones need attention', () => {
   assert.deepEqual(judge({ workers: workers(2, 2) }), ['Healthy']);
+  assert.deepEqual(judge({ workers: workers(0, 2, 2) }), ['Failing', 'instances']);
+  assert.deepEqual(judge({ workers: workers(1, 2, 1) }), ['Needs attention', 'instances']);
   assert.deepEqual(judge({ workers: workers(0, 0) }), ['Idle']);
   assert.deepEqual(judge({ workers: workers(1, 0) }), ['Healthy']);
   assert.deepEqual(judge({ workers: workers(1, 2) }), ['Needs attention', 'instances']);

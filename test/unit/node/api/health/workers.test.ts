@@ -19,9 +19,11 @@ test('a server without a web command or an image has only workers', () => {
 test('instances count as workers of their own process type only', () => {
   const settings = { scale: { mail: 2, clock: 1 }, processes: { mail: 'm', clock: 'c', unscaled: 'u' } };
   assert.deepEqual(workerGroups({ settings }, [{}, { process_type: 'mail' }]), [
-    { type: 'mail', command: 'm', scale: 2, running: 1 },
-    { type: 'clock', command: 'c', scale: 1, running: 0 },
+    { type: 'mail', wanted: 2, running: 1, outdated: 0, failing: 0 },
+    { type: 'clock', wanted: 1, running: 0, outdated: 0, failing: 0 },
   ]);
+  const looping = { type: 'mail', wanted: 2, running: 0, outdated: 0, failing: 2 };
+  assert.deepEqual(workerGroups({ settings }, [{ process_type: 'mail' }], [looping])[0], looping);
 });
 
 test('neither a worker that a deploy stopped nor a failed call is a crash', () => {

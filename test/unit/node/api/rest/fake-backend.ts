@@ -107,6 +107,7 @@ export class FakeBackend implements RestBackend {
     });
   planDeployment: RestBackend['planDeployment'] = async () =>
     succeed({ name: 'f', replaces: null, dropped: [], warnings: [] });
+  processTypes: RestBackend['processTypes'] = () => succeed([]);
   failedDeploys: RestBackend['failedDeploys'] = async () => succeed([]);
   withFailedEvents: RestBackend['withFailedEvents'] = async () =>
     fail({ code: 'NOT_FOUND', message: 'no failed events' });

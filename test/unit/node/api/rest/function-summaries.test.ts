@@ -60,6 +60,11 @@ test('the list has the newest version, kind, health, URL and calls of each funct
   ];
   backend.asyncEvents = () => ({ failed: [{ tenant: 'default', name: 'events', count: 1 }], outlets: [] });
   const failure = { id: 'd', failedAtMs: 1, summary: '', output: '', superseded: false, runId: null };
+  const counts = { wanted: 1, running: 0, outdated: 0, failing: 0 };
+  backend.processTypes = () =>
+    succeed([
+      { key: '', task: server('jobs', {}), type: 'mail', state: 'starting', reason: null, ...counts },
+    ]);
   backend.failedDeploys = async () =>
     succeed([{ ...failure, stage: 'verify', tenant: 'acme', functionName: 'busy' }]);
   backend.routeSets = () => [

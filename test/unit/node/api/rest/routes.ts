@@ -56,6 +56,7 @@ export const SCOPE_OF: Readonly<Record<string, RouteScope>> = {
   'GET /openapi.json': 'anyone',
   'GET /predictor/explain': 'read',
   'GET /predictor/model': 'read',
+  'GET /process-types': 'read',
   'GET /projects': 'read',
   'GET /projects/{name}': 'read',
   'GET /readyz': 'probe',
