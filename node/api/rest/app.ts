@@ -16,11 +16,12 @@ import {
   noMaster,
   respondAndClose,
   toApiError,
+  unwrap,
 } from '../../calls/http/errors.ts';
 import { isRead, loggable, NOT_MASTER_HEADER } from '../../calls/http/http-headers.ts';
 import { checkEncoding } from '../../calls/http/json-body.ts';
 import { lambdaErrorOf, STS_PATH } from '../../calls/http/lambda/errors.ts';
-import type { Principal } from '../../calls/http/principal.ts';
+import type { Principal, RouteScope } from '../../calls/http/principal.ts';
 import {
   anonymousCounter,
   callerCounter,
@@ -76,6 +77,7 @@ import { tokenRoutes } from './routes/tokens.ts';
 import { triggerRoutes } from './routes/triggers.ts';
 import { webhookRoutes } from './routes/webhooks.ts';
 import { mayServeStale } from './staleness.ts';
+import { confirmLease } from './token-lease.ts';
 import { beginWait } from './wait-limit.ts';
 
 export interface AppContext extends RouteContext {
@@ -183,7 +185,8 @@ const NO_SCHEMAS = { compilersFactory: { buildValidator: unused, buildSerializer
 
 const path = (request: FastifyRequest): string => request.url.split('?', 1)[0] as string;
 
-const MONITORING_ROUTES: ReadonlySet<string> = new Set(['/healthz', '/metrics']);
+const isMonitoring = ({ routeOptions: { url } }: FastifyRequest): boolean =>
+  url === '/healthz' || url === '/metrics';
 
 type Admission = (request: FastifyRequest, reply: FastifyReply) => Promise<void>;
 
@@ -209,13 +212,14 @@ function admission(context: AppContext): Admission {
       context.logger.debug(line, 'request');
     });
     if (isOversized(request.raw, options)) throw oversized(request, options);
-    const { scope = 'read' } = request.routeOptions.config;
+    const { scope = 'read', local = false } = request.routeOptions.config;
+    request.isLocal = request.is404 || local || mayServeStale(request, reply, context.backend);
     // Health probes skip authentication, which would cost more than the response itself.
     if (scope === 'probe') return;
     // Monitoring has separate counters, so that it still works for a caller that is over its limit.
-    const isMonitoring = MONITORING_ROUTES.has(request.routeOptions.url ?? '');
     const count = async (counter: RateCounter | null): Promise<void> => {
-      if (counter !== null) rates.count(isMonitoring ? { ...counter, key: `${counter.key} watch` } : counter);
+      if (counter !== null)
+        rates.count(isMonitoring(request) ? { ...counter, key: `${counter.key} watch` } : counter);
     };
     let counted: Promise<void> | null = null;
     const countUnauthenticated = () => (counted ??= count(anonymousCounter(client)));
@@ -232,19 +236,36 @@ function admission(context: AppContext): Admission {
     // An anonymous health check is not counted. Its response is cheaper than a refusal. Also, all clients behind a
     // proxy share one address, so an anonymous flood would make the proxy's health checks fail.
     else if (request.routeOptions.url !== '/healthz') await countUnauthenticated();
-    if (scope === 'anyone') return;
-    if (request.principal === null) throw needsToken();
-    checkScope(request.principal, scope);
-    checkTenant(request.principal, scope, request.routeOptions.config.isTenantScoped === true);
-    holdConnection(request, reply, context);
-    watchCaller(request, reply, context);
-    traceRequest(request, reply, context);
+    await authorize(request, reply, scope, context);
   };
+}
+
+async function authorize(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  scope: Exclude<RouteScope, 'probe'>,
+  context: AppContext,
+): Promise<void> {
+  const lease = await confirmLease(request, context.backend);
+  // Monitoring must still learn that the node is up and has no master, which is public.
+  if (!lease.ok && (scope === 'anyone' || isMonitoring(request))) {
+    request.principal = null;
+    return;
+  }
+  unwrap(lease);
+  if (scope === 'anyone') return;
+  if (request.principal === null) throw needsToken();
+  checkScope(request.principal, scope);
+  checkTenant(request.principal, scope, request.routeOptions.config.isTenantScoped === true);
+  holdConnection(request, reply, context);
+  watchCaller(request, reply, context);
+  traceRequest(request, reply, context);
 }
 
 function addHooks(app: App, context: AppContext, admit: Admission): void {
   const { backend, forwarder, nextMaster, options } = context;
   app.decorateRequest('principal', null);
+  app.decorateRequest('isLocal', false);
   app.decorateRequest('bodyText', null);
 
   app.addHook('onRequest', admit);
@@ -253,8 +274,7 @@ function addHooks(app: App, context: AppContext, admit: Admission): void {
   app.addHook('preParsing', async (request, reply, payload) => {
     beginWait(request, options.proxyTimeout, context.senderOf(request) !== null, context.clock);
     if (!request.is404) checkEncoding(request.raw);
-    if (request.is404 || request.routeOptions.config.local === true) return payload;
-    if (mayServeStale(request, reply, backend)) return payload;
+    if (request.isLocal) return payload;
     let authority = await nextMaster.known(reply);
     // Before a read, confirm that this node is still the master. A write needs no such check, because committing it to
     // the log confirms the leadership.

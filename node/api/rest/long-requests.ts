@@ -1,10 +1,11 @@
 /** The limits on API requests that may last long: their share of the connections, and the life of their token. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { ApiError, respondAndClose } from '../../calls/http/errors.ts';
+import { ApiError, failureToError, respondAndClose } from '../../calls/http/errors.ts';
 import { isRead } from '../../calls/http/http-headers.ts';
 import { isStillAuthenticated } from '../../calls/http/open-responses.ts';
 import { tenantAccessOf } from '../../calls/http/tenancy.ts';
 import type { RouteContext } from './routes/context.ts';
+import { leaseRefusal } from './token-lease.ts';
 
 /**
  * Counts a waiting request against its tenant's share of the connections. A forwarded request is skipped, because the
@@ -37,9 +38,16 @@ export function watchCaller(request: FastifyRequest, { raw }: FastifyReply, cont
   const unwatch = context.responses.watch({
     isAllowed: async () =>
       (!mayLast && request.raw.complete) ||
-      isStillAuthenticated(request.headers.authorization, context.clientOf(request), context.authenticator),
+      (leaseRefusal(request, context.backend) === null &&
+        isStillAuthenticated(
+          request.headers.authorization,
+          context.clientOf(request),
+          context.authenticator,
+        )),
     abort() {
       if (raw.headersSent) return void (config.isEndless ? raw.end() : raw.destroy());
+      const refusal = leaseRefusal(request, context.backend);
+      if (refusal !== null) return respondAndClose(request.socket, failureToError(refusal));
       const message = 'the token was revoked or has expired; work that this request has started may continue';
       const challenge = { 'www-authenticate': 'Bearer realm="fsched", error="invalid_token"' };
       respondAndClose(request.socket, new ApiError('UNAUTHORIZED', message, challenge));

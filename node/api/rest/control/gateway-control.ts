@@ -7,12 +7,11 @@ import { KEY_FETCH_LIMITS, SigningKeys } from '../../../calls/entries/authorizer
 import { RetryGuard } from '../../../calls/entries/lambda/retry-guard.ts';
 import type { LookUp, Lookups } from '../../../calls/entries/lookups.ts';
 import type { GatewayControl } from '../../../calls/gateway/gateway-service.ts';
-import type { Authenticator } from '../../../calls/http/auth.ts';
 import { ConnectionShares, halved } from '../../../calls/http/connection-shares.ts';
-import { unwrap } from '../../../calls/http/errors.ts';
 import type { RestOptions } from '../../../calls/http/options.ts';
 import { RateLimits } from '../../../calls/http/rate-limits.ts';
 import type { RestBackend } from '../backend.ts';
+import { underLease } from '../token-lease.ts';
 import { describeHost } from './hosts.ts';
 import { answerProbe } from './readiness.ts';
 
@@ -20,20 +19,6 @@ interface Dependencies extends Pick<GatewayControl, 'authenticator' | 'localUser
   readonly backend: RestBackend;
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'error' | 'warn' | 'debug'>;
-}
-
-/** Accepts credentials only under the lease for `tokens`. Every entry and every gateway authenticates through this. */
-function underLease(authenticator: Authenticator, backend: Pick<RestBackend, 'invoker'>): Authenticator {
-  const confirm = async (): Promise<void> => unwrap(await backend.invoker.lease.confirm('tokens'));
-  return {
-    bearer: (token, mayWait) => confirm().then(() => authenticator.bearer(token, mayWait)),
-    accessKey: (id, mayWait) => confirm().then(() => authenticator.accessKey(id, mayWait)),
-    async vouchFor(client) {
-      const principal = await authenticator.vouchFor(client);
-      if (principal !== null) await confirm();
-      return principal;
-    },
-  };
 }
 
 /** The REST API shares `rates.api`, `shares` and `signingKeys` with the gateways. */

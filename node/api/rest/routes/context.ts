@@ -50,6 +50,8 @@ declare module 'fastify' {
   interface FastifyRequest {
     /** The authenticated caller. Null before authentication, and for an anonymous caller. */
     principal: Principal | null;
+    /** Whether this node handles the request from its own state, even if it is not the master. */
+    isLocal: boolean;
     /**
      * The JSON text of `body`, for resending the request and for passing it to programs. Set only on repeatable
      * routes.

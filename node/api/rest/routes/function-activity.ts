@@ -106,10 +106,8 @@ const LogQuery = Type.Object({
 export function functionActivityRoutes(app: App, { backend }: RouteContext): void {
   const route = routeGroup(app, 'execution');
   const config = { local: true, scope: 'read' } as const;
-  const resolve = async (name: string, tenant: string): Promise<ResolvedTask> => {
-    unwrap(await backend.invoker.lease.confirm('tokens'));
-    return unwrap(await backend.invoker.resolve(name, tenant));
-  };
+  const resolve = async (name: string, tenant: string): Promise<ResolvedTask> =>
+    unwrap(await backend.invoker.resolve(name, tenant));
 
   route('GET', '/functions/:name/stats', {
     operationId: 'getFunctionStats',

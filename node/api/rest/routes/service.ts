@@ -31,6 +31,9 @@ const links = {
   model: '/predictor/model',
 };
 
+/** The lines that a token still gets after `--trust-tokens-for`. The alerts for a missing master need them. */
+const MASTER_METRICS = /^(?:# \w+ )?fsched_(?:is_master|master_known) .*\n/gm;
+
 export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteContext): void {
   const route = routeGroup(app, 'node');
   const config = { local: true, scope: 'read' } as const;
@@ -120,8 +123,12 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
       200: RawBody('text/plain', 'Prometheus text format.', 'fsched_is_master 1\n'),
       ...localErrors(),
     },
-    handler: async ({ principal }, reply) =>
-      reply.type(metrics.contentType).send(await metrics.scrape(principal?.tenant === null)),
+    handler: async ({ principal }, reply) => {
+      const text = await metrics.scrape(principal?.tenant === null);
+      return reply
+        .type(metrics.contentType)
+        .send(principal === null ? (text.match(MASTER_METRICS) ?? []).join('') : text);
+    },
   });
 
   route('GET', '/openapi.json', {

@@ -86,7 +86,7 @@ export const CLUSTER_OPTIONS: readonly NodeOption[] = [
   option(
     'trustTokensFor',
     'TIME',
-    'time for which this node accepts fsched tokens for calls without contact with a master, or none for no limit',
+    'time for which this node accepts fsched tokens without contact with a master, or none for no limit',
     parseLease,
     { default: formatDuration(FIXED_DEFAULTS.trustTokensFor) },
   ),

@@ -1,0 +1,76 @@
+/** A node that may have missed a revocation gives a token nothing, on any route. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { OPERATIONS } from '../../../../../node/api/rest/lambda/management/routes.ts';
+import { systemClock } from '../../../../../node/base/os/adapters.ts';
+import { FakeBackend } from './fake-backend.ts';
+import { noMasterAuthority, other, startRest } from './harness.ts';
+import { sign, startLambda } from './lambda-client.ts';
+import { SCOPE_OF } from './routes.ts';
+
+const STALE = { 'cache-control': 'max-stale' };
+
+function cutOff(backend = new FakeBackend()): FakeBackend {
+  backend.authorityNow = noMasterAuthority;
+  backend.invoker.leaseMs.tokens = 0;
+  return backend;
+}
+
+test('after the lease, every route that needs a token refuses it, also with max-stale', async () => {
+  await using rest = await startRest({}, cutOff());
+  const headers = { ...rest.backend.addToken('t', 'admin'), ...STALE };
+  for (const [route, scope] of Object.entries(SCOPE_OF)) {
+    if (scope === 'probe' || scope === 'anyone' || route === 'GET /metrics') continue;
+    const [method = '', path = ''] = route.replaceAll(/\{\w+\}/g, '1').split(' ');
+    for (const each of method === 'GET' ? ['GET', 'HEAD'] : [method])
+      assert.equal((await rest.call(each, path, undefined, headers)).status, 503, `${each} ${path}`);
+  }
+});
+
+test('after the lease, every operation of Lambda and STS refuses an access key', async () => {
+  await using rest = await startLambda(cutOff());
+  const invoke = { method: 'POST', url: '/2015-03-31/functions/f/invocations' };
+  for (const { method, url } of [...OPERATIONS, invoke])
+    assert.equal((await rest.send(method, url.replaceAll(/:\w+/g, 'f'), '', STALE)).status, 503, url);
+  const body = 'Action=GetCallerIdentity';
+  assert.equal((await rest.call('POST', '/', body, sign('POST', '/', body, {}, 'sts'))).status, 503);
+});
+
+test('after the lease, monitoring learns only that the node has no master', async () => {
+  await using rest = await startRest({}, cutOff());
+  const headers = rest.backend.addToken('t', 'read');
+  assert.deepEqual(Object.keys((await rest.call('GET', '/healthz', undefined, headers)).json), ['status']);
+  const { text } = await rest.call('GET', '/metrics', undefined, headers);
+  assert.deepEqual(text.match(/^\w+/gm)?.sort(), ['fsched_is_master', 'fsched_master_known']);
+});
+
+test('a trusted local user reads stale state without a lease, but a member does not', async () => {
+  await using rest = await startRest({}, cutOff());
+  assert.equal((await rest.call('GET', '/runs', undefined, STALE)).status, 200);
+  await using member = await startRest();
+  member.backend.stale = null;
+  member.backend.authorityNow = other(rest);
+  rest.backend.stale = 0;
+  const forwarded = await member.call('GET', '/runs', undefined, { 'cache-control': 'max-stale=9' });
+  assert.equal(forwarded.json.code, 'UNAVAILABLE');
+});
+
+test('a node without a lease still forwards, because the master checks the token', async () => {
+  await using master = await startRest();
+  await using follower = await startRest({}, cutOff());
+  follower.backend.authorityNow = other(master);
+  const headers = follower.backend.addToken('t', 'read');
+  assert.equal((await follower.call('GET', '/runs', undefined, headers)).status, 401);
+  master.backend.addToken('t', 'read');
+  assert.equal((await follower.call('GET', '/runs', undefined, headers)).status, 200);
+});
+
+test('an open event stream ends with the lease', async () => {
+  const clock = { ...systemClock, every: (_ms: number, tick: () => void) => systemClock.every(20, tick) };
+  await using rest = await startRest({}, undefined, { clock });
+  const headers = rest.backend.addToken('t', 'read');
+  const stream = await fetch(`${rest.url}/events`, { headers, signal: AbortSignal.timeout(10_000) });
+  assert.equal(stream.status, 200);
+  cutOff(rest.backend);
+  await assert.doesNotReject(stream.text());
+});
