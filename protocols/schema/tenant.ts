@@ -86,6 +86,12 @@ export function lineageOf(name: string): readonly string[] {
   return parts.map((_, index) => parts.slice(0, index + 1).join('.'));
 }
 
+/** The top-level tenant: `acme` for `acme.web`. */
+export function topTenantOf(name: string): string {
+  const dot = name.indexOf('.');
+  return dot < 0 ? name : name.slice(0, dot);
+}
+
 /** Whether the tenant `name` is `ancestor` or one of the sub-tenants of `ancestor`. */
 export const isWithin = (name: string, ancestor: string): boolean =>
   name === ancestor || name.startsWith(`${ancestor}.`);

@@ -11,7 +11,7 @@
 import type { FastifyReply } from 'fastify';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { tenantOf, topTenantOf } from '../../../protocols/schema/tenant.ts';
 import { memoized } from '../../base/lib/memoized.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import { isLoopback, networkOf } from '../../base/net/addresses.ts';
@@ -62,7 +62,7 @@ interface Account {
  * any number of sub-tenants.
  */
 const accountsOf = memoized(({ tenant, subject }: Holder): readonly Account[] => [
-  { key: `${tenant.split('.', 1)[0]}.`, weight: 1 / 8 },
+  { key: `${topTenantOf(tenant)}.`, weight: 1 / 8 },
   { key: tenant, weight: 1 / 8 },
   { key: `${tenant} ${subject}`, weight: 1 / 4 },
 ]);

@@ -1,12 +1,7 @@
 /** Queue limits: whether another run may wait, for the cluster and for its tenant. */
 import { lineageOf } from '../../../protocols/schema/tenant.ts';
+import { shareOf } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
-
-/**
- * A tenant may fill this share of the queue space that other tenants leave free, so the next tenant always finds space
- * (dynamic thresholds; Choudhury and Hahne, 1998).
- */
-const QUEUE_SHARE = 0.75;
 
 export interface AdmissionOptions {
   readonly queueLimit: number;
@@ -34,7 +29,7 @@ export class Admission {
     const lineage = lineageOf(tenant);
     const free = this.#limit - queued();
     const own = queuedWithin(lineage[0] ?? tenant);
-    const share = stateStore.tenants.isEmpty ? free : Math.ceil(QUEUE_SHARE * (free + own)) - own;
+    const share = stateStore.tenants.isEmpty ? free : shareOf(this.#limit, queued() - own) - own;
     const quotas = lineage.map(
       (name) =>
         (stateStore.tenants.get(name)?.limits.queued ?? Number.POSITIVE_INFINITY) - queuedWithin(name),
@@ -55,7 +50,7 @@ export class Admission {
     if (!stateStore.tenants.isEmpty) {
       const [root = tenant] = lineage;
       const own = queuedWithin(root);
-      if (own >= QUEUE_SHARE * (free + own))
+      if (own >= shareOf(this.#limit, queued() - own))
         return `${own} runs of ${root} are queued, and the rest of the queue is reserved for other tenants: try again later`;
     }
     return free > 0
