@@ -248,6 +248,8 @@ export type AuditTrail = {
     action: string;
     /** The target of the action. */
     subject: string;
+    /** The tenant that the caller's token is bound to. */
+    tenant?: string | undefined;
   }>;
   /** Total number of entries across all pages. */
   total: number;

@@ -111,5 +111,6 @@ export const AuditEntry = Type.Object({
   ),
   action: name(128, { description: 'The action, such as `DELETE /cluster/workers/:id`.' }),
   subject: name(MAX_SUBJECT, { description: 'The target of the action.' }),
+  tenant: Type.Optional({ ...TenantName, description: "The tenant that the caller's token is bound to." }),
 });
 export type AuditEntry = Value<typeof AuditEntry>;

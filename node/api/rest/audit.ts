@@ -32,7 +32,7 @@ export function addAuditHook(app: App, context: AuditContext): void {
 
 export function auditEventOf(
   request: FastifyRequest,
-  { who, tokenId }: Principal,
+  { who, tokenId, tenant }: Principal,
   subject: string,
   { backend, clientOf }: AuditContext,
 ): AuditEvent {
@@ -40,6 +40,7 @@ export function auditEventOf(
   return {
     who,
     tokenId,
+    ...(tenant !== null && { tenant }),
     node: member ?? backend.localHealth().id,
     ...(isProxied && { clientAddress: address }),
     action: `${request.method} ${request.routeOptions.url}`,

@@ -2,33 +2,34 @@
 
 import { supports } from '../../../protocols/schema/features.ts';
 import type { AuditEntry } from '../../../protocols/schema/token.ts';
+import { TenantLru } from '../../base/lib/tenant-shares.ts';
 import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 export const KEPT_AUDIT_ENTRIES = 10_000;
+/** Callers without a tenant have a share of their own. No tenant has this name. */
+const OPERATORS = '';
 
 /** Leaves out what a member at the feature level would drop, so that all members store the same entry. */
 export function entryAtLevel(entry: AuditEntry, level: number): AuditEntry {
-  const { clientAddress: _clientAddress, ...older } = entry;
-  return supports(level, 'clientAddresses') ? entry : older;
+  if (supports(level, 'tenantShares')) return entry;
+  const { tenant: _tenant, ...unowned } = entry;
+  const { clientAddress: _clientAddress, ...older } = unowned;
+  return supports(level, 'clientAddresses') ? unowned : older;
 }
 
 export class AuditTrail implements Table {
   readonly rowTypes = ['audit'] as const;
-  /** Oldest first. Entries before `#first` have expired. */
-  #entries: AuditEntry[] = [];
-  #first = 0;
+  #entries = new TenantLru<number, AuditEntry>(KEPT_AUDIT_ENTRIES);
+  #appended = 0;
 
   append(entry: AuditEntry): void {
-    this.#entries.push(entry);
-    if (this.#entries.length - this.#first > KEPT_AUDIT_ENTRIES) this.#first += 1;
-    if (this.#first < KEPT_AUDIT_ENTRIES) return;
-    this.#entries = this.#entries.slice(this.#first);
-    this.#first = 0;
+    this.#entries.set(entry.tenant ?? OPERATORS, this.#appended++, entry);
   }
 
+  /** Oldest first. */
   entries(): readonly AuditEntry[] {
-    return this.#entries.slice(this.#first);
+    return this.#entries.values();
   }
 
   rows(): RowOf<'audit'>[] {
@@ -40,8 +41,7 @@ export class AuditTrail implements Table {
   }
 
   clear(): void {
-    this.#entries = [];
-    this.#first = 0;
+    this.#entries = new TenantLru(KEPT_AUDIT_ENTRIES);
   }
 
   toJSON(): unknown {

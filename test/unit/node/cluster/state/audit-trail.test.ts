@@ -1,0 +1,31 @@
+/** Tenants' shares of the audit trail. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  AuditTrail,
+  entryAtLevel,
+  KEPT_AUDIT_ENTRIES,
+} from '../../../../../node/cluster/state/audit-trail.ts';
+
+const ENTRY = { atMs: 0, who: 'ops', tokenId: null, node: 'n', action: 'a', subject: 's' };
+
+test('a tenant displaces only its own audit entries, also after a snapshot', () => {
+  const trail = new AuditTrail();
+  const others = [ENTRY, { ...ENTRY, tenant: 'acme' }];
+  for (const entry of others) trail.append(entry);
+  for (let atMs = 0; atMs < KEPT_AUDIT_ENTRIES; atMs++)
+    trail.append({ ...ENTRY, atMs, tenant: `default.s${atMs}` });
+  const restored = new AuditTrail();
+  for (const row of trail.rows()) restored.restore(row);
+  for (const each of [trail, restored]) each.append(ENTRY);
+  assert.deepEqual([trail.entries().slice(0, 2), trail.entries()[2]?.atMs], [others, 3]);
+  assert.deepEqual(restored.entries(), trail.entries());
+});
+
+test('an audit entry has a tenant only from feature level 7', () => {
+  const entry = { ...ENTRY, tenant: 'acme' };
+  assert.deepEqual(
+    [4, 6, 7].map((level) => entryAtLevel(entry, level)),
+    [ENTRY, ENTRY, entry],
+  );
+});
