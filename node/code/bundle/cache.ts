@@ -6,9 +6,11 @@
 import { addAbortListener, setMaxListeners } from 'node:events';
 import { readdir, stat } from 'node:fs/promises';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import { formatBytes } from '../../base/lib/format.ts';
 import { Mutex } from '../../base/lib/mutex.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
+import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import {
   type CachedBundle,
   newBundleDirectory,
@@ -65,8 +67,8 @@ export class BundleCache implements Bundles, EntryCache {
   readonly #deps: BundleCacheDependencies;
   /** The cache entries by key, least recently used first. */
   readonly #slots = new Map<string, Slot>();
-  readonly #queues = SIZE_CLASSES.map((maxBytes) => ({ maxBytes, queue: new Mutex() }));
-  readonly #largestQueue = new Mutex();
+  readonly #queues = SIZE_CLASSES.map((maxBytes) => ({ maxBytes, queue: new TenantMutex() }));
+  readonly #largestQueue = new TenantMutex();
   readonly #stopping = new AbortController();
   readonly #removals = new Mutex();
   #root: string | null = null;
@@ -208,7 +210,7 @@ export class BundleCache implements Bundles, EntryCache {
   }
 
   async #unpack(
-    { sha256, fileName, variant }: BundleSource,
+    { sha256, fileName, variant, tenant = DEFAULT_TENANT }: BundleSource,
     job: CacheJob,
   ): Promise<Outcome<void, BundleFailure>> {
     const { directory, signal } = job;
@@ -220,7 +222,7 @@ export class BundleCache implements Bundles, EntryCache {
       const { size } = await stat(blobPath);
       code = 'NO_SPACE';
       const queue = this.#queues.find(({ maxBytes }) => size <= maxBytes)?.queue ?? this.#largestQueue;
-      await queue.take(async () => {
+      await queue.take(tenant, async () => {
         await job.reserve(0);
         if (this.#deps.clock.monotonicMs() - fetchedAtMs > REFETCH_AFTER_MS)
           await unlessAborted(this.#deps.blobPath(sha256), signal, null);

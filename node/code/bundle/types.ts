@@ -5,6 +5,8 @@ export interface BundleSource {
   readonly sha256: string;
   /** The extension selects the archive format. Any other file is a bundle of that one file. */
   readonly fileName: string;
+  /** Tenants take turns at unpacking. Absent for the default tenant. */
+  readonly tenant?: string | undefined;
   /** A change to the unpacked files. The cache keeps a separate copy for each `key`. */
   readonly variant?: { readonly key: string; apply(directory: string): Promise<void> };
 }

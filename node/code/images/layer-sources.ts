@@ -27,6 +27,8 @@ export interface LayerSourceDependencies extends Pick<RegistryClientDependencies
 export interface Pull {
   /** The owner of the image, as returned by `ownerOfImage`. */
   readonly owner: string;
+  /** Tenants take turns at unpacking. Absent for the default tenant. */
+  readonly tenant?: string;
   readonly source: Image['source'];
   readonly variant: ImageVariant;
   /** The digest of the task's file. Without `source`, that file is the image archive. */

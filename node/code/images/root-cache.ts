@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import pMap from 'p-map';
 import type { ImageLayer } from '../../../protocols/schema/oci-image.ts';
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { formatBytes } from '../../base/lib/format.ts';
-import { Mutex } from '../../base/lib/mutex.ts';
+import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import type { BundleFailure, BundleLease, CacheJob, CachePart, EntryCache } from '../bundle/types.ts';
 import { runUnpackThread } from '../bundle/unpack-thread.ts';
 import { attempt, ImageError, unwrap } from './errors.ts';
@@ -39,7 +40,7 @@ export class RootCache {
   readonly #options: RootCacheOptions;
   readonly #deps: RootCacheDependencies;
   readonly #maxBytes: number;
-  readonly #queues = { small: new Mutex(), large: new Mutex(), roots: new Mutex() };
+  readonly #queues = { small: new TenantMutex(), large: new TenantMutex(), roots: new TenantMutex() };
 
   constructor(options: RootCacheOptions, dependencies: RootCacheDependencies) {
     this.#options = options;
@@ -92,7 +93,9 @@ export class RootCache {
       workingDirectory: variant.workingDirectory,
       directory: job.directory,
     };
-    await this.#queues.roots.take(() => runThread(request, job, (bytes) => count('root', bytes)));
+    await this.#queues.roots.take(tenantOf(pull), () =>
+      runThread(request, job, (bytes) => count('root', bytes)),
+    );
   }
 
   async #fillLayer(
@@ -119,7 +122,7 @@ export class RootCache {
     }
     const request = { path, layer, directory: job.directory, maxBytes: MAX_IMAGE_BYTES };
     try {
-      await this.#queues[size <= SMALL_LAYER_BYTES ? 'small' : 'large'].take(async () => {
+      await this.#queues[size <= SMALL_LAYER_BYTES ? 'small' : 'large'].take(tenantOf(pull), async () => {
         // The blob may have been evicted during the wait.
         if (download === undefined) await fromBlobs();
         return runThread(request, job, onBytes);

@@ -74,11 +74,11 @@ interface CodeOptions {
 
 /** Calls `read` with an unpacked bundle. Its failure is a bad request. */
 export async function readCode<T>(
-  { sha256, fileName }: Code,
+  { sha256, fileName, tenant }: Code & Pick<Task, 'tenant'>,
   { bundles, stopped }: CodeDependencies,
   read: (directory: string) => Promise<Outcome<T, string>>,
 ): Promise<Answer<T>> {
-  const lease = await bundles.acquire({ sha256, fileName }, stopped);
+  const lease = await bundles.acquire({ sha256, fileName, tenant }, stopped);
   if (!lease.ok) {
     const { code, message } = lease.error;
     return code === 'ABORTED' ? DEPLOY_INTERRUPTED : fail({ code: BUNDLE_FAILURES[code], message });
@@ -92,7 +92,7 @@ export async function readCode<T>(
 }
 
 export const inspectCode = (
-  code: Code,
+  code: Code & Pick<Task, 'tenant'>,
   overrides: FunctionConfig,
   options: CodeOptions,
   deps: CodeDependencies,
@@ -167,8 +167,8 @@ export async function haveSameCode(
     return false;
   using leases = new DisposableStack();
   const directories: string[] = [];
-  for (const { sha256, fileName } of tasks) {
-    const lease = await bundles.acquire({ sha256, fileName }, stopped);
+  for (const { sha256, fileName, tenant } of tasks) {
+    const lease = await bundles.acquire({ sha256, fileName, tenant }, stopped);
     if (!lease.ok) return false;
     directories.push(leases.adopt(lease.value, (each) => each.release()).directory);
   }

@@ -94,7 +94,7 @@ export class ImageKeeper extends PeriodicService {
       const other = each.deployment?.image;
       return other && ownerOfImage(tenantOf(each), other) === owner ? storedLayers(other) : [];
     });
-    return succeed({ owner, source, variant, sha256: task.sha256, credentials: login.value, stored });
+    return succeed({ tenant, owner, source, variant, sha256: task.sha256, credentials: login.value, stored });
   }
 
   /** Makes the layers that the nodes need durable. Returns the image with those variants marked as stored. */

@@ -64,7 +64,12 @@ export async function sketchCode(
   { built, ...options }: { ignoresConfigFile: boolean; revisionFor: RevisionFor; built?: CodeBuild },
   deps: DraftDependencies,
 ): Promise<Answer<Sketch>> {
-  const inspected = await inspectCode(code, config, { ...options, isBuilt: built !== undefined }, deps);
+  const inspected = await inspectCode(
+    { ...code, tenant },
+    config,
+    { ...options, isBuilt: built !== undefined },
+    deps,
+  );
   if (!inspected.ok) return inspected;
   const { fields, handler, declared, runtimeChoice, hints, advice, derived, pendingBuild, hasLayers } =
     inspected.value;

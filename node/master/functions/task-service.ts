@@ -14,8 +14,8 @@ import {
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { Mutex } from '../../base/lib/mutex.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
+import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { parseVersion } from '../../cluster/state/task-versions.ts';
@@ -79,7 +79,7 @@ export const isSameVersion = (one: TaskDraft, other: TaskDraft): boolean =>
 export class TaskService {
   readonly #options: TaskServiceOptions;
   readonly #deps: TaskServiceDependencies;
-  readonly #unpackLock = new Mutex();
+  readonly #unpackLock = new TenantMutex();
 
   constructor(options: TaskServiceOptions, dependencies: TaskServiceDependencies) {
     this.#options = options;
@@ -105,6 +105,7 @@ export class TaskService {
     const words = command === null ? null : splitCommand(command);
     if (words && !words.ok) return badRequest(words.error.message);
     const started = await this.#readEntryHead(
+      tenant,
       upload.fileName,
       stored.value.sha256,
       entry,
@@ -228,6 +229,7 @@ export class TaskService {
 
   /** Returns the first bytes of the file to start, which may be inside an archive. */
   async #readEntryHead(
+    tenant: string,
     fileName: string,
     sha256: string,
     entry: string | null,
@@ -240,7 +242,7 @@ export class TaskService {
         `"entry" is for archives (.tar, .tar.gz, .tgz, .zip), and ${fileName} is not one: leave it out`,
       );
     const order = { path, fileName, entry, directory: null, owner: null, check: () => undefined };
-    const found = await this.#unpackLock.take(() => unpack(order));
+    const found = await this.#unpackLock.take(tenant, () => unpack(order));
     return found.ok ? succeed(found.value.head) : badRequest(found.error);
   }
 }

@@ -6,7 +6,7 @@ import pMap from 'p-map';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { LimitStatus } from '../../../protocols/schema/limits.ts';
 import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { Mutex } from '../../base/lib/mutex.ts';
+import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import { type TtlCache, ttlCache } from '../../base/lib/ttl-cache.ts';
 import { LoopDelay } from '../../base/os/loop-delay.ts';
 import { readNodeMemory } from '../../base/os/node-memory.ts';
@@ -222,7 +222,7 @@ export class ProcessExecutor implements Executor {
       accounts: await readAccounts(),
       diskLimitBytes: isolation.limits.fileBytes,
       leftovers: this.#leftovers,
-      unpacking: new Mutex(),
+      unpacking: new TenantMutex(),
       shortage: this.#deps.shortage ?? (() => null),
       functions: this.#deps.functions ?? noFunctions,
       findProgram: (name) =>

@@ -36,7 +36,9 @@ export const bundlesStep: StepFactory = (run, services) => {
     source: BundleSource,
     plan: LaunchPlan,
   ): Promise<Outcome<BundleLease, LaunchFailure>> {
-    const lease = await services.functions().bundles.acquire(source, kill);
+    const lease = await services
+      .functions()
+      .bundles.acquire({ ...source, tenant: run.policy.tenant?.name }, kill);
     if (!lease.ok) {
       const refuse = lease.error.code === 'INVALID' ? invalidRun : notStarted;
       return refuse(`the ${kind} of the function could not be loaded: ${lease.error.message}`);

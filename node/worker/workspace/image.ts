@@ -47,6 +47,7 @@ export const imageStep: StepFactory = (run, services) => {
         return notStarted(`the image is not built for ${OWN_ARCHITECTURE}, the architecture of this node`);
       const { registryCredentials: credentials = null, tenant } = run.policy;
       const pull = {
+        tenant: tenant?.name ?? DEFAULT_TENANT,
         owner: ownerOfImage(tenant?.name ?? DEFAULT_TENANT, image),
         source: image.source,
         variant,

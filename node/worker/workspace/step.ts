@@ -2,8 +2,8 @@
 
 import type { WritableBlobStore } from '../../../protocols/blob/index.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import type { Mutex } from '../../base/lib/mutex.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
+import type { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import type { Bundles } from '../../code/bundle/types.ts';
 import type { Builder } from '../../code/environments/builder.ts';
 import type { ProxyUse } from '../../code/environments/proxy/build-network.ts';
@@ -56,7 +56,7 @@ export interface WorkspaceServices {
   /** Why the disk is too full for more data, or null if it has space. */
   readonly shortage: () => string | null;
   /** Archives are unpacked one at a time, because the Raft log needs the same thread pool. */
-  readonly unpacking: Mutex;
+  readonly unpacking: TenantMutex;
   readonly leftovers: CleanupRetry;
   readonly functions: () => FunctionServices;
   readonly clock: Clock;

@@ -1,6 +1,7 @@
 /** Gives a run of an uploaded task its own writable copy of the task's file or archive. */
 import { statSync } from 'node:fs';
 import { join, relative } from 'node:path';
+import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import { unpack } from '../archive.ts';
 import { placeTaskFile } from '../isolation/work-directory.ts';
 import { invalidRun } from '../process/launch.ts';
@@ -30,7 +31,7 @@ export const taskFileStep: StepFactory = (run, services) => {
         return PREPARED;
       }
       const check = (): void => checkSpace(services);
-      const unpacked = await services.unpacking.take(() =>
+      const unpacked = await services.unpacking.take(run.policy.tenant?.name ?? DEFAULT_TENANT, () =>
         unpack({ path, fileName, entry, directory: cwd, owner, check }),
       );
       if (!unpacked.ok) return invalidRun(unpacked.error);

@@ -126,3 +126,14 @@ describe('the bundle cache', () => {
     await Promise.all([assert.rejects(lease(cache, 'a'), /ABORTED/), cache.stop()]);
   });
 });
+
+test("a tenant's bundle is not unpacked behind all those of another", async (t) => {
+  await using cache = await setUp(t).start();
+  const order: string[] = [];
+  const unpack = async (tenant: string) => {
+    await cache.acquire({ sha256: 'a', fileName: tenant, tenant }, t.signal);
+    order.push(tenant);
+  };
+  await Promise.all(['a.u', 'a.v', 'a.w', 'a.x', 'a.y', 'a.z', 'b'].map(unpack));
+  assert.ok(order.indexOf('b') < 3, order.join());
+});

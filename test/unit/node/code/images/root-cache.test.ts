@@ -1,10 +1,10 @@
 /** How a root is put together from cache entries. No layer is unpacked. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { CacheRecipe, EntryCache } from '../../../../../node/code/bundle/types.ts';
+import type { BundleFailure, CacheRecipe, EntryCache } from '../../../../../node/code/bundle/types.ts';
 import { DAMAGED } from '../../../../../node/code/images/layer-sources.ts';
 import { RootCache } from '../../../../../node/code/images/root-cache.ts';
-import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { fail, type Outcome, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { cacheJob, pullOfLayers } from '../../../../support/builders/images.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { failure } from './store-fixture.ts';
@@ -67,4 +67,25 @@ test('layers that are already unpacked count towards the size of an image', asyn
     const root = await acquire([CACHE_BYTES - 1, 1], async ({ fill }) => fail(failure(await fill(job))));
     assert.match(root.ok ? '' : root.error.message, expected);
   }
+});
+
+test('tenants take turns at unpacking layers', async (t) => {
+  const order: string[] = [];
+  const obtain = async ({ key, fill }: CacheRecipe): Promise<Outcome<never, BundleFailure>> => {
+    const reserve = async () => {
+      order.push(key.slice(0, 1));
+      await settled();
+      throw new Error('no space');
+    };
+    return fail(failure(await fill(cacheJob({ use: obtain, reserve }))));
+  };
+  const options = { cacheBytes: CACHE_BYTES, mountPoints: { directories: [], files: [] } };
+  const sources = { connect: unused, storedPath: unused, archivePath: async () => 'path' };
+  const roots = new RootCache(options, { cache: { obtain }, sources });
+  await Promise.all(
+    ['a.x', 'a.y', 'a.z', 'b'].map((tenant) =>
+      roots.acquire({ ...pullOfLayers([1]), owner: tenant, tenant }, t.signal),
+    ),
+  );
+  assert.equal(order.join(''), 'abaa');
 });
