@@ -97,7 +97,10 @@ class UrlEntry implements Entry {
     const principal = await this.#identify(countAnonymous);
     const { tenant } = destination;
     if (principal.tenant === null || isWithin(tenant, principal.tenant)) return principal;
-    throw new ApiError('FORBIDDEN', `the token belongs to tenant ${principal.tenant}; use one of ${tenant}`);
+    throw new ApiError(
+      'FORBIDDEN',
+      `the token belongs to tenant ${principal.tenant}; use one of this URL's tenant`,
+    );
   }
 
   async select(principal: Principal | null): Promise<ResolvedTask | null> {

@@ -151,3 +151,13 @@ test('each Domain attribute is judged as a browser reads it', () => {
     assert.deepEqual(withCookieDomains([['set-cookie', cookie]], ['a.test']), [['set-cookie', expected]]);
   assert.deepEqual(withCookieDomains([['link', '<a>; domain=b']], []), [['link', '<a>; domain=b']]);
 });
+
+test("a refusal does not tell a tenant's token which tenant has the domain", async () => {
+  await using rest = await start();
+  rest.grant('private.test', 'acme');
+  rest.deploy('web#acme', { url: 'token' }, { tenant: 'acme' });
+  rest.add('private.test', 'web', 'acme');
+  rest.backend.bound = 'other';
+  const { status, bytes } = await rest.get('private.test', '/', rest.backend.addToken('t', 'submit'));
+  assert.deepEqual([status, String(bytes).includes('acme')], [403, false]);
+});
