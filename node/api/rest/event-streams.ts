@@ -3,8 +3,10 @@
  * unsent bytes. A slow client gets an `events-missed` event, or is disconnected by `pace.ts` and resumes by id.
  */
 import type { ClusterEvent, EventFilter, EventId } from '../../../protocols/schema/event.ts';
+import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
+import { TenantPool } from '../../base/lib/tenant-shares.ts';
 import { ApiError } from '../../calls/http/errors.ts';
 import type { Principal } from '../../calls/http/principal.ts';
 import type { EventFeed, RestBackend } from './backend.ts';
@@ -29,22 +31,24 @@ const SHARE = 4;
 export class EventStreams {
   readonly #maxStreams: number;
   readonly #byCaller = new Map<string, number>();
-  #open = 0;
+  readonly #pool: TenantPool;
 
   constructor({ maxEventStreams }: EventStreamLimits) {
     this.#maxStreams = maxEventStreams;
+    this.#pool = new TenantPool(maxEventStreams);
   }
 
   /** Takes a stream slot and returns the function that releases it. @throws ApiError UNAVAILABLE */
-  enter({ tokenId, who }: Principal): Cancel {
+  enter({ tokenId, who, tenant }: Principal): Cancel {
+    const owner = tenant ?? DEFAULT_TENANT;
     const caller = tokenId ?? who;
     const own = this.#byCaller.get(caller) ?? 0;
     if (own >= Math.ceil(this.#maxStreams / SHARE)) throw tooMany(`${own} of them are yours`);
-    if (this.#open >= this.#maxStreams) throw tooMany(`${this.#open} are open`);
-    this.#open += 1;
+    if (this.#pool.remaining(owner) <= 0) throw tooMany("your tenant's share is used up");
+    this.#pool.add(owner, 1);
     this.#byCaller.set(caller, own + 1);
     return () => {
-      this.#open -= 1;
+      this.#pool.add(owner, -1);
       const left = (this.#byCaller.get(caller) ?? 1) - 1;
       if (left === 0) this.#byCaller.delete(caller);
       else this.#byCaller.set(caller, left);

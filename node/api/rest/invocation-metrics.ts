@@ -1,18 +1,14 @@
-/**
- * Prometheus metrics of the direct invocations that enter at this node. Their labels name the functions of all
- * tenants.
- */
-import { LRUCache } from 'lru-cache';
 import { Counter, Registry } from 'prom-client';
 import { MISS_CAUSES, PHASES, type TimingSums } from '../../../protocols/schema/call-timing.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { TenantLru } from '../../base/lib/tenant-shares.ts';
 import { CacheCounts } from '../../calls/routing/call-counts.ts';
 import { addTiming, NO_TIMINGS } from '../../calls/routing/latency-split.ts';
 import type { FinishedCall } from '../../calls/routing/types.ts';
 import { WeightedHistogram } from './weighted-histogram.ts';
 
-/** Bounds the number of series. At this limit, the series of the least recently called function are dropped. */
-const MAX_FUNCTIONS = 500;
+/** Bounds the number of series. */
+export const MAX_METRIC_FUNCTIONS = 500;
 const OUTCOMES = ['success', 'error', 'rejected'] as const;
 const PHASE_LABELS = {
   queueMs: 'queue',
@@ -49,12 +45,9 @@ export class InvocationMetrics {
     labelNames: ['tenant', 'function'],
     registers: [this.registry],
   });
-  readonly #functions = new LRUCache<string, FunctionSeries>({
-    max: MAX_FUNCTIONS,
-    dispose: ({ labels }) => {
-      this.#coldStarts.remove(labels);
-      for (const outcome of OUTCOMES) this.#latency.remove({ ...labels, outcome });
-    },
+  readonly #functions = new TenantLru<string, FunctionSeries>(MAX_METRIC_FUNCTIONS, ({ labels }) => {
+    this.#coldStarts.remove(labels);
+    for (const outcome of OUTCOMES) this.#latency.remove({ ...labels, outcome });
   });
 
   constructor() {
@@ -101,7 +94,7 @@ export class InvocationMetrics {
     let series = this.#functions.get(key);
     if (series === undefined) {
       series = { labels, cache: new CacheCounts(), timings: NO_TIMINGS, timeShared: 0 };
-      this.#functions.set(key, series);
+      this.#functions.set(tenant, key, series);
       // Start the series at zero. A verified deployment may have no cold start, but a rate query needs the series to
       // exist.
       this.#coldStarts.inc(labels, 0);

@@ -1,4 +1,6 @@
-/** Runs long work in slices, and limits the share of the event loop that each tenant's work takes. */
+/** Runs long work in slices, and limits the share of the event loop that each top-level tenant's work takes. */
+
+import { topTenantOf } from '../../../protocols/schema/tenant.ts';
 import { KeyedMutex } from './mutex.ts';
 import type { Clock } from './ports.ts';
 import type { Steps } from './steps.ts';
@@ -40,7 +42,8 @@ export class Pacer {
 
   /** Resolves in the tenant's next slice. The slice lasts until the caller's promise callbacks wait for an event. */
   turn(tenant: string | null): Promise<void> {
-    return new Promise((begin) => void this.#turns.take(tenant, () => this.#slice(tenant, begin)));
+    const top = tenant && topTenantOf(tenant);
+    return new Promise((begin) => void this.#turns.take(top, () => this.#slice(top, begin)));
   }
 
   async #slice(tenant: string | null, begin: () => void): Promise<void> {

@@ -1,8 +1,9 @@
 /**
- * Per-caller rate limits. Requests are counted by token, by address for anonymous callers, and by member for forwarded
- * requests. Trusted local users are exempt, because they could stop the node anyway.
+ * Per-caller rate limits. Requests are counted by token, by address for anonymous callers, and by member and tenant for
+ * forwarded requests. Trusted local users are exempt, because they could stop the node anyway.
  */
 import { LRUCache } from 'lru-cache';
+import { topTenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { networkOf } from '../../base/net/addresses.ts';
 import type { Client } from './client.ts';
@@ -66,10 +67,13 @@ export const publicCallCounter = ({ address }: Client): RateCounter => ({
 /** Returns null for a trusted local user. */
 export function callerCounter(
   client: Client,
-  { tokenId }: Principal,
+  { tokenId, tenant }: Principal,
   kind: 'call' | 'other',
 ): RateCounter | null {
-  if (client.member !== null) return anonymousCounter(client);
+  if (client.member !== null)
+    return tenant === null
+      ? anonymousCounter(client)
+      : { key: `tenant ${topTenantOf(tenant)} via ${client.member}`, factor: MEMBER_FACTOR };
   if (tokenId === null) return null;
   return kind === 'call'
     ? { key: `calls ${tokenId}`, factor: INVOCATION_FACTOR }

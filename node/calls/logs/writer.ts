@@ -5,6 +5,7 @@
  */
 import { Mutex } from '../../base/lib/mutex.ts';
 import { type Cancel, type Clock, certainMs, type Logger } from '../../base/lib/ports.ts';
+import { TenantPool } from '../../base/lib/tenant-shares.ts';
 import type { FunctionFiles } from './function-files.ts';
 import { lineOf, type Position, type Series } from './series.ts';
 
@@ -41,7 +42,7 @@ export class Writer {
   readonly #deps: WriterDependencies;
   readonly #mutex = new Mutex();
   readonly #dirty = new Set<FunctionFiles>();
-  #queuedBytes = 0;
+  #queued = new TenantPool(QUEUE_BYTES.node);
   #timer: Cancel | null = null;
   #failure: string | null = null;
   #isStopped = false;
@@ -59,14 +60,14 @@ export class Writer {
   append(files: FunctionFiles, series: Series, atMs: number, fields: readonly unknown[]): void {
     this.sequence = Math.max(this.sequence + 1, atMs * 1000);
     const at: Position = { sequence: this.sequence, atMs };
-    const limit = this.#queuedBytes < QUEUE_BYTES.node ? QUEUE_BYTES.series : QUEUE_BYTES.assured;
+    const limit = this.#queued.remaining(files.tenant) > 0 ? QUEUE_BYTES.series : QUEUE_BYTES.assured;
     const before = series.queuedBytes;
     if (before < limit) series.append(lineOf(at, fields));
     else {
       series.drop(at);
       this.dropped[this.#failure === null ? 'overload' : 'disk'] += 1;
     }
-    this.#queuedBytes += series.queuedBytes - before;
+    this.#queued.add(files.tenant, series.queuedBytes - before);
     this.touch(files);
   }
 
@@ -95,8 +96,9 @@ export class Writer {
         failure ??= problem;
       }
       await this.#trim(new Set(due.map(({ tenant }) => tenant)));
-      this.#queuedBytes = 0;
-      for (const { logs, stats } of this.#dirty) this.#queuedBytes += logs.queuedBytes + stats.queuedBytes;
+      this.#queued = new TenantPool(QUEUE_BYTES.node);
+      for (const { tenant, logs, stats } of this.#dirty)
+        this.#queued.add(tenant, logs.queuedBytes + stats.queuedBytes);
       if (due.length > 0) this.#report(failure);
     });
   }

@@ -3,7 +3,6 @@
  * can be summed across nodes. Pure.
  */
 
-import { LRUCache } from 'lru-cache';
 import type { NodeOverview } from '../../../protocols/schema/call-overview.ts';
 import type { LogSelection, NodeLog, StatsRange } from '../../../protocols/schema/function-activity.ts';
 import {
@@ -17,6 +16,7 @@ import {
 } from '../../../protocols/schema/function-activity.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { TenantLru } from '../../base/lib/tenant-shares.ts';
 import { type FunctionKey, keyOfFunction } from '../../cluster/state/task-versions.ts';
 import type { LogWriter } from '../host/types.ts';
 import { sumByInterval, sumCounts, sumGuarantees } from './call-counts.ts';
@@ -50,7 +50,7 @@ const retained = (intervals: readonly Interval[], nowMs: number): readonly Inter
   intervals.filter(({ atMs }) => atMs > nowMs - KEPT_INTERVALS * INTERVAL_MS);
 
 export class CallStats {
-  readonly #functions = new LRUCache<FunctionKey, History>({ max: MAX_FUNCTIONS });
+  readonly #functions = new TenantLru<FunctionKey, History>(MAX_FUNCTIONS);
 
   record(call: FinishedCall, nowMs: number): void {
     const history = this.#historyOf(call.task);
@@ -91,7 +91,8 @@ export class CallStats {
    */
   overview(within: string | null, nowMs: number): Pick<NodeOverview, 'intervals' | 'functions'> {
     const spanMs = RATE_INTERVALS * INTERVAL_MS + (nowMs % INTERVAL_MS);
-    const visible = [...this.#functions.values()]
+    const visible = this.#functions
+      .values()
       .filter(({ tenant }) => within === null || isWithin(tenant, within))
       .map(({ versions, ...history }) => ({
         ...history,
@@ -124,7 +125,7 @@ export class CallStats {
     let history = this.#functions.get(key);
     if (history === undefined) {
       history = { tenant: tenantOf(task), name: task.name, versions: new Map(), lastRejectedAtMs: null };
-      this.#functions.set(key, history);
+      this.#functions.set(history.tenant, key, history);
     }
     return history;
   }

@@ -8,18 +8,19 @@ import {
   MAX_REFUSAL_CAUSES,
   type RefusalCount,
 } from '../../../protocols/schema/function-activity.ts';
-import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { DEFAULT_TENANT, isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { printable } from '../../../protocols/schema/text.ts';
+import { TenantLru } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { TimeRange } from './types.ts';
 
-const MAX_VERSIONS = 256;
+export const MAX_VERSIONS = 256;
 
 export class RefusalLog {
   /** By task id and then by cause, one count for each interval. Strangers can vary some causes, so they are limited. */
-  readonly #versions = new LRUCache<string, LRUCache<string, RefusalCount[]>>({ max: MAX_VERSIONS });
+  readonly #versions = new TenantLru<string, LRUCache<string, RefusalCount[]>>(MAX_VERSIONS);
 
-  record(taskId: string, refusal: RefusalCount): void {
+  record(taskId: string, refusal: RefusalCount, tenant = DEFAULT_TENANT): void {
     const cause = printable(refusal.cause).slice(0, MAX_CAUSE_LENGTH).toWellFormed();
     const causes = this.#versions.get(taskId) ?? new LRUCache({ max: MAX_REFUSAL_CAUSES });
     const key = keyOf({ ...refusal, cause });
@@ -28,7 +29,7 @@ export class RefusalLog {
     const earlier = last && intervalOf(last) === intervalOf(refusal) ? counts.pop() : undefined;
     const count = refusal.count + (earlier?.count ?? 0);
     if (counts.push({ ...refusal, cause, count }) > KEPT_INTERVALS) counts.shift();
-    this.#versions.set(taskId, causes.set(key, counts));
+    this.#versions.set(tenant, taskId, causes.set(key, counts));
   }
 
   read(taskIds: readonly string[], nowMs: number, range: TimeRange = {}): readonly RefusalCount[] {
@@ -44,7 +45,7 @@ export class RefusalLog {
     nowMs: number,
     stateStore: Pick<StateStore, 'task'>,
   ): NonNullable<NodeOverview['refused']> {
-    return [...this.#versions.keys()].flatMap((id) => {
+    return this.#versions.keys().flatMap((id) => {
       const task = stateStore.task(id);
       if (task === undefined || (within !== null && !isWithin(tenantOf(task), within))) return [];
       const count = this.read([id], nowMs).reduce((sum, each) => sum + each.count, 0);

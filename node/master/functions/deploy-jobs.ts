@@ -5,6 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { isWithin, topTenantOf } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -12,7 +13,8 @@ import { incarnationOf } from '../../cluster/state/tenants.ts';
 import type { CommandRun, DeployProgress, OnProgress } from './deploy-types.ts';
 
 const RETAIN_MS = 600_000;
-const MAX_ACTIVE_PER_TENANT = 32;
+/** Sub-tenants count towards their top-level tenant, because a request can name any number of them. */
+export const MAX_ACTIVE_PER_TENANT = 32;
 
 interface Job<Result> {
   readonly tenant: string;
@@ -79,11 +81,12 @@ export class DeployJobs<Request extends { readonly tenant: string }, Result> {
     if (known?.digest === digest) return succeed(known);
     if (known !== undefined)
       return conflict('the Idempotency-Key belongs to a different deployment; use a new key');
+    const top = topTenantOf(tenant);
     const active = [...this.#jobs.values()].filter(
-      (job) => job.tenant === tenant && job.finishedAtMs === null,
+      (job) => isWithin(job.tenant, top) && job.finishedAtMs === null,
     );
     if (active.length >= MAX_ACTIVE_PER_TENANT) {
-      const message = `${tenant} already has ${MAX_ACTIVE_PER_TENANT} deployments in progress: try again later`;
+      const message = `${top} already has ${MAX_ACTIVE_PER_TENANT} deployments in progress: try again later`;
       return fail({ code: 'QUEUE_FULL', message, retryAfterSeconds: 5 });
     }
     const commandRuns: CommandRun[] = [];

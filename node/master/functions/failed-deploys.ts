@@ -9,6 +9,7 @@ import type { Answer, ApiFailure } from '../../../protocols/schema/outcome.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
+import { TenantLru } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { incarnationOf } from '../../cluster/state/tenants.ts';
 import { isTenant } from '../access/tenants.ts';
@@ -48,10 +49,17 @@ export interface FailedDeploysDependencies {
   readonly random: Pick<Random, 'id'>;
 }
 
+interface Entry {
+  readonly key: number;
+  /** Tells a tenant from a deleted one of the same name. */
+  readonly owner: number | undefined;
+  failure: FailedDeploy;
+}
+
 export class FailedDeploys {
   readonly #deps: FailedDeploysDependencies;
-  /** Newest first. `owner` tells a tenant from a deleted one of the same name. */
-  #entries: { readonly owner: number | undefined; failure: FailedDeploy }[] = [];
+  readonly #entries = new TenantLru<number, Entry>(FAILURE_LIMITS.total);
+  #added = 0;
 
   constructor(dependencies: FailedDeploysDependencies) {
     this.#deps = dependencies;
@@ -59,8 +67,12 @@ export class FailedDeploys {
 
   /** Newest first. */
   list(): readonly FailedDeploy[] {
-    this.#entries = this.#entries.filter(({ owner, failure }) => owner === this.#ownerOf(failure.tenant));
-    return this.#entries.map(({ failure }) => failure);
+    for (const { key, owner, failure } of this.#entries.values())
+      if (owner !== this.#ownerOf(failure.tenant)) this.#entries.delete(key);
+    return this.#entries
+      .values()
+      .map(({ failure }) => failure)
+      .reverse();
   }
 
   add(attempt: Attempt, { message }: Pick<ApiFailure, 'message'>): void {
@@ -75,14 +87,17 @@ export class FailedDeploys {
       summary: shorten(message.split('\n', 1).join(''), FAILURE_LIMITS.summaryCharacters),
       output: shorten(message, FAILURE_LIMITS.outputCharacters),
     };
-    let own = 0;
-    this.#entries = [{ owner: this.#ownerOf(tenant), failure }, ...this.#entries]
-      .filter((each) => each.failure.tenant !== tenant || ++own <= FAILURE_LIMITS.perTenant)
-      .slice(0, FAILURE_LIMITS.total);
+    const displaced = this.#entries
+      .values()
+      .filter((each) => each.failure.tenant === tenant)
+      .at(-FAILURE_LIMITS.perTenant);
+    if (displaced !== undefined) this.#entries.delete(displaced.key);
+    const key = this.#added++;
+    this.#entries.set(tenant, key, { key, owner: this.#ownerOf(tenant), failure });
   }
 
   supersede(tenant: string, name: string): void {
-    for (const entry of this.#entries)
+    for (const entry of this.#entries.values())
       if (entry.failure.tenant === tenant && entry.failure.functionName === name)
         entry.failure = { ...entry.failure, superseded: true };
   }

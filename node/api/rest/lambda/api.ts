@@ -65,7 +65,7 @@ export async function identifyLambdaCaller(
     headers: raw.headers,
     rawHeaders: raw.rawHeaders,
   };
-  const readBody = (): Promise<Buffer> => context.bodies.read(reply, signedBody);
+  const readBody = (signer: Principal): Promise<Buffer> => context.bodies.read(reply, signer, signedBody);
   const signed = { head, client: context.clientOf(request), pace: unaccounted(context.clock), readBody };
   const service = request.url === STS_PATH ? 'sts' : 'lambda';
   const principal = await identifySigner(signed, context, mayWait, service);
@@ -91,8 +91,8 @@ export function lambdaRoutes(app: App, context: RouteContext): void {
         url,
         config: { local: true, repeatable: true, scope: 'submit', signedBody: EVENT_LIMIT },
         schema: { hide: true, querystring: queryWith('Qualifier') },
-        handler: async ({ params, query, headers }, reply) => {
-          const body = await context.bodies.read(reply);
+        handler: async ({ params, query, headers, principal }, reply) => {
+          const body = await context.bodies.read(reply, principal);
           const parsing = parseInvoke(params.name, query.Qualifier?.toString(), headers, body);
           return submitEvent(context, await inTurns(parsing, unaccounted(context.clock)), reply);
         },

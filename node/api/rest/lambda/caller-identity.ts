@@ -18,7 +18,9 @@ export function callerIdentityRoute(app: App, { bodies }: RouteContext): void {
     config: { local: true, scope: 'read', signedBody },
     schema: { hide: true },
     handler: async ({ principal }, reply) => {
-      const action = new URLSearchParams((await bodies.read(reply, signedBody)).toString()).get('Action');
+      const action = new URLSearchParams(
+        (await bodies.read(reply, reply.request.principal, signedBody)).toString(),
+      ).get('Action');
       if (action !== 'GetCallerIdentity')
         throw new LambdaError(
           'BAD_REQUEST',

@@ -1,11 +1,14 @@
-/** Reads request bodies unparsed, within a memory budget that all requests share. */
+/** Reads request bodies unparsed, within a memory budget that tenants share. */
 
 import type { ServerResponse } from 'node:http';
 import { MAX_EVENT_BYTES } from '../../../../protocols/schema/invocation.ts';
+import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
 import { readWhole } from '../../../base/lib/read-whole.ts';
+import { TenantPool } from '../../../base/lib/tenant-shares.ts';
 import { ApiError, eventTooLarge, failureToError } from '../../../calls/http/errors.ts';
+import type { Principal } from '../../../calls/http/principal.ts';
 
-const BUDGET_BYTES = 256 * 1024 ** 2;
+export const BUDGET_BYTES = 256 * 1024 ** 2;
 /** Bodies up to this size are accepted even when large bodies have used up the memory budget. */
 const SMALL_BYTES = 64 * 1024;
 
@@ -17,19 +20,23 @@ export const EVENT_LIMIT: BodyLimit = { maxBytes: MAX_EVENT_BYTES, tooLarge: eve
 
 export class RawBodies {
   readonly #bodies = new WeakMap<ServerResponse, Promise<Buffer>>();
-  #usedBytes = 0;
+  readonly #pool = new TenantPool(BUDGET_BYTES);
 
   /**
    * Reads the request's body. Repeated calls return the same body, which counts against the memory budget until the
    * response ends.
    */
-  read({ raw }: { readonly raw: ServerResponse }, limit = EVENT_LIMIT): Promise<Buffer> {
-    const body = this.#bodies.get(raw) ?? this.#collect(raw, limit);
+  read(
+    { raw }: { readonly raw: ServerResponse },
+    caller: Pick<Principal, 'tenant'> | null,
+    limit = EVENT_LIMIT,
+  ): Promise<Buffer> {
+    const body = this.#bodies.get(raw) ?? this.#collect(raw, caller?.tenant ?? DEFAULT_TENANT, limit);
     this.#bodies.set(raw, body);
     return body;
   }
 
-  #collect(response: ServerResponse, { maxBytes, tooLarge }: BodyLimit): Promise<Buffer> {
+  #collect(response: ServerResponse, tenant: string, { maxBytes, tooLarge }: BodyLimit): Promise<Buffer> {
     const request = response.req;
     return new Promise((resolve, reject) => {
       const chunks: Buffer[] = [];
@@ -41,16 +48,16 @@ export class RawBodies {
       const onData = (chunk: Buffer): void => {
         chunks.push(chunk);
         size += chunk.length;
-        this.#usedBytes += chunk.length;
+        this.#pool.add(tenant, chunk.length);
         if (size > maxBytes) stop(tooLarge());
-        else if (size > SMALL_BYTES && this.#usedBytes > BUDGET_BYTES) {
-          const message = `requests in progress exceed this node's buffer of ${BUDGET_BYTES} bytes; try again`;
+        else if (size > SMALL_BYTES && this.#pool.remaining(tenant) < 0) {
+          const message = `the tenant's requests in progress exceed its share of this node's buffer of ${BUDGET_BYTES} bytes; try again`;
           stop(failureToError({ code: 'QUEUE_FULL', message }));
         }
       };
       const onEnd = (): void => resolve(readWhole(chunks.splice(0)));
       const onClose = (): void => {
-        this.#usedBytes -= size;
+        this.#pool.add(tenant, -size);
         if (!request.readableEnded) stop(new ApiError('BAD_REQUEST', 'the body ended early; send it again'));
       };
       if (response.destroyed) return onClose();

@@ -116,7 +116,7 @@ export class LambdaEntry implements Entry {
     const key = retryKeyOf(head, principal);
     if (key === null || this.#claimed !== null) return task;
     const waiter = isStreamed ? null : { ...holderOf(task), address: client.address };
-    const earlier = await this.#control.retries.claim({ key, waiter });
+    const earlier = await this.#control.retries.claim({ key, tenant: holderOf(task).tenant, waiter });
     if (earlier === null) this.#claimed = key;
     else this.#send(earlier);
     return earlier === null ? task : null;

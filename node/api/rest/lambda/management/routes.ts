@@ -56,7 +56,7 @@ export function managementRoutes(app: App, context: RouteContext): void {
       },
       // Forward in `preValidation`, because it runs before the audit hook, which only the master can run.
       preValidation: async (request, reply) => {
-        const bytes = await context.bodies.read(reply, signedBody);
+        const bytes = await context.bodies.read(reply, request.principal, signedBody);
         if (await isAnsweredElsewhere(context, reply, bytes)) return reply;
         request.body = await request.paced(parseBody(bytes));
       },

@@ -100,3 +100,13 @@ test("a tenant's requests begin in separate turns, and pay for their promise cal
   assert.match(events.join(''), /^\|*a\|+b\|*$/);
   assert.deepEqual(pauses, [2 / SHARE - 2]);
 });
+
+test('sub-tenants use the share of their top-level tenant', async () => {
+  const pausesOf = async (...tenants: string[]) => {
+    const { pacer, work, pauses } = setUp(10);
+    for (const tenant of tenants) await pacer.run(tenant, work('a', 10));
+    return pauses.length;
+  };
+  assert.equal(await pausesOf('t', 'u', 'v'), 0);
+  assert.notEqual(await pausesOf('t', 't.u', 't.v'), 0);
+});

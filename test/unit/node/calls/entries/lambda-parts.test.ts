@@ -8,7 +8,7 @@ import { finish } from '../../../../../node/base/lib/steps.ts';
 import { parseInvoke } from '../../../../../node/calls/entries/lambda/invoke-request.ts';
 import { presentResult } from '../../../../../node/calls/entries/lambda/invoke-result.ts';
 import { CollectedStream, EventStream } from '../../../../../node/calls/entries/lambda/response-streams.ts';
-import { RetryGuard } from '../../../../../node/calls/entries/lambda/retry-guard.ts';
+import { MAX_REMEMBERED, RetryGuard } from '../../../../../node/calls/entries/lambda/retry-guard.ts';
 import { ApiError } from '../../../../../node/calls/http/errors.ts';
 import { MAX_VALUE_BYTES } from '../../../../../protocols/schema/function.ts';
 import { LOG_TAIL_BYTES } from '../../../../../protocols/schema/invocation.ts';
@@ -75,7 +75,7 @@ test('request bodies have a size limit and count against a memory budget until t
   const start = (headers = {}, destroyed = false) => {
     const request = Object.assign(new IncomingMessage(new Socket()), { headers });
     const response = Object.assign(new ServerResponse(request), { destroyed });
-    const outcome = bodies.read({ raw: response }, limit).then(
+    const outcome = bodies.read({ raw: response }, null, limit).then(
       ({ length }) => length,
       ({ code }) => code,
     );
@@ -136,21 +136,21 @@ const RESPONSE = { headers: {}, payload: Buffer.from('1') };
 test('an SDK retry does not repeat a finished call, even if the first client had disconnected', async () => {
   const guard = new RetryGuard({ take: () => () => {} });
   for (const type of ['abandoned', 'delivered'] as const) {
-    assert.equal(await guard.claim({ key: type, waiter }), null);
+    assert.equal(await guard.claim({ key: type, tenant: 'default', waiter }), null);
     guard.settle(type, { type, response: RESPONSE });
-    await assert.rejects(guard.claim({ key: type, waiter }), { code: 'CONFLICT' });
+    await assert.rejects(guard.claim({ key: type, tenant: 'default', waiter }), { code: 'CONFLICT' });
   }
 });
 
 test('of the retries that wait for a call that never starts, one starts it and the other gets its response', async () => {
   let held = 0;
   const guard = new RetryGuard({ take: () => (++held > 0 ? () => void held-- : null) });
-  const claim = () => guard.claim({ key: 'k', waiter });
+  const claim = () => guard.claim({ key: 'k', tenant: 'default', waiter });
   await claim();
   const second = claim();
   const third = claim();
   assert.equal(held, 2);
-  await assert.rejects(guard.claim({ key: 'k', waiter: null }), { code: 'CONFLICT' });
+  await assert.rejects(guard.claim({ key: 'k', tenant: 'default', waiter: null }), { code: 'CONFLICT' });
   guard.settle('k', { type: 'not-started' });
   assert.equal(await second, null);
   guard.settle('k', { type: 'abandoned', response: RESPONSE });
@@ -159,8 +159,20 @@ test('of the retries that wait for a call that never starts, one starts it and t
 
 test('a retry is refused if the response of the call that it waited for is lost', async () => {
   const guard = new RetryGuard({ take: () => () => {} });
-  await guard.claim({ key: 'k', waiter });
-  const retry = guard.claim({ key: 'k', waiter });
+  await guard.claim({ key: 'k', tenant: 'default', waiter });
+  const retry = guard.claim({ key: 'k', tenant: 'default', waiter });
   guard.settle('k', { type: 'abandoned', response: null });
   await assert.rejects(retry, { code: 'CONFLICT' });
+});
+
+test("a tenant's calls do not make the guard forget the call of another", async () => {
+  const guard = new RetryGuard({ take: () => null });
+  const call = async (tenant: string) => {
+    await guard.claim({ key: tenant, tenant, waiter: null });
+    guard.settle(tenant, { type: 'abandoned', response: null });
+  };
+  await call('b');
+  for (let at = 0; at < MAX_REMEMBERED; at++) await call(`a.s${at}`);
+  await assert.rejects(call('b'), { code: 'CONFLICT' });
+  await call('a.s0');
 });

@@ -12,7 +12,8 @@ async function afterClaims(reply: () => Promise<InvokeResult | null>) {
   const clock = new FakeClock();
   const sent: ServiceMessage[] = [];
   const retries = remoteRetries(answeredChannel(reply, sent), clock);
-  const claim = (key: string) => void retries.claim({ key, waiter: null }).catch(() => undefined);
+  const claim = (key: string) =>
+    void retries.claim({ key, tenant: 'default', waiter: null }).catch(() => undefined);
   for (let count = 0; count < 2 * COALESCING.attempts; count++) claim(`${count}`);
   await clock.pass(COALESCING.delayMs);
   return { clock, sent, retries, claim };
@@ -51,7 +52,7 @@ test('the daemon gets a response only after a notice of a retry, and a late noti
   );
   const attempt = async (isRetried: boolean) => {
     // The notice can arrive together with the reply to the claim.
-    const claimed = retries.claim({ key: 'k', waiter: null });
+    const claimed = retries.claim({ key: 'k', tenant: 'default', waiter: null });
     if (isRetried) retries.noteRetry('k');
     await claimed;
     retries.settle('k', { type: 'abandoned', response: A_RESPONSE });
@@ -74,7 +75,8 @@ test('claims share a message only while many attempts are in progress, and none 
   const retries = remoteRetries(channel, clock);
   const { attempts, delayMs } = COALESCING;
   const started: string[] = [];
-  const claim = (key: string) => retries.claim({ key, waiter: null }).then(() => started.push(key));
+  const claim = (key: string) =>
+    retries.claim({ key, tenant: 'default', waiter: null }).then(() => started.push(key));
   const deliver = (key: string) => retries.settle(key, { type: 'delivered', response: null });
   const counts = () => [asked.length, started.length, sent.length];
   for (let count = 1; count < attempts; count++) await claim(`${count}`);
@@ -90,5 +92,5 @@ test('claims share a message only while many attempts are in progress, and none 
   }
   started.forEach(deliver);
   void claim('alone');
-  assert.deepEqual(asked.at(-1), { key: 'alone', waiter: null });
+  assert.deepEqual(asked.at(-1), { key: 'alone', tenant: 'default', waiter: null });
 });

@@ -117,7 +117,7 @@ test("each claim of a gateway is settled once, at the latest when the gateway's 
     settle: (key: string, { type }: { type: string }) => ends.push(`${key} ${type}`),
   };
   const { service, ask } = setUp({ control: { retries } });
-  const claim = (key: string) => ask('claim', { key, waiter: null });
+  const claim = (key: string) => ask('claim', { key, tenant: 'default', waiter: null });
   assert.deepEqual(
     [await claim('done'), await claim('running'), await claim('retry')],
     [null, null, A_RESPONSE],
@@ -132,7 +132,7 @@ test("each claim of a gateway is settled once, at the latest when the gateway's 
 
 test('a gateway is told when a retry waits for its attempt, and the retry gets the response', async () => {
   const { service, ask, replies } = setUp({});
-  const attempt = { key: 'k', waiter: { tenant: 't', subject: 's', address: '' } };
+  const attempt = { key: 'k', tenant: 'default', waiter: { tenant: 't', subject: 's', address: '' } };
   assert.deepEqual([await ask('claim', attempt), replies], [null, []]);
   service.receive({ type: 'query', query: { type: 'claim', id: 9, query: attempt } });
   assert.deepEqual(replies.splice(0), [{ type: 'retried', key: 'k' }]);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { countCall, emptyInterval, statsRangeOf } from '../../../../../node/calls/routing/call-interval.ts';
 import { combineOverviews } from '../../../../../node/calls/routing/call-overview.ts';
-import { CallStats, summarize } from '../../../../../node/calls/routing/call-stats.ts';
+import { CallStats, MAX_FUNCTIONS, summarize } from '../../../../../node/calls/routing/call-stats.ts';
 import type { FinishedCall } from '../../../../../node/calls/routing/types.ts';
 import { keyOfFunction } from '../../../../../node/cluster/state/task-versions.ts';
 import {
@@ -152,4 +152,14 @@ test('a node retains the recent calls of a thousand functions', () => {
   for (let other = 0; other < 1000; other++)
     stats.record(served({}, 1, { ...f, name: other ? `f${other}` : 'f' }), 0);
   assert.equal(stats.read(KEY, 0).intervals[0]?.calls, 1);
+});
+
+test("a tenant's many functions do not displace the statistics of another", () => {
+  const stats = new CallStats();
+  stats.record(served(), STEP);
+  for (let at = 0; at < MAX_FUNCTIONS; at++) stats.record(served({}, 1, { ...f, tenant: `a.s${at}` }), STEP);
+  assert.deepEqual(
+    ['default', 'a'].map((tenant) => stats.overview(tenant, STEP).functions.length),
+    [1, MAX_FUNCTIONS - 1],
+  );
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { RefusalLog } from '../../../../../node/calls/routing/refusal-log.ts';
+import { MAX_VERSIONS, RefusalLog } from '../../../../../node/calls/routing/refusal-log.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 
 const refusal = (cause: string, count: number, lastAtMs: number) => ({ status: 401, cause, count, lastAtMs });
@@ -43,4 +43,12 @@ test('the overview counts recent refusals of the versions that exist within a te
   assert.deepEqual(log.overview('red', 0, state), [{ tenant: 'red.web', name: 'shop', count: 4 }]);
   assert.equal(log.overview(null, 0, state).length, 2);
   assert.deepEqual(log.overview(null, 930_000, state), []);
+});
+
+test("a tenant's many versions do not displace the refusals of another", () => {
+  const log = new RefusalLog();
+  const refused = { status: 403, cause: 'c', count: 1, lastAtMs: 1 };
+  log.record('quiet', refused, 'b');
+  for (let at = 0; at < MAX_VERSIONS; at++) log.record(`t${at}`, refused, `a.s${at}`);
+  assert.deepEqual([log.read(['quiet'], 1), log.read(['t0'], 1)], [[refused], []]);
 });

@@ -73,3 +73,13 @@ test("a tenant inherits no failures from a deleted namesake, and does not supers
     ],
   );
 });
+
+test("the failures of many sub-tenants do not displace another tenant's", () => {
+  const { create, failures, add } = records();
+  add('t0');
+  for (const name of TENANTS) {
+    create(`t1.${name}`, 1);
+    for (let count = 0; count < 20; count++) add(`t1.${name}`);
+  }
+  assert.equal(failures.list()[FAILURE_LIMITS.total - 1]?.tenant, 't0');
+});
