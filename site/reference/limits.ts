@@ -1,8 +1,12 @@
 /** Lists the sizes and counts that fsched enforces. Every value is imported from the code that enforces it. */
 import { YAML_LIMITS } from '../../cli/projects/reading/yaml.ts';
+import { MAX_METRIC_FUNCTIONS } from '../../node/api/rest/invocation-metrics.ts';
+import { BUDGET_BYTES } from '../../node/api/rest/lambda/raw-body.ts';
+import { RETAINED_EVENTS } from '../../node/api/service/events/event-log.ts';
 import { plural, formatBytes as size } from '../../node/base/lib/format.ts';
 import { NARROW_RUN_UIDS, type UidRange, WIDE_RUN_UIDS } from '../../node/base/os/uid-range.ts';
 import { MAX_RESULT_BYTES } from '../../node/calls/entries/authorizers/decision.ts';
+import { MAX_REMEMBERED } from '../../node/calls/entries/lambda/retry-guard.ts';
 import { MAX_HEADER_BYTES } from '../../node/calls/entries/urls/response.ts';
 import { MAX_LOG_BYTES, RETAINED_BYTES } from '../../node/calls/host/call-log.ts';
 import { restDefaults } from '../../node/calls/http/options.ts';
@@ -10,18 +14,21 @@ import { INVOCATION_FACTOR, WINDOW_MS } from '../../node/calls/http/rate-limits.
 import { QUEUE_BYTES } from '../../node/calls/logs/writer.ts';
 import { MAX_QUEUED_BYTES, MAX_QUEUED_CALLS } from '../../node/calls/queue/call-queue.ts';
 import { MAX_FUNCTIONS } from '../../node/calls/routing/call-stats.ts';
+import { MAX_VERSIONS } from '../../node/calls/routing/refusal-log.ts';
 import { QUEUE_TIMEOUT_MS } from '../../node/calls/routing/route.ts';
+import { KEPT_AUDIT_ENTRIES } from '../../node/cluster/state/audit-trail.ts';
 import { BUNDLE_LIMITS } from '../../node/code/bundle/member.ts';
 import { MAX_IMAGE_BYTES } from '../../node/code/images/root-cache.ts';
 import { MAX_ENTRIES } from '../../node/code/images/tree.ts';
 import { FIXED_DEFAULTS as NODE } from '../../node/daemon/config/config.ts';
+import { CLUSTER_LIMITS } from '../../node/master/access/cluster-limits.ts';
 import { MAX_TENANTS } from '../../node/master/access/tenant-service.ts';
 import { MAX_LIVE_TOKENS } from '../../node/master/access/token-service.ts';
 import { KEEP_FINISHED_MS, TENANT_ARRAYS, TENANT_MIB } from '../../node/master/arrays/limits.ts';
+import { MAX_UPLOADS } from '../../node/master/files/file-service.ts';
+import { MAX_ACTIVE_PER_TENANT } from '../../node/master/functions/deploy-jobs.ts';
+import { FAILURE_LIMITS } from '../../node/master/functions/failed-deploys.ts';
 import { MAX_RECORD_BYTES } from '../../node/master/runs/event-store.ts';
-import { MAX_TRIGGERS } from '../../node/master/triggers/queue/service.ts';
-import { MAX_SCHEDULES } from '../../node/master/triggers/schedule-service.ts';
-import { MAX_WEBHOOKS } from '../../node/master/triggers/webhook-service.ts';
 import { LIMITS as TASK_ARCHIVE } from '../../node/worker/archive.ts';
 import { MAX_PARAMETERS_VARIABLE_BYTES } from '../../node/worker/workspace/variables.ts';
 import { MAX_ALIASES_PER_FUNCTION } from '../../protocols/schema/alias.ts';
@@ -34,7 +41,6 @@ import {
 } from '../../protocols/schema/array.ts';
 import { MAX_HOPS, MAX_RUN_EVENT_BYTES } from '../../protocols/schema/async-event.ts';
 import { MAX_DOMAINS_PER_TENANT } from '../../protocols/schema/domain.ts';
-import { MAX_EVENT_SOURCES } from '../../protocols/schema/event-source.ts';
 import {
   MAX_MEMBERS,
   MAX_OUTPUT_BYTES,
@@ -52,6 +58,7 @@ import {
   MAX_PROJECT_SCHEDULES,
   MAX_PROJECTS_PER_TENANT,
 } from '../../protocols/schema/project.ts';
+import { MAX_LOGINS_PER_TENANT } from '../../protocols/schema/registry-login.ts';
 import {
   MAX_ROUTE_SET_BYTES,
   MAX_ROUTE_SETS_PER_TENANT,
@@ -75,130 +82,209 @@ const users = ({ first, last }: UidRange): string => count(last - first + 1);
 /** The types of TypeBox omit the bounds of a schema. */
 const boundOf = (schema: object, name: 'maximum' | 'maxLength'): number => Reflect.get(schema, name);
 
-type Row = readonly [item: string, limit: string, ...nodeOptions: string[]];
+/** How tenants share a limit. `share`, `pool`, `history` and `turns` are in node/base/lib/tenant-shares.ts. */
+const SHARING = {
+  /** The limit is on one object, request or caller, so tenants do not compete for it. */
+  object: '',
+  tenant: 'Each its own',
+  admin: 'Only admins add',
+  share: 'Share',
+  pool: 'Share, with reserve',
+  history: 'Largest loses',
+  turns: 'Turns',
+  weight: 'By weight',
+  none: 'Not divided',
+};
+
+type Row = readonly [item: string, sharing: keyof typeof SHARING, limit: string, ...nodeOptions: string[]];
 
 const LIMITS: Readonly<Record<string, readonly Row[]>> = {
   Calls: [
-    ['Event of a direct call', size(MAX_EVENT_BYTES)],
-    ['Return value', size(MAX_VALUE_BYTES)],
-    ['Headers and cookies that a handler returns to a URL', size(MAX_HEADER_BYTES)],
-    ['Response of an authorizer', size(MAX_RESULT_BYTES)],
+    ['Event of a direct call', 'object', size(MAX_EVENT_BYTES)],
+    ['Return value', 'object', size(MAX_VALUE_BYTES)],
+    ['Headers and cookies that a handler returns to a URL', 'object', size(MAX_HEADER_BYTES)],
+    ['Response of an authorizer', 'object', size(MAX_RESULT_BYTES)],
     [
       'Queue of a function version, per node',
+      'object',
       `${count(MAX_QUEUED_CALLS)} calls or ${size(MAX_QUEUED_BYTES)}. A call waits up to ${seconds(QUEUE_TIMEOUT_MS)}`,
     ],
     [
       'Log of a direct call',
+      'object',
       `The first ${size(RETAINED_BYTES)} are retained. The call fails above ${size(MAX_LOG_BYTES)}`,
     ],
     [
       'Log of a worker, per second',
+      'object',
       `${size(RETAINED_BYTES)} are retained. The worker is restarted above ${size(MAX_LOG_BYTES)}`,
     ],
-    ['Log tail in a response', size(LOG_TAIL_BYTES)],
+    ['Log tail in a response', 'object', size(LOG_TAIL_BYTES)],
     [
       'Log entries that wait for the disk',
+      'pool',
       `${size(QUEUE_BYTES.series)} per function, and ${size(QUEUE_BYTES.node)} per node`,
     ],
     [
       'Functions with recent statistics, per node',
-      `The ${count(MAX_FUNCTIONS)} called last. \`stats --since\` reads all from disk`,
+      'history',
+      `${count(MAX_FUNCTIONS)}. \`stats --since\` reads all from disk`,
     ],
     [
       'Requests per caller and node',
+      'object',
       `${NODE.rateLimit} a second, averaged over ${seconds(WINDOW_MS)}, or ${INVOCATION_FACTOR} times that for direct calls. Trusted local users are exempt`,
       '--rate-limit',
     ],
+    ['Functions with metrics, per node', 'history', count(MAX_METRIC_FUNCTIONS)],
+    ['Versions with counts of refusals, per node', 'history', count(MAX_VERSIONS)],
+    ['Lambda calls whose retries a node recognizes', 'history', count(MAX_REMEMBERED)],
+    ['Buffered Lambda events and management requests, per node', 'pool', size(BUDGET_BYTES)],
+    ['Stored logs, per node', 'tenant', size(NODE.keepLogsBytes), '--keep-logs-bytes'],
   ],
   'Runs and arrays': [
-    ['Event of a durable run or asynchronous event, for a handler', size(MAX_RUN_EVENT_BYTES)],
-    ["Event of a plain program, an array's item or a RabbitMQ trigger's run", size(MAX_PARAMETERS_BYTES)],
-    ['Event of a schedule', size(MAX_SCHEDULED_PARAMETERS_BYTES)],
-    ['Event that is also passed in `FSCHED_PARAMETERS`', size(MAX_PARAMETERS_VARIABLE_BYTES)],
+    ['Event of a durable run or asynchronous event, for a handler', 'object', size(MAX_RUN_EVENT_BYTES)],
+    [
+      "Event of a plain program, an array's item or a RabbitMQ trigger's run",
+      'object',
+      size(MAX_PARAMETERS_BYTES),
+    ],
+    ['Event of a schedule', 'object', size(MAX_SCHEDULED_PARAMETERS_BYTES)],
+    ['Event that is also passed in `FSCHED_PARAMETERS`', 'object', size(MAX_PARAMETERS_VARIABLE_BYTES)],
     [
       'Record for a destination',
+      'object',
       `${size(MAX_RECORD_BYTES)} for a handler, and ${size(MAX_PARAMETERS_BYTES)} for a plain program`,
     ],
-    ['Chain of destinations', count(MAX_HOPS)],
+    ['Chain of destinations', 'object', count(MAX_HOPS)],
     [
       'Execution time',
+      'object',
       `${seconds(NODE.timeLimitMs)} by default. A function can set up to ${days(MAX_TIME_LIMIT_MS)}, and a single run up to ${days(boundOf(TimeLimitField, 'maximum') * 1000)}`,
       '--time-limit-ms',
     ],
     [
       'Stored output of a run, per stream',
+      'object',
       `${size(NODE.outputLimitBytes)} by default, and at most ${size(MAX_OUTPUT_BYTES)}`,
       '--output-limit-bytes',
     ],
-    ['Files of a run', `${count(MAX_RUN_FILES)} named inputs and ${count(MAX_RUN_FILES)} outputs`],
+    ['Files of a run', 'object', `${count(MAX_RUN_FILES)} named inputs and ${count(MAX_RUN_FILES)} outputs`],
     [
       '[Disk use](../secure/sandbox.md#disk-quota) of a run',
+      'object',
       `${size(NODE.diskLimit)} and ${count(NODE.fileLimit)} files`,
       '--disk-limit',
       '--file-limit',
     ],
-    ['Processes and threads of a run', count(NODE.processLimit), '--process-limit'],
-    ['Open files per process', count(NODE.openFileLimit), '--open-file-limit'],
-    ['Queued runs', count(NODE.queueLimit), '--queue-limit'],
+    ['Processes and threads of a run', 'object', count(NODE.processLimit), '--process-limit'],
+    ['Open files per process', 'object', count(NODE.openFileLimit), '--open-file-limit'],
+    ['Queued runs', 'share', count(NODE.queueLimit), '--queue-limit'],
     [
       'Array',
+      'object',
       `${count(MAX_ARRAY_ITEMS)} items, ${size(MAX_ARRAY_BYTES)} of parameters and ${MAX_ARRAY_RETRIES} retries`,
     ],
-    ['Array items in one request', `${count(MAX_CHUNK_ITEMS)} items and ${size(MAX_CHUNK_BYTES)}`],
+    ['Array items in one request', 'object', `${count(MAX_CHUNK_ITEMS)} items and ${size(MAX_CHUNK_BYTES)}`],
     [
       'Arrays of a tenant',
+      'tenant',
       `${count(TENANT_ARRAYS)} arrays and ${TENANT_MIB} MiB. A finished array is retained for ${days(KEEP_FINISHED_MS)}`,
     ],
   ],
   'Code and configuration': [
     [
       'Input file, output file, packed environment, image archive or image layer',
+      'object',
       size(NODE.maxFileBytes),
       '--max-file-bytes',
     ],
     [
       'Unpacked bundle or environment',
+      'object',
       `${size(BUNDLE_LIMITS.maxBytes)}, ${count(BUNDLE_LIMITS.maxMembers)} files and directories, and ${BUNDLE_LIMITS.maxDepth} levels`,
     ],
-    ['Unpacked image', `${size(MAX_IMAGE_BYTES)}, ${count(MAX_ENTRIES)} files and ${MAX_LAYERS} layers`],
-    ['Task upload', size(NODE.maxUploadBytes), '--max-upload-bytes'],
+    [
+      'Unpacked image',
+      'object',
+      `${size(MAX_IMAGE_BYTES)}, ${count(MAX_ENTRIES)} files and ${MAX_LAYERS} layers`,
+    ],
+    ['Task upload', 'object', size(NODE.maxUploadBytes), '--max-upload-bytes'],
     [
       'Unpacked archive of a task upload',
+      'object',
       `${size(TASK_ARCHIVE.maxBytes)}, ${count(TASK_ARCHIVE.maxMembers)} entries and ${TASK_ARCHIVE.maxDepth} levels`,
     ],
-    ['Other JSON request, such as a project without its code', size(restDefaults.maxBodyBytes)],
+    ['Other JSON request, such as a project without its code', 'object', size(restDefaults.maxBodyBytes)],
     [
       'Project file',
+      'object',
       `${size(YAML_LIMITS.bytes)}. After expanding aliases, ${YAML_LIMITS.depth} levels and ${count(YAML_LIMITS.values)} values`,
     ],
-    ['Project', `${MAX_PROJECT_FUNCTIONS} functions and ${MAX_PROJECT_SCHEDULES} schedules`],
-    ['Route set', `${MAX_ROUTES} routes and ${size(MAX_ROUTE_SET_BYTES)}`],
+    ['Project', 'object', `${MAX_PROJECT_FUNCTIONS} functions and ${MAX_PROJECT_SCHEDULES} schedules`],
+    ['Route set', 'object', `${MAX_ROUTES} routes and ${size(MAX_ROUTE_SET_BYTES)}`],
     [
       'Environment variables',
+      'object',
       `${count(boundOf(Variable.properties.value, 'maxLength'))} characters each, and ${size(MAX_VARIABLES_BYTES)} in total`,
     ],
-    ['Secret variables', `${MAX_SECRET_VARIABLES}, with the same size limits as environment variables`],
-    ['Secrets', `${MAX_SECRETS}, of ${size(MAX_SECRET_BYTES)} each and ${size(MAX_SECRETS_BYTES)} in total`],
-    ['Aliases of a function', count(MAX_ALIASES_PER_FUNCTION)],
-    ['Highest `--max-instances`', count(MAX_INSTANCES)],
-    ['Workers of a function', `${MAX_PROCESS_TYPES} process types, with ${MAX_WORKERS} workers each`],
+    [
+      'Secret variables',
+      'object',
+      `${MAX_SECRET_VARIABLES}, with the same size limits as environment variables`,
+    ],
+    [
+      'Secrets',
+      'object',
+      `${MAX_SECRETS}, of ${size(MAX_SECRET_BYTES)} each and ${size(MAX_SECRETS_BYTES)} in total`,
+    ],
+    ['Aliases of a function', 'object', count(MAX_ALIASES_PER_FUNCTION)],
+    ['Highest `--max-instances`', 'object', count(MAX_INSTANCES)],
+    [
+      'Workers of a function',
+      'object',
+      `${MAX_PROCESS_TYPES} process types, with ${MAX_WORKERS} workers each`,
+    ],
+    [
+      'Deploys in progress',
+      'tenant',
+      `${MAX_ACTIVE_PER_TENANT} functions and as many projects, including those of sub-tenants`,
+    ],
+    [
+      'Failed deploys retained',
+      'history',
+      `${FAILURE_LIMITS.total}, and ${FAILURE_LIMITS.perTenant} per tenant`,
+    ],
+    ['Unpacking, per node', 'turns', 'One archive of each kind and size class at a time'],
+    [
+      'Cache of unpacked code, per node',
+      'none',
+      'The least recently used is evicted, unless it is in use',
+      '--bundle-cache-bytes',
+    ],
+    ['Uploaded files', 'tenant', count(MAX_UPLOADS)],
+    ['Registry logins', 'tenant', count(MAX_LOGINS_PER_TENANT)],
   ],
   Cluster: [
-    ['Members', count(MAX_MEMBERS)],
+    ['Members', 'admin', count(MAX_MEMBERS)],
     [
       'Runs and resident processes of all root nodes on a machine',
+      'weight',
       `${users(WIDE_RUN_UIDS)}, with one [user id](../secure/sandbox.md#users) each, or ${users(NARROW_RUN_UIDS)} if that range is unavailable`,
       '--run-uids',
     ],
-    ['Tenants', count(MAX_TENANTS)],
-    ['Valid tokens', count(MAX_LIVE_TOKENS)],
-    ['Schedules', count(MAX_SCHEDULES)],
-    ['Webhooks', count(MAX_WEBHOOKS)],
-    ['RabbitMQ triggers with durable runs', count(MAX_TRIGGERS)],
-    ['Event sources', count(MAX_EVENT_SOURCES)],
-    ['Projects of a tenant', count(MAX_PROJECTS_PER_TENANT)],
-    ['Route sets of a tenant', count(MAX_ROUTE_SETS_PER_TENANT)],
-    ['Custom domains of a tenant', count(MAX_DOMAINS_PER_TENANT)],
+    ['Tenants', 'admin', count(MAX_TENANTS)],
+    ['Valid tokens', 'admin', count(MAX_LIVE_TOKENS)],
+    ['Schedules', 'share', count(CLUSTER_LIMITS.schedules)],
+    ['Webhooks', 'share', count(CLUSTER_LIMITS.webhooks)],
+    ['RabbitMQ triggers with durable runs', 'share', count(CLUSTER_LIMITS.triggers)],
+    ['Event sources', 'share', count(CLUSTER_LIMITS['event sources'])],
+    ['Projects of a tenant', 'tenant', count(MAX_PROJECTS_PER_TENANT)],
+    ['Route sets of a tenant', 'tenant', count(MAX_ROUTE_SETS_PER_TENANT)],
+    ['Custom domains of a tenant', 'tenant', count(MAX_DOMAINS_PER_TENANT)],
+    ['Audit entries', 'history', count(KEPT_AUDIT_ENTRIES)],
+    ['Event streams, per node', 'pool', `${restDefaults.maxEventStreams}, and a quarter of that per caller`],
+    ['Events from which a stream can resume', 'none', count(RETAINED_EVENTS)],
   ],
 };
 
@@ -207,8 +293,13 @@ export const limitsPart = (): string =>
     .flatMap(([title, rows]) => [
       `### ${title}`,
       tableOf(
-        ['Item', 'Limit', 'Node option'],
-        rows.map(([item, limit, ...options]) => [item, limit, options.map(code).join(', ')]),
+        ['Item', 'Limit', '[Tenants](../operate/tenants.md#shared-limits)', 'Node option'],
+        rows.map(([item, sharing, limit, ...options]) => [
+          item,
+          limit,
+          SHARING[sharing],
+          options.map(code).join(', '),
+        ]),
       ),
     ])
     .join('\n\n');

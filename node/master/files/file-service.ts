@@ -15,7 +15,7 @@ import { unavailable } from '../propose.ts';
 
 const EXPIRY_PERIOD_MS = 600_000;
 /** The number of uploads is limited, because every node holds a row for each upload in memory. */
-const MAX_UPLOADS = 50_000;
+export const MAX_UPLOADS = 50_000;
 
 export interface FileServiceOptions {
   readonly maxFileBytes: number;

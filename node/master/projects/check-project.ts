@@ -7,9 +7,10 @@ import { calleesOf, routeSetProblem } from '../../../protocols/schema/route-set.
 import { hasRoomForProject } from '../../cluster/state/apply/projects.ts';
 import { hasRoomForRouteSet } from '../../cluster/state/apply/route-sets.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { limitRefusal } from '../access/cluster-limits.ts';
 import { type HostOwner, requireFreeHost } from '../functions/host-names.ts';
 import { tooManyRouteSets } from '../functions/route-service.ts';
-import { checkSchedule, MAX_SCHEDULES } from '../triggers/schedule-service.ts';
+import { checkSchedule } from '../triggers/schedule-service.ts';
 import { sourceConflictOf } from './project-sources.ts';
 import type { ProjectRequest } from './types.ts';
 
@@ -109,9 +110,9 @@ function conflictOf(request: ProjectRequest, stateStore: StateStore): Answer<nev
     if (holder !== undefined && !owned.has(holder.schedule.id))
       return conflict(`the schedule ${schedule.name} exists outside the project; delete or rename it`);
   }
-  const others = stateStore.schedules.all().filter(({ schedule }) => !owned.has(schedule.id));
-  if (others.length + schedules.length > MAX_SCHEDULES)
-    return conflict(`the cluster would exceed the limit of ${MAX_SCHEDULES} schedules; delete some first`);
+  const replaced = stateStore.schedules.all().filter(({ schedule }) => owned.has(schedule.id));
+  const full = limitRefusal(stateStore, 'schedules', tenant, schedules.length - replaced.length);
+  if (full !== null) return conflict(full);
   const taken = sourceConflictOf(request, stateStore);
   if (taken !== null) return conflict(taken);
   if (http === null) return null;

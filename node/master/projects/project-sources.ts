@@ -1,17 +1,17 @@
 /** The event sources of a project. They have no credentials of their own, and use those of their functions. Pure. */
 import { isDeepStrictEqual } from 'node:util';
-import { type EventSource, MAX_EVENT_SOURCES } from '../../../protocols/schema/event-source.ts';
+import type { EventSource } from '../../../protocols/schema/event-source.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { type LimitedTables, limitRefusal } from '../access/cluster-limits.ts';
 import { eventFormat } from '../sources/kafka-options.ts';
 import type { ProjectRequest } from './types.ts';
-
-type Tables = Pick<StateStore, 'eventSources' | 'triggers'>;
 
 /** Returns why the project cannot have its sources, or null. */
 export function sourceConflictOf(
   request: Pick<ProjectRequest, 'tenant' | 'name' | 'eventSources'>,
-  { eventSources, triggers }: Tables,
+  tables: LimitedTables,
 ): string | null {
+  const { eventSources, triggers } = tables;
   const { eventSources: wanted = [] } = request;
   const owned = eventSources.ofProject(request);
   for (const { settings } of wanted) {
@@ -19,9 +19,7 @@ export function sourceConflictOf(
     if (holder !== undefined && !owned.some(({ id }) => id === holder.id))
       return `the trigger ${settings.name} exists outside the project; remove it, or rename the event`;
   }
-  return eventSources.all().length - owned.length + wanted.length > MAX_EVENT_SOURCES
-    ? `the cluster would exceed the limit of ${MAX_EVENT_SOURCES} event sources; remove some first`
-    : null;
+  return limitRefusal(tables, 'event sources', request.tenant, wanted.length - owned.length);
 }
 
 /** An operator's pause lasts until the file changes whether the source is paused. */

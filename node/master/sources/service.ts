@@ -4,7 +4,6 @@ import {
   CREDENTIALS,
   type EventSource,
   kindOf,
-  MAX_EVENT_SOURCES,
   type SourceSettings,
 } from '../../../protocols/schema/event-source.ts';
 import {
@@ -27,7 +26,9 @@ import {
 import { isWithin, type QualifiedName } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Random } from '../../base/lib/ports.ts';
+import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import { accessOf, type Checked, type SourceAccess } from '../../calls/sources/host.ts';
+import { limitRefusal } from '../access/cluster-limits.ts';
 import type { SecretService } from '../access/secret-service.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
 import { resolveFunction, unknownName } from '../names.ts';
@@ -69,6 +70,7 @@ const identityOf = (settings: SourceSettings): string => settings.kafka?.topic ?
 export class SourceService {
   readonly coordinator: SourceCoordinator;
   readonly #deps: SourceServiceDependencies;
+  readonly #creations = new TenantMutex();
 
   constructor(dependencies: SourceServiceDependencies) {
     this.#deps = dependencies;
@@ -124,7 +126,17 @@ export class SourceService {
       ...(tags && { tags }),
     };
     const checked = stored && source.paused ? succeed(source) : await this.#check(source, !stored);
-    return checked.ok ? this.#write(checked.value, stored) : unprocessable(checked.error);
+    if (!checked.ok) return unprocessable(checked.error);
+    return stored ? this.#write(checked.value, stored) : this.#create(checked.value);
+  }
+
+  /** Checks the limit again, because other sources may have been created while the broker was tried. */
+  #create(source: EventSource): Promise<Answer<SourceView>> {
+    const { tenant } = source.settings;
+    return this.#creations.take(tenant, async () => {
+      const full = limitRefusal(this.#deps.stateStore, 'event sources', tenant);
+      return full === null ? this.#write(source, undefined) : conflict(full);
+    });
   }
 
   /** Connects to the broker of a source that a project has just stored, and returns why it cannot be used. */
@@ -211,10 +223,8 @@ export class SourceService {
       (stored && identityOf(stored.settings) !== identityOf(settings))
     )
       return conflict(`trigger ${name} consumes something else; remove it first, or choose another name`);
-    if (!stored && stateStore.eventSources.all().length >= MAX_EVENT_SOURCES)
-      return conflict(
-        `the cluster has reached the limit of ${MAX_EVENT_SOURCES} event sources; remove one first`,
-      );
+    const full = stored ? null : limitRefusal(stateStore, 'event sources', tenant);
+    if (full !== null) return conflict(full);
     const task = resolveFunction(stateStore, { tenant, name: functionName }, 'handler function');
     if (!task.ok || task.value.deployment?.handler) return task;
     return conflict(`${functionName} is a plain program, but batches need a handler`);

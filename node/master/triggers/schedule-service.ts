@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { supports } from '../../../protocols/schema/features.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RunState } from '../../../protocols/schema/run.ts';
 import {
   MAX_SCHEDULED_PARAMETERS_BYTES,
@@ -12,7 +12,9 @@ import {
 import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { isRate, parseCron } from '../../base/lib/cron.ts';
 import type { Random } from '../../base/lib/ports.ts';
+import { TenantMutex } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { limitRefusal } from '../access/cluster-limits.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
 import { prepareCall } from '../inputs/function-call.ts';
 import { resolveFunction, resolveSchedule, unknownName } from '../names.ts';
@@ -26,7 +28,6 @@ import { nextDue } from './due-times.ts';
  * The number of schedules is limited, because the master checks every schedule each second, and every node holds all
  * schedules in memory.
  */
-export const MAX_SCHEDULES = 1_000;
 
 export interface ScheduleView extends ScheduleState {
   /** The next due time; null while the schedule is paused, or if it will never be due again. */
@@ -44,6 +45,8 @@ export interface ScheduleServiceDependencies extends ServiceDependencies {
 
 export class ScheduleService {
   readonly #deps: ScheduleServiceDependencies;
+  /** Concurrent requests would all pass the limit before the first is committed. */
+  readonly #creations = new TenantMutex();
 
   constructor(dependencies: ScheduleServiceDependencies) {
     this.#deps = dependencies;
@@ -53,7 +56,11 @@ export class ScheduleService {
    * Idempotent: a repeated request returns the existing schedule.
    * @param createdBy the display name of the caller
    */
-  async create(request: ScheduleRequest, createdBy: string): Promise<Answer<ScheduleView>> {
+  create(request: ScheduleRequest, createdBy: string): Promise<Answer<ScheduleView>> {
+    return this.#creations.take(tenantOf(request), () => this.#create(request, createdBy));
+  }
+
+  async #create(request: ScheduleRequest, createdBy: string): Promise<Answer<ScheduleView>> {
     const { stateStore, random, clock, propose } = this.#deps;
     const name = { tenant: tenantOf(request), name: request.name };
     const same = resolveSchedule(stateStore, name);
@@ -127,11 +134,8 @@ export class ScheduleService {
       const allowed = gate.ok ? requireOptions(request.options, this.#deps) : gate;
       if (!allowed.ok) return allowed;
     }
-    if (stateStore.schedules.all().length >= MAX_SCHEDULES) {
-      const message = `the cluster has reached the limit of ${MAX_SCHEDULES} schedules; delete one first`;
-      return fail({ code: 'CONFLICT', message });
-    }
-    return null;
+    const full = limitRefusal(stateStore, 'schedules', tenantOf(request));
+    return full === null ? null : conflict(full);
   }
 }
 

@@ -5,6 +5,7 @@ import { type QualifiedName, tenantOf } from '../../../protocols/schema/tenant.t
 import type { WebhookState } from '../../../protocols/schema/webhook.ts';
 import type { Random } from '../../base/lib/ports.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import { limitRefusal } from '../access/cluster-limits.ts';
 import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
 import { isTenant, unknownTenant } from '../access/tenants.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
@@ -14,7 +15,6 @@ import type { WebhookRequest } from '../requests.ts';
 import type { WebhookSender } from './webhook-sender.ts';
 
 /** The number of webhooks is limited, because every webhook is checked whenever a run finishes. */
-export const MAX_WEBHOOKS = 100;
 
 export interface WebhookView extends WebhookState {
   /** Why the latest delivery failed. Always null on a node that is not master. */
@@ -79,10 +79,8 @@ export class WebhookService {
         return badRequest(message);
       }
     }
-    if (stateStore.webhooks.all().length >= MAX_WEBHOOKS) {
-      const message = `the cluster has reached the limit of ${MAX_WEBHOOKS} webhooks; delete one first`;
-      return conflict(message);
-    }
+    const full = limitRefusal(stateStore, 'webhooks', tenant);
+    if (full !== null) return conflict(full);
     if (request.tenant === undefined) return null;
     // A member of an older release would ignore the webhook's tenant. As master, that member would send the runs of
     // every tenant to the webhook.

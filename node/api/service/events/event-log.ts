@@ -19,7 +19,7 @@ import type { EventFeed } from '../../rest/backend.ts';
 import { eventOf } from './event-of.ts';
 
 /** An event takes about 200 bytes. */
-const RETAINED_EVENTS = 16_384;
+export const RETAINED_EVENTS = 16_384;
 /** Maximum events scanned per read, so that a reader that is far behind does not block other readers. */
 const MAX_EVENTS_PER_READ = 256;
 const FORMER_MEMBERS = 64;

@@ -7,6 +7,7 @@ import type { Trigger, TriggerSettings } from '../../../../protocols/schema/trig
 import type { Cancel } from '../../../base/lib/ports.ts';
 import { type Credentials, reasonOf } from '../../../base/net/broker.ts';
 import type { NodeStatusCache } from '../../../cluster/membership/node-status-cache.ts';
+import { limitRefusal } from '../../access/cluster-limits.ts';
 import { type SecretService, STALE_KEY } from '../../access/secret-service.ts';
 import { requireFeature } from '../../cluster/feature-level.ts';
 import { resolveFunction, unknownName } from '../../names.ts';
@@ -15,7 +16,6 @@ import { requireOptions } from '../../runs/option-checks.ts';
 import { type ConsumerDependencies, type ConsumerStatus, QueueConsumer } from './consumer.ts';
 
 /** The number of triggers is limited, because the master opens separate broker connections for each trigger. */
-export const MAX_TRIGGERS = 100;
 
 export interface TriggerRequest {
   readonly settings: TriggerSettings;
@@ -121,8 +121,8 @@ export class TriggerService {
       return conflict(
         `trigger ${settings.name} exists with different settings; remove it first, or choose another name`,
       );
-    if (!existing && stateStore.triggers.all().length >= MAX_TRIGGERS)
-      return conflict(`the cluster has reached the limit of ${MAX_TRIGGERS} triggers; remove one first`);
+    const full = existing ? null : limitRefusal(stateStore, 'triggers', settings.tenant);
+    if (full !== null) return conflict(full);
     return resolveFunction(stateStore, { tenant: settings.tenant, name: settings.functionName });
   }
 

@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { failureToError } from '../../../../../node/calls/http/errors.ts';
+import { CLUSTER_LIMITS } from '../../../../../node/master/access/cluster-limits.ts';
 import { RouteService } from '../../../../../node/master/functions/route-service.ts';
 import { ProjectService } from '../../../../../node/master/projects/project-service.ts';
 import type { ProjectRequest } from '../../../../../node/master/projects/types.ts';
-import { MAX_SCHEDULES } from '../../../../../node/master/triggers/schedule-service.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { MAX_PROJECTS_PER_TENANT } from '../../../../../protocols/schema/project.ts';
@@ -412,7 +412,7 @@ test('a project fails if its entry is too large, or the cluster has no room for 
     await deploy('1', { schedules: many(20, { parameters: `"${'x'.repeat(60_000)}"` }) }),
     'TOO_LARGE',
   );
-  assert.equal(await deploy('1', { schedules: many(MAX_SCHEDULES + 1) }), 'CONFLICT');
+  assert.equal(await deploy('1', { schedules: many(CLUSTER_LIMITS.schedules + 1) }), 'CONFLICT');
   assert.deepEqual(proposed, []);
 });
 

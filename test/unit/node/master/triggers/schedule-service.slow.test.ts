@@ -4,6 +4,8 @@ import type { ScheduleRequest } from '../../../../../node/master/requests.ts';
 import { ScheduleService, viewSchedule } from '../../../../../node/master/triggers/schedule-service.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { occurrenceKey } from '../../../../../protocols/schema/schedule.ts';
+import { scheduleOf } from '../../../../support/builders/entities.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { assignment, spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
@@ -153,4 +155,23 @@ test('a schedule change fails without a commit, and a schedule shows its last ru
     [lastRunState, view.lastRunState, view.trouble],
     [null, stateStore.run('r')?.state, schedule.id],
   );
+});
+
+test("concurrent requests of one tenant leave a share of the cluster's schedules to another", async () => {
+  const { stateStore, apply, clock } = setUp();
+  apply(putTenant('acme'));
+  apply({ type: 'task-create', task: { ...TASK, id: 'of-acme', tenant: 'acme' } });
+  let ids = 0;
+  const service = new ScheduleService({
+    stateStore,
+    clock,
+    random: { next: () => 0, id: () => `s${++ids}` },
+    cronRunner: { lastErrorOf: () => null },
+    statusCache: { get: () => undefined },
+    propose: (command) => Promise.resolve().then(() => succeed(apply(command))),
+  });
+  for (let at = 0; at < 745; at++) apply({ type: 'schedule-put', schedule: scheduleOf(`old${at}`) });
+  await Promise.all([...'abcdefghij'].map((name) => service.create({ ...REQUEST, name }, 'root')));
+  assert.equal(stateStore.schedules.all().length, 750);
+  unwrap(await service.create({ ...REQUEST, tenant: 'acme' }, 'root'));
 });

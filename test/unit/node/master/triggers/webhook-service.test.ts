@@ -5,6 +5,7 @@ import type { Propose } from '../../../../../node/master/propose.ts';
 import type { WebhookRequest } from '../../../../../node/master/requests.ts';
 import { viewWebhooks, WebhookService } from '../../../../../node/master/triggers/webhook-service.ts';
 import { type Answer, fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
@@ -92,4 +93,17 @@ test('creating a webhook needs an existing tenant, an unversioned function name 
     [null, { lastErrorOf: String }].map((sender) => viewWebhooks(stateStore, sender)[0]?.trouble),
     [null, 'w4'],
   );
+});
+
+test("a tenant and its sub-tenants leave a share of the cluster's webhooks to the next", async () => {
+  const { create, apply } = setUp();
+  apply({ type: 'feature-level', level: 2, members: [] });
+  const created = [];
+  for (const tenant of ['acme', 'acme.web', 'acme-labs']) {
+    apply(putTenant(tenant));
+    let count = 0;
+    while ((await create({ tenant, name: `n${count}` })).ok) count++;
+    created.push(count);
+  }
+  assert.deepEqual(created, [75, 0, 19]);
 });

@@ -1,0 +1,43 @@
+/** How many objects of each kind a cluster may have, and each tenant's share of them. Pure. */
+import { MAX_EVENT_SOURCES } from '../../../protocols/schema/event-source.ts';
+import { DEFAULT_TENANT, isWithin, tenantOf, topTenantOf } from '../../../protocols/schema/tenant.ts';
+import { shareOf } from '../../base/lib/tenant-shares.ts';
+import type { StateStore } from '../../cluster/state/state-store.ts';
+
+export const CLUSTER_LIMITS = {
+  schedules: 1_000,
+  webhooks: 100,
+  triggers: 100,
+  'event sources': MAX_EVENT_SOURCES,
+};
+
+type Kind = keyof typeof CLUSTER_LIMITS;
+export type LimitedTables = Pick<
+  StateStore,
+  'tenants' | 'schedules' | 'webhooks' | 'triggers' | 'eventSources'
+>;
+
+const OWNERS: Readonly<Record<Kind, (tables: LimitedTables) => readonly string[]>> = {
+  schedules: ({ schedules }) => schedules.all().map(({ schedule }) => tenantOf(schedule)),
+  webhooks: ({ webhooks }) => webhooks.all().map(({ webhook }) => tenantOf(webhook)),
+  triggers: ({ triggers }) => triggers.all().map(({ settings }) => settings.tenant),
+  'event sources': ({ eventSources }) => eventSources.all().map(({ settings }) => settings.tenant),
+};
+
+/**
+ * Why the tenant may not have `added` more objects; null if it may. A tenant above its share can still replace what it
+ * has.
+ */
+export function limitRefusal(tables: LimitedTables, kind: Kind, tenant: string, added = 1): string | null {
+  if (added <= 0) return null;
+  const limit = CLUSTER_LIMITS[kind];
+  const owners = OWNERS[kind](tables);
+  if (owners.length + added > limit)
+    return `the cluster would exceed the limit of ${limit} ${kind}; delete some first`;
+  if (tables.tenants.all().every(({ name }) => isWithin(name, DEFAULT_TENANT))) return null;
+  const top = topTenantOf(tenant);
+  const own = owners.filter((owner) => isWithin(owner, top)).length;
+  return own + added > shareOf(limit, owners.length - own)
+    ? `tenant ${top} would exceed its share of the cluster's ${limit} ${kind}; delete some first`
+    : null;
+}

@@ -1,0 +1,8 @@
+/** Tenants for tests of shared limits. */
+import type { Command } from '../../../protocols/schema/command.ts';
+import { NO_LIMITS } from '../../../protocols/schema/tenant.ts';
+
+export const putTenant = (name: string): Command => ({
+  type: 'tenant-put',
+  tenant: { name, weight: 1, limits: NO_LIMITS, createdAtMs: 1 },
+});
