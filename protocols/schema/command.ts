@@ -177,7 +177,12 @@ export const Command = Type.Union([
     /** The node died soon after the run started on it. */
     died: Type.Optional(Type.Literal(true)),
   }),
-  variant('run-cancel', { runId: RunId, atMs: moment() }),
+  variant('run-cancel', {
+    runId: RunId,
+    atMs: moment(),
+    /** The run's version is being deleted, so its asynchronous event fails. Needs the feature `eventOutcomes`. */
+    forDeletion: Type.Optional(Type.Literal(true)),
+  }),
   /** Records the partial result of a cancelled run. Fails with `STALE` if the run already has a result. */
   variant('run-result', { runId: RunId, term: Term, attempt: Attempt, result: RunResult }),
   /**

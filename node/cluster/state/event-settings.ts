@@ -29,6 +29,14 @@ export const referenceOfOutlet = ({
 }: Pick<Outlet, 'functionName' | 'qualifier'>): string =>
   qualifier === null ? functionName : `${functionName}@${qualifier}`;
 
+/** The version that has an outlet's destination. The newest one takes over from a deleted version or alias. */
+export const taskOfOutlet = (
+  functions: { taskNamed(reference: string, tenant: string): Task | undefined },
+  outlet: Outlet,
+): Task | undefined =>
+  functions.taskNamed(referenceOfOutlet(outlet), outlet.tenant) ??
+  functions.taskNamed(outlet.functionName, outlet.tenant);
+
 /** The part of Lambda's EventInvokeConfig that a version sets itself. */
 export const ownEventConfig = ({ settings = {} }: Pick<Task, 'settings'>): EventConfig =>
   Object.fromEntries(

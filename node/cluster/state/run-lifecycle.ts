@@ -128,7 +128,8 @@ export function requeueRun(run: Run, step: Step<'run-requeue'>): Run | null {
 
 export function cancelRun(run: Run, step: Step<'run-cancel'>): Run | null {
   if (isTerminal(run)) return null;
-  return { ...run, state: 'cancelled', finishedAtMs: step.atMs, error: 'cancelled by request' };
+  const error = step.forDeletion ? 'cancelled because its version was deleted' : 'cancelled by request';
+  return { ...run, state: 'cancelled', finishedAtMs: step.atMs, error };
 }
 
 /** Records the late result of a cancelled run. The run stays cancelled. */

@@ -12,7 +12,7 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { QueueMessage, QueueSending, Sent } from '../../calls/sources/types.ts';
-import { eventSettingsOf, referenceOfOutlet } from '../../cluster/state/event-settings.ts';
+import { eventSettingsOf, taskOfOutlet } from '../../cluster/state/event-settings.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import type { SecretService } from '../access/secret-service.ts';
@@ -44,10 +44,10 @@ export class Courier {
 
   async deliver(outlet: Outlet, runId: string): Promise<Sent> {
     const { stateStore, history } = this.#deps;
-    const { tenant, qualifier, kind } = outlet;
+    const { qualifier, kind } = outlet;
     const run = await history.run(runId);
     if (run === undefined) return giveUp('the run has expired');
-    const task = stateStore.taskNamed(referenceOfOutlet(outlet), tenant);
+    const task = taskOfOutlet(stateStore, outlet);
     const destination = task && eventSettingsOf(stateStore.lambdaResources, task, qualifier)[kind];
     if (task === undefined || destination === undefined)
       return giveUp(`the function has no ${DESTINATION_KEYS[kind]} any more`);

@@ -12,7 +12,7 @@ import { plural } from '../../base/lib/format.ts';
 import { type Cancel, type Clock, certainMs, type Logger } from '../../base/lib/ports.ts';
 import type { Sent } from '../../calls/sources/types.ts';
 import { type Backlog, keyOfOutlet } from '../../cluster/state/deliveries.ts';
-import { referenceOfOutlet } from '../../cluster/state/event-settings.ts';
+import { taskOfOutlet } from '../../cluster/state/event-settings.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
 
@@ -111,8 +111,7 @@ export class DeliveryLoop {
   /** A function that is created again, perhaps by another owner of the tenant's name, starts with no history. */
   #forgetDeleted(): void {
     for (const [key, { outlet }] of this.#progress)
-      if (!this.#deps.stateStore.taskNamed(referenceOfOutlet(outlet), outlet.tenant))
-        this.#progress.delete(key);
+      if (!taskOfOutlet(this.#deps.stateStore, outlet)) this.#progress.delete(key);
   }
 
   #wake(delayMs: number): void {

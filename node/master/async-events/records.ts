@@ -3,7 +3,7 @@
  * https://docs.aws.amazon.com/lambda/latest/dg/invocation-async-retain-records.html
  */
 
-import type { Run } from '../../../protocols/schema/run.ts';
+import type { EarlierAttempt, Run } from '../../../protocols/schema/run.ts';
 import { formatIso } from '../../base/lib/format.ts';
 import { errorDocumentOf } from '../../calls/entries/lambda/invoke-result.ts';
 import type { QueueMessage } from '../../calls/sources/types.ts';
@@ -19,22 +19,25 @@ export interface Outcome {
   readonly version: number | undefined;
 }
 
-/** Counts the attempts, except those that a node refused or lost before they started. */
-export const invocationsOf = ({ attempts, earlierAttempts = [] }: Run): number =>
-  attempts -
-  earlierAttempts.filter(({ state, startedAtMs }) => state === 'lost' && startedAtMs === null).length;
+/** False for an attempt that a node refused or lost before it started. */
+const hasRun = ({ state, startedAtMs }: EarlierAttempt): boolean => state !== 'lost' || startedAtMs !== null;
 
-/** Describes the last attempt that ran. */
+export const invocationsOf = ({ attempts, earlierAttempts = [] }: Run): number =>
+  attempts - earlierAttempts.filter((each) => !hasRun(each)).length;
+
+const hasExpired = ({ state, result }: Run): boolean => state === 'timed_out' && result === null;
+
+/** Describes why the run ended. For an expired event, that is the last attempt that ran. */
 function errorOf(run: Run): ReturnType<typeof errorDocumentOf> {
-  const { state, error, result } = run.result === null ? (run.earlierAttempts?.at(-1) ?? run) : run;
+  const { state, error, result } = hasExpired(run) ? (run.earlierAttempts?.findLast(hasRun) ?? run) : run;
   const exception = result?.exception ?? { type: 'Error', message: error ?? state, stack: '' };
   const failure = state === 'timed_out' ? 'timeout' : result?.exception ? 'exception' : 'crash';
   return errorDocumentOf(failure, exception, run.spec.id);
 }
 
-function conditionOf({ state, result }: Run): string {
-  if (state === 'succeeded') return 'Success';
-  return state === 'timed_out' && result === null ? 'EventAgeExceeded' : 'RetriesExhausted';
+function conditionOf(run: Run): string {
+  if (run.state === 'succeeded') return 'Success';
+  return hasExpired(run) ? 'EventAgeExceeded' : 'RetriesExhausted';
 }
 
 export function recordOf({ run, event, value, version }: Outcome): string {

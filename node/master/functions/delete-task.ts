@@ -1,6 +1,8 @@
 /** Deletes a task with its profiles and run times. Its finished runs stay listed. */
+
 import { referenceOf } from '../../../protocols/schema/alias.ts';
-import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { supports } from '../../../protocols/schema/features.ts';
+import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { Clock } from '../../base/lib/ports.ts';
@@ -16,7 +18,7 @@ const MAX_ROUNDS = 5;
 const CANCEL_BATCH_SIZE = 64;
 
 export interface DeleteTaskDependencies {
-  readonly stateStore: Pick<StateStore, 'task' | 'activeRuns' | 'aliasesUsing'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'activeRuns' | 'aliasesUsing' | 'featureLevel'>;
   readonly propose: Propose;
   readonly cancel: (runId: string) => Promise<Answer<Run>>;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -40,11 +42,24 @@ export function requireNoAlias(stateStore: DeleteTaskDependencies['stateStore'],
   return fail({ code: 'CONFLICT', message });
 }
 
+/** An asynchronous event was accepted for the function, so it becomes a failed event, which can be replayed. */
+async function cancelForDeletion(
+  run: Run,
+  { stateStore, propose, cancel, clock }: DeleteTaskDependencies,
+): Promise<Answer<Run>> {
+  const { id: runId, asyncEvent } = run.spec;
+  if (asyncEvent === undefined || !supports(stateStore.featureLevel, 'eventOutcomes')) return cancel(runId);
+  const outcome = await propose({ type: 'run-cancel', runId, atMs: clock.nowMs(), forDeletion: true });
+  if (!outcome.ok) return unavailable(outcome.error);
+  return outcome.value.ok ? succeed(run) : conflict(`run ${runId} has already finished`);
+}
+
 /** Deletes a task. With `force`, its queued and running runs are cancelled. Otherwise they block the deletion. */
 export async function deleteTask(
   { id, force }: { readonly id: string; readonly force: boolean },
-  { stateStore, propose, cancel, clock }: DeleteTaskDependencies,
+  dependencies: DeleteTaskDependencies,
 ): Promise<Answer<DeletedTask>> {
+  const { stateStore, propose, clock } = dependencies;
   const cancelledRuns: string[] = [];
   const activeRuns = () => stateStore.activeRuns().filter(({ spec }) => spec.taskId === id);
   for (let round = 0; round < MAX_ROUNDS; round++) {
@@ -54,7 +69,7 @@ export async function deleteTask(
     if (!unused.ok) return unused;
     for (let active = activeRuns(); force && active.length > 0; active = active.slice(CANCEL_BATCH_SIZE)) {
       const answers = await Promise.all(
-        active.slice(0, CANCEL_BATCH_SIZE).map(({ spec }) => cancel(spec.id)),
+        active.slice(0, CANCEL_BATCH_SIZE).map((run) => cancelForDeletion(run, dependencies)),
       );
       for (const answer of answers) {
         if (answer.ok) cancelledRuns.push(answer.value.spec.id);

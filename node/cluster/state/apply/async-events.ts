@@ -4,8 +4,7 @@
  */
 import type { DestinationKind } from '../../../../protocols/schema/async-event.ts';
 import type { Run } from '../../../../protocols/schema/run.ts';
-import { tenantOf } from '../../../../protocols/schema/tenant.ts';
-import { eventSettingsOf, outletOf, referenceOfOutlet } from '../event-settings.ts';
+import { eventSettingsOf, outletOf, referenceOfOutlet, taskOfOutlet } from '../event-settings.ts';
 import { dropEvent, dropSecrets, withoutFailedEvent } from '../inputs.ts';
 import { taskNamed } from '../references.ts';
 import type { State } from '../registry.ts';
@@ -30,17 +29,23 @@ export const ASYNC_EVENT_HANDLERS = {
 const runsIn = ({ runs }: State, ids: readonly string[]): Run[] =>
   ids.flatMap((id) => runs.get(id) ?? []).filter(({ finishedAtMs }) => finishedAtMs !== null);
 
-/** Queues the deliveries of a run that has just finished, and returns its record without the inputs that can go. */
-export function retireInputs(state: State, finished: Run): Run {
+/**
+ * Queues the deliveries of a run that has just finished, and returns its record without the inputs that can go.
+ * @param isWithdrawn whether a user cancelled this very run, or its own `after` condition did. Any other cancellation
+ * is a failure of the event.
+ */
+export function retireInputs(state: State, finished: Run, isWithdrawn: boolean): Run {
   const run = dropSecrets(finished);
   const { spec } = run;
   if (spec.asyncEvent === undefined || spec.rivalOf !== undefined) return dropEvent(run);
-  if (run.state === 'cancelled')
+  const hasOutcomes = state.versions.supports('eventOutcomes');
+  if (hasOutcomes ? isWithdrawn : run.state === 'cancelled')
     return spec.asyncEvent.isReplay ? { ...run, isFailedEvent: true } : dropEvent(run);
   const hasFailed = run.state !== 'succeeded';
   const kinds: readonly DestinationKind[] = hasFailed ? ['onFailure', 'deadLetterQueue'] : ['onSuccess'];
   const named = outletOf(spec, 'onSuccess');
-  const task = taskNamed(state, referenceOfOutlet(named), tenantOf(spec));
+  const find = (reference: string) => taskNamed(state, reference, named.tenant);
+  const task = hasOutcomes ? taskOfOutlet({ taskNamed: find }, named) : find(referenceOfOutlet(named));
   const settings = task ? eventSettingsOf(state.lambdaResources, task, named.qualifier) : {};
   const due = kinds.filter((kind) => settings[kind] !== undefined);
   for (const kind of due) state.deliveries.add({ ...named, kind }, spec.id, run.finishedAtMs ?? 0);

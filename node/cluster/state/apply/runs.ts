@@ -36,8 +36,10 @@ export const RUN_HANDLERS = {
   'run-assign': (state, command) => stepRun(state, command.runId, (run) => assignRun(run, command)),
   'run-start': (state, command) => stepRun(state, command.runId, (run) => startRun(run, command)),
   'run-requeue': (state, command) => stepRun(state, command.runId, (run) => endAttempt(state, run, command)),
-  'run-cancel': (state, command) => stepRun(state, command.runId, (run) => cancelRun(run, command)),
-  'run-expire': (state, command) => stepRun(state, command.runId, (run) => expireRun(run, command)),
+  'run-cancel': (state, command) =>
+    stepRun(state, command.runId, (run) => cancelRun(run, command), !command.forDeletion),
+  'run-expire': (state, command) =>
+    stepRun(state, command.runId, (run) => expireRun(run, command), command.state === 'cancelled'),
   'run-finish': finish,
   'run-result': recordCancelledResult,
 } satisfies Partial<Handlers>;
@@ -89,13 +91,21 @@ function endAttempt(state: State, run: Run, end: AttemptEnd): Run | null {
   return next && state.versions.supports('runHistory') ? recordAttempt(run, next, end) : next;
 }
 
-/** @param step returns the next record, or null if the command is stale */
-function stepRun(state: State, runId: string, step: (run: Run) => Run | null): ApplyResult {
+/**
+ * @param step returns the next record, or null if the command is stale
+ * @param isWithdrawn see `retireInputs`
+ */
+function stepRun(
+  state: State,
+  runId: string,
+  step: (run: Run) => Run | null,
+  isWithdrawn = false,
+): ApplyResult {
   const run = state.runs.get(runId);
   if (!run) return NOT_FOUND;
   const next = step(run);
   if (!next) return STALE;
-  const stored = isTerminal(next) ? retireInputs(state, next) : next;
+  const stored = isTerminal(next) ? retireInputs(state, next, isWithdrawn) : next;
   state.runs.put(stored);
   state.arrays.follow(stored);
   if (isTerminal(stored)) onFinished(state, stored);
