@@ -42,6 +42,8 @@ export const AsyncEvent = Type.Object({
   isReplay: Type.Optional(Type.Literal(true)),
   /** The number of destinations that led to this event. Absent: 0. */
   hops: Type.Optional(whole({ maximum: MAX_HOPS })),
+  /** The run's `startByMs` is the function's maximum event age. Needs the feature `eventOutcomes`. */
+  hasMaxAge: Type.Optional(Type.Literal(true)),
 });
 export type AsyncEvent = Value<typeof AsyncEvent>;
 

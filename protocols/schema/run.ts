@@ -401,6 +401,10 @@ export const RunSpec = Type.Object({
 /** A run's requirements, which are fixed when it is accepted. */
 export type RunSpec = Value<typeof RunSpec>;
 
+/** The start deadline that makes a run urgent. An event's maximum age only expires it. */
+export const urgentByMs = ({ startByMs, asyncEvent }: RunSpec): number | undefined =>
+  asyncEvent?.hasMaxAge ? undefined : startByMs;
+
 type SpecIdentity = Pick<RunSpec, 'id' | 'taskId' | 'timeLimitMs' | 'createdAtMs'>;
 
 /**

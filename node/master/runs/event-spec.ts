@@ -35,6 +35,7 @@ export function eventFieldsOf(
   const { startByMs, finishByMs: _finish, after: _after, ...options } = pickRunOptions(request);
   const retry = options.retry === undefined && !asked.isOnce ? retryOf(eventRetries) : {};
   if (!supports(featureLevel, 'asyncEvents')) return retry;
+  const hasOutcomes = supports(featureLevel, 'eventOutcomes');
   const hasMaxAge = startByMs === undefined && eventMaxAgeSeconds !== undefined;
   return {
     ...retry,
@@ -45,6 +46,7 @@ export function eventFieldsOf(
       ...(Object.keys(options).length > 0 && { options }),
       ...(timeLimitMs != null && { timeLimitMs }),
       ...(maxSlowdown !== null && { maxSlowdown }),
+      ...(hasOutcomes && hasMaxAge && { hasMaxAge }),
     },
   };
 }
@@ -70,7 +72,7 @@ export function replayOf({ spec }: Run, to?: string): Answer<Omit<SubmitRequest,
     return conflict(
       `run ${id} had secrets of its own, which are not retained; submit its event again with them`,
     );
-  const { options, timeLimitMs, maxSlowdown, ...asked }: AsyncEvent = asyncEvent;
+  const { options, timeLimitMs, maxSlowdown, hasMaxAge: _age, ...asked }: AsyncEvent = asyncEvent;
   const alias = /^\d*$/.test(qualifier) ? null : qualifier;
   return succeed({
     ...options,

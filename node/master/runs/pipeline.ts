@@ -8,7 +8,7 @@
  * those lanes drain and the normal planner decides again. That preserves fair share and priorities.
  */
 import { supports } from '../../../protocols/schema/features.ts';
-import type { Run } from '../../../protocols/schema/run.ts';
+import { type Run, urgentByMs } from '../../../protocols/schema/run.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { WayPlacement } from '../../cluster/state/allocated-ways.ts';
@@ -213,8 +213,8 @@ export class Pipeline {
     const expectedMs = this.#expectedMs.get(spec.taskId);
     if (expectedMs === undefined || attempts > 0 || spec.purpose !== 'run') return 0;
     if (!supports(this.#deps.stateStore.featureLevel, 'pipelining')) return 0;
-    const { startByMs, finishByMs, prefers, spread, race, rivalOf, inputs, outputs } = spec;
-    if ((startByMs ?? finishByMs ?? prefers ?? spread ?? race ?? rivalOf) !== undefined) return 0;
+    const { finishByMs, prefers, spread, race, rivalOf, inputs, outputs } = spec;
+    if ((urgentByMs(spec) ?? finishByMs ?? prefers ?? spread ?? race ?? rivalOf) !== undefined) return 0;
     // A run with guaranteed cache ways is not pipelined, because its ways are sized and recorded for each placement.
     if (spec.choice && !isBestEffort(spec)) return 0;
     // Runs with a measured, reduced reservation share a CPU, which already hides the latency of their commits.

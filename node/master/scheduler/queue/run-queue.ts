@@ -3,7 +3,7 @@
  * tenant the most urgent run, then guaranteed runs, then the oldest. A function at its concurrency limit is skipped.
  */
 
-import type { Run, RunSpec } from '../../../../protocols/schema/run.ts';
+import { type Run, type RunSpec, urgentByMs } from '../../../../protocols/schema/run.ts';
 import { isWithin, tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { isSharing } from '../../../cluster/state/allocated-ways.ts';
 import { minimumWays } from '../capacity/offers.ts';
@@ -176,7 +176,7 @@ export class RunQueue {
       party: tenantQueue,
       requirement: requirementOf(spec, this.#limits.limited(spec)),
       priority: spec.priority ?? 0,
-      startByMs: spec.startByMs ?? Number.POSITIVE_INFINITY,
+      startByMs: urgentByMs(spec) ?? Number.POSITIVE_INFINITY,
       isGuaranteed: isGuaranteedRun(spec),
       number: known.number,
       place: -1,

@@ -10,6 +10,7 @@ import {
 import { MAX_RUN_EVENT_BYTES, parseDestination } from '../../../../../protocols/schema/async-event.ts';
 import { MAX_PARAMETERS_BYTES } from '../../../../../protocols/schema/fields.ts';
 import { fail } from '../../../../../protocols/schema/outcome.ts';
+import { urgentByMs } from '../../../../../protocols/schema/run.ts';
 import { secretVariable } from '../../../../../protocols/schema/secret.ts';
 import { aliasOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
@@ -166,4 +167,16 @@ test('a deploy warns of a missing function, and of a queue without credentials',
   assert.deepEqual(warned({ environment }), ['on_failure', 'dead_letter_queue']);
   const secrets = [secretVariable('AWS_SECRET_ACCESS_KEY', 's')];
   assert.deepEqual(warned({ environment, secrets }), ['on_failure']);
+});
+
+test("from level 7, only a submission's own deadline makes an event urgent", async () => {
+  const settings = { eventMaxAgeSeconds: 60, onFailure: QUEUE };
+  const all = rig(settings);
+  const run = await all.failure('1');
+  assert.deepEqual([run.spec.startByMs, urgentByMs(run.spec)], [all.clock.nowMs() + 60_000, undefined]);
+  assert.equal(urgentByMs((await all.failure('2', { startByMs: 5 })).spec), 5);
+  all.deploy('mail');
+  await all.failed.handle([run], { type: 'replay' });
+  assert.deepEqual(all.queued()[0]?.asyncEvent, { isReplay: true });
+  assert.deepEqual((await rig(settings, 6).submit('1')).spec.asyncEvent, {});
 });

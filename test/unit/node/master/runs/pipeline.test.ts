@@ -198,3 +198,9 @@ test('a pipelined run records a placement reason, and the ways chosen for the ca
   assert.doesNotMatch(nodeReason(first) ?? '', /lane/);
   assert.match(nodeReason(joined) ?? '', /lane/);
 });
+
+test('an event with a maximum age is pipelined like any other', async () => {
+  const { submit, placed } = await warmedUp();
+  await submit('ab', { startByMs: 2 ** 42, asyncEvent: { hasMaxAge: true } });
+  assert.equal(placed(), 'ab');
+});

@@ -158,3 +158,14 @@ test("a tenant's runs are ordered by priority, then start deadline, then age", (
   }
   assert.deepEqual([waiting.ahead('a 1'), waiting.ahead('a 5'), waiting.ahead('gone')], [3, 0, null]);
 });
+
+test("an event's maximum age does not move it ahead", () => {
+  const { waiting, submit } = setUp();
+  submit('a');
+  submit('a', { startByMs: 10, asyncEvent: { hasMaxAge: true } });
+  submit('a', { startByMs: 20, asyncEvent: {} });
+  assert.deepEqual(
+    [...waiting.queue()].map(({ spec }) => spec.id),
+    ['a 3', 'a 1', 'a 2'],
+  );
+});
