@@ -18,19 +18,28 @@ const refuse = (problem: string): never => {
 export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-class Lenient {
+/** A message's content, which a pattern tests only if both are JSON objects, or both are plain text. */
+class Payload {
   readonly content: unknown;
+  readonly passesOtherwise: boolean;
 
-  constructor(content: unknown) {
+  constructor(content: unknown, passesOtherwise: boolean) {
     this.content = content;
+    this.passesOtherwise = passesOtherwise;
   }
 }
 
 /**
- * Marks content that a pattern tests only if both are JSON objects, or both are plain text. Otherwise it passes, as
- * Kafka's values do on Lambda. Undefined stands for content that is not text.
+ * Marks content that passes a pattern of the other format, as Kafka's values do on Lambda. Undefined stands for content
+ * that is not text.
  */
-export const lenient = (content: unknown): unknown => new Lenient(content);
+export const lenient = (content: unknown): unknown => new Payload(content, true);
+
+/**
+ * Marks content that fails a pattern of the other format.
+ * https://docs.aws.amazon.com/lambda/latest/dg/with-sqs-filtering.html
+ */
+export const strict = (content: unknown): unknown => new Payload(content, false);
 
 const isLeaf = (value: unknown): boolean => value === null || !['object', 'undefined'].includes(typeof value);
 
@@ -60,10 +69,10 @@ function compileObject(pattern: unknown, depth: number, fields?: readonly string
       : anyOf(listIn(key, rule).map(compileRule));
     return (value) => {
       const field = isRecord(value) && Object.hasOwn(value, key) ? value[key] : undefined;
-      if (field instanceof Lenient)
-        return (
-          field.content === undefined || isRecord(field.content) !== isRecord(rule) || matches(field.content)
-        );
+      if (field instanceof Payload)
+        return field.content === undefined || isRecord(field.content) !== isRecord(rule)
+          ? field.passesOtherwise
+          : matches(field.content);
       // An array matches if one of its items does.
       const items = Array.isArray(field) ? field.flat(MAX_DEPTH) : [field];
       return items.length === 0 ? matches(undefined) : items.some(matches);

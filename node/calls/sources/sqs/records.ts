@@ -1,8 +1,10 @@
 /** Turns SQS messages into the records of Lambda's events. Pure. */
+
 import type { MessageAttributeValue, Message as SqsMessage } from '@aws-sdk/client-sqs';
-import { isRecord } from '../../../../protocols/schema/event-filter.ts';
+import { isRecord, strict } from '../../../../protocols/schema/event-filter.ts';
 import type { SqsQueue } from '../../../../protocols/schema/event-source.ts';
 import { isFifo } from '../../../../protocols/schema/event-source-fields.ts';
+import { orNull } from '../../../base/lib/or-null.ts';
 import { contentOf, type Message } from '../types.ts';
 
 export function toMessage(received: SqsMessage, queue: SqsQueue, queueArn: string): Message {
@@ -26,9 +28,13 @@ export function toMessage(received: SqsMessage, queue: SqsQueue, queueArn: strin
     id,
     orderKey: isFifo(queue) ? (attributes.MessageGroupId ?? '') : null,
     ...(json === undefined ? { json: null, problem } : { json }),
-    fields: () => ({ ...record, body: contentOf(body) }),
+    fields: () => ({ ...record, body: filteredBody(body) }),
   };
 }
+
+/** A JSON array is neither an object nor plain text. A mismatch deletes the message, so both kinds of pattern test it. */
+const filteredBody = (body: string): unknown =>
+  /^\s*\[/.test(body) && orNull(() => JSON.parse(body)) !== null ? body : strict(contentOf(body));
 
 const attributeOf = ({ StringValue, BinaryValue, DataType }: MessageAttributeValue): object => ({
   stringValue: StringValue,

@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { toMessage } from '../../../../../node/calls/sources/sqs/records.ts';
 import { connectSqs, SqsSource } from '../../../../../node/calls/sources/sqs/source.ts';
+import { compileFilter } from '../../../../../protocols/schema/event-filter.ts';
 import { MAX_EVENT_BYTES } from '../../../../../protocols/schema/invocation.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { SQS, settingsOf } from './fixtures.ts';
@@ -264,4 +265,17 @@ test('a binary attribute is passed as base64, and a text one as it is', () => {
     b: { dataType: 'Binary', binaryValue: '/w==' },
     s: { dataType: 'String', stringValue: 'é' },
   });
+});
+
+test('a filter drops a body of the other format, even if it asks for a missing field', () => {
+  const queue = { queueUrl: 'http://sqs.test/1/q', region: 'r', unwrap: null };
+  const bodies = ['text', '[info] text', '{"a":1}', '{"b":1}', '[1]'];
+  const passing = (pattern: object) => {
+    const filter = compileFilter(pattern, ['body', 'awsRegion']);
+    assert.ok(filter.ok);
+    return bodies.filter((Body) => filter.value(toMessage({ Body }, queue, 'arn').fields()));
+  };
+  assert.deepEqual(passing({ body: { a: [{ exists: false }] } }), ['{"b":1}', '[1]']);
+  assert.deepEqual(passing({ body: ['text', { exists: false }] }), ['text']);
+  assert.deepEqual(passing({ awsRegion: ['r'] }), bodies);
 });
