@@ -7,6 +7,7 @@ import { FunctionConfig } from '../../protocols/schema/function-config.ts';
 import { RouteSet, routeSetProblem } from '../../protocols/schema/route-set.ts';
 import { isTooOld, parseRuntimeName, RuntimeName } from '../../protocols/schema/runtime-version.ts';
 import { DEFAULT_TENANT } from '../../protocols/schema/tenant.ts';
+import { warnOfNotifications } from './aws/async-events.ts';
 import { asServer, detectWebAdapter } from './aws/web-adapter.ts';
 import { readNative } from './native.ts';
 import { withLayerBuilds, withRecipe } from './packaging/builds.ts';
@@ -47,6 +48,7 @@ export function readProject(inputs: Inputs): ProjectReading {
     const stray = [...inputs.answers.keys()].find((key) => !reading.knownKeys.has(key));
     if (stray !== undefined) throw new ProjectError(`${inputs.file} does not use the parameter ${stray}`);
     checkPlan(plan, reading);
+    warnOfNotifications(plan, reading);
   }
   const { findings, knownKeys: parameters, dependsOnDeployed } = reading;
   return { plan, questions, findings, parameters, dependsOnDeployed };

@@ -14,12 +14,14 @@ import { expected, isValid } from '../../../protocols/schema/check.ts';
 import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { ProjectError } from '../reading/document.ts';
-import { defined, type PlannedFunction } from '../reading/plan.ts';
+import { defined, type PlannedFunction, type ProjectPlan, referenceTo } from '../reading/plan.ts';
+import type { Reading } from '../reading/reading.ts';
 import type { Section } from '../reading/section.ts';
 import { queueParameterOf } from './event-sources.ts';
 import { EFFECTS, labelOf } from './lambda-parts.ts';
 
 const CREDENTIALS = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'];
+const SETTINGS = ['event_retries', 'event_max_age_seconds', ...Object.values(DESTINATION_KEYS)] as const;
 
 /** `written` is listed if the destination is left out. `address` finds the ARN inside it. */
 export interface WrittenDestination {
@@ -50,6 +52,22 @@ export function withAsyncKeys(
     ...Object.fromEntries(destinations),
   });
   return { ...planned, config: { ...planned.config, ...config } };
+}
+
+/**
+ * On Lambda, S3, SNS and EventBridge send asynchronous events. Here they arrive through a queue, which retries them by
+ * its own rules.
+ */
+export function warnOfNotifications({ functions, sources = [] }: ProjectPlan, reading: Reading): void {
+  for (const { name, function_name: target, sqs } of sources) {
+    const planned = functions.find((each) => [each.name, referenceTo(each)].includes(target));
+    const unused = SETTINGS.filter((key) => planned?.config[key] !== undefined);
+    if (sqs?.unwrap && unused.length > 0)
+      reading.warn(
+        `trigger ${name}`,
+        `unlike on Lambda, its events do not use the function's ${unused.join(', ')}; a failed event returns to its queue, so set the retries and the dead-letter queue in the queue's redrive policy`,
+      );
+  }
 }
 
 /** Reads the keys of AWS::Lambda::EventInvokeConfig, which SAM's `EventInvokeConfig` has too. */

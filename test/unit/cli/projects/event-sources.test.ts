@@ -257,3 +257,28 @@ test('an event is not connected with a default in place of a setting that is unk
   assert.match(effectOf(sam('SelfManagedKafka', topic)), /expected one topic/);
   assert.match(effectOf(sam('SQS', { Queue: ARN }, { AWS_ACCESS_KEY_ID: 'id' })), /--secret-env/);
 });
+
+test('a deploy names the asynchronous settings that a notification does not use', () => {
+  const warned = (text: string, name: string) =>
+    read(text, { answers: { [`queue:${name}`]: URL } })
+      .findings.filter(({ path, warning }) => warning && path === `trigger ${name}`)
+      .map(({ effect }) => effect.match(/\w+_\w+/g)?.join());
+  const DestinationConfig = { OnFailure: { Type: 'SQS', Destination: ARN } };
+  for (const Type of ['S3', 'SNS', 'EventBridgeRule', 'SQS']) {
+    const Work = samFunction({
+      AutoPublishAlias: 'live',
+      Environment: { Variables: KEYS },
+      EventInvokeConfig: { MaximumRetryAttempts: 0, DestinationConfig },
+      Events: { In: { Type, Properties: {} } },
+    });
+    assert.deepEqual(
+      warned(template({ Work }), 'shop-work-in'),
+      Type === 'SQS' ? [] : ['event_retries,on_failure'],
+    );
+    assert.deepEqual(warned(sam(Type, {}), 'shop-work-in'), []);
+  }
+  const keys = [`environment: ${JSON.stringify(KEYS)}`, 'maximumEventAge: 60', 'events: [{ s3: bucket }]'];
+  assert.deepEqual(warned(serverless(keys, ['runtime: nodejs20.x']), 'shop-dev-fn-s3-1'), [
+    'event_max_age_seconds',
+  ]);
+});
