@@ -95,3 +95,10 @@ test("fsched's own settings are shown as ARNs, and are not changed through an Ev
   assert.equal(await rest.outcome('PUT', pathOf('own'), { MaximumRetryAttempts: 0 }), '409 ResourceConflict');
   assert.equal(await rest.outcome('DELETE', pathOf('own')), '409 ResourceConflict');
 });
+
+test('an Update creates a missing EventInvokeConfig, as scripts for 0.4.0 may expect', async () => {
+  await using rest = await startManaged();
+  await rest.create();
+  await rest.send('POST', pathOf('f'), { MaximumRetryAttempts: 1 });
+  assert.equal((await rest.json('GET', pathOf('f'))).MaximumRetryAttempts, 1);
+});
