@@ -1,4 +1,5 @@
 /** Lists the sizes and counts that fsched enforces. Every value is imported from the code that enforces it. */
+
 import { YAML_LIMITS } from '../../cli/projects/reading/yaml.ts';
 import { MAX_METRIC_FUNCTIONS } from '../../node/api/rest/invocation-metrics.ts';
 import { BUDGET_BYTES } from '../../node/api/rest/lambda/raw-body.ts';
@@ -28,6 +29,8 @@ import { KEEP_FINISHED_MS, TENANT_ARRAYS, TENANT_MIB } from '../../node/master/a
 import { MAX_UPLOADS } from '../../node/master/files/file-service.ts';
 import { MAX_ACTIVE_PER_TENANT } from '../../node/master/functions/deploy-jobs.ts';
 import { FAILURE_LIMITS } from '../../node/master/functions/failed-deploys.ts';
+import { TENANT_SLOTS } from '../../node/master/async-events/delivery-slots.ts';
+import { MAX_PENDING_DELIVERIES, STALLED_MS } from '../../node/master/runs/event-backlog.ts';
 import { MAX_RECORD_BYTES } from '../../node/master/runs/event-store.ts';
 import { LIMITS as TASK_ARCHIVE } from '../../node/worker/archive.ts';
 import { MAX_PARAMETERS_VARIABLE_BYTES } from '../../node/worker/workspace/variables.ts';
@@ -157,6 +160,16 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       `${size(MAX_RECORD_BYTES)} for a handler, and ${size(MAX_PARAMETERS_BYTES)} for a plain program`,
     ],
     ['Chain of destinations', 'object', count(MAX_HOPS)],
+    [
+      'Deliveries in progress, if there are tenants',
+      'tenant',
+      `${TENANT_SLOTS} per top-level tenant. A sub-tenant can take half of its parent's`,
+    ],
+    [
+      'Pending deliveries, if there are tenants',
+      'tenant',
+      `${count(MAX_PENDING_DELIVERIES)} per top-level tenant. Then a function refuses events while its destination is over ${seconds(STALLED_MS)} behind`,
+    ],
     [
       'Execution time',
       'object',

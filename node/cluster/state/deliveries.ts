@@ -33,6 +33,11 @@ export class DeliveryTable implements Table {
     );
   }
 
+  /** When the outlet's oldest pending run ended; infinite if there is none. */
+  pendingSinceMs(outlet: Outlet): number {
+    return this.#backlogs.get(keyOfOutlet(outlet))?.pending.values().next().value ?? Number.POSITIVE_INFINITY;
+  }
+
   add(outlet: Outlet, runId: string, endedAtMs: number): void {
     const key = keyOfOutlet(outlet);
     const backlog = this.#backlogs.get(key) ?? { outlet, pending: new Map() };

@@ -271,7 +271,7 @@ export class StateStore implements StateMachine<ApplyResult> {
   get eventSources(): Pick<State['eventSources'], 'get' | 'all' | 'named' | 'ofProject' | 'isEmpty'> {
     return this.#state.eventSources;
   }
-  get deliveries(): Pick<State['deliveries'], 'isEmpty' | 'all' | 'isPending'> {
+  get deliveries(): Pick<State['deliveries'], 'isEmpty' | 'all' | 'isPending' | 'pendingSinceMs'> {
     return this.#state.deliveries;
   }
   versions(): TableVersions {

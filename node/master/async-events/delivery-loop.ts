@@ -15,6 +15,7 @@ import { type Backlog, keyOfOutlet } from '../../cluster/state/deliveries.ts';
 import { taskOfOutlet } from '../../cluster/state/event-settings.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
+import { DeliverySlots } from './delivery-slots.ts';
 
 /** Runs that finish within this time share a round. */
 const GATHER_MS = 20;
@@ -26,7 +27,7 @@ const RETRY: BackOffRange = { firstMs: 1000, longestMs: 60_000 };
 export const GIVE_UP_MS = 86_400_000;
 
 export interface DeliveryLoopDependencies {
-  readonly stateStore: Pick<StateStore, 'deliveries' | 'onApplied' | 'taskNamed'>;
+  readonly stateStore: Pick<StateStore, 'deliveries' | 'onApplied' | 'taskNamed' | 'tenants'>;
   readonly deliver: (outlet: Outlet, runId: string) => Promise<Sent>;
   readonly propose: Propose;
   readonly clock: Clock;
@@ -62,6 +63,7 @@ function nextRound(pending: Backlog['pending'], { deferred, failures }: Progress
 export class DeliveryLoop {
   readonly #deps: DeliveryLoopDependencies;
   readonly #progress = new Map<string, Progress>();
+  readonly #slots = new DeliverySlots();
   #stopListening: Cancel | null = null;
   #timer: { readonly cancel: Cancel; readonly delayMs: number } | null = null;
 
@@ -155,7 +157,7 @@ export class DeliveryLoop {
   }
 
   async #round({ outlet, pending }: Backlog, progress: Progress): Promise<void> {
-    const { deliver, propose, clock } = this.#deps;
+    const { stateStore, deliver, propose, clock } = this.#deps;
     const { deferred } = progress;
     const due = nextRound(pending, progress);
     /** Why each settled run was dropped, or null if it was delivered. */
@@ -170,7 +172,8 @@ export class DeliveryLoop {
       errors.push(sent.error.message);
       deferred.add(runId);
     };
-    await pMap(due, attempt, { concurrency: CONCURRENCY });
+    const inSlot = (runId: string) => this.#slots.take(outlet.tenant, () => attempt(runId));
+    await pMap(due, stateStore.tenants.isEmpty ? attempt : inSlot, { concurrency: CONCURRENCY });
     const [error = null] = errors;
     const isDown = error !== null && ![...settled.values()].includes(null);
     for (const [id, endedAtMs] of pending) {

@@ -3,7 +3,7 @@
 import { parseAlias } from '../../../protocols/schema/alias.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import { MAX_WAYS, type Needs } from '../../../protocols/schema/fields.ts';
-import { type Answer, notFound, succeed, unprocessable } from '../../../protocols/schema/outcome.ts';
+import { type Answer, fail, notFound, succeed, unprocessable } from '../../../protocols/schema/outcome.ts';
 import {
   type Mode,
   type Run,
@@ -29,6 +29,7 @@ import type { ExecuteRequest, RunRequest, SubmitRequest } from '../requests.ts';
 import { slowdownLimit } from '../sizing/guarantee-needs.ts';
 import { recordedChoice, type WayPlan, type WayPlanner } from '../sizing/way-planner.ts';
 import { poolIfFractional, withCpuShare } from './cpu-share.ts';
+import { backlogRefusal } from './event-backlog.ts';
 import { asRequested, eventFieldsOf } from './event-spec.ts';
 import { type EventStore, eventLimitOf } from './event-store.ts';
 import { resolveKey, resolveTenantKey } from './idempotency-keys.ts';
@@ -184,7 +185,7 @@ export class RunService {
     }
     const call = this.#prepare(task, request, eventLimitOf(task, request, stateStore.featureLevel));
     if (!call.ok) return call;
-    return await onValid(() => {
+    return await onValid(async () => {
       const plan = this.#plan(task, call.value, slowdownLimit(task, request));
       const planned = this.#spec(task, call.value, { ...request, idempotencyKey: key }, plan);
       const own = {
@@ -195,9 +196,10 @@ export class RunService {
         ...qualifierOf(task, request.functionName, stateStore.featureLevel),
         ...request.item,
       };
-      return this.#deps.events.admit({ ...own, ...eventFieldsOf(request, task, own, stateStore) }, (spec) =>
-        this.#admit(spec, task, request, changed),
-      );
+      const whole = { ...own, ...eventFieldsOf(request, task, own, stateStore) };
+      const refusal = backlogRefusal(whole, stateStore);
+      if (refusal !== null) return fail(refusal);
+      return this.#deps.events.admit(whole, (spec) => this.#admit(spec, task, request, changed));
     });
   }
 

@@ -33,7 +33,7 @@ export function rig(settings: FunctionSettings = {}, level = SUPPORTED_LEVEL) {
     room: Number.POSITIVE_INFINITY,
     commits: true,
     sent: [] as QueueSending[],
-    queue: (_sending: QueueSending): Sent => succeed(undefined),
+    queue: (_sending: QueueSending): Sent | Promise<Sent> => succeed(undefined),
   };
   const full: ApiFailure = { code: 'QUEUE_FULL', message: 'the queue is full', retryAfterSeconds: 1 };
   let ids = 0;
