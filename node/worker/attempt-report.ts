@@ -7,6 +7,7 @@ import type { HandlerException } from '../../protocols/schema/function.ts';
 import type { Outcome } from '../../protocols/schema/outcome.ts';
 import type { CacheUse, Llc, Measurement } from '../../protocols/schema/run.ts';
 import type { EnforcementStatus } from '../llc/partitions/types.ts';
+import { faultOf } from './process/faults.ts';
 import type { LaunchedProcess, LaunchFailure, ProcessEnd } from './process/launch.ts';
 import type { AttemptJob, Workload } from './workload.ts';
 
@@ -54,9 +55,17 @@ export function attemptReport(
 ): AttemptReport {
   const { runId, attempt, term } = workload.job;
   const verdict = judge(workload, ending, context.cause);
-  const result = toResult(ending, context);
+  const seen = toResult(ending, context);
+  const result = seen && verdict.state === 'failed' ? { ...seen, ...limitError(workload, ending) } : seen;
   const elsewhere = isNodeFault(ending) ? ({ elsewhere: true } as const) : {};
   return { runId, attempt, term, atMs: context.atMs, result, ...verdict, ...elsewhere };
+}
+
+/** A handler that was killed at its memory or disk limit gets the error that a direct call reports. */
+function limitError({ process, job }: Workload, ending: AttemptEnding): Pick<AttemptResult, 'exception'> {
+  if (ending.launched === null || job.kind !== 'run' || !process.deployment?.handler) return {};
+  const { failure, error } = faultOf(ending.end);
+  return failure === 'crash' ? {} : { exception: ending.end.collected?.exception ?? error };
 }
 
 /** Whether the program failed to start because of something that this node lacks. */

@@ -9,6 +9,7 @@ import {
   listOf,
   MaxSlowdown,
   moment,
+  name,
   nullable,
   oneOf,
   RunId,
@@ -44,6 +45,8 @@ export const AsyncEvent = Type.Object({
   hops: Type.Optional(whole({ maximum: MAX_HOPS })),
   /** The run's `startByMs` is the function's maximum event age. Needs the feature `eventOutcomes`. */
   hasMaxAge: Type.Optional(Type.Literal(true)),
+  /** For a destination's record, which may be sent after the version is deleted. Needs the feature `eventOutcomes`. */
+  executedVersion: Type.Optional(name(16)),
 });
 export type AsyncEvent = Value<typeof AsyncEvent>;
 

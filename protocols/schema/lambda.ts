@@ -45,6 +45,16 @@ export const isUnpublished = ({ lambda }: { readonly lambda?: LambdaVersion }): 
 export const isSuperseded = ({ lambda }: { readonly lambda?: LambdaVersion }): boolean =>
   lambda?.state === 'superseded';
 
+/**
+ * The version that Lambda's API reports for a call. One that was deployed through fsched's own API is always reported
+ * by number, and never as $LATEST.
+ * @param isQualified whether the call named an alias or a version
+ */
+export const executedVersionOf = (
+  task: { readonly lambda?: LambdaVersion; readonly version?: number },
+  isQualified: boolean,
+): string => (isUnpublished(task) || (task.lambda?.state && !isQualified) ? '$LATEST' : String(task.version));
+
 export const AuthType = oneOf(['NONE', 'AWS_IAM']);
 
 const UrlConfig = Type.Object({

@@ -1,4 +1,5 @@
 /** Takes one finished run to one destination. The destination and its credentials are the function's current ones. */
+
 import {
   DESTINATION_KEYS,
   MAX_HOPS,
@@ -16,6 +17,7 @@ import { eventSettingsOf, taskOfOutlet } from '../../cluster/state/event-setting
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { RunHistory } from '../../cluster/store/history/run-history.ts';
 import type { SecretService } from '../access/secret-service.ts';
+import { reportedVersionOf } from '../runs/event-spec.ts';
 import { type EventStore, MAX_RECORD_BYTES } from '../runs/event-store.ts';
 import { resolveTenantKey } from '../runs/idempotency-keys.ts';
 import type { RunService } from '../runs/run-service.ts';
@@ -23,7 +25,7 @@ import { variablesOf } from '../sources/credentials.ts';
 import { deadLetterOf, messageOfJson, type Outcome, recordOf } from './records.ts';
 
 export interface CourierDependencies {
-  readonly stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'lambdaResources'>;
+  readonly stateStore: Pick<StateStore, 'task' | 'taskNamed' | 'versionsOf' | 'lambdaResources'>;
   readonly history: Pick<RunHistory, 'run' | 'withKeys'>;
   readonly events: Pick<EventStore, 'read' | 'readBlob'>;
   readonly runs: Pick<RunService, 'submit'>;
@@ -71,7 +73,9 @@ export class Courier {
     const value =
       stored && 'sha256' in stored ? await events.readBlob(stored) : succeed(stored?.json ?? null);
     if (!value.ok) return value;
-    const version = stateStore.task(run.spec.taskId)?.version;
+    const { taskId, qualifier, asyncEvent } = run.spec;
+    const task = stateStore.task(taskId);
+    const version = asyncEvent?.executedVersion ?? (task && reportedVersionOf(task, qualifier, stateStore));
     return succeed({ run, event: event.value, value: value.value, version });
   }
 

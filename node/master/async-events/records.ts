@@ -15,8 +15,8 @@ export interface Outcome {
   /** JSON text; null if there is none. Both are embedded as text, because parsing would round large integers. */
   readonly event: string | null;
   readonly value: string | null;
-  /** The number of the version that ran, if it is still known. */
-  readonly version: number | undefined;
+  /** The version that ran, as a direct call reports it, if it is still known. */
+  readonly version: string | undefined;
 }
 
 /** False for an attempt that a node refused or lost before it started. */
@@ -53,7 +53,7 @@ export function recordOf({ run, event, value, version }: Outcome): string {
   };
   const responseContext = {
     statusCode: 200,
-    executedVersion: spec.qualifier === undefined ? qualifier : String(version ?? qualifier),
+    executedVersion: version ?? qualifier,
     ...(hasFailed && { functionError: 'Unhandled' }),
   };
   const head = { version: '1.0', timestamp: formatIso(finishedAtMs ?? 0), requestContext };

@@ -1,6 +1,8 @@
 /** Converts a submission into an asynchronous event's run, and a failed event back into a submission. Pure. */
+
 import type { AsyncEvent } from '../../../protocols/schema/async-event.ts';
 import { supports } from '../../../protocols/schema/features.ts';
+import { executedVersionOf } from '../../../protocols/schema/lambda.ts';
 import { type Answer, conflict, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import { pickRunOptions } from '../../../protocols/schema/run-options.ts';
@@ -18,24 +20,33 @@ type EventFields = Pick<RunSpec, 'asyncEvent' | 'functionName' | 'retry' | 'star
 const retryOf = (times: number): Pick<RunSpec, 'retry'> =>
   times === 0 ? {} : { retry: { times, backoffMs: BACKOFF_MS, exits: null, timeouts: true } };
 
+/** What a direct call would report as its version. A task without a number is a $LATEST that has been replaced. */
+export function reportedVersionOf(
+  task: Task,
+  qualifier: string | undefined,
+  stateStore: Pick<StateStore, 'versionsOf'>,
+): string {
+  const numbered = stateStore.versionsOf(task.name, tenantOf(task)).find(({ id }) => id === task.id);
+  return numbered ? executedVersionOf(numbered, qualifier !== undefined) : '$LATEST';
+}
+
 /** Returns the fields that make a run an asynchronous event. The request's own options take precedence. */
 export function eventFieldsOf(
   request: SubmitRequest,
   task: Task,
   { qualifier, createdAtMs }: Pick<RunSpec, 'qualifier' | 'createdAtMs'>,
-  { lambdaResources, featureLevel }: Pick<StateStore, 'lambdaResources' | 'featureLevel'>,
+  stateStore: Pick<StateStore, 'lambdaResources' | 'featureLevel' | 'versionsOf'>,
 ): EventFields {
+  const { lambdaResources, featureLevel } = stateStore;
   const { asyncEvent: asked, timeLimitMs, maxSlowdown } = request;
   if (asked === undefined) return {};
-  const { eventRetries = asked.defaultRetries ?? 0, eventMaxAgeSeconds } = eventSettingsOf(
-    lambdaResources,
-    task,
-    qualifier ?? null,
-  );
+  const settings = eventSettingsOf(lambdaResources, task, qualifier ?? null);
+  const { eventRetries = asked.defaultRetries ?? 0, eventMaxAgeSeconds } = settings;
   const { startByMs, finishByMs: _finish, after: _after, ...options } = pickRunOptions(request);
   const retry = options.retry === undefined && !asked.isOnce ? retryOf(eventRetries) : {};
   if (!supports(featureLevel, 'asyncEvents')) return retry;
   const hasOutcomes = supports(featureLevel, 'eventOutcomes');
+  const hasRecord = (settings.onSuccess ?? settings.onFailure) !== undefined;
   const hasMaxAge = startByMs === undefined && eventMaxAgeSeconds !== undefined;
   return {
     ...retry,
@@ -47,6 +58,7 @@ export function eventFieldsOf(
       ...(timeLimitMs != null && { timeLimitMs }),
       ...(maxSlowdown !== null && { maxSlowdown }),
       ...(hasOutcomes && hasMaxAge && { hasMaxAge }),
+      ...(hasOutcomes && hasRecord && { executedVersion: reportedVersionOf(task, qualifier, stateStore) }),
     },
   };
 }
@@ -72,7 +84,14 @@ export function replayOf({ spec }: Run, to?: string): Answer<Omit<SubmitRequest,
     return conflict(
       `run ${id} had secrets of its own, which are not retained; submit its event again with them`,
     );
-  const { options, timeLimitMs, maxSlowdown, hasMaxAge: _age, ...asked }: AsyncEvent = asyncEvent;
+  const {
+    options,
+    timeLimitMs,
+    maxSlowdown,
+    hasMaxAge: _age,
+    executedVersion: _version,
+    ...asked
+  }: AsyncEvent = asyncEvent;
   const alias = /^\d*$/.test(qualifier) ? null : qualifier;
   return succeed({
     ...options,

@@ -4,7 +4,7 @@
  */
 
 import type { ExecutedCall } from '../../../../protocols/schema/invocation.ts';
-import { isUnpublished } from '../../../../protocols/schema/lambda.ts';
+import { executedVersionOf } from '../../../../protocols/schema/lambda.ts';
 import { orNull } from '../../../base/lib/or-null.ts';
 import type { Steps } from '../../../base/lib/steps.ts';
 import { inTurns } from '../../../base/lib/turns.ts';
@@ -172,13 +172,11 @@ export class LambdaEntry implements Entry {
     sendBody(this.#exchange, 200, { ...this.#headers, ...headers }, payload);
   }
 
-  /** Versions that were deployed through fsched's own API are always reported by number, and never as $LATEST. */
   #factsOf(task: ResolvedTask): CallFacts {
-    const isLatest = isUnpublished(task) || (task.lambda?.state && !task.selection);
     return {
       requestId: this.#request.requestId,
       wantsLogTail: this.#asked?.wantsLogTail === true,
-      version: isLatest ? '$LATEST' : String(task.version),
+      version: executedVersionOf(task, task.selection !== undefined),
     };
   }
 }

@@ -124,13 +124,17 @@ function rejection({ replyTo }: Message, { code, message }: ApiFailure): Message
   return { reply: replyTo === null ? null : reply, failure: error };
 }
 
+const KILLED_STATUS = 137;
+
 /** Builds the reply for a finished run. Returns null if the run's output cannot be read at the moment. */
 async function replyOf(
   { spec, state, error, result }: Run,
   read: MessageDependencies['readOutput'],
 ): Promise<string | null> {
   const head = { run_id: spec.id, state, error, exit_status: result?.exitStatus ?? null };
-  if (result === null || result.exception) return JSON.stringify({ ...head, exception: result?.exception });
+  // A handler that was killed at a limit has no stack trace, so its reply has its output.
+  if (result === null || (result.exception && result.exitStatus !== KILLED_STATUS))
+    return JSON.stringify({ ...head, exception: result?.exception });
   const { value, stdout } = result;
   // The value is embedded as text, because parsing it would round large integers.
   const withValue = (json: string): string => `${JSON.stringify(head).slice(0, -1)},"value":${json}}`;

@@ -3,12 +3,13 @@ import { test } from 'node:test';
 import { type AttemptContext, attemptReport } from '../../../../node/worker/attempt-report.ts';
 import type { ProcessEnd } from '../../../../node/worker/process/launch.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
+import { handlerTask } from '../../../support/builders/handler-task.ts';
 import { aLaunch } from '../../../support/builders/workloads.ts';
 
 const output = (text: string, truncated = false) => ({ bytes: Buffer.from(text), truncated });
 const KILLED = { exitStatus: 137, signal: 'SIGKILL', killed: true };
 
-function errorOf(
+function reportOf(
   ended: Partial<ProcessEnd>,
   dispatch: Partial<Dispatch> = {},
   cause: AttemptContext['cause'] = null,
@@ -38,8 +39,10 @@ function errorOf(
     atMs: 0,
     llc: { ways: 1, wayBytes: 1, cpuModel: 'c' },
   };
-  return attemptReport(aLaunch(dispatch), { launched, end }, context).error ?? '';
+  return attemptReport(aLaunch(dispatch), { launched, end }, context);
 }
+
+const errorOf = (...given: Parameters<typeof reportOf>): string => reportOf(...given).error ?? '';
 
 test('a failure refers to standard error only if the program wrote to it', () => {
   for (const end of [{}, { exitStatus: 127 }, { exitStatus: 139, signal: 'SIGSEGV' }]) {
@@ -56,4 +59,19 @@ test('a limit is reported with the remedy for that kind of run', () => {
   assert.match(errorOf(KILLED, command, 'timed_out'), /60 s; raise --time-limit/);
   assert.match(errorOf(outOfMemory), /smaller input, or raise --memory-limit/);
   assert.match(errorOf(outOfMemory, { ...command, memoryBytes: 2 ** 20 }), /; raise --memory /);
+});
+
+test("a handler that is killed at a limit has a direct call's error type", () => {
+  const handler = { deployment: handlerTask('f').deployment ?? assert.fail() };
+  const typeOf = (...given: Parameters<typeof reportOf>) => reportOf(...given).result?.exception?.type;
+  const outOfMemory = { ...KILLED, outOfMemoryAtBytes: 2 ** 20 };
+  assert.equal(typeOf(outOfMemory, handler), 'Runtime.OutOfMemory');
+  assert.equal(typeOf({ ...KILLED, overDisk: 'full' }, handler), 'Function.DiskLimitExceeded');
+  const others = [
+    typeOf({}, handler),
+    typeOf(outOfMemory),
+    typeOf(outOfMemory, { ...handler, argv: ['true'] }),
+    typeOf(outOfMemory, handler, 'timed_out'),
+  ];
+  assert.deepEqual(others.filter(Boolean), []);
 });

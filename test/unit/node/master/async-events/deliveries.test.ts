@@ -52,7 +52,7 @@ test("a queue gets Lambda's record of a success, with the numbers as they were w
       credentials: { AWS_ACCESS_KEY_ID: 'id', AWS_ENDPOINT_URL: 'http://sqs.test' },
       message: {
         attributes: {},
-        body: `{"version":"1.0","timestamp":"${timestamp}","requestContext":{"requestId":"${run.spec.id}","functionArn":"${ARN}:$LATEST","condition":"Success","approximateInvokeCount":1},"requestPayload":{"id": 12345678901234567890},"responseContext":{"statusCode":200,"executedVersion":"$LATEST"},"responsePayload":1.0}`,
+        body: `{"version":"1.0","timestamp":"${timestamp}","requestContext":{"requestId":"${run.spec.id}","functionArn":"${ARN}:$LATEST","condition":"Success","approximateInvokeCount":1},"requestPayload":{"id": 12345678901234567890},"responseContext":{"statusCode":200,"executedVersion":"2"},"responsePayload":1.0}`,
       },
     },
   ]);

@@ -99,6 +99,8 @@ test('a reply has the value, the exception or the output of the run', async () =
   const failed = await replyTo(finishedRun({ exception, exitStatus: 1 }, { state: 'failed', error: 'e' }));
   assert.partialDeepStrictEqual(JSON.parse(failed.reply ?? ''), { exit_status: 1, exception });
   assert.equal(failed.failure, 'run r failed: e');
+  const killed = await replyTo(finishedRun({ exception, exitStatus: 137 }), Buffer.from('last words'));
+  assert.equal(JSON.parse(killed.reply ?? '').stdout, 'last words');
   const cancelled = finishedRun({}, { state: 'cancelled', result: null });
   assert.equal(JSON.parse((await replyTo(cancelled)).reply ?? '').exit_status, null);
   const silent = { ...MESSAGE, replyTo: null };
