@@ -1,7 +1,14 @@
 /** Fault simulations of whole nodes. `npm run simulate -- --nodes --seeds N` runs more seeds. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { lostQuorum, outbreak, sickNodes, storm, stormWithInstances } from './cluster/storm.ts';
+import {
+  lostQuorum,
+  outbreak,
+  sickNodes,
+  storm,
+  stormWithEvents,
+  stormWithInstances,
+} from './cluster/storm.ts';
 
 test('every accepted run succeeds exactly once under random node faults, and the seed replays exactly', async () => {
   const play = async (): Promise<string> => {
@@ -26,6 +33,12 @@ test('random faults break no budget, quota or cache reservation, orphan no proce
   assert.ok(invoked > 20, `only ${invoked} calls returned`);
   assert.ok(pipelined > 0);
   assert.ok(moves > 0, 'this seed no longer moves a budget: choose one that does');
+});
+
+test('an accepted event ends somewhere under deploys, deletions, alias moves and failovers', async () => {
+  const { events } = await stormWithEvents(29);
+  for (const ending of ['succeeded', 'failed', 'timed_out', 'cancelled', 'replays'])
+    assert.ok(events[ending], `this seed no longer has ${ending}: choose one that does`);
 });
 
 test('without a quorum, the remaining nodes serve every function that has no limit, and hand over to a new master', async () => {

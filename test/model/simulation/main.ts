@@ -81,7 +81,9 @@ function runMany(from: number, count: number): boolean {
 
 /** Runs the simulations of whole nodes. */
 async function runStorms(from: number, count: number, trace?: (line: string) => void): Promise<boolean> {
-  const { lostQuorum, sickNodes, storm, stormWithInstances } = await import('./cluster/storm.ts');
+  const { lostQuorum, sickNodes, storm, stormWithEvents, stormWithInstances } = await import(
+    './cluster/storm.ts'
+  );
   let accepted = 0;
   let raced = 0;
   let overtaken = 0;
@@ -89,7 +91,7 @@ async function runStorms(from: number, count: number, trace?: (line: string) => 
   let moves = 0;
   for (let seed = from; seed < from + count; seed++) {
     try {
-      const special = { 5: lostQuorum, 7: sickNodes }[seed % 10];
+      const special = { 5: lostQuorum, 7: sickNodes, 9: stormWithEvents }[seed % 10];
       const result = await (special ?? (seed % 2 === 0 ? stormWithInstances : storm))(seed, trace);
       invoked += result.invoked;
       moves += result.moves;

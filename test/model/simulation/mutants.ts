@@ -299,4 +299,20 @@ export const MUTANTS: readonly Mutant[] = [
     find: '!predatesBoot(run))\n        await this.#deps.dispatcher.send(run);',
     replace: '!predatesBoot(run))\n        continue;',
   },
+  {
+    name: 'the deletion of a version drops its accepted events',
+    isWhole: true,
+    file: 'node/master/functions/delete-task.ts',
+    find: ', forDeletion: true',
+    replace: '',
+    from: 29,
+  },
+  {
+    name: 'accepted events lose their destination with their alias or version',
+    isWhole: true,
+    file: 'node/cluster/state/event-settings.ts',
+    find: 'functions.taskNamed(outlet.functionName, outlet.tenant)',
+    replace: 'undefined',
+    from: 29,
+  },
 ];

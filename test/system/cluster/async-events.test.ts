@@ -18,6 +18,12 @@ test('asynchronous events on one node', async (t) => {
   const node = cluster.first;
   using user = new FunctionUser(node);
   user.write({ 'broken.mjs': BROKEN });
+  user.write({ 'keep.mjs': 'export const handler = async (event) => event;' });
+  const recordAt = (name: string) =>
+    eventually('the record', async () => {
+      const [run] = (await node.get(`/runs?function_name=${name}&state=succeeded`)).json.runs;
+      return (await node.get(`/runs/${run.run_id}/value`)).json;
+    });
 
   await t.test("the manual's commands replay an event, and call one function from another", ({ signal }) =>
     runPage('docs/call/async-events.md', node, signal),
@@ -48,10 +54,7 @@ test('asynchronous events on one node', async (t) => {
       );
       const key = await user.json('token', 'create', '--aws');
       const accepted = await invokeEvent(node.rest, key, 'shop-work', '{"n": 1}');
-      const record = await eventually('the record', async () => {
-        const [run] = (await node.get('/runs?function_name=shop-alert&state=succeeded')).json.runs;
-        return (await node.get(`/runs/${run.run_id}/value`)).json;
-      });
+      const record = await recordAt('shop-alert');
       assert.partialDeepStrictEqual(record, {
         requestContext: { requestId: accepted, condition: 'RetriesExhausted', approximateInvokeCount: 1 },
         requestPayload: { n: 1 },
@@ -106,6 +109,34 @@ test('asynchronous events on one node', async (t) => {
       (await user.run('update', 'broken', '--on-failure', 'typo')).stderr,
       /typo, which does not exist/,
     );
+  });
+
+  await t.test("an event that awaits a retry outlasts its alias's old version", async () => {
+    const settings = ['--name', 'moved', '--event-retries', '1', '--on-failure', 'keep'];
+    await user.ok('deploy', 'keep.mjs');
+    await user.ok('deploy', 'broken.mjs', ...settings);
+    await user.ok('alias', 'set', 'moved@live', '1');
+    const id = await user.ok('submit', 'moved@live', '{"n": 7}');
+    await eventually('the back-off', async () => /retried in/.test(await user.ok('runs', id)));
+    await user.ok('deploy', 'keep.mjs', ...settings);
+    await user.ok('alias', 'set', 'moved@live', '2');
+    await user.ok('task', 'delete', 'moved@1', '--force');
+    assert.partialDeepStrictEqual(await recordAt('keep'), {
+      requestContext: { requestId: id },
+      responseContext: { executedVersion: '1' },
+    });
+    await user.ok('failed-events', 'replay', id);
+    assert.deepEqual(await recordAt('moved'), { n: 7 });
+  });
+
+  await t.test('a record reports that the handler ran out of memory', async () => {
+    user.write({
+      'hog.py': 'import time\ndef handler(event):\n  held = b"x" * (300 << 20)\n  time.sleep(20)\n',
+    });
+    await user.ok('deploy', 'keep.mjs', '--name', 'hog-failed');
+    await user.ok('deploy', 'hog.py', '--memory', '64M', '--on-failure', 'hog-failed');
+    await user.ok('submit', 'hog', '{}');
+    assert.equal((await recordAt('hog-failed')).responsePayload.errorType, 'Runtime.OutOfMemory');
   });
 
   await t.test('an event that waits longer than its maximum age fails', async () => {

@@ -22,7 +22,7 @@ import { isStoredStateWhole } from '../../../../node/daemon/stored-state.ts';
 import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced.ts';
 import type { Topology } from '../../../../node/llc/types.ts';
 import { createLocalStarts } from '../../../../node/master/budgets/local-starts.ts';
-import { Master, type MasterOptions } from '../../../../node/master/master.ts';
+import { Master, type MasterDependencies, type MasterOptions } from '../../../../node/master/master.ts';
 import { AttemptService } from '../../../../node/worker/attempt-service.ts';
 import type { CapacityNotice } from '../../../../protocols/schema/capacity.ts';
 import { SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
@@ -79,6 +79,7 @@ export interface World {
   /** Called when a node executes a run that crashes it. */
   readonly onPoison: (node: string) => void;
   readonly onCallStart: (requestId: string) => void;
+  readonly sendToQueue: MasterDependencies['sendToQueue'];
 }
 
 export class WholeNode implements Listener {
@@ -141,7 +142,7 @@ export class WholeNode implements Listener {
         random: dice,
         keys: NO_KEYS,
         images: NO_IMAGES,
-        sendToQueue: async () => fail({ message: 'brokers are not simulated', isFinal: false }),
+        sendToQueue: world.sendToQueue,
         checkSource: async () => ({ ok: false, error: 'brokers are not simulated' }),
         bundles: { acquire: async () => fail({ code: 'MISSING', message: 'bundles are not simulated' }) },
         watch,

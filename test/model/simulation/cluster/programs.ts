@@ -12,6 +12,8 @@ const STRAGGLER_CHANCE = 0.1;
 const STRAGGLER_MS = [8_000, 20_000] as const;
 /** A program with this input size crashes its machine instead of exiting. */
 export const POISON = 666;
+/** A program with this input size exits with status 1. */
+export const FAILING = 13;
 
 export class SimulatedPrograms {
   readonly #node: string;
@@ -40,6 +42,7 @@ export class SimulatedPrograms {
     this.#clock.after(takesMs, () => {
       if (this.#isStopped || kill.aborted) return;
       if (order.job.inputSize === POISON) return this.#onPoison();
+      if (order.job.inputSize === FAILING) return program.finish({ exitStatus: 1 });
       this.outputs.add(words);
       program.finish({ stdout: { bytes: Buffer.from(words), truncated: false } });
     });

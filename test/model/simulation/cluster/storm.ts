@@ -10,6 +10,7 @@ import { MOVE_BEGINS } from '../../../../node/master/budgets/function-ejector.ts
 import { BUDGET_MOVES } from '../../../../node/master/budgets/function-spreader.ts';
 import { NODE_EJECTED } from '../../../../node/master/scheduler/ejections.ts';
 import type { Command } from '../../../../protocols/schema/command.ts';
+import { supports } from '../../../../protocols/schema/features.ts';
 import { isTerminal, MAX_ATTEMPTS, type Run } from '../../../../protocols/schema/run.ts';
 import { memberOf, peerId } from '../../../support/builders/entities.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
@@ -19,6 +20,7 @@ import { TASK } from '../../../unit/node/cluster/state/fixtures.ts';
 import { Violation } from '../checker.ts';
 import { type Prng, prng } from '../prng.ts';
 import { Clients } from './clients.ts';
+import { Events } from './events.ts';
 import { Callers, HANDLER_SETUP } from './instances.ts';
 import { Network, NO_FAULTS } from './network.ts';
 import { WholeNode, type World } from './node.ts';
@@ -44,6 +46,8 @@ export interface StormResult {
   readonly moves: number;
   /** The number of runs that were queued on a worker behind another run, and shared that run's reservation. */
   readonly pipelined: number;
+  /** The runs of asynchronous events by final state, and the `replays` among them. */
+  readonly events: Readonly<Record<string, number>>;
   /** Attempts that had to be repeated. */
   readonly repeated: number;
   /** Runs that got a speculative attempt. `overtaken` counts those whose speculative attempt won. */
@@ -75,6 +79,19 @@ export async function stormWithInstances(
   const cluster = new Cluster(seed, trace);
   await cluster.found();
   return cluster.play(() => cluster.invokeDuringStorm());
+}
+
+/**
+ * Like `storm`, with asynchronous events for functions that keep changing. See `Events` for the checks.
+ * @throws Violation if an invariant is broken
+ */
+export async function stormWithEvents(
+  seed: number,
+  trace: (line: string) => void = () => {},
+): Promise<StormResult> {
+  const cluster = new Cluster(seed, trace);
+  await cluster.found();
+  return cluster.play(() => cluster.sendEventsDuringStorm());
 }
 
 /**
@@ -125,6 +142,7 @@ class Cluster {
   readonly #disks = new Map<string, MemoryDisk>();
   readonly #callers: Callers;
   readonly #shortRuns: ShortRuns;
+  readonly #events: Events;
   readonly #outputs = new Set<string>();
   readonly #faults: Record<string, number> = {};
   readonly #trace: (line: string) => void;
@@ -139,6 +157,7 @@ class Cluster {
     this.#ahead = new Map(this.#ids.map((id) => [id, random.between(0, MAX_CLOCK_SKEW_MS)]));
     this.#callers = new Callers(prng(seed).fork(), () => [...this.#nodes.values()]);
     this.#shortRuns = new ShortRuns(prng(seed + 1).fork(), () => [...this.#nodes.values()]);
+    this.#events = new Events(prng(seed + 2).fork(), () => [...this.#nodes.values()]);
     const logger: Logger = {
       ...silentLogger,
       debug: (fields, message) => {
@@ -156,6 +175,7 @@ class Cluster {
     };
     this.#world = {
       onCallStart: (requestId) => this.#callers.started(requestId),
+      sendToQueue: this.#events.sendToQueue,
       clock: this.#clock,
       network: this.#network,
       random: random.fork(),
@@ -217,6 +237,15 @@ class Cluster {
     const stops = [this.#callers.start(this.#clock), this.#shortRuns.start(this.#clock)];
     await this.#storm();
     for (const stop of stops) stop();
+  }
+
+  async sendEventsDuringStorm(): Promise<void> {
+    const isReady = () =>
+      [...this.#nodes.values()].every(({ stateStore }) => supports(stateStore.featureLevel, 'eventOutcomes'));
+    await this.#until('current feature level', isReady, RECOVERY_MS);
+    const stop = this.#events.start(this.#clock);
+    await this.#storm();
+    stop();
   }
 
   async invokeWithoutQuorum(): Promise<void> {
@@ -316,6 +345,7 @@ class Cluster {
       invoked: this.#callers.answered,
       moves: this.#moves,
       pipelined: this.#shortRuns.judge(node),
+      events: this.#events.judge(node),
       repeated,
       raced,
       overtaken,
@@ -327,7 +357,10 @@ class Cluster {
   #isIdle(): boolean {
     const nodes = [...this.#nodes.values()];
     const applied = new Set(nodes.map(({ consensus }) => consensus.status().appliedIndex));
-    return applied.size === 1 && nodes.every(({ stateStore }) => stateStore.activeRuns().length === 0);
+    return (
+      applied.size === 1 &&
+      nodes.every(({ stateStore }) => stateStore.activeRuns().length === 0 && stateStore.deliveries.isEmpty)
+    );
   }
 
   async #injectFault(): Promise<void> {
