@@ -1,3 +1,7 @@
+/**
+ * Prometheus metrics of the direct invocations that enter at this node. Their labels name the functions of all
+ * tenants.
+ */
 import { Counter, Registry } from 'prom-client';
 import { MISS_CAUSES, PHASES, type TimingSums } from '../../../protocols/schema/call-timing.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';

@@ -258,7 +258,8 @@ export class Invocations implements DirectInvocations {
   recordRefusal({ reference, tenant, cause, wasCalled }: Refusal, status: number, count: number): void {
     const task = this.#resolver.resolve(reference, tenant);
     const log = wasCalled ? this.#failedResponses : this.#refusals;
-    if (task.ok) log.record(task.value.id, { cause, status, count, lastAtMs: this.#deps.clock.nowMs() });
+    if (task.ok)
+      log.record(task.value.id, { cause, status, count, lastAtMs: this.#deps.clock.nowMs() }, tenant);
   }
 
   onCall(listener: (call: FinishedCall) => void): Cancel {

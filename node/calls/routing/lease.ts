@@ -22,7 +22,7 @@ export const POLL_MS = 20;
 export interface LeaseOptions {
   /** The lease of all calls. It also caps the other leases. */
   readonly serveStaleFor: number | null;
-  /** The lease of calls with fsched credentials. A revocation takes effect within this time. */
+  /** The lease of requests with fsched credentials. A revocation takes effect within this time. */
   readonly trustTokensFor: number | null;
 }
 
@@ -38,7 +38,7 @@ export interface LeaseDependencies {
 
 const REFUSED: Readonly<Record<LeaseKind, string>> = {
   calls: 'serves no calls',
-  tokens: 'accepts no fsched credentials for calls',
+  tokens: 'accepts no fsched credentials',
   exclusive: 'serves neither event sources nor functions with a concurrency limit or a quota',
 };
 

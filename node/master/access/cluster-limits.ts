@@ -5,8 +5,11 @@ import { shareOf } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 
 export const CLUSTER_LIMITS = {
+  /** Every node holds all schedules in memory. */
   schedules: 1_000,
+  /** Every webhook is checked whenever a run finishes. */
   webhooks: 100,
+  /** The master opens separate broker connections for each trigger. */
   triggers: 100,
   'event sources': MAX_EVENT_SOURCES,
 };

@@ -24,11 +24,6 @@ import { requireOptions } from '../runs/option-checks.ts';
 import type { CronRunner } from './cron-runner.ts';
 import { nextDue } from './due-times.ts';
 
-/**
- * The number of schedules is limited, because the master checks every schedule each second, and every node holds all
- * schedules in memory.
- */
-
 export interface ScheduleView extends ScheduleState {
   /** The next due time; null while the schedule is paused, or if it will never be due again. */
   readonly nextAtMs: number | null;

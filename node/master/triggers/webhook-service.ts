@@ -14,8 +14,6 @@ import { unavailable } from '../propose.ts';
 import type { WebhookRequest } from '../requests.ts';
 import type { WebhookSender } from './webhook-sender.ts';
 
-/** The number of webhooks is limited, because every webhook is checked whenever a run finishes. */
-
 export interface WebhookView extends WebhookState {
   /** Why the latest delivery failed. Always null on a node that is not master. */
   readonly trouble: string | null;

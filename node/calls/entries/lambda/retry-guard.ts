@@ -1,3 +1,8 @@
+/**
+ * Prevents an SDK's retry from running a call twice. SDKs retry after a read timeout or a broken connection, and no
+ * response status can prevent that. All attempts of a call carry the same invocation id, so this node can recognize a
+ * call that may already have started. The guard lives in the daemon, because a retry may reach another gateway.
+ */
 import { DEFAULT_TENANT } from '../../../../protocols/schema/tenant.ts';
 import { TenantLru } from '../../../base/lib/tenant-shares.ts';
 import type { ConnectionShares, Holder } from '../../http/connection-shares.ts';

@@ -15,8 +15,6 @@ import { type Propose, unavailable } from '../../propose.ts';
 import { requireOptions } from '../../runs/option-checks.ts';
 import { type ConsumerDependencies, type ConsumerStatus, QueueConsumer } from './consumer.ts';
 
-/** The number of triggers is limited, because the master opens separate broker connections for each trigger. */
-
 export interface TriggerRequest {
   readonly settings: TriggerSettings;
   readonly credentials: Credentials;
