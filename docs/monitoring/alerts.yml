@@ -53,6 +53,13 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of runs are failing'
           description: '`fsched runs --state failed` lists them.'
+      - alert: FschedWorkersMissing
+        expr: fsched_workers_running < fsched_workers_wanted
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Workers of type {{ $labels.type }} of {{ $labels.function }} are missing'
+          description: '`fsched status` says why.'
       - alert: FschedRunsLost
         expr: sum(increase(fsched_runs_ended_total{state="lost"}[15m])) > 0
         labels: { severity: critical }

@@ -195,11 +195,18 @@ export const AREAS: Readonly<Record<string, Area>> = {
   workers: {
     sources: [
       'node/worker/workload.ts',
-      'node/master/budgets/worker-{plan,scaler}.ts',
+      'node/master/budgets/workers/*.ts',
+      'node/calls/host/worker-state.ts',
+      'cli/deploy/await-workers.ts',
       'node/master/functions/server-settings.ts',
       'protocols/schema/process-types.ts',
     ],
-    moreTests: ['node/master/functions/derived-settings'],
+    moreTests: [
+      'cli/await-workers',
+      'node/calls/routing/worker-reporter',
+      'node/master/budgets/workers/*',
+      'node/master/functions/derived-settings',
+    ],
   },
   plans: {
     sources: ['node/code/plans/*.ts', 'node/master/functions/derive-config.ts'],
@@ -213,6 +220,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/cluster/store/history/failed-events.ts',
       'node/master/async-events/*.ts',
       'node/master/lambda/event-configs.ts',
+      'node/master/runs/event-{backlog,spec}.ts',
       'protocols/schema/async-event.ts',
     ],
     moreTests: [
@@ -345,6 +353,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/calls/host/site-scaler',
       'node/calls/logs/{history,pages}',
       'node/master/budgets/*',
+      'node/master/budgets/workers/health',
     ],
   },
   queues: {
@@ -352,8 +361,25 @@ export const AREAS: Readonly<Record<string, Area>> = {
     moreTests: ['node/calls/gateway/lent-routes', 'node/calls/host/site-queue', 'node/calls/routing/router'],
   },
   ejection: {
-    sources: ['node/calls/host/site-health.ts', 'node/master/budgets/{function-ejector,outliers}.ts'],
-    moreTests: ['node/calls/routing/ejection'],
+    sources: [
+      'node/calls/host/site-health.ts',
+      'node/base/lib/failure-streak.ts',
+      'node/master/budgets/function-ejector.ts',
+      'node/master/scheduler/{ejections,outliers,filters/failing-runs}.ts',
+    ],
+    moreTests: [
+      'node/master/budgets/workers/health',
+      'node/master/scheduler/failing-runs',
+      'node/calls/routing/ejection',
+    ],
+  },
+  'tenant-shares': {
+    sources: [
+      'node/api/rest/token-lease.ts',
+      'node/base/lib/tenant-shares.ts',
+      'node/cluster/state/audit-trail.ts',
+      'node/master/access/cluster-limits.ts',
+    ],
   },
   outage: {
     sources: ['node/daemon/stored-state.ts', 'node/master/budgets/local-starts.ts'],

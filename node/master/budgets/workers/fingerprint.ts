@@ -1,8 +1,10 @@
 /** Identifies what a worker executes, so that a version which changes only other things leaves it running. Pure. */
+
 import { createHash } from 'node:crypto';
 import type { FunctionSettings } from '../../../../protocols/schema/function-settings.ts';
 import { revisionOf } from '../../../../protocols/schema/runtime-revision.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
+import { memoized } from '../../../base/lib/memoized.ts';
 
 /** A setting that is not listed here restarts the workers, so a new one cannot be missed. */
 const WITHOUT_EFFECT: ReadonlySet<string> = new Set<keyof FunctionSettings>([
@@ -28,14 +30,12 @@ const WITHOUT_EFFECT: ReadonlySet<string> = new Set<keyof FunctionSettings>([
   'urlCors',
 ]);
 
-const hashes = new WeakMap<Task, string>();
-
 const withSortedKeys = (_key: string, value: unknown): unknown =>
   typeof value === 'object' && value !== null
     ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
     : value;
 
-function hashOf(task: Task): string {
+const hashOf = memoized((task: Task): string => {
   const {
     id,
     sha256,
@@ -62,10 +62,7 @@ function hashOf(task: Task): string {
     settings: Object.fromEntries(Object.entries(settings).filter(([key]) => !WITHOUT_EFFECT.has(key))),
   };
   return createHash('sha256').update(JSON.stringify(parts, withSortedKeys)).digest('base64');
-}
+});
 
-export function fingerprintOf(task: Task, type: string): string {
-  const hash = hashes.get(task) ?? hashOf(task);
-  hashes.set(task, hash);
-  return `${hash} ${task.settings?.processes?.find((each) => each.type === type)?.value}`;
-}
+export const fingerprintOf = (task: Task, type: string): string =>
+  `${hashOf(task)} ${task.settings?.processes?.find((each) => each.type === type)?.value}`;

@@ -1,5 +1,7 @@
 /** Chooses the node of a worker, and creates its block. */
+
 import type { BudgetBlock } from '../../../../protocols/schema/budget.ts';
+import { memoized } from '../../../base/lib/memoized.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
 import type { WayPlacement } from '../../../cluster/state/allocated-ways.ts';
 import { lowest } from '../block-placement.ts';
@@ -7,10 +9,10 @@ import type { NodeCandidate } from '../candidates.ts';
 import type { FunctionBudget, FunctionScalerDependencies } from '../function-budget.ts';
 import type { FunctionScaler } from '../function-scaler.ts';
 import { groupKeyOf, type Kind } from './groups.ts';
-import { placeOrder } from './spread.ts';
+import { type Footprint, type Place, placeOrder } from './spread.ts';
 
 /** A node gets running workers only after it has been available for this long, so that one that flaps restarts none. */
-export const SETTLED_MS = 20_000;
+const SETTLED_MS = 20_000;
 
 export interface WorkerPlacerDependencies
   extends Pick<FunctionScalerDependencies, 'ledger' | 'nodes' | 'demands' | 'domains' | 'awaitsBuild'> {
@@ -27,8 +29,15 @@ export interface Obstacle {
 }
 
 /** The version may be deleted, so a block names its function. */
-export const keyOfBlock = ({ spec, processType = '' }: BudgetBlock): string =>
-  groupKeyOf({ ...spec, name: spec.functionName ?? '' }, processType);
+export const keyOfBlock = memoized(({ spec, processType = '' }: BudgetBlock): string =>
+  groupKeyOf({ ...spec, name: spec.functionName ?? '' }, processType),
+);
+
+const footprintOf = memoized((block: BudgetBlock): Place & Footprint => ({
+  ...block.assignment,
+  key: keyOfBlock(block),
+  cpus: block.spec.needs?.cpus ?? 0,
+}));
 
 export class WorkerPlacer {
   readonly #deps: WorkerPlacerDependencies;
@@ -100,6 +109,10 @@ export class WorkerPlacer {
   ): WayPlacement | null {
     const { ledger, demands, domains, nodes, gap } = this.#deps;
     const cpus = task.needs?.cpus ?? 0;
+    const loadOf = ({ load, standingLoad }: NodeCandidate): number => Math.min(1, load) + standingLoad;
+    const offers = candidates
+      .toSorted((a, b) => loadOf(a) - loadOf(b))
+      .flatMap((each) => (budget.policy.isReserved ? each.offers : budget.candidates.homeOn(each)));
     const order = placeOrder(
       { key, cpus },
       {
@@ -107,18 +120,15 @@ export class WorkerPlacer {
         others: ledger
           .workers()
           .filter(({ spec, state }) => spec.id !== moved?.spec.id && state !== 'draining')
-          .map((each) => ({ ...each.assignment, key: keyOfBlock(each), cpus: each.spec.needs?.cpus ?? 0 })),
+          .map(footprintOf),
         gap: gap(),
       },
     );
-    const loadOf = ({ load, standingLoad }: NodeCandidate): number => Math.min(1, load) + standingLoad;
-    const offers = candidates
-      .toSorted((a, b) => loadOf(a) - loadOf(b))
-      .flatMap((each) => (budget.policy.isReserved ? each.offers : budget.candidates.homeOn(each)))
-      .filter((offer) => moved === undefined || order(offer, moved.assignment) < 0)
-      .sort(order);
-    for (const { node, domain } of offers) {
+    const better = offers.filter((offer) => moved === undefined || order(offer, moved.assignment) < 0);
+    for (const { node, domain, freeCpus } of better.sort(order)) {
       if (!budget.policy.isReserved) return { node, domain, ways: 1 };
+      // The first attempt also tells the scheduler that a worker is waiting.
+      if (freeCpus < cpus && node !== better[0]?.node) continue;
       const placement = demands.place({ ...budget.spec(), ways: 1, pinnedTo: { node, domain } });
       if (placement !== null) return placement;
     }

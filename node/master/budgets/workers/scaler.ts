@@ -19,9 +19,11 @@ import { type PlannedWorker, workersToStop } from './plan.ts';
 import { describeShortfalls, statusOf, WARN_AFTER_MS, type WorkerStatus } from './status.ts';
 
 /** A worker counts as ended this long after its grace period, even if its node cannot confirm that. */
-export const UNCONFIRMED_MS = 15_000;
+const UNCONFIRMED_MS = 15_000;
 /** The time between two looks for a better place, and the longest that one move delays the next. */
 const SPREAD_MS = { shortest: 250, longest: 30_000 };
+/** The starts in one review. Each placement reads all workers, so thousands at once would stall the master. */
+const MAX_STARTS = { inAll: 32, perGroup: 8 };
 
 export interface WorkerScalerDependencies
   extends WorkerGroupsDependencies,
@@ -54,6 +56,7 @@ export class WorkerScaler {
   #reviewed = new Map<string, Reviewed>();
   /** By block id. The grace period is remembered, because the version may be deleted. */
   readonly #graces = new Map<string, { readonly lengthMs: number; sinceMs: number }>();
+  #startsLeft = 0;
   #spread = { turn: 0, atMs: 0, movedId: '' };
 
   constructor(dependencies: WorkerScalerDependencies) {
@@ -129,6 +132,7 @@ export class WorkerScaler {
     );
     for (const id of this.#graces.keys()) if (!ids.has(id)) this.#graces.delete(id);
     for (const block of blocks) if (this.#hasEnded(block)) void ledger.remove(block);
+    this.#startsLeft = MAX_STARTS.inAll;
     const reviewed = new Map<string, Reviewed>();
     const kinds: Kind[] = [...groups];
     for (const group of groups) {
@@ -179,7 +183,8 @@ export class WorkerScaler {
       ? undefined
       : (steady[0]?.kind ?? before?.fallback);
     const failure = this.health.failureOf(group);
-    const { started, obstacle } = this.#startMissing(group, workers, failure === null ? undefined : fallback);
+    const obstacle = this.#startMissing(group, workers, failure === null ? undefined : fallback);
+    const isGrowing = obstacle === null && workers.length < group.count;
     const lack = obstacle ?? (group.limit === null ? null : { reason: group.limit });
     const sinceMs = (before?.group.task.id === group.task.id ? before.shortfall?.sinceMs : null) ?? nowMs;
     const hasLasted = nowMs - sinceMs >= WARN_AFTER_MS;
@@ -188,7 +193,7 @@ export class WorkerScaler {
     const isFailing =
       failure !== null && workers.some((each) => each.isCurrent && each.condition !== 'steady');
     const stop = workersToStop(
-      { retained: group.retained, isHalted: started > 0 || isBlocked || isFailing },
+      { retained: group.retained, isHalted: isGrowing || isBlocked || isFailing },
       workers,
     );
     for (const { block } of stop) this.#stop(block);
@@ -197,7 +202,9 @@ export class WorkerScaler {
       group,
       fallback,
       isSteady:
-        started + stop.length === 0 && workers.every((each) => each.isCurrent && each.condition === 'steady'),
+        !isGrowing &&
+        stop.length === 0 &&
+        workers.every((each) => each.isCurrent && each.condition === 'steady'),
       shortfall: lack && { ...lack, sinceMs: obstacle !== null && stop.length > 0 ? nowMs : sinceMs },
       status: statusOf(group, workers, {
         failure,
@@ -208,21 +215,17 @@ export class WorkerScaler {
   }
 
   /** @param fallback the version that replaces its own lost workers, while one worker tries the failing newest version */
-  #startMissing(
-    group: Group,
-    workers: readonly Worker[],
-    fallback: Kind | undefined,
-  ): { readonly started: number; readonly obstacle: Obstacle | null } {
+  #startMissing(group: Group, workers: readonly Worker[], fallback: Kind | undefined): Obstacle | null {
     const outdated = workers.filter(({ isCurrent }) => !isCurrent).length;
     const earlier = fallback && this.#deps.stateStore.task(fallback.task.id) ? scaleOf(fallback) : 0;
     const restored = Math.min(earlier, group.count - 1) - outdated;
     let obstacle = outdated > 0 ? this.#placer.lackOfNodes(group) : null;
-    let started = 0;
-    while (obstacle === null && workers.length + started < group.count) {
+    const count = Math.min(group.count - workers.length, MAX_STARTS.perGroup, this.#startsLeft);
+    for (let started = 0; obstacle === null && started < count; started++) {
       obstacle = this.#placer.start(fallback && started < restored ? fallback : group);
-      if (obstacle === null) started += 1;
+      if (obstacle === null) this.#startsLeft -= 1;
     }
-    return { started, obstacle };
+    return obstacle;
   }
 
   /** Checks one worker in turn, and stops it if its replacement gets a better place. */

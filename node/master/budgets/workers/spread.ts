@@ -36,7 +36,7 @@ export function placeOrder(
     if (node === undefined) continue;
     node.all += 1;
     node.own += Number(other.key === worker.key);
-    free.set(keyOf(other), roundCpus((free.get(keyOf(other)) ?? 0) - other.cpus));
+    if (other.cpus > 0) free.set(keyOf(other), roundCpus((free.get(keyOf(other)) ?? 0) - other.cpus));
   }
   const [most = 0, second = 0] = [...free.values()].sort((a, b) => b - a);
   const costsOf = (place: Place) => {

@@ -45,7 +45,7 @@ export async function playSickness({ clock, random, network, callers, nodes }: S
   infect([damaged], 'library');
   never(await watch(FAULT_MS), 'init', 'a call that did not start is served by a healthy node');
   const name = damaged.stateStore.member(damaged.id)?.name;
-  expect(warning().includes(`load on ${name}, so`), 'health names the sick node and no other', warning());
+  expect(warning().includes(`fail on ${name}, so`), 'health names the sick node and no other', warning());
   infect([damaged], null);
 
   const isolated = busiest();

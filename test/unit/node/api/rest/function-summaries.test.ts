@@ -90,7 +90,7 @@ test('the list has the newest version, kind, health, URL and calls of each funct
       'busy handler failing 2 shop.localhost 6 3',
     ],
   );
-  assert.deepEqual(asked, ['jobs', 'busy'], 'idle functions cost no requests to the nodes');
+  assert.deepEqual(asked, ['busy'], 'idle functions cost no requests to the nodes');
   assert.deepEqual((await list('?name=busy')).functions, functions.slice(-1));
   const { next, total } = await list('?limit=5');
   assert.deepEqual([total, (await list(`?cursor=${next}`)).functions], [7, functions.slice(5)]);

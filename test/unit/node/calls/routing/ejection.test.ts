@@ -28,7 +28,7 @@ test('no call fails on a node that cannot load the handler, which health names u
   const { faults, steady, master, launched, hosts } = setUp();
   faults.set(NODE_A, 'damaged');
   assert.equal(await steady(8), 'v'.repeat(16));
-  assert.match(master.healthWarning ?? '', /load on \S+, so .*\(f of tenant default on /);
+  assert.match(master.healthWarning ?? '', /fail on \S+, so .*\(f of tenant default on /);
   const probes = launched.filter(({ node }) => node === NODE_A).length;
   assert.ok(probes >= 2 && probes <= 4, `${probes} starts on the sick node`);
   faults.clear();

@@ -189,3 +189,10 @@ test('workers and always-on instances are charged while they run, and stop at th
     );
   }
 });
+
+test('a large scale starts over several reviews', async () => {
+  const { workers } = rig({ a: 10, b: 10, c: 10, d: 10, e: 10 });
+  const first = await workers(250);
+  assert.deepEqual([first.length, first.filter((each) => each.startsWith('v1 a')).length], [32, 8]);
+  assert.equal((await workers(500)).length, 50);
+});
