@@ -93,7 +93,7 @@ async function explain(
     );
   const own = await outputOf(`${name}@${version}`);
   const output = own.length > 0 ? own : await outputOf(name);
-  const remedy = version > 1 ? `deploy a fix, or run "fsched rollback ${name}"` : 'deploy a fix';
+  const remedy = version > 1 ? `deploy a fix, or run "fsched rollback ${name} VERSION"` : 'deploy a fix';
   return [`${facts}; ${remedy}`, ...output].join('\n');
 }
 

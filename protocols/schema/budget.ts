@@ -57,6 +57,8 @@ export const BudgetBlock = Type.Object({
   processes: Type.Optional(whole({ maximum: MAX_INSTANCES })),
   /** Present if the block is one worker, which takes no calls. Needs the feature `backgroundWork`. */
   processType: Type.Optional(ProcessType),
+  /** Present once the worker's code has stayed up. Needs the feature `workHealth`. */
+  isProven: Type.Optional(Type.Literal(true)),
 });
 export type BudgetBlock = Value<typeof BudgetBlock>;
 

@@ -379,7 +379,9 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/base/lib/tenant-shares.ts',
       'node/cluster/state/audit-trail.ts',
       'node/master/access/cluster-limits.ts',
+      'node/master/files/{disk,push}-shares.ts',
     ],
+    moreTests: ['node/master/file-shares'],
   },
   outage: {
     sources: ['node/daemon/stored-state.ts', 'node/master/budgets/local-starts.ts'],

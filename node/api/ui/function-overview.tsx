@@ -155,8 +155,11 @@ const WorkerList = ({ groups, commands, reference, takesCalls }: WorkerListProps
       empty="No process type has a scale."
       columns={{
         Type: ({ type }) => <a href={addressOf(...pathOfTab(reference, 'logs'), type)}>{type}</a>,
+        State: (group) =>
+          describeWorkers(group)
+            .split(', ')
+            .map((part) => <div key={part}>{part}</div>),
         Command: ({ type }) => <code>{commands[type]}</code>,
-        State: describeWorkers,
       }}
     />
   </Section>

@@ -82,12 +82,13 @@ export class BlockLedger {
   }
 
   update(
-    { spec, assignment, state, isAllocated, processes, processType, generation }: BudgetBlock,
+    { spec, assignment, state, isAllocated, processes, processType, isProven, generation }: BudgetBlock,
     change: Partial<BudgetBlock>,
   ): Promise<boolean> {
     const size = {
       ...(processes !== undefined && { processes }),
       ...(processType !== undefined && { processType }),
+      ...(isProven && { isProven }),
     };
     const block = { spec, assignment, state, isAllocated, ...size, ...change, generation: generation + 1 };
     return this.#propose(block, { type: 'instance-put', instance: block, atMs: this.#deps.clock.nowMs() });

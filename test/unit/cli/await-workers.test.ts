@@ -41,7 +41,12 @@ const update = (t: TestContext, flags: string, ...statuses: object[]) =>
     ...(statuses.length > 0 && {
       'GET /process-types': () => [
         200,
-        { process_types: [{ ...READY, ...(statuses.length > 1 ? statuses.shift() : statuses[0]) }] },
+        {
+          process_types: [
+            { ...READY, ...statuses[0], type: 'clock', state: 'ready' },
+            { ...READY, ...(statuses.length > 1 ? statuses.shift() : statuses[0]) },
+          ],
+        },
       ],
     }),
   });
@@ -56,7 +61,7 @@ test("a crash loop is a warning with the last process's output, and a failure on
   const { stderr, exitCode } = await update(t, '', FAILING);
   assert.match(
     stderr,
-    /warning: .*1 of 2 running, 1 in a crash loop, 1 of an earlier .*rollback shop"\n.*Traceback\n.*ImportError\n$/,
+    /warning: .*1 of 2 running, 1 in a crash loop, 1 of an earlier .*rollback shop VERSION"\n.*Traceback\n.*ImportError\n$/,
   );
   const strict = await update(t, '--require-workers --json', FAILING);
   assert.deepEqual([exitCode, strict.exitCode, JSON.parse(strict.stdout).warnings.length], [undefined, 1, 1]);

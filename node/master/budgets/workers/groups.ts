@@ -6,7 +6,7 @@ import type { NodeStatusCache } from '../../../cluster/membership/node-status-ca
 import { keyOfFunction } from '../../../cluster/state/task-versions.ts';
 import { ResourceReservations } from '../../scheduler/capacity/resources.ts';
 import type { FunctionScalerDependencies } from '../function-budget.ts';
-import { type Claim, shareOut, type WorkerLimit } from './shares.ts';
+import { type Claim, type Share, shareOut, type WorkerLimit } from './shares.ts';
 
 export interface WorkerGroupsDependencies
   extends Pick<FunctionScalerDependencies, 'stateStore' | 'nodes' | 'demands'> {
@@ -29,7 +29,16 @@ export interface Group extends Kind {
   readonly retained: number;
   /** Why the count is below the scale. */
   readonly limit: string | null;
+  /** The earlier version that has stayed up. Until the newest has too, only one worker tries it. */
+  readonly fallback: Kind | undefined;
+  /** Why not even one worker of the newest version can start. */
+  readonly veto: string | null;
 }
+
+/** What the existing workers and the nodes say about a process type. */
+export type Circumstances = Pick<Group, 'fallback' | 'veto'> & Pick<Claim, 'isIncumbent'>;
+
+type Request = Kind & Circumstances & Claim & Pick<Share, 'limit'>;
 
 export const groupKeyOf = (task: Pick<Task, 'name' | 'tenant'>, type: string): string =>
   `${type} ${keyOfFunction(task)}`;
@@ -66,35 +75,64 @@ export class WorkerGroups {
   }
 
   /** Returns the groups in the order in which they get capacity. */
-  list(isIncumbent: (key: string) => boolean): Group[] {
-    const { nodes, demands, statusCache } = this.#deps;
+  list(circumstancesOf: (kind: Kind) => Circumstances): Group[] {
+    const { nodes, demands } = this.#deps;
+    // Quotas come first, so that a worker which they forbid does not use up its tenant's turn for the cluster.
+    const withinQuotas = shareOut(
+      this.kinds.map((kind) => ({ ...kind, ...circumstancesOf(kind), ...this.#quotaClaim(kind) })),
+    );
+    let shares = this.#shareCluster(Array.from(withinQuotas, ([claim, share]) => ({ ...claim, ...share })));
+    // If the first new worker exceeds its share, the old one that it would have replaced needs a place after all.
+    if (shares.some(({ request, veto }) => veto !== request.veto))
+      shares = this.#shareCluster(shares.map(({ request, veto }) => ({ ...request, veto })));
+    return shares.map(({ request: { key, task, type, fallback, ...quota }, count, limit, veto }) => ({
+      key,
+      task,
+      type,
+      fallback,
+      veto,
+      count,
+      // Neither a silent node, which makes the cluster seem small, nor a lack of nodes for new workers stops any.
+      retained: nodes.isSettled && (veto === null || fallback !== undefined) ? count : quota.count,
+      limit: demands.isOverQuota(task) ? 'its tenant has used up its daily quota' : (limit ?? quota.limit),
+    }));
+  }
+
+  #shareCluster(
+    requests: readonly Request[],
+  ): (Share & Pick<Group, 'veto'> & { readonly request: Request })[] {
+    const { nodes, statusCache } = this.#deps;
     const unreserved = new ResourceReservations({ node: (id) => statusCache.get(id)?.notice });
     const cpus = sum([...nodes.cpusByNode.values()]);
     const bytes = sum([...nodes.cpusByNode.keys()].map((node) => unreserved.freeBytes(node)));
-    // Quotas come first, so that a worker which they forbid does not use up its tenant's turn for the cluster.
-    const withinQuotas = shareOut(
-      this.kinds.map((kind) => ({ kind, ...this.#quotaClaim(kind), isIncumbent: isIncumbent(kind.key) })),
-    );
-    const claims = Array.from(withinQuotas, ([claim, share]) => ({
-      ...claim,
-      ...share,
-      ...clusterClaim(claim.kind.task, cpus, bytes),
-    }));
-    // Workers without a reservation take nothing from the others.
-    const parts = [true, false].map((reserves) =>
-      claims.filter(({ limits }) => limits.length > 0 === reserves),
-    );
-    return parts
-      .flatMap((part) => [...shareOut(part)])
-      .map(([{ kind, ...quota }, { count, limit }]) => ({
-        ...kind,
+    const claims = requests.flatMap((request) => {
+      const { task, fallback, veto, count } = request;
+      const claimOf = (of: Task, count: number) => ({
+        ...request,
+        ...clusterClaim(of, cpus, bytes),
+        request,
         count,
-        // While a node is silent, the cluster seems too small, which must not stop workers on the other nodes.
-        retained: nodes.isSettled ? count : quota.count,
-        limit: demands.isOverQuota(kind.task)
-          ? 'its tenant has used up its daily quota'
-          : (limit ?? quota.limit),
-      }));
+        isTrial: fallback !== undefined && of === task,
+      });
+      const newest = veto === null ? Math.min(count, fallback === undefined ? count : 1) : 0;
+      return [
+        claimOf(task, newest),
+        ...(fallback === undefined ? [] : [claimOf(fallback.task, count - newest)]),
+      ];
+    });
+    // Workers without a reservation take nothing from the others.
+    const shares = [true, false].flatMap((reserves) => [
+      ...shareOut(claims.filter(({ limits }) => limits.length > 0 === reserves)),
+    ]);
+    return Array.from(
+      Map.groupBy(shares, ([{ request }]) => request),
+      ([request, own]) => ({
+        request,
+        count: sum(own.map(([, { count }]) => count)),
+        limit: own.find(([, { limit }]) => limit !== null)?.[1].limit ?? null,
+        veto: request.veto ?? own.find(([{ isTrial }]) => isTrial)?.[1].limit ?? null,
+      }),
+    );
   }
 
   #quotaClaim({ task, type }: Kind): Omit<Claim, 'isIncumbent'> {
@@ -133,12 +171,17 @@ function clusterClaim({ needs }: Task, allCpus: number, allBytes: number): Pick<
     size: Math.max(cpus, (memoryBytes * allCpus) / Math.max(1, allBytes)),
     limits: [
       {
-        name: "it has its share of the cluster's CPUs, of which workers leave one to calls and builds",
+        name: "another worker would exceed its share of the cluster's CPUs, of which workers leave one to calls and builds",
         capacity: allCpus,
         each: cpus,
         spare: Math.max(1, cpus),
       },
-      { name: "it has its share of the cluster's memory", capacity: allBytes, each: memoryBytes, spare: 0 },
+      {
+        name: "another worker would exceed its share of the cluster's memory",
+        capacity: allBytes,
+        each: memoryBytes,
+        spare: 0,
+      },
     ],
   };
 }

@@ -184,7 +184,8 @@ export class WorkerHealth {
     const others = suitableNodes(kind).filter((each) => each !== node);
     const ejected = new Map(outliers.ejected(nowMs));
     // No worker probes a sick node during its ejection, so it may have been repaired long ago.
-    if (others.every((each) => ejected.get(each)?.isSick)) outliers.readmitAll();
+    if (others.length > 0 && others.every((each) => ejected.get(each)?.isSick)) outliers.readmitAll();
+    if (ejected.has(node) && others.every((each) => ejected.has(each))) return false;
     if (!outliers.judge(node, 'load-failed', reason, others, nowMs)) return false;
     const { task, type } = kind;
     logger.warn({ function: task.name, tenant: tenantOf(task), type, peer: node, reason }, NODE_EJECTED);

@@ -1,9 +1,12 @@
 /** Chooses the node of a worker, and creates its block. */
 
 import type { BudgetBlock } from '../../../../protocols/schema/budget.ts';
+import { sumOf } from '../../../../protocols/schema/statistics.ts';
 import { memoized } from '../../../base/lib/memoized.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
 import type { WayPlacement } from '../../../cluster/state/allocated-ways.ts';
+import { roundCpus } from '../../../cluster/state/cpus.ts';
+import { keyOf } from '../../scheduler/capacity/offers.ts';
 import { lowest } from '../block-placement.ts';
 import type { NodeCandidate } from '../candidates.ts';
 import type { FunctionBudget, FunctionScalerDependencies } from '../function-budget.ts';
@@ -47,24 +50,40 @@ export class WorkerPlacer {
   }
 
   /** The nodes that could run the worker, whether ejected or not. */
-  candidates({ task }: Kind): NodeCandidate[] {
+  #candidates({ task }: Kind): NodeCandidate[] {
     const budget = this.#deps.scalerOf(task.id)?.budget;
     if (budget === undefined || this.#deps.awaitsBuild(budget.typicalCall()) !== null) return [];
     return budget.candidates.list(budget.typicalCall(), [], new Set());
   }
 
+  /** The candidates on which other workers leave enough CPUs. Calls and runs do not count, because they end. */
+  withRoom(kind: Kind): NodeCandidate[] {
+    const cpus = kind.task.needs?.cpus;
+    if (cpus === undefined) return this.#candidates(kind);
+    const byDomain = Map.groupBy(this.#deps.ledger.workers().map(footprintOf), keyOf);
+    return this.#candidates(kind).filter(({ offers }) =>
+      offers.some(
+        (offer) =>
+          roundCpus(cpus + sumOf(byDomain.get(keyOf(offer)) ?? [], (each) => each.cpus)) <= offer.cpus,
+      ),
+    );
+  }
+
   /** Returns why no node can run the worker, or null if one can. */
-  lackOfNodes(kind: Kind): Obstacle | null {
-    if (this.candidates(kind).length > 0) return null;
-    return { reason: this.#deps.scalerOf(kind.task.id)?.explain().reason ?? 'its version is no server' };
+  lackOfNodes(kind: Kind): string | null {
+    const { scalerOf, awaitsBuild, demands } = this.#deps;
+    if (this.#candidates(kind).length > 0) return null;
+    const spec = scalerOf(kind.task.id)?.budget.typicalCall();
+    return spec === undefined ? 'its version is no server' : (awaitsBuild(spec) ?? demands.whyNot(spec));
   }
 
   /** Places one worker, or returns why that is not possible now. */
-  start(kind: Kind): Obstacle | null {
+  start(kind: Kind, isProven: boolean): Obstacle | null {
     const { ledger, demands, scalerOf } = this.#deps;
     const scaler = scalerOf(kind.task.id);
-    const candidates = this.candidates(kind);
-    if (scaler === undefined || candidates.length === 0) return this.lackOfNodes(kind);
+    const candidates = this.withRoom(kind);
+    const lack = candidates.length > 0 ? null : this.lackOfNodes(kind);
+    if (scaler === undefined || lack !== null) return { reason: lack ?? '' };
     const { budget } = scaler;
     const spec = { ...budget.spec(), ways: 1, functionName: kind.task.name };
     const reached = demands.limitReached(spec);
@@ -78,6 +97,7 @@ export class WorkerPlacer {
       isAllocated: budget.policy.isReserved,
       state: 'active',
       processType: kind.type,
+      ...(isProven && { isProven }),
     });
     return null;
   }
@@ -88,7 +108,7 @@ export class WorkerPlacer {
     const budget = scalerOf(kind.task.id)?.budget;
     if (budget === undefined) return false;
     const suspicionOf = this.#suspicionOf(kind, budget);
-    const sound = this.candidates(kind).filter(
+    const sound = this.#candidates(kind).filter(
       (each) => suspicionOf(each) === 0 && nodes.openMs(each.node) >= SETTLED_MS,
     );
     return this.#choose(kind, budget, sound, block) !== null;

@@ -1,6 +1,6 @@
 /**
- * Decides which workers of one process type stop. A worker starts only once the one that it replaces has ended or is
- * lost, so a type never has more workers than its scale on the nodes that the master reaches. Pure.
+ * Decides which workers of one process type start and stop. A worker starts only once the one that it replaces has
+ * ended or is lost, so a type never has more workers than its scale on the nodes that the master reaches. Pure.
  */
 
 /** From worst to best. A `running` worker has not been up for long enough to count as `steady`. */
@@ -21,6 +21,29 @@ export interface Rollout {
   readonly retained: number;
   /** Whether the newest version keeps failing, or has no place to start. */
   readonly isHalted: boolean;
+}
+
+export interface Vacancies {
+  readonly count: number;
+  /** Whether an earlier version has stayed up, and the newest has not yet. */
+  readonly hasFallback: boolean;
+  readonly hasFailed: boolean;
+  /** Whether the newest version cannot start at all. */
+  readonly isVetoed: boolean;
+}
+
+/** One worker tries a new version. If that fails, the earlier version fills the other places. */
+export function workersToStart(
+  { count, hasFallback, hasFailed, isVetoed }: Vacancies,
+  workers: readonly Pick<PlannedWorker, 'isCurrent'>[],
+): ('newest' | 'fallback')[] {
+  const missing = Math.max(0, count - workers.length);
+  if (!hasFallback) return Array(missing).fill('newest');
+  const trials = isVetoed || workers.some(({ isCurrent }) => isCurrent) ? 0 : Math.min(1, missing);
+  return [
+    ...Array(hasFailed || isVetoed ? missing - trials : 0).fill('fallback'),
+    ...Array(trials).fill('newest'),
+  ];
 }
 
 /** @param workers oldest first */

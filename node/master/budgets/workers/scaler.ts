@@ -3,19 +3,28 @@
  * process type, so nodes host it like any other instance. A new master finds it in the block table, and learns its
  * health from the next report.
  */
+
 import type { BudgetBlock, WorkerReport } from '../../../../protocols/schema/budget.ts';
 import { supports } from '../../../../protocols/schema/features.ts';
 import { WORKER_GRACE_MS } from '../../../../protocols/schema/process-types.ts';
+import type { Task } from '../../../../protocols/schema/task.ts';
 import { isWithin, tenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { NodeId } from '../../../cluster/consensus/types.ts';
 import type { FunctionScalerDependencies } from '../function-budget.ts';
 import type { FunctionScaler } from '../function-scaler.ts';
 import { isLost } from '../scale-down.ts';
 import { fingerprintOf } from './fingerprint.ts';
-import { type Group, type Kind, scaleOf, WorkerGroups, type WorkerGroupsDependencies } from './groups.ts';
+import {
+  type Circumstances,
+  type Group,
+  type Kind,
+  scaleOf,
+  WorkerGroups,
+  type WorkerGroupsDependencies,
+} from './groups.ts';
 import { type Verdict, WorkerHealth } from './health.ts';
 import { keyOfBlock, type Obstacle, WorkerPlacer, type WorkerPlacerDependencies } from './placer.ts';
-import { type PlannedWorker, workersToStop } from './plan.ts';
+import { type PlannedWorker, workersToStart, workersToStop } from './plan.ts';
 import { describeShortfalls, statusOf, WARN_AFTER_MS, type WorkerStatus } from './status.ts';
 
 /** A worker counts as ended this long after its grace period, even if its node cannot confirm that. */
@@ -43,8 +52,6 @@ interface Reviewed {
   /** Whether all its workers are current and steady, and none is being started or stopped. */
   readonly isSteady: boolean;
   readonly shortfall: (Obstacle & { readonly sinceMs: number }) | null;
-  /** The earlier version that worked, until the newest has a steady worker. */
-  readonly fallback: Kind | undefined;
 }
 
 export class WorkerScaler {
@@ -69,8 +76,8 @@ export class WorkerScaler {
     });
     this.health = new WorkerHealth({
       ...dependencies,
-      isReported: () => supports(dependencies.stateStore.featureLevel, 'workHealth'),
-      suitableNodes: (kind) => this.#placer.candidates(kind).map(({ node }) => node),
+      isReported: () => this.#isReported,
+      suitableNodes: (kind) => this.#placer.withRoom(kind).map(({ node }) => node),
     });
   }
 
@@ -127,14 +134,12 @@ export class WorkerScaler {
     const blocks = ledger.workers();
     const ids = new Set(blocks.map(({ spec }) => spec.id));
     const byKey = Map.groupBy(blocks, keyOfBlock);
-    const groups = this.#groups.list(
-      (key) => (this.#reviewed.get(key)?.group.count ?? byKey.get(key)?.length ?? 0) > 0,
-    );
+    const groups = this.#groups.list((kind) => this.#circumstancesOf(kind, byKey.get(kind.key) ?? []));
     for (const id of this.#graces.keys()) if (!ids.has(id)) this.#graces.delete(id);
     for (const block of blocks) if (this.#hasEnded(block)) void ledger.remove(block);
     this.#startsLeft = MAX_STARTS.inAll;
     const reviewed = new Map<string, Reviewed>();
-    const kinds: Kind[] = [...groups];
+    const kinds: Kind[] = [...groups, ...groups.flatMap(({ fallback }) => fallback ?? [])];
     for (const group of groups) {
       const workers = (byKey.get(group.key) ?? []).map((block) => this.#workerOf(block, group));
       kinds.push(...workers.flatMap(({ kind }) => kind ?? []));
@@ -144,6 +149,30 @@ export class WorkerScaler {
     for (const [key, own] of byKey) if (!reviewed.has(key)) for (const block of own) this.#stop(block);
     this.health.retain(ids, kinds);
     this.#spreadNext(ids);
+  }
+
+  get #isReported(): boolean {
+    return supports(this.#deps.stateStore.featureLevel, 'workHealth');
+  }
+
+  #circumstancesOf(kind: Kind, blocks: readonly BudgetBlock[]): Circumstances {
+    const { stateStore } = this.#deps;
+    const before = this.#reviewed.get(kind.key);
+    const isCurrent = (task: Task): boolean =>
+      fingerprintOf(task, kind.type) === fingerprintOf(kind.task, kind.type);
+    // The last review bridges the time between the end of a worker and the start of its replacement.
+    const ids = [
+      before?.group.fallback?.task.id ?? '',
+      ...blocks.flatMap(({ spec, isProven }) => (isProven ? spec.taskId : [])),
+    ];
+    const proven = [...new Set(ids)].flatMap((id) => stateStore.task(id) ?? []);
+    const earlier = proven.some(isCurrent) ? undefined : proven.at(-1);
+    const isSettled = before?.status.state === 'ready' && before.group.task === kind.task;
+    return {
+      fallback: earlier && { ...kind, task: earlier },
+      veto: isSettled ? null : this.#placer.lackOfNodes(kind),
+      isIncumbent: (before?.group.count ?? blocks.length) > 0,
+    };
   }
 
   #hasEnded({ spec, assignment, state }: BudgetBlock): boolean {
@@ -178,29 +207,30 @@ export class WorkerScaler {
   #reviewGroup(group: Group, workers: readonly Worker[]): Reviewed {
     const nowMs = this.#deps.clock.monotonicMs();
     const before = this.#reviewed.get(group.key);
-    const steady = workers.filter(({ condition }) => condition === 'steady');
-    const fallback = steady.some(({ isCurrent }) => isCurrent)
-      ? undefined
-      : (steady[0]?.kind ?? before?.fallback);
     const failure = this.health.failureOf(group);
-    const obstacle = this.#startMissing(group, workers, failure === null ? undefined : fallback);
+    const unplaced = this.#startMissing(group, workers, failure !== null);
+    const obstacle: Obstacle | null = group.veto === null ? unplaced : { reason: group.veto };
     const isGrowing = obstacle === null && workers.length < group.count;
     const lack = obstacle ?? (group.limit === null ? null : { reason: group.limit });
     const sinceMs = (before?.group.task.id === group.task.id ? before.shortfall?.sinceMs : null) ?? nowMs;
     const hasLasted = nowMs - sinceMs >= WARN_AFTER_MS;
     // Old workers may hold the CPUs that a larger new one needs, so a long wait for capacity stops one more of them.
     const isBlocked = obstacle !== null && !(obstacle.waiting !== undefined && hasLasted);
+    const current = workers.filter(({ isCurrent }) => isCurrent);
     const isFailing =
-      failure !== null && workers.some((each) => each.isCurrent && each.condition !== 'steady');
+      failure !== null &&
+      (group.fallback !== undefined || current.some(({ condition }) => condition !== 'steady'));
     const stop = workersToStop(
       { retained: group.retained, isHalted: isGrowing || isBlocked || isFailing },
       workers,
     );
     for (const { block } of stop) this.#stop(block);
-    const isHopeless = workers.some((each) => each.isCurrent && each.remedy === 'none');
+    for (const { block, condition } of this.#isReported ? workers : [])
+      if (condition === 'steady' && !block.isProven) void this.#deps.ledger.update(block, { isProven: true });
+    const isUntried = current.length === 0 && !isGrowing && (obstacle === null || hasLasted);
+    const isHopeless = current.some(({ remedy }) => remedy === 'none') || (isFailing && isUntried);
     return {
       group,
-      fallback,
       isSteady:
         !isGrowing &&
         stop.length === 0 &&
@@ -214,18 +244,19 @@ export class WorkerScaler {
     };
   }
 
-  /** @param fallback the version that replaces its own lost workers, while one worker tries the failing newest version */
-  #startMissing(group: Group, workers: readonly Worker[], fallback: Kind | undefined): Obstacle | null {
-    const outdated = workers.filter(({ isCurrent }) => !isCurrent).length;
-    const earlier = fallback && this.#deps.stateStore.task(fallback.task.id) ? scaleOf(fallback) : 0;
-    const restored = Math.min(earlier, group.count - 1) - outdated;
-    let obstacle = outdated > 0 ? this.#placer.lackOfNodes(group) : null;
-    const count = Math.min(group.count - workers.length, MAX_STARTS.perGroup, this.#startsLeft);
-    for (let started = 0; obstacle === null && started < count; started++) {
-      obstacle = this.#placer.start(fallback && started < restored ? fallback : group);
-      if (obstacle === null) this.#startsLeft -= 1;
+  #startMissing(group: Group, workers: readonly Worker[], hasFailed: boolean): Obstacle | null {
+    const { fallback, veto, count } = group;
+    const starts = workersToStart(
+      { count, hasFallback: fallback !== undefined, hasFailed, isVetoed: veto !== null },
+      workers,
+    );
+    for (const version of starts.slice(0, Math.min(MAX_STARTS.perGroup, this.#startsLeft))) {
+      const kind = version === 'fallback' && fallback ? fallback : group;
+      const obstacle = this.#placer.start(kind, kind === fallback);
+      if (obstacle !== null) return obstacle;
+      this.#startsLeft -= 1;
     }
-    return obstacle;
+    return null;
   }
 
   /** Checks one worker in turn, and stops it if its replacement gets a better place. */

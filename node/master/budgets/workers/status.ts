@@ -30,16 +30,16 @@ export interface Findings {
 }
 
 export function statusOf(
-  { key, task, type, count, limit }: Group,
+  { key, task, type, count, limit, veto }: Group,
   workers: readonly (PlannedWorker & Pick<Verdict, 'isUp'>)[],
   { failure, isHopeless, obstacle }: Findings,
 ): WorkerStatus {
   const live = workers.filter(({ isDraining }) => !isDraining);
   const steady = live.filter(({ isCurrent, condition }) => isCurrent && condition === 'steady').length;
-  const isDone = steady >= count && steady === live.length;
+  const isDone = veto === null && steady >= count && steady === live.length;
   const progress = isDone && limit === null ? 'ready' : 'starting';
   // A limit does not keep the workers that it allows from being replaced.
-  const isBlocked = obstacle !== null && (isDone || obstacle !== limit);
+  const isBlocked = obstacle !== null && (isDone || veto !== null || obstacle !== limit);
   return {
     key,
     task,

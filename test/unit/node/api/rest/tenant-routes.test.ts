@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Accounts } from '../../../../../node/calls/gateway/child/accounts.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeBackend } from './fake-backend.ts';
 import { nobodyTrusted, startRest } from './harness.ts';
 import { SCOPE_OF } from './routes.ts';
@@ -89,4 +90,35 @@ test("a gateway charges a relayed request to its token's tenant", async (t) => {
     accountOf.calls.map((call) => call.arguments),
     [[{ tenant: 'acme', hasTarget: false }]],
   );
+});
+
+test("a tenant's token sees only its own workers", async () => {
+  const backend = new FakeBackend();
+  backend.bound = 'acme';
+  const status = {
+    key: '',
+    type: 'mail',
+    state: 'ready',
+    wanted: 1,
+    running: 1,
+    outdated: 0,
+    failing: 0,
+    reason: null,
+  } as const;
+  backend.processTypes = () =>
+    succeed(
+      ['acme', 'other'].flatMap((tenant) =>
+        ['f', 'g'].map((name) => ({ ...status, task: { ...handlerTask(name), tenant } })),
+      ),
+    );
+  await using rest = await startRest({}, backend, { trusts: nobodyTrusted });
+  const token = backend.addToken('a'.repeat(32), 'read');
+  const list = async (query: string) =>
+    (
+      (await rest.call('GET', `/process-types${query}`, undefined, token)).json.process_types as Record<
+        string,
+        string
+      >[]
+    ).map((each) => `${each.tenant}/${each.function_name}`);
+  assert.deepEqual([await list(''), await list('?function_name=g')], [['acme/f', 'acme/g'], ['acme/g']]);
 });

@@ -107,34 +107,42 @@ export function cluster(
       }),
     );
   };
-  const master = new BudgetService({
-    stateStore,
-    clock,
-    logger,
-    random,
-    statusCache,
-    demands: scheduler.demands,
-    propose: async (command) => {
-      await pause(clock, 2);
-      if (command.type !== 'call-usage') state.commits += 1;
-      return succeed(apply(command));
-    },
-    domains: () => scheduler.domains(),
-    planner: { guaranteedWays: (_task, _call, { ways }) => ways },
-    onUses: () => undefined,
-    specOf: ({ id, needs, ...task }, inputSize) =>
-      spec('typical', {
-        taskId: id,
-        tenant: tenantOf(task),
-        ways: 2,
-        inputSize: inputSize ?? 0,
-        ...(needs && { needs }),
-      }),
-    awaitsBuild: () => null,
-    dispatcher: { buildDispatch },
-    term: () => 1,
-  });
+  const createMaster = () =>
+    new BudgetService({
+      stateStore,
+      clock,
+      logger,
+      random,
+      statusCache,
+      demands: scheduler.demands,
+      propose: async (command) => {
+        await pause(clock, 2);
+        if (command.type !== 'call-usage') state.commits += 1;
+        return succeed(apply(command));
+      },
+      domains: () => scheduler.domains(),
+      planner: { guaranteedWays: (_task, _call, { ways }) => ways },
+      onUses: () => undefined,
+      specOf: ({ id, needs, ...task }, inputSize) =>
+        spec('typical', {
+          taskId: id,
+          tenant: tenantOf(task),
+          ways: 2,
+          inputSize: inputSize ?? 0,
+          ...(needs && { needs }),
+        }),
+      awaitsBuild: () => null,
+      dispatcher: { buildDispatch },
+      term: () => 1,
+    });
+  let master = createMaster();
   master.start();
+  /** Replaces the master with one that knows only the cluster state. */
+  const elect = () => {
+    master.stop();
+    master = createMaster();
+    master.start();
+  };
 
   const launchOn =
     (node: string): NonNullable<Executor['launchResident']> =>
@@ -287,6 +295,7 @@ export function cluster(
     bodies,
     silent,
     dropped,
+    elect,
     unreachable,
     obstacles,
     master,

@@ -12,7 +12,7 @@ const NAMES = ['a', 'b', 'c', 'd'];
 const IDS = NAMES.map((name) => peerId(name));
 const retry = { times: 2, backoffMs: 1, timeouts: false, exits: null };
 
-function cluster(sick: string, nodes = 4) {
+function cluster(sick: string, nodes = 4, failure: 'failed' | 'timed_out' = 'failed') {
   // The scheduler prefers the best fit, which is the first node.
   const members = IDS.slice(0, nodes);
   const { apply, scheduler, clock, stateStore, reportAll } = setUp({
@@ -40,7 +40,7 @@ function cluster(sick: string, nodes = 4) {
         await clock.pass(gapMs)
       ) {
         const { node, attempt } = stateStore.run(id)?.assignment ?? assert.fail();
-        const state = world.sick.includes(nameOf(node)) ? 'failed' : 'succeeded';
+        const state = world.sick.includes(nameOf(node)) ? failure : 'succeeded';
         path += nameOf(node);
         apply({ ...finish(id, attempt), state, atMs: clock.nowMs() });
       }
@@ -118,4 +118,8 @@ test('a function that fails now and then stays on its node', async () => {
     world.sick = round % 2 === 0 ? 'a' : '';
     assert.equal(await run(4), 'aaaa');
   }
+});
+
+test('a timeout counts as a failure', async () => {
+  assert.equal(await cluster('a', 2, 'timed_out').run(6), 'aaaaab');
 });

@@ -103,3 +103,82 @@ test('a failure is forgotten once a worker stays up', async () => {
   await after(3);
   assert.partialDeepStrictEqual(status(), { state: 'starting', reason: null });
 });
+
+async function drainEach({ apply, after }: ReturnType<typeof workerCluster>) {
+  for (const id of Object.values(IDS)) {
+    apply({ type: 'member-drain', id, drained: true, atMs: 1 });
+    await after(3);
+    apply({ type: 'member-drain', id, drained: false, atMs: 1 });
+  }
+}
+
+test('a version that is too large for the nodes or for its share stops no worker, even in a drain', async () => {
+  for (const [cpus, nodes] of [
+    [4, 3],
+    [1.5, 1],
+  ] as const) {
+    const world = workerCluster([scaled('v1', 3)], nodes);
+    await world.after(15);
+    world.deploy(scaled('v2', 3, { needs: { cpus } }));
+    assert.deepEqual(
+      [countOf('v1', await world.after(15)), world.launched.length, world.status()?.state],
+      [3, 3, 'blocked'],
+    );
+    await drainEach(world);
+    assert.equal(countOf('v1', await world.after(2)), 3);
+  }
+});
+
+test('a crashing version on a full cluster takes the CPUs of one new worker, and then restarts nothing', async () => {
+  for (const [cpus, left] of [
+    [1, 4],
+    [2, 3],
+  ] as const) {
+    const { after, damage, deploy, status, launched } = workerCluster([
+      scaled('v1', 5, { needs: { cpus: 1 } }),
+    ]);
+    const starts = () => launched.filter(({ taskId }) => taskId === 'v1').length;
+    await after(15);
+    damage('v2');
+    deploy(scaled('v2', 5, { needs: { cpus } }));
+    await after(50);
+    const before = starts();
+    assert.deepEqual([countOf('v1', await after(40)), starts(), status()?.state], [left, before, 'failing']);
+  }
+});
+
+test('old workers give way if their places are too scattered for a larger one', async () => {
+  const { after, deploy } = workerCluster([scaled('v1', 3, { needs: { cpus: 0.5 } })]);
+  await after(15);
+  deploy(scaled('v2', 2, { needs: { cpus: 2 } }));
+  assert.equal(countOf('v2', await after(50)), 2);
+});
+
+test('a new master falls back on the old version, although its last worker is lost', async () => {
+  const { after, silent, elect } = await haltedRollout(2);
+  silent.add(IDS.a);
+  await after(6);
+  elect();
+  assert.match(await after(15), /v1@[bc]/);
+});
+
+test('a halted rollout that is scaled keeps its good workers', async () => {
+  const { after, deploy, damage, status } = await haltedRollout(2);
+  for (const [scale, good] of [
+    [4, 3],
+    [1, 1],
+  ] as const) {
+    damage(`v2-${scale}`);
+    deploy({ ...scaled('v2', scale), id: `v2-${scale}` });
+    assert.deepEqual([countOf('v1', await after(15)), status()?.state], [good, 'failing']);
+  }
+});
+
+test('the old workers of a halted rollout back off during an outage', async () => {
+  const { after, damage, launched } = await haltedRollout(3);
+  damage('v1');
+  await after(300);
+  const before = launched.length;
+  await after(120);
+  assert.ok(launched.length - before <= 12, `${launched.length - before} launches`);
+});

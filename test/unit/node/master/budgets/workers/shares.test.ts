@@ -90,3 +90,17 @@ test('a place leaves a whole CPU, then spreads the type, then avoids nodes with 
   assert.equal(better(0, [b, 'x', 0], [b, 'y', 0]), 'a');
   assert.equal(better(0, [b, 'x', 0]), 'neither');
 });
+
+test("a worker that fits on no node stops none of another tenant's", async () => {
+  const { after } = workerCluster([greedy('acme', { cpus: 1 }), modest({ cpus: 2.5 })]);
+  assert.deepEqual(countsOf(await after(3), 'acme', 'zoo'), [5, 0]);
+});
+
+test('a small --cpus earns no larger share of the memory', async () => {
+  const memoryBytes = 9 * 2 ** 30;
+  const { after } = workerCluster(
+    [greedy('acme', { cpus: 0.05, memoryBytes }), greedy('zoo', { cpus: 0.2, memoryBytes })],
+    1,
+  );
+  assert.deepEqual(countsOf(await after(3), 'acme', 'zoo'), [3, 3]);
+});
