@@ -29,7 +29,7 @@ import { KEEP_FINISHED_MS, TENANT_ARRAYS, TENANT_MIB } from '../../node/master/a
 import { MAX_UPLOADS } from '../../node/master/files/file-service.ts';
 import { MAX_ACTIVE_PER_TENANT } from '../../node/master/functions/deploy-jobs.ts';
 import { FAILURE_LIMITS } from '../../node/master/functions/failed-deploys.ts';
-import { TENANT_SLOTS } from '../../node/master/async-events/delivery-slots.ts';
+import { TENANT_SLOTS } from '../../node/master/async-events/delivery-loop.ts';
 import { MAX_PENDING_DELIVERIES, STALLED_MS } from '../../node/master/runs/event-backlog.ts';
 import { MAX_RECORD_BYTES } from '../../node/master/runs/event-store.ts';
 import { LIMITS as TASK_ARCHIVE } from '../../node/worker/archive.ts';

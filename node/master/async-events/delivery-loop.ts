@@ -10,12 +10,12 @@ import { isWithin } from '../../../protocols/schema/tenant.ts';
 import { type BackOffRange, backOff } from '../../base/lib/back-off.ts';
 import { plural } from '../../base/lib/format.ts';
 import { type Cancel, type Clock, certainMs, type Logger } from '../../base/lib/ports.ts';
+import { TenantSlots } from '../../base/lib/tenant-shares.ts';
 import type { Sent } from '../../calls/sources/types.ts';
 import { type Backlog, keyOfOutlet } from '../../cluster/state/deliveries.ts';
 import { taskOfOutlet } from '../../cluster/state/event-settings.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { Propose } from '../propose.ts';
-import { DeliverySlots } from './delivery-slots.ts';
 
 /** Runs that finish within this time share a round. */
 const GATHER_MS = 20;
@@ -25,6 +25,11 @@ const ROUND_SIZE = 64;
 const CONCURRENCY = 8;
 const RETRY: BackOffRange = { firstMs: 1000, longestMs: 60_000 };
 export const GIVE_UP_MS = 86_400_000;
+/**
+ * A tenant's deliveries in progress. Each one holds a record in the master's memory, and a connection in the thread
+ * that all tenants share. There is no common pool, so destinations that hang delay only their own tenant.
+ */
+export const TENANT_SLOTS = 64;
 
 export interface DeliveryLoopDependencies {
   readonly stateStore: Pick<StateStore, 'deliveries' | 'onApplied' | 'taskNamed' | 'tenants'>;
@@ -63,7 +68,7 @@ function nextRound(pending: Backlog['pending'], { deferred, failures }: Progress
 export class DeliveryLoop {
   readonly #deps: DeliveryLoopDependencies;
   readonly #progress = new Map<string, Progress>();
-  readonly #slots = new DeliverySlots();
+  readonly #slots = new TenantSlots(TENANT_SLOTS);
   #stopListening: Cancel | null = null;
   #timer: { readonly cancel: Cancel; readonly delayMs: number } | null = null;
 

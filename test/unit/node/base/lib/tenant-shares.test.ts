@@ -48,3 +48,12 @@ test('tenants take turns at a mutex, one task at a time', async () => {
   await Promise.all(['a.x', 'a.y', 'a.z', 'b', 'b'].map(take));
   assert.equal(order, '(a.x)(b)(a.y)(b)(a.z)');
 });
+
+test('with sizes, the tenant with the most bytes loses as many entries as needed', () => {
+  const lru = new TenantLru<number, true>(11);
+  for (const key of [1, 2, 3, 4]) lru.set('a', key, true);
+  for (const key of [5, 6, 7]) lru.set('b', key, true, key === 7 ? 3 : 2);
+  lru.set('c', 8, true, 4);
+  lru.set('c', 9, true, 12);
+  assert.deepEqual(lru.keys(), [1, 2, 3, 4, 7, 8]);
+});

@@ -5,7 +5,7 @@ import type { Sent } from '../../../../../node/calls/sources/types.ts';
 import { DeliveryTable } from '../../../../../node/cluster/state/deliveries.ts';
 import { outletOf } from '../../../../../node/cluster/state/event-settings.ts';
 import { Archiver } from '../../../../../node/master/archive/archiver.ts';
-import { TENANT_SLOTS } from '../../../../../node/master/async-events/delivery-slots.ts';
+import { TENANT_SLOTS } from '../../../../../node/master/async-events/delivery-loop.ts';
 import {
   backlogRefusal,
   MAX_PENDING_DELIVERIES,
