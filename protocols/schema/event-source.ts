@@ -23,6 +23,8 @@ import { SealedSecrets, Secret } from './secret.ts';
 import { TenantName } from './tenant.ts';
 
 export const MAX_EVENT_SOURCES = 500;
+/** Covers the tenants' reserve, and as many consumers that are stopping. Before `tenantShares`, the bound was 1,000. */
+export const MAX_CONSUMERS = 3 * MAX_EVENT_SOURCES;
 export const MAX_FILTERS = 5;
 export const MAX_BLOCKED_PARTITIONS = 16;
 export const MAX_ORIGIN_PARTITIONS = 4096;

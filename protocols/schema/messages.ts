@@ -5,7 +5,7 @@ import { AttemptReport, Dispatch, Fence, HeldAttempt, OutputStream, StartedNotic
 import { BlockFence, LoadReport, MAX_REPORTED, Shortage, SiteCondition, WorkerReport } from './budget.ts';
 import { LinkKind, LinkPass } from './call-link.ts';
 import { NodeOverview } from './call-overview.ts';
-import { ConsumerOrder, ConsumerReport, MAX_EVENT_SOURCES } from './event-source.ts';
+import { ConsumerOrder, ConsumerReport, MAX_CONSUMERS } from './event-source.ts';
 import { FeatureLevel } from './features.ts';
 import {
   Addresses,
@@ -172,7 +172,7 @@ export const ControlRequest = Type.Union([
   variant('call-link', { kind: LinkKind }),
   /** To the master: the sender's consumers of event sources. Needs the feature `eventSources`. */
   variant('source-sync', {
-    reports: listOf(ConsumerReport, 2 * MAX_EVENT_SOURCES),
+    reports: listOf(ConsumerReport, MAX_CONSUMERS),
     isLeaving: Type.Boolean(),
   }),
 ]);
@@ -185,7 +185,7 @@ export const ControlResponse = Type.Union([
   Refused,
   variant('cluster-key', { key: ClusterKey }),
   variant('call-link', LinkPass.properties),
-  variant('source-sync', { orders: listOf(ConsumerOrder, 2 * MAX_EVENT_SOURCES) }),
+  variant('source-sync', { orders: listOf(ConsumerOrder, MAX_CONSUMERS) }),
   /** `at` is the snapshot's log position, from `encodeCheckpoint`. `bytes` is the total size of all chunks. */
   variant('image', {
     at: bytes(MAX_CHECKPOINT_BYTES),

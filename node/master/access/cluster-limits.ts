@@ -1,7 +1,8 @@
 /** How many objects of each kind a cluster may have, and each tenant's share of them. Pure. */
 import { MAX_EVENT_SOURCES } from '../../../protocols/schema/event-source.ts';
-import { DEFAULT_TENANT, isWithin, tenantOf, topTenantOf } from '../../../protocols/schema/tenant.ts';
-import { shareOf } from '../../base/lib/tenant-shares.ts';
+import { supports } from '../../../protocols/schema/features.ts';
+import { isWithin, tenantOf, topTenantOf } from '../../../protocols/schema/tenant.ts';
+import { shareOf, withReserve } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 
 export const CLUSTER_LIMITS = {
@@ -17,7 +18,7 @@ export const CLUSTER_LIMITS = {
 type Kind = keyof typeof CLUSTER_LIMITS;
 export type LimitedTables = Pick<
   StateStore,
-  'tenants' | 'schedules' | 'webhooks' | 'triggers' | 'eventSources'
+  'featureLevel' | 'schedules' | 'webhooks' | 'triggers' | 'eventSources'
 >;
 
 const OWNERS: Readonly<Record<Kind, (tables: LimitedTables) => readonly string[]>> = {
@@ -29,18 +30,20 @@ const OWNERS: Readonly<Record<Kind, (tables: LimitedTables) => readonly string[]
 
 /**
  * Why the tenant may not have `added` more objects; null if it may. A tenant above its share can still replace what it
- * has.
+ * has. Sub-tenants count together, except for the largest of the others, which could otherwise lock its siblings out.
  */
 export function limitRefusal(tables: LimitedTables, kind: Kind, tenant: string, added = 1): string | null {
   if (added <= 0) return null;
   const limit = CLUSTER_LIMITS[kind];
   const owners = OWNERS[kind](tables);
-  if (owners.length + added > limit)
+  if (owners.length + added <= limit) return null;
+  if (!supports(tables.featureLevel, 'tenantShares'))
     return `the cluster would exceed the limit of ${limit} ${kind}; delete some first`;
-  if (tables.tenants.all().every(({ name }) => isWithin(name, DEFAULT_TENANT))) return null;
-  const top = topTenantOf(tenant);
-  const own = owners.filter((owner) => isWithin(owner, top)).length;
-  return own + added > shareOf(limit, owners.length - own)
-    ? `tenant ${top} would exceed its share of the cluster's ${limit} ${kind}; delete some first`
+  const related = owners.filter((owner) => isWithin(owner, topTenantOf(tenant)));
+  const siblings = Map.groupBy(related, (owner) => owner);
+  siblings.delete(tenant);
+  const own = related.length - Math.max(0, ...siblings.values().map(({ length }) => length));
+  return own + added > shareOf(withReserve(limit), owners.length - own)
+    ? `tenant ${tenant} would exceed its share of the cluster's limit of ${limit} ${kind}; delete some first`
     : null;
 }

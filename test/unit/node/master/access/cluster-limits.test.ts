@@ -1,31 +1,41 @@
 /** Tenants' shares of the objects of a cluster. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { withReserve } from '../../../../../node/base/lib/tenant-shares.ts';
 import { limitRefusal } from '../../../../../node/master/access/cluster-limits.ts';
+import { MAX_CONSUMERS, MAX_EVENT_SOURCES } from '../../../../../protocols/schema/event-source.ts';
 import { scheduleOf } from '../../../../support/builders/entities.ts';
 import { putTenant } from '../../../../support/builders/tenants.ts';
 import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 import { REQUEST, setUp } from '../triggers/queue-fixture.ts';
 
-test('shares begin with a second tenant, and a tenant above its share can still replace its objects', () => {
+test('a tenant can reach the limit and replace its objects, and the reserve opens with its feature', () => {
   const { stateStore, apply } = stateWithTask();
   const fits = (tenant: string, added: number) =>
     limitRefusal(stateStore, 'schedules', tenant, added) === null;
-  for (let at = 0; at < 900; at++) apply({ type: 'schedule-put', schedule: scheduleOf(`s${at}`) });
-  apply(putTenant('default'));
-  assert.deepEqual([fits('default', 100), fits('default', 101)], [true, false]);
   apply(putTenant('acme'));
-  assert.deepEqual([fits('default', 0), fits('default', 1), fits('acme', 75)], [true, false, true]);
-  assert.doesNotMatch(limitRefusal(stateStore, 'schedules', 'acme', 76) ?? assert.fail(), /default|900/);
+  assert.ok(fits('default', 1000));
+  for (let at = 0; at < 1000; at++) apply({ type: 'schedule-put', schedule: scheduleOf(`s${at}`) });
+  assert.ok(!fits('acme', 1));
+  apply({ type: 'feature-level', level: 7, members: [] });
+  assert.deepEqual([fits('default', 1), fits('acme', 250)], [false, true]);
+  assert.doesNotMatch(limitRefusal(stateStore, 'schedules', 'acme', 251) ?? assert.fail(), /default/);
+  apply({ type: 'schedule-put', schedule: scheduleOf('excess') });
+  assert.ok(fits('default', 0));
+});
+
+test('a node can report every event source while it replaces them all', () => {
+  assert.ok(MAX_CONSUMERS >= 2 * Math.ceil(withReserve(MAX_EVENT_SOURCES)));
 });
 
 test("one tenant leaves a share of the cluster's triggers to another", async (t) => {
   const { service, stateStore, apply } = await setUp();
   t.after(() => service.stop());
   apply(putTenant('acme'));
+  apply({ type: 'feature-level', level: 7, members: [] });
   apply({ type: 'task-create', task: { ...TASK, id: 'of-acme', tenant: 'acme' } });
   const create = (tenant: string, name: string) =>
     service.create({ ...REQUEST, settings: { ...REQUEST.settings, tenant, name } });
-  for (let at = 0; at < 100; at++) await create('default', `t${at}`);
-  assert.deepEqual([stateStore.triggers.all().length, (await create('acme', 't')).ok], [75, true]);
+  for (let at = 0; at < 110; at++) await create('default', `t${at}`);
+  assert.deepEqual([stateStore.triggers.all().length, (await create('acme', 't')).ok], [100, true]);
 });

@@ -121,13 +121,13 @@ test('a change that cannot be sealed or committed fails with its cause', async (
 });
 
 test("concurrent requests and projects of one tenant leave a share of the cluster's sources to another", async (t) => {
-  const { put, stateStore } = setUp();
+  const { put, stateStore } = setUp(7);
   const stored = stateStore.eventSources.all.bind(stateStore.eventSources);
-  t.mock.method(stateStore.eventSources, 'all', () => [...Array(374).fill(aSource()), ...stored()]);
+  t.mock.method(stateStore.eventSources, 'all', () => [...Array(499).fill(aSource()), ...stored()]);
   const named = (name: string) => ({ settings: settingsOf({ sqs: SQS }, { name }) });
   assert.deepEqual(await Promise.all([put(named('a')), put(named('b'))]), ['OK', 'CONFLICT']);
   const fits = (tenant: string, count: number) =>
     sourceConflictOf({ tenant, name: 'shop', eventSources: Array(count).fill(named('c')) }, stateStore) ===
     null;
-  assert.deepEqual([fits('default', 1), fits('acme', 94), fits('acme', 95)], [false, true, false]);
+  assert.deepEqual([fits('default', 1), fits('acme', 125), fits('acme', 126)], [false, true, false]);
 });

@@ -159,6 +159,7 @@ test('a schedule change fails without a commit, and a schedule shows its last ru
 
 test("concurrent requests of one tenant leave a share of the cluster's schedules to another", async () => {
   const { stateStore, apply, clock } = setUp();
+  apply({ type: 'feature-level', level: 7, members: [] });
   apply(putTenant('acme'));
   apply({ type: 'task-create', task: { ...TASK, id: 'of-acme', tenant: 'acme' } });
   let ids = 0;
@@ -170,8 +171,8 @@ test("concurrent requests of one tenant leave a share of the cluster's schedules
     statusCache: { get: () => undefined },
     propose: (command) => Promise.resolve().then(() => succeed(apply(command))),
   });
-  for (let at = 0; at < 745; at++) apply({ type: 'schedule-put', schedule: scheduleOf(`old${at}`) });
+  for (let at = 0; at < 995; at++) apply({ type: 'schedule-put', schedule: scheduleOf(`old${at}`) });
   await Promise.all([...'abcdefghij'].map((name) => service.create({ ...REQUEST, name }, 'root')));
-  assert.equal(stateStore.schedules.all().length, 750);
+  assert.equal(stateStore.schedules.all().length, 1000);
   unwrap(await service.create({ ...REQUEST, tenant: 'acme' }, 'root'));
 });

@@ -95,15 +95,16 @@ test('creating a webhook needs an existing tenant, an unversioned function name 
   );
 });
 
-test("a tenant and its sub-tenants leave a share of the cluster's webhooks to the next", async () => {
+test('a sub-tenant leaves webhooks to its sibling, and all siblings leave some to the next tenant', async () => {
   const { create, apply } = setUp();
-  apply({ type: 'feature-level', level: 2, members: [] });
+  apply({ type: 'feature-level', level: 7, members: [] });
+  apply(putTenant('acme'));
   const created = [];
-  for (const tenant of ['acme', 'acme.web', 'acme-labs']) {
+  for (const tenant of ['acme.a', 'acme.b', 'acme.c', 'acme-labs']) {
     apply(putTenant(tenant));
     let count = 0;
     while ((await create({ tenant, name: `n${count}` })).ok) count++;
     created.push(count);
   }
-  assert.deepEqual(created, [75, 0, 19]);
+  assert.deepEqual(created, [100, 25, 0, 7]);
 });
