@@ -9,11 +9,14 @@
 import { randomBytes } from 'node:crypto';
 import { chmod, mkdir, readdir, readFile, realpath, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { readBootId } from '../../base/os/procfs.ts';
 import { removeTree } from '../../base/os/remove-tree.ts';
 
 export interface CachedBundle {
   readonly key: string;
+  /** A top-level tenant. */
+  readonly tenant: string;
   readonly directory: string;
   bytes: number;
   usedAtMs: number;
@@ -52,12 +55,21 @@ async function readRecord(directory: string): Promise<CachedBundle | null> {
   const { key, bytes, usedAtMs, bootId, parts = [], outlivesBoot = false } = record;
   if (!Array.isArray(parts) || (!outlivesBoot && (!bootId || bootId !== readBootId()))) return null;
   if (typeof key !== 'string' || !Number.isSafeInteger(bytes) || !Number.isFinite(usedAtMs)) return null;
-  return { key, directory, bytes, usedAtMs, parts, outlivesBoot, entries: await readdir(directory) };
+  return {
+    key,
+    tenant: tenantOf(record),
+    directory,
+    bytes,
+    usedAtMs,
+    parts,
+    outlivesBoot,
+    entries: await readdir(directory),
+  };
 }
 
 export async function writeRecord(bundle: CachedBundle): Promise<void> {
-  const { key, directory, bytes, usedAtMs, parts, outlivesBoot } = bundle;
-  const record = { key, bytes, usedAtMs, parts, outlivesBoot, bootId: readBootId() };
+  const { key, tenant, directory, bytes, usedAtMs, parts, outlivesBoot } = bundle;
+  const record = { key, tenant, bytes, usedAtMs, parts, outlivesBoot, bootId: readBootId() };
   await writeFile(recordOf(directory), JSON.stringify(record), { mode: 0o600 });
 }
 

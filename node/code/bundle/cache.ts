@@ -1,12 +1,12 @@
 /**
- * Unpacks each bundle once per node and evicts the least recently used. Leased bundles are never evicted, so together
- * they can exceed the size limit until they are released. A hit is served from memory. The layers and root file
- * systems of container images are cached here too, through `obtain`.
+ * Unpacks each bundle once per node and evicts the least recently used of the tenant that has the most bytes. Leased
+ * bundles are never evicted, so together they can exceed the size limit until they are released. A hit is served from
+ * memory. The layers and root file systems of container images are cached here too, through `obtain`.
  */
 import { addAbortListener, setMaxListeners } from 'node:events';
 import { readdir, stat } from 'node:fs/promises';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
-import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
+import { DEFAULT_TENANT, topTenantOf } from '../../../protocols/schema/tenant.ts';
 import { formatBytes } from '../../base/lib/format.ts';
 import { Mutex } from '../../base/lib/mutex.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
@@ -115,7 +115,10 @@ export class BundleCache implements Bundles, EntryCache {
   acquire(source: BundleSource, signal: AbortSignal): Promise<Outcome<BundleLease, BundleFailure>> {
     const content = `${source.sha256}/${formatOf(source.fileName) ?? `file/${source.fileName}`}`;
     const key = source.variant === undefined ? content : `${content}\0${source.variant.key}`;
-    return this.obtain({ key, fill: (job) => this.#unpack(source, job) }, signal);
+    return this.obtain(
+      { key, tenant: source.tenant ?? DEFAULT_TENANT, fill: (job) => this.#unpack(source, job) },
+      signal,
+    );
   }
 
   async obtain(recipe: CacheRecipe, signal: AbortSignal): Promise<Outcome<BundleLease, BundleFailure>> {
@@ -151,11 +154,12 @@ export class BundleCache implements Bundles, EntryCache {
     this.#evict();
   }
 
-  #add({ key, fill, outlivesBoot }: CacheRecipe): Slot {
+  #add({ key, fill, outlivesBoot, tenant = DEFAULT_TENANT }: CacheRecipe): Slot {
     if (this.#root === null) throw new Error('the bundle cache has not been started');
     const directory = newBundleDirectory(this.#root);
     const slot: Slot = {
       key,
+      tenant: topTenantOf(tenant),
       directory,
       usedAtMs: this.#deps.clock.nowMs(),
       outlivesBoot: outlivesBoot === true,
@@ -197,7 +201,7 @@ export class BundleCache implements Bundles, EntryCache {
   }
 
   async #use(user: Slot, recipe: CacheRecipe): Promise<Outcome<CachePart, BundleFailure>> {
-    const lease = await this.obtain(recipe, this.#stopping.signal);
+    const lease = await this.obtain({ ...recipe, tenant: user.tenant }, this.#stopping.signal);
     if (!lease.ok) return lease;
     const part = this.#slots.get(recipe.key) as Slot;
     // The dependent entry may have failed meanwhile, because of another part.
@@ -262,7 +266,7 @@ export class BundleCache implements Bundles, EntryCache {
     // Evicting an entry can release the entries that it depends on, so each iteration searches from the oldest entry
     // again.
     while (this.#bytes > maxBytes && !this.#stopping.signal.aborted) {
-      const idle = this.#slots.values().find((slot) => slot.leases === 0 && slot.loading === null);
+      const idle = nextToEvict(this.#slots.values());
       if (idle === undefined) return;
       this.#drop(idle);
     }
@@ -283,6 +287,14 @@ export class BundleCache implements Bundles, EntryCache {
       .take(() => removeBundle(directory))
       .catch((err) => this.#deps.logger.warn({ err, directory }, 'cannot remove a cached bundle'));
   }
+}
+
+/** @param slots least recently used first */
+function nextToEvict(slots: Iterable<Slot>): Slot | undefined {
+  return [...Map.groupBy(slots, ({ tenant }) => tenant).values()]
+    .map((own) => ({ own, bytes: own.reduce((sum, { bytes }) => sum + bytes, 0) }))
+    .sort((a, b) => b.bytes - a.bytes)
+    .flatMap(({ own }) => own.find(({ leases, loading }) => leases === 0 && loading === null) ?? [])[0];
 }
 
 async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal, fallback: T): Promise<T> {

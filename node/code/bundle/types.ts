@@ -44,6 +44,8 @@ export interface Bundles {
 /** How to make an entry of the cache. */
 export interface CacheRecipe {
   readonly key: string;
+  /** An entry counts towards the tenant that first needs it. @default 'default' */
+  readonly tenant?: string;
   /**
    * Keeps the entry across reboots. A power loss may have damaged the entry, so its consumers must verify the content.
    */

@@ -6,6 +6,7 @@ import type { BlobRef } from '../../../protocols/schema/files.ts';
 import type { Image, ImageVariant } from '../../../protocols/schema/oci-image.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { RegistryCredentials } from '../../../protocols/schema/registry-login.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import type { BlobStore } from '../../cluster/store/blobs/blob-store.ts';
 import type { BundleFailure, CacheRecipe, EntryCache } from '../bundle/types.ts';
@@ -61,7 +62,7 @@ export class LayerSources {
     if (source === undefined) return fail({ code: 'INVALID', message: 'the image has no registry' });
     const recipe = downloadRecipe(pull.owner, layer, (stopped) => this.connect(source, credentials, stopped));
     // Download the layer even if the blob exists, because that blob may be another tenant's.
-    const download = await cache.obtain(recipe, signal);
+    const download = await cache.obtain({ ...recipe, tenant: tenantOf(pull) }, signal);
     if (!download.ok) return download;
     const path = join(download.value.directory, DOWNLOAD_FILE);
     const kept = await attempt(async () => {

@@ -60,7 +60,11 @@ export class RootCache {
       this.#options.mountPoints,
     ]);
     const key = `${pull.owner} root ${hash('sha256', content)}`;
-    const recipe = { key, fill: (job: CacheJob) => attempt(() => this.#fillRoot(pull, job)) };
+    const recipe = {
+      key,
+      tenant: tenantOf(pull),
+      fill: (job: CacheJob) => attempt(() => this.#fillRoot(pull, job)),
+    };
     let root = await this.#deps.cache.obtain(recipe, signal);
     // Each DAMAGED failure discards one damaged download, so retry at most once per layer.
     for (let left = layers.length; left > 0 && !root.ok && root.error === DAMAGED; left--)

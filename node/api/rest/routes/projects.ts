@@ -114,7 +114,7 @@ export function projectRoutes(app: App, context: RouteContext): void {
         functions: outcome.functions.map((each) => presentDeployment(each, functionUrlOf)),
         warnings: [
           ...outcome.warnings,
-          ...(await providerWarnings(wanted.http?.authorizers, context.signingKeys)),
+          ...(await providerWarnings(wanted.http?.authorizers, context.signingKeys, owner.tenant)),
         ],
       };
     },

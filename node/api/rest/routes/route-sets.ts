@@ -57,7 +57,7 @@ export function routeSetRoutes(app: App, { backend, functionUrlOf, signingKeys }
     handler: async (request) => {
       const wanted = toRouteSet(qualify(request, request.params.name), request.body);
       const set = unwrap(await backend.changeRoutes((service) => service.put(wanted)));
-      const warnings = await providerWarnings(set.authorizers, signingKeys);
+      const warnings = await providerWarnings(set.authorizers, signingKeys, set.tenant);
       return { ...present(set), ...(warnings.length > 0 && { warnings }) };
     },
   });

@@ -4,12 +4,12 @@
  */
 
 import { hash } from 'node:crypto';
-import { LRUCache } from 'lru-cache';
 import { verifiesJwts } from '../../../../protocols/schema/authorizer.ts';
 import type { Call, ExecutedCall } from '../../../../protocols/schema/invocation.ts';
 import { linearPattern } from '../../../../protocols/schema/linear-pattern.ts';
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
 import { type Clock, type Random, systemMs } from '../../../base/lib/ports.ts';
+import { TenantLru } from '../../../base/lib/tenant-shares.ts';
 import { unwrap } from '../../http/errors.ts';
 import { drawVersion } from '../../routing/resolver.ts';
 import type { ResolvedTask } from '../../routing/types.ts';
@@ -21,7 +21,7 @@ import { allows } from './policy.ts';
 import { authorizerFailed, denied, invalidToken } from './refusals.ts';
 import { authorizerEventOf, type GuardedRequest, identityOf, resourceOf } from './request.ts';
 
-const MAX_CACHED_BYTES = 16 * 1024 ** 2;
+export const MAX_CACHED_BYTES = 16 * 1024 ** 2;
 const ENTRY_BYTES = 1024;
 const REGION_VARIABLES = ['AWS_REGION', 'AWS_DEFAULT_REGION'];
 
@@ -41,9 +41,9 @@ interface RegionalDecision extends Decision {
 
 export class Authorizers {
   readonly #jwts = new JwtVerifier();
-  readonly #decisions = new LRUCache<string, RegionalDecision & { readonly expiresAtMs: number }>({
-    maxSize: MAX_CACHED_BYTES,
-  });
+  readonly #decisions = new TenantLru<string, RegionalDecision & { readonly expiresAtMs: number }>(
+    MAX_CACHED_BYTES,
+  );
 
   /** Resolves only if the authorizer admits the request. @throws ApiError */
   async admit(request: GuardedRequest, ports: AuthorizerPorts): Promise<Grant> {
@@ -65,7 +65,8 @@ export class Authorizers {
         authorizer,
         scopes: match.route.scopes,
         nowMs: systemMs(ports.clock),
-        keysOf: (issuer, kid) => ports.lookUp('signingKeys', { issuer, jwksUri: authorizer.jwksUri }, kid),
+        keysOf: (issuer, kid) =>
+          ports.lookUp('signingKeys', { tenant: match.set.tenant, issuer, jwksUri: authorizer.jwksUri }, kid),
       });
     if (authorizer.pattern !== undefined && !linearPattern(authorizer.pattern)?.test(token))
       throw invalidToken('it does not have the expected form');
@@ -112,9 +113,10 @@ export class Authorizers {
     const decision = { ...decisionOf(result, authorizer, requestId), regions };
     if (ttlSeconds > 0 && result.type === 'value')
       this.#decisions.set(
+        match.set.tenant,
         key,
         { ...decision, expiresAtMs: startedAtMs + ttlSeconds * 1000 },
-        { size: ENTRY_BYTES + result.value.length },
+        ENTRY_BYTES + result.value.length,
       );
     return { ...decision, latencyMs: Math.round(clock.monotonicMs() - startedAtMs) };
   }

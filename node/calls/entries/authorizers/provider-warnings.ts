@@ -9,6 +9,7 @@ const MAX_CHECKED = 20;
 export async function providerWarnings(
   authorizers: readonly Authorizer[] | undefined,
   keys: Pick<SigningKeys, 'current'>,
+  tenant: string,
 ): Promise<string[]> {
   const all = (authorizers ?? []).flatMap(
     (each) => each.issuers?.map((issuer) => ({ ...each, issuer })) ?? [],
@@ -16,7 +17,7 @@ export async function providerWarnings(
   const warnings = await Promise.all(
     all.slice(0, MAX_CHECKED).map(async ({ name, issuer, jwksUri, algorithms = RSA_ALGORITHMS }) => {
       const subject = `the authorizer ${name} cannot verify tokens of ${issuer}`;
-      const found = await keys.current({ issuer, jwksUri });
+      const found = await keys.current({ tenant, issuer, jwksUri });
       if (!found.ok) return `${subject}: ${found.error}`;
       const offered = new Set(found.value.flatMap(algorithmsOf));
       if (offered.size === 0)

@@ -1,10 +1,11 @@
 /** The public keys of OpenID providers. It runs in the daemon, which answers for its gateways. */
-import { LRUCache } from 'lru-cache';
 import Type from 'typebox';
 import { check } from '../../../../protocols/schema/check.ts';
 import { name, type Value } from '../../../../protocols/schema/fields.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
+import { tenantOf, topTenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { Clock, Logger } from '../../../base/lib/ports.ts';
+import { TenantLru } from '../../../base/lib/tenant-shares.ts';
 import type { GetJson } from '../../../base/net/http-client.ts';
 import { keysWithId, type SigningKey, signingKeysIn } from './key-set.ts';
 
@@ -15,7 +16,7 @@ export const KEYS_FRESH_MS = 5 * 60_000;
 export const KEYS_USABLE_MS = 2 * 3_600_000;
 /** The pause after a fetch, so that made-up key ids cannot flood the provider. */
 export const KEY_COOLDOWN_MS = 5_000;
-const MAX_CACHED_BYTES = 16 * 1024 ** 2;
+export const MAX_CACHED_KEY_BYTES = 16 * 1024 ** 2;
 const ENTRY_BYTES = 8192;
 /** A token is checked against each key with its id. */
 const MAX_KEYS_PER_ID = 8;
@@ -24,13 +25,16 @@ const KeySet = Type.Object({ keys: Type.Array(Type.Unknown()) });
 const Discovery = Type.Object({ issuer: name(2048), jwks_uri: name(2048) });
 
 export interface KeySource {
+  /** The tenant whose share of the cache holds the keys. @default 'default' */
+  readonly tenant?: string;
   readonly issuer: string;
   /** Without it, the key set is found by discovery. */
   readonly jwksUri?: string | undefined;
 }
 
-/** One tenant's key set must not stand in for the issuer's own. */
-const idOf = ({ issuer, jwksUri = '' }: KeySource): string => `${issuer} ${jwksUri}`;
+/** One tenant's key set must not stand in for the issuer's own, nor be evicted on another tenant's account. */
+const idOf = (source: KeySource): string =>
+  `${topTenantOf(tenantOf(source))} ${source.issuer} ${source.jwksUri ?? ''}`;
 
 /** The state after the last fetch. */
 interface Provider {
@@ -51,10 +55,7 @@ interface SigningKeysDependencies {
 export class SigningKeys {
   readonly #deps: SigningKeysDependencies;
   readonly #fetches = new Map<string, Promise<Provider>>();
-  readonly #providers = new LRUCache<string, Provider>({
-    maxSize: MAX_CACHED_BYTES,
-    sizeCalculation: ({ keys }) => ENTRY_BYTES + JSON.stringify(keys).length,
-  });
+  readonly #providers = new TenantLru<string, Provider>(MAX_CACHED_KEY_BYTES);
 
   constructor(dependencies: SigningKeysDependencies) {
     this.#deps = dependencies;
@@ -104,7 +105,7 @@ export class SigningKeys {
       const provider = keys.ok
         ? { keys: keys.value, fetchedAtMs: triedAtMs, triedAtMs, problem: null }
         : { ...previous, triedAtMs, problem: keys.error };
-      this.#providers.set(id, provider);
+      this.#providers.set(tenantOf(source), id, provider, ENTRY_BYTES + JSON.stringify(provider.keys).length);
       this.#fetches.delete(id);
       return provider;
     });

@@ -63,7 +63,7 @@ function aRequest({
 }
 
 /** The authorizer function takes 10 s and admits everyone. */
-function start(keysOf: (issuer: string) => unknown[] = () => []) {
+function start(keysOf: (issuer: string) => unknown[] = () => [], padding = 0) {
   const authorizers = new Authorizers();
   const clock = new FakeClock();
   const called: string[] = [];
@@ -78,7 +78,11 @@ function start(keysOf: (issuer: string) => unknown[] = () => []) {
       async invoke({ id }) {
         called.push(id);
         clock.advance(10_000);
-        return succeed({ type: 'value', value: Buffer.from('{"isAuthorized":true}'), durationMs: 1 });
+        return succeed({
+          type: 'value',
+          value: Buffer.from('{"isAuthorized":true}'.padEnd(padding)),
+          durationMs: 1,
+        });
       },
     });
   return { admit, called, clock };
@@ -148,4 +152,16 @@ test('a route set with authorizers needs their feature, whatever else it has', (
   for (const setting of [{ jwksUri: 'https://a.test' }, { headerClaims: ['sub'] }])
     assert.equal(newestFeatureOf({ authorizers: [CHECK, { ...CHECK, ...setting }] }), 'keySetUrls');
   assert.equal(newestFeatureOf({ authorizers: [CHECK], stageVariables: { v: 'x' } }), 'authorizers');
+});
+
+test('a tenant that floods the cache of decisions evicts only its own', async () => {
+  const { admit, called } = start(undefined, 64_000);
+  const authorizer = { ...CHECK, ttlSeconds: 3600 };
+  const first = aRequest({ authorizer });
+  const other = { ...first, match: { ...first.match, set: { ...first.match.set, tenant: 'other' } } };
+  for (const request of [other, first]) await admit(request);
+  for (let at = 0; at < 270; at++) await admit(aRequest({ authorizer, token: `t${at}` }));
+  called.length = 0;
+  for (const request of [other, first]) await admit(request);
+  assert.deepEqual(called, ['check of acme']);
 });

@@ -160,14 +160,15 @@ test('a deploy warns of each issuer whose tokens cannot be verified, with the ca
             { name: 'f', type: 'token' },
           ],
           keys,
+          'default',
         )
       ).join(),
       expected,
     );
   }
   urls.length = 0;
-  assert.equal((await providerWarnings(Array(20).fill(login), keys)).length, 20);
-  assert.match((await providerWarnings(Array(30).fill(login), keys))[20] ?? '', /first 20 of 30/);
+  assert.equal((await providerWarnings(Array(20).fill(login), keys, 'default')).length, 20);
+  assert.match((await providerWarnings(Array(30).fill(login), keys, 'default'))[20] ?? '', /first 20 of 30/);
   assert.deepEqual(urls, []);
 });
 
@@ -202,4 +203,17 @@ test('documents are fetched only under the dial rules, and within limits', async
     ['/slow', /within 50 ms/, 50],
   ] as const)
     assert.match(await get(`http://localhost:${port}${path}`, ['127.0.0.1'], timeoutMs), expected);
+});
+
+test("a tenant's keys outlast an outage while another tenant uses the same issuer and floods the cache", async () => {
+  const { provider, keys, count } = setUp();
+  await keys.find({ tenant: 'acme', issuer: ISSUER }, 'a');
+  await count('a');
+  provider.isUp = false;
+  for (let at = 0; at < 2100; at++)
+    await providerWarnings([{ name: 'j', type: 'jwt', issuers: [`${ISSUER}${at}`] }], keys, 'acme');
+  assert.deepEqual(
+    [await count('a'), (await keys.find({ tenant: 'acme', issuer: ISSUER }, 'a')).ok],
+    [1, false],
+  );
 });

@@ -65,6 +65,20 @@ describe('the bundle cache', () => {
     assert.equal(fetched.join(''), 'abcb');
   });
 
+  test('a tenant that floods the bundle cache evicts only its own bundles, also after a restart', async (t) => {
+    const { start, fetched } = setUp(t);
+    for (const names of ['ab', 'cbca']) {
+      await using cache = await start();
+      for (const name of names) {
+        const source = { sha256: name, fileName: name, tenant: name === 'a' ? 'other' : `acme.${name}` };
+        const acquired = await cache.acquire(source, t.signal);
+        assert.ok(acquired.ok);
+        acquired.value.release();
+      }
+    }
+    assert.equal(fetched.join(''), 'abcbc');
+  });
+
   test('the bundle cache evicts a bundle only after its last lease is released', async (t) => {
     await using cache = await setUp(t).start();
     const leases = await Promise.all([...'aabc'].map((name) => lease(cache, name)));
