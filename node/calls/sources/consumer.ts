@@ -1,7 +1,8 @@
 /**
  * Consumes one event source on this node. A lane fetches a batch, calls the function and settles the batch, over and
  * over. Lanes are added while batches are full, up to the call window. They leave while another lane waits for the
- * broker, because more requests would only slow it down.
+ * broker, because more requests would only slow it down. All but one also leave while the tenant's batches fill its
+ * share of the thread's memory.
  *
  * A call that cannot start is retried with its batch in hand, and no lane fetches meanwhile. A throttled or missing
  * function therefore uses up no deliveries. For the same reason, a stop delivers the messages in hand first.
@@ -19,6 +20,7 @@ import { FILTER_FIELDS } from '../../../protocols/schema/event-source-fields.ts'
 import { type BackOffRange, backOff, withJitter } from '../../base/lib/back-off.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
+import type { TenantPool } from '../../base/lib/tenant-shares.ts';
 import { reasonOf } from '../../base/net/broker.ts';
 import { deliver } from './delivery.ts';
 import { Tally } from './tally.ts';
@@ -36,6 +38,8 @@ export interface ConsumerDependencies {
   readonly connect: (credentials: BrokerCredentials, onProblem: (message: string) => void) => Promise<Source>;
   readonly credentials: BrokerCredentials;
   readonly call: (event: string) => Promise<CallOutcome>;
+  /** The size of the batches that all consumers of the thread have in hand. */
+  readonly memory: TenantPool;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -135,6 +139,11 @@ export class Consumer {
     return oldest !== undefined && this.#deps.clock.monotonicMs() - oldest.startedAtMs > limitMs;
   }
 
+  /** The last lane stays, so that a stalled source cannot stop the tenant's other sources. */
+  get #lacksMemory(): boolean {
+    return this.#lanes.size > 1 && this.#deps.memory.remaining(this.#settings.tenant) <= 0;
+  }
+
   async #consume(): Promise<void> {
     const failed = new AbortController();
     this.#replaced = new AbortController();
@@ -204,7 +213,7 @@ export class Consumer {
         await pause(this.#deps.clock, POLL_MS, signal);
         continue;
       }
-      if (this.#hasSlowFetch) break;
+      if (this.#hasSlowFetch || this.#lacksMemory) break;
       const fetch = { startedAtMs: this.#deps.clock.monotonicMs() };
       this.#fetches.add(fetch);
       const batch = await source.next(signal).finally(() => this.#fetches.delete(fetch));
@@ -219,6 +228,11 @@ export class Consumer {
 
   async #process(batch: Batch, { source, signal }: Connection): Promise<void> {
     using _ = this.#tally.hold(batch.messages.length);
+    const { memory } = this.#deps;
+    const { tenant } = this.#settings;
+    const size = batch.messages.reduce((sum, { json }) => sum + (json?.length ?? 0), 0);
+    memory.add(tenant, size);
+    using _memory = { [Symbol.dispose]: () => memory.add(tenant, -size) };
     const delivered = await deliver(batch.messages, {
       filters: this.#filters,
       reportsFailures: this.#settings.reportBatchItemFailures,

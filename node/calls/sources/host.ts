@@ -10,10 +10,14 @@ import type {
 import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
+import { TenantPool } from '../../base/lib/tenant-shares.ts';
 import { reasonOf } from '../../base/net/broker.ts';
 import { callWithBatch } from './batch-call.ts';
 import { Consumer } from './consumer.ts';
 import type { CallOutcome, QueueSending, Sent, Source, SourceContext } from './types.ts';
+
+/** The heap has about three copies of a batch, so with the reserve this fills three quarters of it. */
+export const MAX_HELD_BATCH_BYTES = 384 * 1024 ** 2;
 
 export type SourceAccess = Omit<SourceContext, 'onProblem' | 'clock'>;
 
@@ -79,6 +83,7 @@ export class SourceHost {
   readonly #deps: HostDependencies;
   readonly #hosted = new Map<string, Hosted>();
   readonly #calls = new Map<number, (address: Outcome<string, string>) => void>();
+  readonly #memory = new TenantPool(MAX_HELD_BATCH_BYTES);
   #requests = 0;
 
   constructor(dependencies: HostDependencies) {
@@ -119,6 +124,7 @@ export class SourceHost {
     const consumer = new Consumer(access.settings, concurrency, {
       clock,
       random,
+      memory: this.#memory,
       credentials: access.credentials,
       connect: (credentials, onProblem) => connect({ ...access, credentials, onProblem, clock }),
       call: (event) => this.#call(id, access.settings, event),

@@ -1,6 +1,7 @@
 /** Virtual time for the broker models, and nodes that can be paused like a process. */
 
 import type { Cancel, Clock } from '../../../node/base/lib/ports.ts';
+import { TenantPool } from '../../../node/base/lib/tenant-shares.ts';
 import { Consumer } from '../../../node/calls/sources/consumer.ts';
 import type { CallOutcome, Source } from '../../../node/calls/sources/types.ts';
 import type { SourceSettings } from '../../../protocols/schema/event-source.ts';
@@ -103,7 +104,7 @@ export class ModelNode implements Clock {
   ): void {
     const random = { id: () => 'id', next: () => this.world.random.next() };
     const dependencies = { clock: this, random, credentials: {}, connect: async () => connect(), call };
-    this.consumer = new Consumer(settings, 4, dependencies);
+    this.consumer = new Consumer(settings, 4, { ...dependencies, memory: new TenantPool(2 ** 30) });
     void this.consumer.run().then(() => {
       this.hasEnded = true;
     });

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { TenantPool } from '../../../../../node/base/lib/tenant-shares.ts';
 import { BACKLOG_MS, Consumer, RETRY, SLOW_FETCH_MS } from '../../../../../node/calls/sources/consumer.ts';
 import type { Batch, CallOutcome, Source } from '../../../../../node/calls/sources/types.ts';
 import { CallWindow, FIRST_WINDOW, GROWTH } from '../../../../../node/calls/sources/window.ts';
@@ -7,7 +8,13 @@ import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { aMessage, returns, SQS, settingsOf } from './fixtures.ts';
 
 /** A consumer of a queue with `waiting` messages. Each call stays open until the test answers it. */
-async function start(waiting: number, concurrency = 64, fields = {}) {
+async function start(
+  waiting: number,
+  concurrency = 64,
+  fields = {},
+  memory = new TenantPool(2 ** 30),
+  tenant = 'default',
+) {
   const clock = new FakeClock();
   const world = {
     waiting,
@@ -43,8 +50,9 @@ async function start(waiting: number, concurrency = 64, fields = {}) {
       };
     },
   };
-  const consumer = new Consumer(settingsOf({ sqs: SQS, ...fields }), concurrency, {
+  const consumer = new Consumer(settingsOf({ sqs: SQS, ...fields }, { tenant }), concurrency, {
     clock,
+    memory,
     random: { id: () => 'id', next: () => 1 },
     credentials: {},
     connect: async () => source,
@@ -256,4 +264,26 @@ test('a report has the id of its consumer, the backlog and the blocked partition
   assert.deepEqual(consumer.report().blocked, []);
   Object.assign(source, { blocked });
   assert.partialDeepStrictEqual(consumer.report(), { consumer: 'id', backlog: { messages: 0 }, blocked });
+});
+
+test("a tenant's batches stop at its share of the memory, but each source keeps one", async () => {
+  const memory = new TenantPool(120);
+  const greedy = await start(1000, 1000, {}, memory, 'acme');
+  for (let round = 0; round < 20; round++) {
+    greedy.clock.advance(GROWTH.periodMs);
+    await settled();
+  }
+  const own = await start(1000, 64, {}, memory, 'acme');
+  const other = await start(1000, 64, {}, memory);
+  const all = [greedy, own, other];
+  // The first ten messages have three bytes, and the next have four.
+  assert.deepEqual(
+    all.map(({ calls }) => calls.length),
+    [33, 1, FIRST_WINDOW],
+  );
+  for (const { consumer, answer } of all) {
+    consumer.stop();
+    await answer(returns(null));
+  }
+  assert.equal(memory.remaining('acme'), 120);
 });
