@@ -40,6 +40,7 @@ export function createMasterRole(
     ...traces,
     ...ports,
     blobStore,
+    diskStatus: () => parts.reserve.statusOf(config.dataDir),
     bundles: functions.bundles,
     images: functions.images,
     keys,

@@ -47,8 +47,10 @@ import { LevelRaiser } from './cluster/feature-level.ts';
 import { JoinHandler } from './cluster/join-handler.ts';
 import { LeaderTransfer } from './cluster/leader-transfer.ts';
 import type { BlobService, BlobServiceDependencies } from './files/blob-service.ts';
+import { DiskShares, type DiskSharesDependencies } from './files/disk-shares.ts';
 import { FileService, type FileServiceOptions } from './files/file-service.ts';
 import { OutputIntake, type OutputIntakeDependencies } from './files/output-intake.ts';
+import { PushShares } from './files/push-shares.ts';
 import { AliasService } from './functions/alias-service.ts';
 import type { BuildServiceOptions } from './functions/build-service.ts';
 import { type DeletedTask, deleteTask, requireNoAlias } from './functions/delete-task.ts';
@@ -95,6 +97,7 @@ export interface MasterOptions
 export interface MasterDependencies
   extends Pick<WebhookSenderDependencies, 'post' | 'eventOf'>,
     Pick<TriggerDependencies, 'connectBroker' | 'readOutput'>,
+    Pick<DiskSharesDependencies, 'diskStatus'>,
     Pick<CourierDependencies, 'sendToQueue'>,
     Pick<SourceServiceDependencies, 'checkSource'> {
   readonly consensus: Consensus<ApplyResult>;
@@ -156,7 +159,7 @@ export class Master {
   readonly asyncEvents: AsyncEvents;
 
   constructor(options: MasterOptions, dependencies: MasterDependencies) {
-    const { consensus, mesh, blobStore, watch } = dependencies;
+    const { consensus, mesh, watch } = dependencies;
     this.#deps = dependencies;
     const propose = proposeTo(consensus, dependencies);
     this.#propose = propose;
@@ -164,6 +167,9 @@ export class Master {
     const configuration = () => consensus.status().configuration;
     this.blobs = dependencies.createBlobService({ term: consensus.status().term, propose });
     const replicate = (sha256: string) => this.blobs.persist(sha256);
+    const hasOtherVoters = (): boolean => configuration().voters.length > 1;
+    const pushes = new PushShares(options, { ...dependencies, persist: replicate, hasOtherVoters });
+    const shares = { replicate: pushes.replicate, diskShares: new DiskShares(dependencies) };
     const writer = new ArchiveWriter({ ...dependencies, replicate, propose });
     this.archiver = new Archiver(options, { ...dependencies, writer });
     // The term is fixed at construction. If this node leads again, leftover work of this master must not use the new
@@ -201,7 +207,7 @@ export class Master {
       backpressure: () => this.archiver.backpressure,
       awaitsBuild: (spec) => this.functions.awaitsBuild(spec),
     });
-    this.tasks = new TaskService(options, { ...dependencies, blobStore, replicate, propose, secretService });
+    this.tasks = new TaskService(options, { ...dependencies, ...shares, propose, secretService });
     this.domains = new DomainService({ ...dependencies, propose });
     this.routes = new RouteService({ ...dependencies, propose });
     const load = (taskId: string, how: LoadOptions) => this.budgets.load(taskId, how, call);
@@ -212,10 +218,10 @@ export class Master {
       scheduler: this.scheduler,
       predictor: dependencies.host,
     });
-    this.files = new FileService(options, { ...dependencies, writer, replicate, propose });
+    this.files = new FileService(options, { ...dependencies, ...shares, writer, propose });
     const events = new EventStore({
       ...dependencies,
-      replicate,
+      ...shares,
       reserve: this.files.reserve.bind(this.files),
     });
     this.runs = new RunService(options, {
@@ -239,7 +245,7 @@ export class Master {
     };
     this.benchmarks = new BenchmarkService(options, forBenchmarks);
     this.logins = new RegistryLoginService({ ...dependencies, secretService, propose });
-    const forImages = { files: this.files, secretService, replicate, propose };
+    const forImages = { files: this.files, secretService, ...shares, propose };
     const imageKeeper = new ImageKeeper(options, { ...dependencies, ...forImages });
     this.sources = new SourceService({ ...dependencies, secretService, propose });
     this.functions = createFunctions(options, {
@@ -265,7 +271,7 @@ export class Master {
       deploys: this.functions.service,
       deleteTask: (taskId, force) => this.deleteTask(taskId, force),
     });
-    const outputs = new OutputIntake(options, { ...dependencies, replicate, files: this.files });
+    const outputs = new OutputIntake(options, { ...dependencies, ...shares, files: this.files });
     const mayMove = this.scheduler.mayMove.bind(this.scheduler);
     this.#reportHandler = new ReportHandler({
       ...dependencies,
@@ -332,6 +338,7 @@ export class Master {
       this.webhookSender,
       this.asyncEvents.deliveries,
       this.blobs,
+      pushes,
       this.files,
       imageKeeper,
       this.functions,

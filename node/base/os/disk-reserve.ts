@@ -48,6 +48,7 @@ export class DiskReserve {
   readonly #deps: DiskReserveDependencies;
   readonly #directories: Set<string>;
   #status: DiskStatus | null = null;
+  #all: readonly DiskStatus[] = [];
   #looking: Promise<void> | null = null;
   #stop: Cancel | null = null;
 
@@ -83,6 +84,11 @@ export class DiskReserve {
     return this.#status;
   }
 
+  /** Like `status`, but for one directory instead of the one with the least space. */
+  statusOf(directory: string): DiskStatus | null {
+    return this.#all.find((each) => each.directory === directory) ?? null;
+  }
+
   /** Why the node accepts no runs or uploads, with the remedy. Null if there is enough space. */
   get shortage(): string | null {
     if (this.#status?.isLow !== true) return null;
@@ -108,6 +114,7 @@ export class DiskReserve {
     const status = tightest.find(({ isLow }) => isLow) ?? tightest[0] ?? null;
     const wasLow = this.#status?.isLow === true;
     this.#status = status;
+    this.#all = rooms;
     if (wasLow === (status?.isLow === true)) return;
     if (wasLow) this.#deps.logger.info({ ...status }, 'disk has free space again');
     else this.#deps.logger.error({ ...status }, this.shortage ?? 'disk is full');

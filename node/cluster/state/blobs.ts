@@ -40,10 +40,13 @@ export const runBlobs = (run: Run): readonly BlobRef[] => [
 ];
 
 /**
- * Returns the blobs that a run result or an archive command adds to the state. `StateStore.blobs` may list these blobs
- * only briefly.
+ * Returns the blobs that an upload, an event, a run result or an archive command adds to the state. `StateStore.blobs`
+ * may list these blobs only briefly.
  */
 export function resultBlobs(command: Command): readonly BlobRef[] {
+  if (command.type === 'file-put') return [command.file];
+  if (command.type === 'task-create') return [command.task];
+  if (command.type === 'run-create') return command.spec.eventBlob ? [command.spec.eventBlob] : [];
   if (command.type === 'runs-archive') return command.add === null ? [] : [command.add];
   if (command.type !== 'run-finish' && command.type !== 'run-result') return [];
   return [...logAndValueBlobs(command), ...(command.result?.files ?? [])];

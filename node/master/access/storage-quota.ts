@@ -1,6 +1,8 @@
 /** What a tenant stores, and whether more fits into its quota. Pure. */
+
+import { QUORUM } from '../../../protocols/schema/blob-storage.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
-import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { DEFAULT_TENANT, isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { dependencyBlobs, retainedFiles } from '../../cluster/state/blobs.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 
@@ -55,3 +57,7 @@ export function overQuota(
   }
   return null;
 }
+
+/** Whether several top-level tenants store their files on the voters' disks. */
+export const sharesDisks = ({ tenants, blobStorage }: Pick<StateStore, 'tenants' | 'blobStorage'>): boolean =>
+  blobStorage.current === QUORUM && tenants.all().some(({ name }) => !isWithin(name, DEFAULT_TENANT));

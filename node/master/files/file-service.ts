@@ -12,6 +12,8 @@ import { isTenant, unknownTenant, watchDeletion } from '../access/tenants.ts';
 import type { ArchiveWriter } from '../archive/writer.ts';
 import { requireFeature, type ServiceDependencies } from '../cluster/feature-level.ts';
 import { unavailable } from '../propose.ts';
+import type { DiskShares } from './disk-shares.ts';
+import type { Replicate } from './push-shares.ts';
 
 const EXPIRY_PERIOD_MS = 600_000;
 /** The number of uploads is limited, because every node holds a row for each upload in memory. */
@@ -25,7 +27,8 @@ export interface FileServiceDependencies extends ServiceDependencies {
   readonly history: Pick<RunHistory, 'run'>;
   readonly writer: Pick<ArchiveWriter, 'deleteOutputs'>;
   readonly blobStore: WritableBlobStore;
-  readonly replicate: (sha256: string) => Promise<Answer<void>>;
+  readonly replicate: Replicate;
+  readonly diskShares?: DiskShares;
 }
 
 interface Reservation {
@@ -63,7 +66,8 @@ export class FileService extends PeriodicService {
       (name) => stateStore.tenants.get(name)?.limits.storedBytes ?? [],
     );
     const limit = Math.min(maxFileBytes, ...quotas);
-    const stored = await blobStore.ingest(content, limit);
+    const store = this.#deps.diskShares?.storeOf(tenant) ?? blobStore;
+    const stored = await store.ingest(content, limit);
     if (!stored.ok) {
       if (stored.error.code !== 'TOO_LARGE') return refuseUpload(stored.error);
       const source = limit < maxFileBytes ? `the storage quota of ${tenant}` : '--max-file-bytes';
@@ -76,7 +80,7 @@ export class FileService extends PeriodicService {
     const reserved = this.reserve(tenant, [{ sha256, size }]);
     if (!reserved.ok) return reserved;
     using _reservation = reserved.value;
-    const replicated = await replicate(sha256);
+    const replicated = await replicate(sha256, { tenant, size });
     if (!replicated.ok) return replicated;
     if (isDeleted()) return unknownTenant(tenant);
     const file = { tenant, sha256, size, uploadedAtMs: clock.nowMs() };
@@ -96,6 +100,8 @@ export class FileService extends PeriodicService {
       ],
     }));
     if (message !== null) return fail({ code: 'TOO_LARGE', message });
+    const full = this.#deps.diskShares?.admit(tenant, files);
+    if (full) return refuseUpload({ code: 'DISK', message: full });
     const reservation = { tenant, files };
     this.#reservations.add(reservation);
     return succeed({ [Symbol.dispose]: () => void this.#reservations.delete(reservation) });

@@ -7,7 +7,7 @@ import type { AttemptResult } from '../../../protocols/schema/attempt.ts';
 import { QUORUM } from '../../../protocols/schema/blob-storage.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import { MAX_VALUE_BYTES } from '../../../protocols/schema/function.ts';
-import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Run, RunSpec } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
@@ -17,6 +17,7 @@ import type { StateStore } from '../../cluster/state/state-store.ts';
 import { UNREFERENCED_MS } from '../../cluster/store/blobs/backend.ts';
 import { isBelow } from '../inputs/run-inputs.ts';
 import type { FileService, FileServiceOptions } from './file-service.ts';
+import type { Replicate } from './push-shares.ts';
 
 /** A run fails once the transfer of its outputs has kept failing for this long, for example on a full disk. */
 const RETRY_FOR_MS = 120_000;
@@ -27,7 +28,7 @@ export interface OutputIntakeDependencies {
   /** Fetches a blob from wherever the cluster has it. */
   readonly ensureBlob: (sha256: string, size: number) => Promise<boolean>;
   readonly mesh: Pick<Mesh, 'fetchBlob'>;
-  readonly replicate: (sha256: string) => Promise<Answer<void>>;
+  readonly replicate: Replicate;
   readonly files: Pick<FileService, 'reserve'>;
   readonly clock: Clock;
 }
@@ -99,7 +100,10 @@ export class OutputIntake {
   async #transfer(run: Run, worker: NodeId, blob: BlobRef): Promise<IntakeFailure | null> {
     const problem = await this.#fetch(worker, blob);
     if (problem !== null) return this.#failure(run, problem);
-    const replicated = await this.#deps.replicate(blob.sha256);
+    const replicated = await this.#deps.replicate(blob.sha256, {
+      tenant: tenantOf(run.spec),
+      size: blob.size,
+    });
     if (replicated.ok) return null;
     const { message } = replicated.error;
     if (this.#deps.stateStore.blobStorage.current === QUORUM) return this.#failure(run, message);

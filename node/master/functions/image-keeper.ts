@@ -31,6 +31,7 @@ import type { Pull } from '../../code/images/layer-sources.ts';
 import { OWN_ARCHITECTURE } from '../../code/images/start.ts';
 import { type LoginReader, openLogin } from '../access/registry-login-service.ts';
 import type { FileService, FileServiceOptions } from '../files/file-service.ts';
+import type { Replicate } from '../files/push-shares.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { DEPLOY_INTERRUPTED } from './deploy-interrupted.ts';
 
@@ -57,7 +58,7 @@ export interface ImageKeeperDependencies extends LoginReader {
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly images: Pick<Images, 'keep'>;
   readonly files: Pick<FileService, 'reserve'>;
-  readonly replicate: (sha256: string) => Promise<Answer<void>>;
+  readonly replicate: Replicate;
   readonly propose: Propose;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -129,7 +130,9 @@ export class ImageKeeper extends PeriodicService {
     if (!pull.ok) return pull;
     for (const layer of layerBlobs(variant)) {
       const kept = await this.#deps.images.keep(pull.value, layer, this.#stopped.signal);
-      const durable = kept.ok ? await this.#deps.replicate(layer.sha256) : notPulled(kept.error);
+      const durable = kept.ok
+        ? await this.#deps.replicate(layer.sha256, { tenant: tenantOf(task), size: layer.size })
+        : notPulled(kept.error);
       if (!durable.ok) return durable;
     }
     return succeed(undefined);

@@ -27,7 +27,9 @@ import { type SecretService, STALE_KEY } from '../access/secret-service.ts';
 import { overQuota } from '../access/storage-quota.ts';
 import { isTenant, unknownTenant, watchDeletion } from '../access/tenants.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
+import type { DiskShares } from '../files/disk-shares.ts';
 import { refuseUpload } from '../files/file-service.ts';
+import type { Replicate } from '../files/push-shares.ts';
 import { parseTemplate } from '../inputs/argument-template.ts';
 import { commandFor, encodingProblem, functionNameOf } from '../inputs/submission.ts';
 import { carryProfiles, changedParts, findProfileSource } from '../profiling/carry-over.ts';
@@ -61,7 +63,8 @@ export interface TaskServiceDependencies {
   >;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly blobStore: LocalBlobStore;
-  readonly replicate: (sha256: string) => Promise<Answer<void>>;
+  readonly replicate: Replicate;
+  readonly diskShares?: DiskShares;
   readonly propose: Propose;
   readonly secretService: Pick<SecretService, 'seal'>;
   readonly clock: Clock;
@@ -96,10 +99,8 @@ export class TaskService {
     if (!isTenant(stateStore, tenant)) return unknownTenant(tenant);
     const isDeleted = watchDeletion(stateStore, tenant);
     const head: Uint8Array[] = [];
-    const stored = await this.#deps.blobStore.ingest(
-      keepHead(upload.content, head),
-      this.#options.maxUploadBytes,
-    );
+    const store = this.#deps.diskShares?.storeOf(tenant) ?? this.#deps.blobStore;
+    const stored = await store.ingest(keepHead(upload.content, head), this.#options.maxUploadBytes);
     if (!stored.ok) return refuseUpload(stored.error);
     const { name, command, entry, environment, secrets, warm, needs, maxRunning, settings } = upload.fields();
     const words = command === null ? null : splitCommand(command);
@@ -148,7 +149,7 @@ export class TaskService {
       upload.onWarning?.(
         `${file} only defines a handler, which an uploaded task never calls: use "fsched deploy" (POST /functions) instead`,
       );
-    const replicated = await this.#deps.replicate(stored.value.sha256);
+    const replicated = await this.#deps.replicate(draft.sha256, { tenant, size: draft.size });
     if (!replicated.ok) return replicated;
     const source = await findProfileSource(stateStore, draft);
     if (isDeleted()) return unknownTenant(tenant);

@@ -9,7 +9,9 @@ import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts
 import type { Output, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { DiskShares } from '../files/disk-shares.ts';
 import { type FileService, refuseUpload } from '../files/file-service.ts';
+import type { Replicate } from '../files/push-shares.ts';
 import type { SubmitRequest } from '../requests.ts';
 
 /** A destination's record holds the event and the result. */
@@ -27,7 +29,8 @@ export function eventLimitOf(
 
 export interface EventStoreDependencies {
   readonly blobStore: Pick<WritableBlobStore, 'ingest'>;
-  readonly replicate: (sha256: string) => Promise<Answer<void>>;
+  readonly replicate: Replicate;
+  readonly diskShares?: DiskShares;
   readonly reserve: FileService['reserve'];
   /** Returns null if no reachable node has the output. */
   readonly readOutput: (output: Output) => Promise<Uint8Array | null>;
@@ -46,14 +49,15 @@ export class EventStore {
       return admit(spec);
     const { blobStore, reserve, replicate } = this.#deps;
     const bytes = Buffer.from(spec.parameters);
-    const stored = await blobStore.ingest(Readable.from([bytes]), bytes.length);
+    const store = this.#deps.diskShares?.storeOf(tenantOf(spec)) ?? blobStore;
+    const stored = await store.ingest(Readable.from([bytes]), bytes.length);
     if (!stored.ok) return refuseUpload(stored.error);
     const { sha256, size } = stored.value;
     const reserved = reserve(tenantOf(spec), [{ sha256, size }]);
     // The events of unfinished runs count too, so there may be room soon.
     if (!reserved.ok) return fail({ ...reserved.error, retryAfterSeconds: 1 });
     using _reservation = reserved.value;
-    const replicated = await replicate(sha256);
+    const replicated = await replicate(sha256, { tenant: tenantOf(spec), size });
     if (!replicated.ok) return replicated;
     const droppedParameters = { bytes: size, sha256 };
     return await admit({ ...spec, parameters: null, droppedParameters, eventBlob: { sha256, size } });

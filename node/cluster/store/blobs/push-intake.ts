@@ -11,8 +11,8 @@ import { UNREFERENCED_MS } from './backend.ts';
 import type { BlobSync } from './blob-sync.ts';
 
 /** The size limit for all uncommitted blobs together, as a multiple of the largest allowed blob. */
-const UNCOMMITTED_LARGEST = 4;
-const MAX_UNCOMMITTED = 4096;
+export const UNCOMMITTED_LARGEST = 4;
+export const MAX_UNCOMMITTED = 4096;
 
 export interface PushIntakeOptions {
   /** Size of the largest blob that this node accepts. */

@@ -1,0 +1,172 @@
+/** Tenants' shares of the disk and of the pushes to voters. */
+import assert from 'node:assert/strict';
+import { Readable } from 'node:stream';
+import { test } from 'node:test';
+import { resultBlobs } from '../../../../node/cluster/state/blobs.ts';
+import { UNREFERENCED_MS } from '../../../../node/cluster/store/blobs/backend.ts';
+import { PushIntake } from '../../../../node/cluster/store/blobs/push-intake.ts';
+import { DiskShares } from '../../../../node/master/files/disk-shares.ts';
+import { FileService } from '../../../../node/master/files/file-service.ts';
+import { PushShares, TENANT_PUSHES } from '../../../../node/master/files/push-shares.ts';
+import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
+import { putTenant } from '../../../support/builders/tenants.ts';
+import { FakeClock, settled } from '../../../support/fake-clock.ts';
+import { memoryArchive } from '../../../support/memory-archive.ts';
+import { spec, stateWithTask, TASK } from '../cluster/state/fixtures.ts';
+
+const hashOf = (id: number): string => String(id).padStart(64, '0');
+const fileOf = (tenant: string, id: number, size = 1) => ({
+  tenant,
+  sha256: hashOf(id),
+  size,
+  uploadedAtMs: 0,
+});
+
+function aCluster(tenants: readonly string[]) {
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'feature-level', level: 7, members: [] });
+  for (const name of tenants) apply(putTenant(name));
+  return { stateStore, apply, clock: new FakeClock() };
+}
+
+/** A disk with 100 bytes above its reserve, which is measured before each byte if `isPolled`. */
+function aDisk(isPolled: boolean, tenants = ['a', 'a.x', 'b']) {
+  const cluster = aCluster(tenants);
+  const disk = { directory: '/', freeBytes: 110, reserveBytes: 10, isLow: false };
+  const first = { ...disk };
+  let ids = 0;
+  const blobStore = {
+    open: async () => null,
+    async ingest(content: AsyncIterable<Uint8Array>) {
+      let size = 0;
+      try {
+        for await (const { length } of content) {
+          size += length;
+          disk.freeBytes -= length;
+        }
+        return succeed({ sha256: hashOf(++ids), size });
+      } catch {
+        disk.freeBytes += size;
+        return fail({ code: 'INTERRUPTED', message: '' } as const);
+      }
+    },
+  };
+  const files = new FileService(
+    { maxFileBytes: 1000 },
+    {
+      ...memoryArchive(cluster.stateStore),
+      ...cluster,
+      blobStore,
+      diskShares: new DiskShares({
+        ...cluster,
+        blobStore,
+        diskStatus: () => (isPolled ? { ...disk } : first),
+      }),
+      statusCache: { get: () => undefined },
+      replicate: async () => succeed(undefined),
+      propose: async (command) => succeed(cluster.apply(command)),
+    },
+  );
+  const upload = async (tenant: string, size: number) =>
+    (await files.upload(tenant, Readable.from(Array(size).fill(Buffer.alloc(1))))).ok;
+  return { ...cluster, disk, files, upload };
+}
+
+test('uploads and outputs of a tenant leave disk space to the next, also between measurements', async () => {
+  for (const isPolled of [true, false]) {
+    const { upload, files, disk } = aDisk(isPolled);
+    assert.deepEqual([await upload('a', 76), disk.freeBytes], [false, 110]);
+    assert.deepEqual([await upload('a', 75), await upload('a.x', 1)], [true, false]);
+    assert.partialDeepStrictEqual(files.reserve('a', [fileOf('a', 9)]), fail({ code: 'DISK_FULL' }));
+    assert.ok(await upload('b', 19));
+  }
+  assert.ok(await aDisk(true, ['default']).upload('default', 100));
+});
+
+test('a deleted file counts until it can be collected, and a retained one beyond that', async () => {
+  const { upload, files, disk, clock } = aDisk(true);
+  for (const size of [50, 25]) await upload('a', size);
+  await files.delete('a', hashOf(1));
+  assert.equal(await upload('a', 1), false);
+  clock.advance(UNREFERENCED_MS + 1);
+  disk.freeBytes += 50;
+  assert.deepEqual([await upload('a', 51), await upload('a', 50)], [false, true]);
+});
+
+/** A master that pushes to a voter's real intake. */
+function aVoter(tenants = ['a', 'b']) {
+  const cluster = aCluster(tenants);
+  const voter = { exists: true, isUp: true, streams: 0, transfer: Promise.resolve() };
+  const intake = new PushIntake(
+    { maxBytes: 100 },
+    { ...cluster, isMaster: async () => true, blobSync: { named: () => new Map() } },
+  );
+  cluster.stateStore.onApplied((command) => intake.committed(resultBlobs(command)));
+  const sizes = new Map<string, number>();
+  const shares = new PushShares(
+    { maxFileBytes: 100, maxUploadBytes: 1 },
+    {
+      ...cluster,
+      hasOtherVoters: () => voter.exists,
+      async persist(sha256) {
+        voter.streams++;
+        await voter.transfer;
+        if (!voter.isUp || (await intake.refuse('master', sha256, sizes.get(sha256) ?? 0)))
+          return fail({ code: 'UNAVAILABLE', message: '' });
+        return succeed(intake.settle(sha256, true));
+      },
+    },
+  );
+  shares.start();
+  const push = async (tenant: string, size: number, id = sizes.size) => {
+    sizes.set(hashOf(id), size);
+    return (await shares.replicate(hashOf(id), { tenant, size })).ok;
+  };
+  const fill = async (tenant: string, size: number) => {
+    let count = 0;
+    while (await push(tenant, size)) count++;
+    return count;
+  };
+  return { ...cluster, voter, push, fill };
+}
+
+test('pushes that a tenant never commits leave bytes and entries to the next, and expire', async () => {
+  const { fill, push, clock, voter } = aVoter();
+  voter.isUp = false;
+  await push('a', 100);
+  voter.isUp = true;
+  assert.deepEqual([await fill('a', 100), await push('a', 100, 1), await fill('b', 25)], [3, true, 3]);
+  clock.advance(UNREFERENCED_MS + 1);
+  assert.deepEqual([await fill('a', 0), await push('b', 0)], [3072, true]);
+});
+
+test('pushes are not shared without another tenant or another voter', async () => {
+  const { fill, voter } = aVoter();
+  voter.exists = false;
+  assert.deepEqual([await fill('a', 100), await aVoter([]).fill('default', 100)], [4, 4]);
+});
+
+test('an upload that was committed and deleted no longer counts as uncommitted', async () => {
+  const { push, apply } = aVoter();
+  for (let id = 0; id < 10; id++) {
+    assert.ok(await push('a', 100, id));
+    apply({ type: 'file-put', file: fileOf('a', id, 100) });
+    apply({ type: 'file-delete', tenant: 'a', sha256: hashOf(id) });
+  }
+  const eventBlob = { sha256: hashOf(0), size: 1 };
+  assert.deepEqual(resultBlobs({ type: 'run-create', spec: spec('r', { eventBlob }), assignment: null }), [
+    eventBlob,
+  ]);
+  assert.deepEqual(resultBlobs({ type: 'task-create', task: TASK }), [TASK]);
+});
+
+test("a tenant's pushes wait for its own slots, and another tenant's start at once", async () => {
+  const { push, voter } = aVoter();
+  const transfer = Promise.withResolvers<void>();
+  voter.transfer = transfer.promise;
+  const pushes = [...'a'.repeat(100), 'b'].map((tenant) => push(tenant, 1));
+  await settled();
+  assert.equal(voter.streams, TENANT_PUSHES + 1);
+  transfer.resolve();
+  assert.ok((await Promise.all(pushes)).every(Boolean));
+});
