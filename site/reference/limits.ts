@@ -6,7 +6,9 @@ import { BUDGET_BYTES } from '../../node/api/rest/lambda/raw-body.ts';
 import { RETAINED_EVENTS } from '../../node/api/service/events/event-log.ts';
 import { plural, formatBytes as size } from '../../node/base/lib/format.ts';
 import { NARROW_RUN_UIDS, type UidRange, WIDE_RUN_UIDS } from '../../node/base/os/uid-range.ts';
+import { MAX_CACHED_BYTES } from '../../node/calls/entries/authorizers/authorizers.ts';
 import { MAX_RESULT_BYTES } from '../../node/calls/entries/authorizers/decision.ts';
+import { MAX_CACHED_KEY_BYTES } from '../../node/calls/entries/authorizers/signing-keys.ts';
 import { MAX_REMEMBERED } from '../../node/calls/entries/lambda/retry-guard.ts';
 import { MAX_HEADER_BYTES } from '../../node/calls/entries/urls/response.ts';
 import { MAX_LOG_BYTES, RETAINED_BYTES } from '../../node/calls/host/call-log.ts';
@@ -17,7 +19,9 @@ import { MAX_QUEUED_BYTES, MAX_QUEUED_CALLS } from '../../node/calls/queue/call-
 import { MAX_FUNCTIONS } from '../../node/calls/routing/call-stats.ts';
 import { MAX_VERSIONS } from '../../node/calls/routing/refusal-log.ts';
 import { QUEUE_TIMEOUT_MS } from '../../node/calls/routing/route.ts';
+import { MAX_HELD_BATCH_BYTES } from '../../node/calls/sources/host.ts';
 import { KEPT_AUDIT_ENTRIES } from '../../node/cluster/state/audit-trail.ts';
+import { MAX_UNCOMMITTED, UNCOMMITTED_LARGEST } from '../../node/cluster/store/blobs/push-intake.ts';
 import { BUNDLE_LIMITS } from '../../node/code/bundle/member.ts';
 import { MAX_IMAGE_BYTES } from '../../node/code/images/root-cache.ts';
 import { MAX_ENTRIES } from '../../node/code/images/tree.ts';
@@ -26,10 +30,11 @@ import { CLUSTER_LIMITS } from '../../node/master/access/cluster-limits.ts';
 import { MAX_TENANTS } from '../../node/master/access/tenant-service.ts';
 import { MAX_LIVE_TOKENS } from '../../node/master/access/token-service.ts';
 import { KEEP_FINISHED_MS, TENANT_ARRAYS, TENANT_MIB } from '../../node/master/arrays/limits.ts';
+import { TENANT_SLOTS } from '../../node/master/async-events/delivery-loop.ts';
 import { MAX_UPLOADS } from '../../node/master/files/file-service.ts';
+import { TENANT_PUSHES } from '../../node/master/files/push-shares.ts';
 import { MAX_ACTIVE_PER_TENANT } from '../../node/master/functions/deploy-jobs.ts';
 import { FAILURE_LIMITS } from '../../node/master/functions/failed-deploys.ts';
-import { TENANT_SLOTS } from '../../node/master/async-events/delivery-loop.ts';
 import { MAX_PENDING_DELIVERIES, STALLED_MS } from '../../node/master/runs/event-backlog.ts';
 import { MAX_RECORD_BYTES } from '../../node/master/runs/event-store.ts';
 import { LIMITS as TASK_ARCHIVE } from '../../node/worker/archive.ts';
@@ -107,6 +112,13 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ['Return value', 'object', size(MAX_VALUE_BYTES)],
     ['Headers and cookies that a handler returns to a URL', 'object', size(MAX_HEADER_BYTES)],
     ['Response of an authorizer', 'object', size(MAX_RESULT_BYTES)],
+    ["Cache of authorizers' responses, per gateway", 'history', size(MAX_CACHED_BYTES)],
+    ["Cache of issuers' keys, per node", 'history', size(MAX_CACHED_KEY_BYTES)],
+    [
+      'Batches of event sources in memory, per node',
+      'pool',
+      `${size(MAX_HELD_BATCH_BYTES)}. Beyond that, each source has one batch at a time`,
+    ],
     [
       'Queue of a function version, per node',
       'object',
@@ -271,9 +283,25 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ['Unpacking, per node', 'turns', 'One archive of each kind and size class at a time'],
     [
       'Cache of unpacked code, per node',
-      'none',
+      'history',
       'The least recently used is evicted, unless it is in use',
       '--bundle-cache-bytes',
+    ],
+    [
+      'Files stored on the voters',
+      'share',
+      "The master's disk, less its reserve. A deleted file counts for up to an hour",
+      '--disk-reserve',
+    ],
+    [
+      'Files of unfinished or refused requests',
+      'share',
+      `${count(MAX_UNCOMMITTED)}, and ${UNCOMMITTED_LARGEST} times the largest allowed file. Each counts for up to an hour`,
+    ],
+    [
+      'Files being copied to the voters, if there are tenants',
+      'tenant',
+      `${TENANT_PUSHES} per top-level tenant. Further ones wait`,
     ],
     ['Uploaded files', 'tenant', count(MAX_UPLOADS)],
     ['Registry logins', 'tenant', count(MAX_LOGINS_PER_TENANT)],
@@ -288,10 +316,10 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ],
     ['Tenants', 'admin', count(MAX_TENANTS)],
     ['Valid tokens', 'admin', count(MAX_LIVE_TOKENS)],
-    ['Schedules', 'share', count(CLUSTER_LIMITS.schedules)],
-    ['Webhooks', 'share', count(CLUSTER_LIMITS.webhooks)],
-    ['RabbitMQ triggers with durable runs', 'share', count(CLUSTER_LIMITS.triggers)],
-    ['Event sources', 'share', count(CLUSTER_LIMITS['event sources'])],
+    ['Schedules', 'pool', count(CLUSTER_LIMITS.schedules)],
+    ['Webhooks', 'pool', count(CLUSTER_LIMITS.webhooks)],
+    ['RabbitMQ triggers with durable runs', 'pool', count(CLUSTER_LIMITS.triggers)],
+    ['Event sources', 'pool', count(CLUSTER_LIMITS['event sources'])],
     ['Projects of a tenant', 'tenant', count(MAX_PROJECTS_PER_TENANT)],
     ['Route sets of a tenant', 'tenant', count(MAX_ROUTE_SETS_PER_TENANT)],
     ['Custom domains of a tenant', 'tenant', count(MAX_DOMAINS_PER_TENANT)],
