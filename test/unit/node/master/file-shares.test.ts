@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
+import { DiskReserve } from '../../../../node/base/os/disk-reserve.ts';
 import { resultBlobs } from '../../../../node/cluster/state/blobs.ts';
 import { UNREFERENCED_MS } from '../../../../node/cluster/store/blobs/backend.ts';
 import { PushIntake } from '../../../../node/cluster/store/blobs/push-intake.ts';
@@ -12,6 +13,7 @@ import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import { putTenant } from '../../../support/builders/tenants.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../support/memory-archive.ts';
+import { silentLogger } from '../../../support/silent-logger.ts';
 import { spec, stateWithTask, TASK } from '../cluster/state/fixtures.ts';
 
 const hashOf = (id: number): string => String(id).padStart(64, '0');
@@ -93,13 +95,37 @@ test('a deleted file counts until it can be collected, and a retained one beyond
   assert.deepEqual([await upload('a', 51), await upload('a', 50)], [false, true]);
 });
 
+test('shares follow the disk of the data directory, and end below its reserve', async () => {
+  const { clock, disk, files } = aDisk(true);
+  const reserve = new DiskReserve(
+    { directory: '/data', size: { share: 0, bytes: 1 } },
+    {
+      clock,
+      logger: silentLogger,
+      ballast: { restore() {}, async stop() {} },
+      onChange() {},
+      readSpace: async (path) => ({
+        sizeBytes: 99,
+        freeBytes: path === '/data' ? 90 : 9,
+        files: 0,
+        freeFiles: 0,
+      }),
+    },
+  );
+  reserve.include('/work');
+  await reserve.check();
+  assert.equal(reserve.statusOf('/data')?.freeBytes, 90);
+  Object.assign(disk, { freeBytes: 5, isLow: true });
+  assert.ok(files.reserve('a', [fileOf('a', 1)]).ok);
+});
+
 /** A master that pushes to a voter's real intake. */
 function aVoter(tenants = ['a', 'b']) {
   const cluster = aCluster(tenants);
   const voter = { exists: true, isUp: true, streams: 0, transfer: Promise.resolve() };
   const intake = new PushIntake(
     { maxBytes: 100 },
-    { ...cluster, isMaster: async () => true, blobSync: { named: () => new Map() } },
+    { ...cluster, isMaster: async () => true, blobSync: { named: () => new Set() } },
   );
   cluster.stateStore.onApplied((command) => intake.committed(resultBlobs(command)));
   const sizes = new Map<string, number>();

@@ -74,3 +74,15 @@ test('an open event stream ends with the lease', async () => {
   cutOff(rest.backend);
   await assert.doesNotReject(stream.text());
 });
+
+test('a request that waits beyond the lease gets 503, because its token may still be valid', async (t) => {
+  const clock = { ...systemClock, every: (_ms: number, tick: () => void) => systemClock.every(20, tick) };
+  await using rest = await startRest({}, undefined, { clock });
+  const headers = rest.backend.addToken('t', 'read');
+  t.mock.method(rest.backend.invoker, 'resolve', () => new Promise(() => cutOff(rest.backend)));
+  const response = await fetch(`${rest.url}/functions/f/logs`, {
+    headers,
+    signal: AbortSignal.timeout(10_000),
+  });
+  assert.equal(response.status, 503);
+});

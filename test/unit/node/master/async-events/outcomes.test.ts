@@ -108,3 +108,10 @@ test('below level 7, a deletion cancels events as older nodes do', async () => {
   await all.deleteFirst();
   assert.deepEqual([all.current(spec.id).error, all.listed()], ['cancelled by request', []]);
 });
+
+test('an event stores its version for either destination, because the version may be deleted first', async () => {
+  const versions = [];
+  for (const settings of [{ onSuccess: QUEUE }, { onFailure: QUEUE }, SETTINGS])
+    versions.push((await rig(settings).submit('1')).spec.asyncEvent?.executedVersion);
+  assert.deepEqual(versions, ['1', '1', undefined]);
+});
