@@ -3868,7 +3868,7 @@ export type Paths = {
     };
   };
   "/readyz": {
-    /** Readiness probe. Succeeds if the node is serving, knows a master, and is neither drained nor stopping. During an election the request waits briefly for the new master. */
+    /** Readiness probe. Succeeds if the node is serving, knows a master, and is not drained, stalled or stopping. During an election the request waits briefly for the new master. */
     get: {
       parameters: {};
       responses: {
@@ -3877,7 +3877,7 @@ export type Paths = {
     };
   };
   "/readyz/calls": {
-    /** Readiness probe for function URLs. Succeeds if the node serves calls that need no fsched token, with or without a master, and is neither drained nor stopping. The function URL listener also answers it. */
+    /** Readiness probe for function URLs. Succeeds if the node serves calls that need no fsched token, with or without a master, and is not drained, stalled or stopping. The function URL listener also answers it. */
     get: {
       parameters: {};
       responses: {

@@ -65,7 +65,7 @@ export function createApi(
     staleMs: () => digests.staleMs(),
     invite: (target) =>
       invite(target, { ...common, master, clusterId, knownPeers, logger: log('membership') }),
-    shutdown: () => shutdown.healthWarning,
+    shutdown: () => shutdown.healthWarning ?? parts.stallWarning(),
     healthWarnings: () => health.warnings(),
     diskStatus: () => reserve.status,
     starts: () => executor.starts,

@@ -15,6 +15,7 @@ import { ConsensusDriver } from '../cluster/consensus/driver.ts';
 import { JoinAuthenticator } from '../cluster/membership/join-authenticator.ts';
 import { LevelGuard } from '../cluster/membership/level-guard.ts';
 import { NodeStatusCache } from '../cluster/membership/node-status-cache.ts';
+import { STALLED, stallLimitMs } from '../cluster/membership/stall.ts';
 import { openMesh } from '../cluster/mesh/libp2p-mesh.ts';
 import { StateStore } from '../cluster/state/state-store.ts';
 import type { ApplyResult } from '../cluster/state/types.ts';
@@ -30,7 +31,16 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
   const { store, token, blobStore } = parts;
 
   const stateStore = new StateStore();
-  const statusCache = new NodeStatusCache({ clock, logger: log('membership') });
+  const statusCache = new NodeStatusCache({
+    commitIndex(): number | null {
+      const own = consensus.liveCommitIndex;
+      // A stalled node may learn of commits only by gossip.
+      return own === null || isMaster() ? own : Math.max(own, digests.newest?.commitIndex ?? 0);
+    },
+    stallLimitMs: stallLimitMs(config.electionTimeoutMs),
+    clock,
+    logger: log('membership'),
+  });
   stateStore.onApplied((command, { ok }) => {
     if (ok && command.type === 'member-remove') statusCache.forget(command.id);
   });
@@ -96,7 +106,9 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
     },
   );
   const common = { consensus, stateStore, statusCache, mesh, clock };
+  const stallWarning = (): string | null => (statusCache.get(mesh.id)?.isStalled ? STALLED : null);
 
+  health.addFirst(stallWarning);
   health.addFirst(() => consensus.healthWarning);
   health.add(() => check.healthWarning);
   return {
@@ -111,6 +123,7 @@ export async function openCluster(context: Context, parts: StorageParts, isMaste
     digests,
     lastDigest,
     caughtUp,
+    stallWarning,
     check,
     traces,
   };

@@ -66,6 +66,7 @@ export function createPeerServices(
       readMachine,
       takesRuns,
       lowDisk,
+      logProgress: () => common.consensus.logProgress(),
       healthWarnings: () => health.warnings(),
       enforcement,
       lastDigest,

@@ -148,6 +148,15 @@ export const SandboxLacks = Type.Object({
 });
 export type SandboxLacks = Value<typeof SandboxLacks>;
 
+/** How far a node has followed the log. */
+export const LogProgress = Type.Object({
+  /** The last entry that is both on its disk and applied. */
+  index: whole(),
+  /** The snapshot chunks that it has downloaded or loaded since it started. The index stands still meanwhile. */
+  chunks: whole(),
+});
+export type LogProgress = Value<typeof LogProgress>;
+
 export const CapacityNotice = Type.Refine(
   Type.Object(
     {
@@ -192,6 +201,8 @@ export const CapacityNotice = Type.Refine(
       lowDisk: Type.Optional(Type.Object({ takesCalls: Type.Boolean() })),
       /** Whether a guaranteed run can reclaim all ways of best-effort runs. Older versions omit this field. */
       reclaimsAllWays: Flag,
+      /** Older versions omit this field. */
+      logProgress: Type.Optional(LogProgress),
       ...machine,
       domains: listOf(DomainCapacity, MAX_DOMAINS),
       runs: listOf(RunShare, 65_536),

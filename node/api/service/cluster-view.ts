@@ -10,6 +10,7 @@ import { VIOLATIONS } from '../../cluster/consensus/protocol-violations.ts';
 import type { Consensus, ConsensusStatus } from '../../cluster/consensus/types.ts';
 import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import { silenceMs } from '../../cluster/membership/pace.ts';
+import { STALLED } from '../../cluster/membership/stall.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { ApplyResult } from '../../cluster/state/types.ts';
@@ -59,7 +60,7 @@ export function viewCluster(dependencies: ClusterViewDependencies, viewer?: Tena
       .map(({ spec, state }) => ({ id: spec.id, taskId: spec.taskId, tenant: tenantOf(spec), state })),
   }));
   const reasons = [
-    ...healthReasons(status, members),
+    ...healthReasons(status, members, dependencies),
     ...duplicatePeerReasons(members, dependencies),
     ...clockReasons(members, dependencies),
     ...violationReasons(members, dependencies),
@@ -137,7 +138,7 @@ function noticeFor({ tenant }: TenantViewer, notice: CapacityNotice, stateStore:
 
 function viewCapacity(notice: CapacityNotice): CapacityView {
   const { node: _, name: __, sequence: ___, startedAtMs: ____, atMs: _____, ...offsets } = notice;
-  const { domains, runs, ...machine } = offsets;
+  const { domains, runs, logProgress: _progress, ...machine } = offsets;
   return {
     ...machine,
     domains: domains.map((domain) => ({ ...domain, runs: runs.filter((run) => run.domain === domain.id) })),
@@ -145,17 +146,23 @@ function viewCapacity(notice: CapacityNotice): CapacityView {
 }
 
 /** Returns the reasons why the cluster is unhealthy, each with a remedy. Empty if the cluster is healthy. */
-function healthReasons(status: ConsensusStatus, members: readonly MemberView[]): string[] {
+function healthReasons(
+  status: ConsensusStatus,
+  members: readonly MemberView[],
+  { statusCache }: Pick<ClusterViewDependencies, 'statusCache'>,
+): string[] {
   const reasons: string[] = [];
   const { voters } = status.configuration;
   const down = members.filter(({ alive }) => !alive);
-  const votersDown = down.filter(({ member }) => voters.includes(member.id)).length;
+  const stalled = members.filter(({ alive, member }) => alive && statusCache.get(member.id)?.isStalled);
+  const votersDown = [...down, ...stalled].filter(({ member }) => voters.includes(member.id)).length;
   if (status.leader === null) reasons.push('there is no master: start the members that are down');
   for (const { member, host } of down) {
     reasons.push(
       `${member.name} (${host}) is unresponsive: start it, or remove it with: fsched node remove ${member.id}`,
     );
   }
+  for (const { member, host } of stalled) reasons.push(`${member.name} (${host}): ${STALLED}`);
   for (const { member, host, alive, capacity } of members) {
     if (!alive) continue;
     for (const trouble of capacity?.troubles ?? []) reasons.push(`${member.name} (${host}): ${trouble}`);
@@ -163,7 +170,8 @@ function healthReasons(status: ConsensusStatus, members: readonly MemberView[]):
   const spare = Math.ceil(voters.length / 2) - 1 - votersDown;
   if (votersDown > 0 && spare <= 0)
     reasons.push('one more voter failure would break the quorum: bring a voter back now');
-  return reasons;
+  // A stalled member may report its stall itself.
+  return [...new Set(reasons)];
 }
 
 /** Reports members that recently ran as two processes. */

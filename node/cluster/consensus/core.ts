@@ -121,6 +121,11 @@ export class RaftCore {
     return this.#state.durability.index;
   }
 
+  /** Whether a write has been pending for so long that this node neither leads nor campaigns. */
+  get isDiskStalled(): boolean {
+    return isStalled(this.#state);
+  }
+
   /** Whether this node neither votes nor campaigns, because its log was damaged (`lost-log.ts`). */
   get abstains(): boolean {
     return this.#state.lost !== null;

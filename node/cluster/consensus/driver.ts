@@ -5,6 +5,7 @@
  * `#step`; only the disk is awaited. The parts share one state, so they are in one file.
  */
 
+import type { LogProgress } from '../../../protocols/schema/capacity.ts';
 import { fail, type Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Cancel, Clock, Logger, Random } from '../../base/lib/ports.ts';
 import { decodeMessage, encodeMessage } from './codec.ts';
@@ -69,6 +70,7 @@ const TRANSFER_TIMEOUTS = 2;
 
 const ABSTENTION_WARNING =
   'its log was damaged: it does not vote until the other members have restored its acknowledged entries, at the latest after the next election';
+const DISK_WARNING = 'it cannot become master, because a log write has not finished: check its disk';
 
 interface Running {
   readonly core: RaftCore;
@@ -198,9 +200,23 @@ export class ConsensusDriver<Result> implements Consensus<Result> {
     return this.#running?.core.log.range(appliedIndex + 1, lastIndex) ?? [];
   }
 
+  /** The commit index, or null while no leader is known. Unlike `status`, it does not visit every member. */
+  get liveCommitIndex(): number | null {
+    const core = this.#running?.core;
+    return core === undefined || core.head().leader === null ? null : core.hardState().commitIndex;
+  }
+
+  /** A follower applies committed entries before they are on its disk, so the applied index alone hides a hung disk. */
+  logProgress(): LogProgress {
+    const index = Math.min(this.status().appliedIndex, this.#running?.core.durableIndex ?? 0);
+    return { index, chunks: this.#snapshotter.installedChunks };
+  }
+
   /** A health warning for this node's operator; null if there is none. */
   get healthWarning(): string | null {
-    return this.#running?.core.abstains === true ? ABSTENTION_WARNING : null;
+    const core = this.#running?.core;
+    if (core?.abstains) return ABSTENTION_WARNING;
+    return core?.isDiskStalled && core.head().leader === null ? DISK_WARNING : null;
   }
 
   violations(): readonly PeerViolation[] {

@@ -51,12 +51,18 @@ export class Snapshotter {
   #newest: Snapshot | null = null;
   #entries = 0;
   #bytes = 0;
+  #installedChunks = 0;
   #work: Promise<unknown> | null = null;
   #abort = new AbortController();
 
   constructor(options: SnapshotOptions, dependencies: SnapshotterDependencies) {
     this.#options = options;
     this.#deps = dependencies;
+  }
+
+  /** The number of chunks that have been downloaded or loaded. It shows that a long installation is progressing. */
+  get installedChunks(): number {
+    return this.#installedChunks;
   }
 
   /** Loads the stored snapshot into the state machine. @throws LogStoreError DAMAGED */
@@ -72,6 +78,7 @@ export class Snapshotter {
       if (chunk === null) throw fault('is incomplete');
       try {
         restoration.take(chunk);
+        this.#installedChunks += 1;
       } catch (cause) {
         throw fault(`can't be read: ${cause instanceof Error ? cause.message : cause}`, cause);
       }
@@ -185,6 +192,7 @@ export class Snapshotter {
       }
       trial.take(part.chunk);
       await store.writeChunk(part.at.index, number, part.chunk);
+      this.#installedChunks += 1;
       snapshot = part;
       number += 1;
     }

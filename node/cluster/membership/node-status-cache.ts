@@ -10,6 +10,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import type { NodeId } from '../consensus/types.ts';
+import { type Lag, nextLag, STALL_MS } from './stall.ts';
 
 const SILENCE_MS = 5_000;
 const TIME_VALID_MS = 60_000;
@@ -25,9 +26,21 @@ export interface ReceivedStatus {
    * has no timestamp.
    */
   readonly aheadMs: number | null;
+  /** Whether the member no longer follows the log (`stall.ts`). For all work, it then counts as unresponsive. */
+  readonly isStalled?: boolean;
+}
+
+export interface NodeStatusCacheDependencies {
+  /** The cluster's commit index, or null while no master is known. Without it, no member counts as stalled. */
+  readonly commitIndex?: () => number | null;
+  /** @default STALL_MS */
+  readonly stallLimitMs?: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
 }
 
 interface CacheEntry extends ReceivedStatus {
+  readonly lag: Lag | null;
   /** The start times of the member's earlier processes, newest first. */
   readonly pastStarts: readonly number[];
   /**
@@ -38,14 +51,12 @@ interface CacheEntry extends ReceivedStatus {
 }
 
 export class NodeStatusCache {
-  readonly #clock: Clock;
-  readonly #logger: Logger;
+  readonly #deps: NodeStatusCacheDependencies;
   readonly #entries = new Map<NodeId, CacheEntry>();
   readonly #listeners = new Set<(notice: CapacityNotice) => void>();
 
-  constructor(dependencies: { readonly clock: Clock; readonly logger: Logger }) {
-    this.#clock = dependencies.clock;
-    this.#logger = dependencies.logger;
+  constructor(dependencies: NodeStatusCacheDependencies) {
+    this.#deps = dependencies;
   }
 
   /**
@@ -55,14 +66,22 @@ export class NodeStatusCache {
   receive(notice: CapacityNotice): boolean {
     const known = this.#entries.get(notice.node);
     if (known !== undefined && !this.#supersedes(known, notice)) return false;
-    const receivedAtMs = this.#clock.monotonicMs();
+    const receivedAtMs = this.#deps.clock.monotonicMs();
     const isRestart = known !== undefined && known.notice.startedAtMs !== notice.startedAtMs;
     const pastStarts = isRestart
       ? [known.notice.startedAtMs, ...known.pastStarts].slice(0, MAX_PAST_STARTS)
       : (known?.pastStarts ?? []);
     const hasLoggedConflict = known?.hasLoggedConflict === true && !isRestart;
-    const aheadMs = notice.atMs === undefined ? null : notice.atMs - this.#clock.nowMs();
-    this.#entries.set(notice.node, { notice, receivedAtMs, aheadMs, pastStarts, hasLoggedConflict });
+    const aheadMs = notice.atMs === undefined ? null : notice.atMs - this.#deps.clock.nowMs();
+    const stall = this.#reviewStall(notice, isRestart ? undefined : known);
+    this.#entries.set(notice.node, {
+      notice,
+      receivedAtMs,
+      aheadMs,
+      pastStarts,
+      hasLoggedConflict,
+      ...stall,
+    });
     for (const listener of this.#listeners) listener(notice);
     return true;
   }
@@ -89,16 +108,30 @@ export class NodeStatusCache {
   timeOf(node: NodeId): number | null {
     const received = this.#entries.get(node);
     if (received?.notice.atMs === undefined) return null;
-    const ageMs = this.#clock.monotonicMs() - received.receivedAtMs;
+    const ageMs = this.#deps.clock.monotonicMs() - received.receivedAtMs;
     return ageMs > TIME_VALID_MS ? null : received.notice.atMs + ageMs;
   }
 
   /** Returns the capacity reports that were received within the last `withinMs` milliseconds. */
   fresh(withinMs: number): CapacityNotice[] {
-    const since = this.#clock.monotonicMs() - withinMs;
+    const since = this.#deps.clock.monotonicMs() - withinMs;
     return [...this.#entries.values()]
       .filter((received) => received.receivedAtMs >= since)
       .map((received) => received.notice);
+  }
+
+  #reviewStall(
+    { node, name, logProgress: progress }: CapacityNotice,
+    known: CacheEntry | undefined,
+  ): Pick<CacheEntry, 'lag' | 'isStalled'> {
+    const { commitIndex, stallLimitMs = STALL_MS, clock, logger } = this.#deps;
+    const gapMs = known === undefined ? 0 : clock.monotonicMs() - known.receivedAtMs;
+    const report = { progress, gapMs, commitIndex: commitIndex?.() ?? null };
+    const lag = nextLag(known?.lag ?? null, report, stallLimitMs);
+    const isStalled = lag !== null && lag.forMs >= stallLimitMs;
+    if (isStalled && !known?.isStalled) logger.warn({ node, name }, 'a node has stopped storing the log');
+    if (!isStalled && known?.isStalled) logger.info({ node, name }, 'a node stores the log again');
+    return { lag, isStalled };
   }
 
   #supersedes(known: CacheEntry, notice: CapacityNotice): boolean {
@@ -109,14 +142,14 @@ export class NodeStatusCache {
       if (!known.hasLoggedConflict) {
         known.hasLoggedConflict = true;
         const { node, name } = notice;
-        this.#logger.warn({ node, name }, 'a node reports different hardware without a restart');
+        this.#deps.logger.warn({ node, name }, 'a node reports different hardware without a restart');
       }
       return false;
     }
     if (known.pastStarts.includes(notice.startedAtMs)) return false;
     // After a gap in the member's reports, accept an earlier process start time, because the member's wall clock may
     // have been set back before the member restarted.
-    const isSilent = this.#clock.monotonicMs() - known.receivedAtMs > SILENCE_MS;
+    const isSilent = this.#deps.clock.monotonicMs() - known.receivedAtMs > SILENCE_MS;
     return notice.startedAtMs > startedAtMs || isSilent;
   }
 }

@@ -1,12 +1,13 @@
 /**
  * Aligns the Raft configuration with the member table, one change at a time. New members become learners, and are
  * promoted once they have caught up, aiming at an odd number of voters. Removed members leave the configuration, and a
- * voter that stays unresponsive is replaced.
+ * voter that stays unresponsive or stalled is replaced.
  */
 
 import type { Cancel, Clock, Logger } from '../../base/lib/ports.ts';
 import { memberToPlan, planMembership } from '../../cluster/consensus/membership.ts';
 import type { Consensus, ConsensusStatus, NodeId } from '../../cluster/consensus/types.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { ApplyResult } from '../../cluster/state/types.ts';
 
@@ -24,6 +25,7 @@ export interface AutopilotOptions {
 export interface AutopilotDependencies {
   readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'changeConfiguration'>;
   readonly stateStore: StateStore;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -73,7 +75,7 @@ export class Autopilot {
   }
 
   #plan(): ReturnType<typeof planMembership> {
-    const status = this.#deps.consensus.status();
+    const status = this.#status();
     const isGone = this.#detectDeadVoters(status);
     return planMembership({
       self: status.id,
@@ -87,6 +89,16 @@ export class Autopilot {
         ...this.#departingNodes(status).map((id) => ({ id, alive: true, caughtUp: false, mayVote: true })),
       ],
     });
+  }
+
+  /** A stalled member still responds to heartbeats, but is of no use to a quorum, so it counts as inactive. */
+  #status(): ConsensusStatus {
+    const { consensus, statusCache } = this.#deps;
+    const status = consensus.status();
+    const progress = new Map(status.progress);
+    for (const [id, peer] of progress)
+      if (statusCache.get(id)?.isStalled) progress.set(id, { ...peer, active: false });
+    return { ...status, progress };
   }
 
   /** Returns a predicate for the voters that have been unresponsive for too long. */

@@ -100,6 +100,11 @@ export class Reconciler {
         await this.#requeueAll(node, placed, 'its node was removed from the cluster');
         return;
       }
+      if (placed.length > 0 && this.#deps.statusCache.get(node)?.isStalled) {
+        // The node may still respond, so the next round cancels its attempts.
+        await this.#requeueAll(node, placed, 'its node has stopped storing the log');
+        return;
+      }
       // An attempt counts as missing only if it was acknowledged before this request was sent.
       const acknowledged = new Set(
         placed.filter((run) => this.#deps.dispatcher.acknowledged(run)).map(keyOf),

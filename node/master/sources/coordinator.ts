@@ -7,6 +7,7 @@ import type { NodeId } from '../../../protocols/schema/fields.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
 import { sumOf } from '../../../protocols/schema/statistics.ts';
 import type { Clock } from '../../base/lib/ports.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { resolveFunction } from '../names.ts';
 import { type CredentialDependencies, credentialsOf, toSecrets } from './credentials.ts';
@@ -20,6 +21,7 @@ const SEALED = 'the credentials cannot be unsealed; restore the cluster-key file
 
 export interface CoordinatorDependencies extends CredentialDependencies {
   readonly stateStore: Pick<StateStore, 'taskNamed' | 'eventSources' | 'member' | 'isDrained'>;
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -102,8 +104,11 @@ export class SourceCoordinator {
   }
 
   #live(): [NodeId, Node][] {
-    const sinceMs = this.#deps.clock.monotonicMs() - SILENCE_MS;
-    return [...this.#nodes].filter(([, { seenAtMs }]) => seenAtMs > sinceMs);
+    const { clock, statusCache } = this.#deps;
+    const sinceMs = clock.monotonicMs() - SILENCE_MS;
+    return [...this.#nodes].filter(
+      ([id, { seenAtMs }]) => seenAtMs > sinceMs && !statusCache.get(id)?.isStalled,
+    );
   }
 
   #plan(sources: readonly EventSource[], nowMs: number): void {

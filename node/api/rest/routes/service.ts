@@ -77,7 +77,7 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     operationId: 'getReadiness',
     summary: 'Readiness probe',
     description:
-      'Succeeds if the node is serving, knows a master, and is neither drained nor stopping. During an election the request waits briefly for the new master.',
+      'Succeeds if the node is serving, knows a master, and is not drained, stalled or stopping. During an election the request waits briefly for the new master.',
     config: forProbes,
     response: { 200: ProbeAnswer, ...localErrors(503) },
     handler: async (_request, reply) => {
@@ -93,7 +93,7 @@ export function serviceRoutes(app: App, { backend, metrics, nextMaster }: RouteC
     operationId: 'getCallReadiness',
     summary: 'Readiness probe for function URLs',
     description:
-      'Succeeds if the node serves calls that need no fsched token, with or without a master, and is neither drained nor stopping. The function URL listener also answers it.',
+      'Succeeds if the node serves calls that need no fsched token, with or without a master, and is not drained, stalled or stopping. The function URL listener also answers it.',
     config: forProbes,
     response: { 200: ProbeAnswer, ...localErrors(503) },
     handler: async () => {

@@ -7,6 +7,7 @@ import type { ModelHost } from '../../../../predictor/model-host.ts';
 import type {
   CapacityNotice,
   ClusterDigest,
+  LogProgress,
   NodeEnforcement,
 } from '../../../../protocols/schema/capacity.ts';
 import { LEGACY_FLAGS, SUPPORTED_LEVEL } from '../../../../protocols/schema/features.ts';
@@ -56,6 +57,7 @@ export interface NodeStatusReporterDependencies extends ClusterViewDependencies 
   /** Whether this node currently starts new runs. */
   readonly takesRuns: () => boolean;
   readonly lowDisk?: () => CapacityNotice['lowDisk'];
+  readonly logProgress: () => LogProgress;
   /** Health warnings for the operator, one clause each. */
   readonly healthWarnings: () => readonly string[];
   /** How this node confines runs to their cache ways. */
@@ -108,6 +110,7 @@ export class NodeStatusReporter {
       modelVersion,
       takesRuns: takesRuns(),
       ...(lowDisk && { lowDisk }),
+      logProgress: this.#deps.logProgress(),
       troubles: healthWarnings(),
     };
   }

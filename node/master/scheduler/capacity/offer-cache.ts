@@ -18,7 +18,11 @@ const ENDING_MS = 10_000;
 export interface OfferCacheDependencies {
   readonly stateStore: Pick<StateStore, 'allocated' | 'blocks' | 'member' | 'members' | 'isDrained'>;
   readonly statusCache: {
-    get(node: NodeId): { readonly notice: CapacityNotice; readonly receivedAtMs: number } | undefined;
+    get(
+      node: NodeId,
+    ):
+      | { readonly notice: CapacityNotice; readonly receivedAtMs: number; readonly isStalled?: boolean }
+      | undefined;
     fresh(withinMs: number): readonly CapacityNotice[];
   };
   /** Allocations that are proposed but not yet applied. */
@@ -30,7 +34,7 @@ export interface OfferCacheDependencies {
 
 export class OfferCache {
   readonly #deps: OfferCacheDependencies;
-  /** The offers of all responsive nodes. They are stale for the nodes in `#changed`. */
+  /** The offers of all responsive nodes that are not stalled. They are stale for the nodes in `#changed`. */
   readonly #offers = new Offers();
   readonly #changed = new Set<NodeId>();
   /** Cancelled runs whose processes may still be exiting. Their ways are free once the node stops reporting them. */
@@ -63,7 +67,7 @@ export class OfferCache {
     for (const node of this.#changed) {
       const heard = stateStore.member(node) && statusCache.get(node);
       const isFresh = heard !== undefined && clock.monotonicMs() - heard.receivedAtMs <= silence;
-      const notices = isFresh ? [heard.notice] : [];
+      const notices = isFresh && !heard.isStalled ? [heard.notice] : [];
       this.#offers.put(
         node,
         offersOf(stateStore.isDrained(node) ? notices.map(asDrained) : notices, allocated),

@@ -4,6 +4,7 @@ import { viewCluster } from '../../../../../node/api/service/cluster-view.ts';
 import { type PeerViolation, VIOLATIONS } from '../../../../../node/cluster/consensus/protocol-violations.ts';
 import { emptyStatus } from '../../../../../node/cluster/consensus/status-view.ts';
 import { NodeStatusCache } from '../../../../../node/cluster/membership/node-status-cache.ts';
+import { STALLED } from '../../../../../node/cluster/membership/stall.ts';
 import type { PeerView } from '../../../../../protocols/schema/views.ts';
 import { memberOf, noticeOf, peerId, shareOf } from '../../../../support/builders/entities.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
@@ -178,4 +179,34 @@ test("a tenant's view has its own warnings and run ids, and no node's warnings",
   assert.equal(impaired.health.state, 'degraded');
   assert.deepEqual(impaired.health.tenantReasons, []);
   assert.doesNotMatch(JSON.stringify(impaired), /secret/);
+});
+
+test('cluster health names a stalled voter once, and counts it against the quorum', () => {
+  const self = peerId('self');
+  const clock = new FakeClock();
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'member-put', member: memberOf(self, { name: 'alice' }) });
+  const statusCache = new NodeStatusCache({
+    commitIndex: () => 1,
+    stallLimitMs: 0,
+    clock,
+    logger: silentLogger,
+  });
+  const configuration = { voters: [self, 'b', 'c'], learners: [] };
+  for (const [sequence, troubles] of [[], [STALLED]].entries()) {
+    statusCache.receive(noticeOf(self, { sequence, troubles, logProgress: { index: 0, chunks: 0 } }));
+    const { reasons } = viewCluster({
+      consensus: {
+        status: () => ({ ...emptyStatus(self), leader: 'b', configuration }),
+        violations: () => [],
+      },
+      stateStore,
+      statusCache,
+      mesh: { id: self, peers: () => [], duplicatePeers: () => [] },
+      clusterId: () => null,
+      clock,
+    }).health;
+    assert.equal(reasons.filter((each) => each.startsWith('alice') && each.endsWith(STALLED)).length, 1);
+    assert.ok(reasons.some((each) => each.includes('quorum')));
+  }
 });

@@ -37,7 +37,7 @@ export function setUp(
 ) {
   const { stateStore, apply } = stateWithTask();
   const clock = new FakeClock();
-  const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
+  const statusCache = new NodeStatusCache({ commitIndex: () => 1, clock, logger: silentLogger });
   const nodes = options.nodes ?? [notice(NODE_A)];
   for (const node of nodes) {
     statusCache.receive(node);

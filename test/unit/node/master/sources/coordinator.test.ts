@@ -142,3 +142,14 @@ test("an order has the source's credentials, and none if they cannot be unsealed
   world.hasKey = false;
   assert.partialDeepStrictEqual(sync(), { orders: [{ credentials: null }] });
 });
+
+test('a source moves with its whole concurrency from a stalled node that still reports', async () => {
+  const { put, elect, clock, world } = setUp();
+  const { sync } = elect();
+  await put({ settings: settingsOf({ sqs: SQS, max_concurrency: 6 }) });
+  clock.advance(SILENCE_MS);
+  assert.deepEqual([sync('a'), sync('b')], ['jobs:6', '']);
+  world.stalled = 'a';
+  clock.advance(1000);
+  assert.deepEqual([sync('a', { concurrency: 6 }), sync('b')], ['', 'jobs:6']);
+});

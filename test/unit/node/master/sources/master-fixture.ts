@@ -5,6 +5,7 @@ import { type SourceRequest, SourceService } from '../../../../../node/master/so
 import type { ConsumerReport } from '../../../../../protocols/schema/event-source.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { memberOf } from '../../../../support/builders/entities.ts';
+import { stalledStatusOf } from '../../../../support/builders/stalled-status.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { aReport, settingsOf } from '../../calls/sources/fixtures.ts';
 import { domainState } from '../../cluster/state/domain-fixtures.ts';
@@ -31,6 +32,7 @@ export function setUp(level = 5) {
     hasKey: true,
     drained: '',
     removed: '',
+    stalled: '',
     checked: [] as object[],
   };
   const { stateStore } = state;
@@ -38,7 +40,7 @@ export function setUp(level = 5) {
   const dependencies = {
     stateStore,
     clock: new FakeClock(),
-    statusCache: { get: () => undefined },
+    statusCache: { get: (id: string) => (id === world.stalled ? stalledStatusOf(id) : undefined) },
     random: { id: () => ['jobs', 'more'][ids++] ?? 'x' },
     propose: async (command: Parameters<typeof state.apply>[0]) => succeed(state.apply(command)),
     async checkSource({ credentials }: { credentials: object }) {
