@@ -6,6 +6,7 @@ import { JoinTokenWatch } from '../cluster/membership/join-token-watch.ts';
 import { Membership } from '../cluster/membership/membership.ts';
 import { PeerRediscovery } from '../cluster/membership/peer-rediscovery.ts';
 import { locationsOf, ReachabilityCheck } from '../cluster/membership/reachability.ts';
+import { RemovalCheck } from '../cluster/membership/removal-check.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { ExecutionParts } from './execution.ts';
@@ -41,6 +42,7 @@ export async function openMembership(
     { name: config.name, join: config.join, apiToken },
     { ...common, ...ports, store, discovery, onRemoved, logger: log('membership') },
   );
+  const removalCheck = new RemovalCheck({ ...common, membership });
   const rediscovery = new PeerRediscovery({ ...common, discovery, logger: log('membership') });
   const reach = new ReachabilityCheck({ joined: await locationsOf(config.join) }, { mesh, stateStore });
   const clusterId = (): string | null => membership.clusterId;
@@ -48,7 +50,7 @@ export async function openMembership(
 
   health.add(() => heldToken.healthWarning);
   health.add(() => reach.healthWarning);
-  return { membership, heldToken, rediscovery, reach, clusterId, knownPeers };
+  return { membership, removalCheck, heldToken, rediscovery, reach, clusterId, knownPeers };
 }
 
 export async function joinCluster(context: Context, parts: MembershipParts): Promise<void> {
@@ -58,5 +60,6 @@ export async function joinCluster(context: Context, parts: MembershipParts): Pro
   stack.defer(() => membership.stop());
   const joined = await membership.start();
   if (!joined.ok) throw new StartError('MEMBERSHIP', joined.error.message);
+  context.startServices(parts.removalCheck);
   if (reach.healthWarning !== null) log('mesh').warn({}, reach.healthWarning);
 }

@@ -135,6 +135,7 @@ export async function startMesh(
     onCapacity: (notice) => statusCache.receive(levels.screen(notice)),
     onDigest: (digest) => digests.receive(digest),
     onJoin: (from, request, proof) => membership.handleJoin(from, request, proof),
+    onRemovalQuery: (from, query) => parts.removalCheck.respond(from, query),
     onInspect: () => self.inspection(),
     // A reconnection needs no action, because the next heartbeat reveals which log entries the member lacks.
     onPeerChange: (id, connected) => {

@@ -1,6 +1,6 @@
 /**
  * Joining a cluster, or being invited into one: a mutual proof of the token (../proof), then one `JoinRequest` and one
- * `JoinResponse`. This and `inspect` are the only protocols that a non-member may open.
+ * `JoinResponse`. This, `inspect` and `removal` are the only protocols that a non-member may open.
  */
 import { digestOf } from '../proof/signature.ts';
 import { JoinRequest } from '../schema/messages.ts';

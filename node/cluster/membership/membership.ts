@@ -216,6 +216,13 @@ export class Membership {
     return { type: 'admitted', clusterId: identity.clusterId, members };
   }
 
+  /** Acts on a removal that this node's log lacks, and stores it. */
+  acceptRemoval(): void {
+    if (this.#stopped) return;
+    this.#onRemoved();
+    this.#syncMesh();
+  }
+
   /** This node's row for the members table. */
   self(): NewMember {
     const { mesh } = this.#deps;

@@ -67,6 +67,7 @@ export class Libp2pMesh implements Mesh {
   readonly id: NodeId;
   readonly call: Mesh['call'];
   readonly invoke: Mesh['invoke'];
+  readonly queryRemoval: Mesh['queryRemoval'];
   readonly openHttp: Mesh['openHttp'];
   readonly pushBlob: Mesh['pushBlob'];
   readonly fetchBlob: Mesh['fetchBlob'];
@@ -140,6 +141,7 @@ export class Libp2pMesh implements Mesh {
     );
     this.call = calls.call;
     this.invoke = calls.invoke;
+    this.queryRemoval = calls.queryRemoval;
     this.openHttp = calls.openHttp;
     this.pushBlob = calls.pushBlob;
     this.fetchBlob = calls.fetchBlob;

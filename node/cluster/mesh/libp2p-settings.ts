@@ -45,9 +45,10 @@ export const STREAM_LIMITS = {
   blob: { maxInboundStreams: 64, maxOutboundStreams: 64 },
   /** One stream per forwarded REST request, so this matches the connection limit of the REST listener. */
   http: { maxInboundStreams: 2048, maxOutboundStreams: 2048 },
-  /** Unauthenticated peers may open join and inspect streams, so their limits are minimal. */
+  /** Unauthenticated peers may open the following streams, so their limits are minimal. */
   join: { maxInboundStreams: 2, maxOutboundStreams: 2 },
   inspect: { maxInboundStreams: 2, maxOutboundStreams: 2 },
+  removal: { maxInboundStreams: 2, maxOutboundStreams: 2 },
 } as const;
 
 const connectionManager = {

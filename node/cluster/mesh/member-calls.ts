@@ -6,6 +6,7 @@ import { type BlobClientDependencies, fetchBlob, pushBlob } from '../../../proto
 import { BLOB_PROTOCOL, type BlobOutcome, type BlobTransferStore } from '../../../protocols/blob/index.ts';
 import { StreamDuplex } from '../../../protocols/http/duplex.ts';
 import { HTTP_PROTOCOL } from '../../../protocols/http/index.ts';
+import { queryRemoval, REMOVAL_PROTOCOL } from '../../../protocols/removal/index.ts';
 import { isValid } from '../../../protocols/schema/check.ts';
 import { Sha256 } from '../../../protocols/schema/fields.ts';
 import type { ControlRequest, ControlResponse } from '../../../protocols/schema/messages.ts';
@@ -55,6 +56,13 @@ export class MemberCalls {
 
   readonly invoke: Mesh['invoke'] = (to, taskId, call) =>
     this.#invocations.call(this.#deps.connection(to), taskId, call);
+
+  readonly queryRemoval: Mesh['queryRemoval'] = async (to, query) => {
+    const verdict = await this.#withStream(to, REMOVAL_PROTOCOL, STREAM_LIMITS.removal, async (stream) =>
+      succeed(await queryRemoval(stream, query, this.#deps.clock)),
+    );
+    return verdict.ok && verdict.value;
+  };
 
   readonly openHttp: Mesh['openHttp'] = async (to) => {
     if (to !== this.#self) {

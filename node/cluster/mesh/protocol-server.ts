@@ -17,6 +17,7 @@ import { JOIN_PROTOCOL } from '../../../protocols/join/index.ts';
 import { serveLink } from '../../../protocols/link/handler.ts';
 import { FrameKind, LINK_PROTOCOL } from '../../../protocols/link/index.ts';
 import type { CredentialLookup } from '../../../protocols/proof/index.ts';
+import { REMOVAL_PROTOCOL, serveRemoval } from '../../../protocols/removal/index.ts';
 import type {
   Bearer,
   ControlRequest,
@@ -103,6 +104,13 @@ export class ProtocolServer {
       ],
       [JOIN_PROTOCOL, anyone((...opened) => this.#join(...opened)), STREAM_LIMITS.join],
       [INSPECT_PROTOCOL, anyone((...opened) => this.#inspect(...opened)), STREAM_LIMITS.inspect],
+      [
+        REMOVAL_PROTOCOL,
+        anyone((stream, from) =>
+          serveRemoval(stream, (query) => handlers.onRemovalQuery(from, query), timers),
+        ),
+        STREAM_LIMITS.removal,
+      ],
     ];
     for (const [protocol, handler, limits] of protocols) await host.handle(protocol, handler, limits);
   }

@@ -7,6 +7,7 @@ import type { Duplex } from 'node:stream';
 import type { PushGate } from '../../../protocols/blob/index.ts';
 import type { JoinAnswer } from '../../../protocols/join/client.ts';
 import type { CredentialLookup, TokenCredential } from '../../../protocols/proof/index.ts';
+import type { RemovalQuery } from '../../../protocols/removal/index.ts';
 import type { CapacityNotice, ClusterDigest } from '../../../protocols/schema/capacity.ts';
 import type { Call, CallResult } from '../../../protocols/schema/invocation.ts';
 import type { KnownPeer } from '../../../protocols/schema/member.ts';
@@ -78,6 +79,8 @@ export interface MeshHandlers {
   onJoin(from: NodeId, request: JoinRequest, proof: ShownProof | null): Promise<JoinResponse>;
   /** Returns this node's view of itself and its cluster, for `fsched inspect`. */
   onInspect(): Inspection;
+  /** Returns whether a node is certainly removed. `from` may be any peer. */
+  onRemovalQuery(from: NodeId, query: RemovalQuery): Promise<boolean>;
   /** Called when a member connects or disconnects. */
   onPeerChange(id: NodeId, connected: boolean): void;
   /**
@@ -137,6 +140,8 @@ export interface Mesh extends AsyncDisposable {
   ): Promise<Outcome<ControlResponse, MeshFailure>>;
   /** Sends a direct invocation to another member, at most once. */
   invoke(to: NodeId, taskId: string, call: Call): Promise<CallResult>;
+  /** Whether a member confirms that a node was removed. False if it does not respond, or its release cannot. */
+  queryRemoval(to: NodeId, query: RemovalQuery): Promise<boolean>;
   openHttp(to: NodeId): Promise<Outcome<Duplex, MeshFailure>>;
   /** Sends a blob from the local blob store. Succeeds once the blob is on the peer's disk. */
   pushBlob(to: NodeId, sha256: string): Promise<Outcome<void, MeshFailure>>;

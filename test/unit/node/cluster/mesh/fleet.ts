@@ -120,6 +120,9 @@ export class Recorder implements MeshHandlers {
     this.proofs.push(proof);
     return this.joining(from, request);
   }
+  async onRemovalQuery() {
+    return false;
+  }
   onInspect() {
     return INSPECTION;
   }
