@@ -1,11 +1,4 @@
 /** Scenarios in which the entry node gets no response from the host. No connection is reset. */
-import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { DaemonProcess } from '../../../support/daemon-process.ts';
-import { MESH_PORT, meshAddressOf } from '../networks.ts';
 import {
   byClient,
   causeOf,
@@ -16,6 +9,7 @@ import {
   sentTo,
   TIME_LIMIT_MS,
 } from './analysis.ts';
+import { cutLink, dropPackets, pauseDaemon } from './faults.ts';
 import { atMost, inSeconds, within } from './report.ts';
 import type { Scenario, Stage } from './stage.ts';
 import {
@@ -27,34 +21,13 @@ import {
   suffer,
 } from './three-nodes.ts';
 
-/** Whether one node can open a connection to the mesh port of another. */
-async function reaches(stage: Stage, from: DaemonProcess, to: DaemonProcess): Promise<boolean> {
-  const connect = `: < /dev/tcp/${meshAddressOf(stage.indexOf(to))}/${MESH_PORT}`;
-  const command = [...stage.networks.command(stage.indexOf(from)), 'timeout', '3', 'bash', '-c', connect];
-  const [status] = await once(spawn('env', command, { stdio: 'ignore' }), 'exit');
-  return status === 0;
-}
-
 export const link: Scenario = {
   title: 'the entry node cannot reach the host, and the master reaches both',
   seconds: 20,
   async play(stage, faultMs) {
     const roles = await startThreeNodes(stage);
-    const { host, master, entry } = roles;
     await startCalls(stage, roles);
-    const pair = [host, entry].map((node) => stage.indexOf(node));
-    const fault = await suffer(stage, faultMs, {
-      inject: () => stage.networks.setSeparated(pair, true),
-      async during() {
-        const paths = [
-          reaches(stage, entry, host),
-          reaches(stage, master, host),
-          reaches(stage, master, entry),
-        ];
-        assert.deepEqual(await Promise.all(paths), [false, true, true], 'only one link must be cut');
-      },
-      repair: () => stage.networks.setSeparated(pair, false),
-    });
+    const fault = await suffer(stage, faultMs, cutLink(stage, roles));
     await stage.caller.finish();
     const clients = [...byClient(sentIn(stage.caller.calls, fault)).values()];
     const silent = clients.filter((calls) =>
@@ -102,20 +75,5 @@ const unresponsive = (title: string, faultOf: (stage: Stage, roles: Roles) => Fa
   },
 });
 
-export const pause = unresponsive("SIGSTOP of the host's daemon", (_, { host }) => ({
-  inject: () => process.kill(host.pid, 'SIGSTOP'),
-  async during() {
-    await sleep(1000);
-    assert.match(readFileSync(`/proc/${host.pid}/status`, 'latin1'), /^State:\s+T/m);
-  },
-  repair: () => process.kill(host.pid, 'SIGCONT'),
-}));
-
-export const drop = unresponsive("the host's packets are dropped", (stage, { host, master, entry }) => ({
-  inject: () => stage.networks.cut(stage.indexOf(host)),
-  async during() {
-    const paths = await Promise.all([master, entry].map((node) => reaches(stage, node, host)));
-    assert.deepEqual(paths, [false, false], `${host.name} can still be reached`);
-  },
-  repair: () => stage.networks.reconnect(stage.indexOf(host)),
-}));
+export const pause = unresponsive("SIGSTOP of the host's daemon", pauseDaemon);
+export const drop = unresponsive("the host's packets are dropped", dropPackets);

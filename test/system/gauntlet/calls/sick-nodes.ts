@@ -4,7 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { InstanceList } from '../../../../client/index.ts';
 import type { DaemonProcess } from '../../../support/daemon-process.ts';
 import { byClient, isFailed, neverStarted, sentIn } from './analysis.ts';
-import { killPythonInstances, PackageCopy } from './python.ts';
+import { blockService, damagePython } from './faults.ts';
+import { PackageCopy } from './python.ts';
 import { atMost, expected, type Figure, inSeconds, noneFails, within, yesOrNo } from './report.ts';
 import { DATABASE_ADDRESS } from './services.ts';
 import type { Scenario, Stage, Workload } from './stage.ts';
@@ -83,13 +84,8 @@ const damaged = (name: string, title: string): Scenario => ({
     const health = await watchHealth([host], master);
     const deploying = sleep(faultMs / 2).then(() => redeploy(stage, entry));
     const fault = await suffer(stage, faultMs, {
-      inject() {
-        copy.damage();
-        // Running instances have already loaded the package.
-        assert.ok(killPythonInstances(host) > 0, `${host.name} has no Python instance`);
-      },
+      ...damagePython(copy, host),
       during: () => Promise.all([health.watch(faultMs), deploying]),
-      repair: () => copy.repair(),
     });
     const healthFigures = await health.figures(true);
     await stage.caller.finish();
@@ -116,12 +112,9 @@ export const database: Scenario = {
     const { host, master } = roles;
     await startCalls(stage, roles, { query: true });
     const health = await watchHealth([host], master);
-    const setUnreachable = (value: boolean): void =>
-      stage.networks.setUnreachable(stage.indexOf(host), DATABASE_ADDRESS, value);
     const fault = await suffer(stage, faultMs, {
-      inject: () => setUnreachable(true),
+      ...blockService(stage, host, DATABASE_ADDRESS),
       during: () => health.watch(faultMs),
-      repair: () => setUnreachable(false),
     });
     const healthFigures = await health.figures(null);
     await stage.caller.finish();

@@ -45,9 +45,12 @@ export interface Roles {
 export async function startThreeNodes(
   stage: Stage,
   setups: Partial<Record<keyof Roles, NodeSetup>> = {},
+  deploy = async (host: DaemonProcess): Promise<void> => {
+    for (const workload of WORKLOADS) await stage.deploy(host, workload);
+  },
 ): Promise<Roles> {
   const host = await stage.addNode(setups.host);
-  for (const workload of WORKLOADS) await stage.deploy(host, workload);
+  await deploy(host);
   const master = await stage.addNode(setups.master);
   const entry = await stage.addNode(setups.entry);
   await stage.cluster.untilVoters(3);
