@@ -21,7 +21,10 @@ export const TASKS = {
       vm: ['test/external/vm/main.ts', 'the Debian package under systemd'],
       contract: ['test/external/contract/main.ts', 'API fuzzing with Schemathesis'],
       resctrl: ['test/external/resctrl/main.ts', 'conformance of a real resctrl mount, as root'],
-      gauntlet: ['test/system/gauntlet/main.ts', 'durable runs under faults; `gauntlet calls`: direct calls'],
+      gauntlet: [
+        'test/system/gauntlet/main.ts',
+        'durable runs under faults; add `calls` or `work` for other work',
+      ],
       mutation: ['test/mutation/main.ts', 'mutation testing'],
     },
   },

@@ -14,7 +14,11 @@ const MESH_SUBNET = '198.18.0';
 const CLIENT_SUBNET = '198.18.1';
 const SERVICE_SUBNET = '198.18.2';
 /** Addresses of this process that every node reaches through its link to the clients. */
-export const SERVICE_ADDRESSES = [`${SERVICE_SUBNET}.1`, `${SERVICE_SUBNET}.2`] as const;
+export const SERVICE_ADDRESSES = [
+  `${SERVICE_SUBNET}.1`,
+  `${SERVICE_SUBNET}.2`,
+  `${SERVICE_SUBNET}.3`,
+] as const;
 export const MESH_PORT = 8300;
 export const meshAddressOf = (node: number): string => `${MESH_SUBNET}.${node + 1}`;
 /** The node's address on its link to the clients. */

@@ -60,7 +60,7 @@ export async function startThreeNodes(
   return { host, master, entry };
 }
 
-function makeMaster({ cluster }: Stage, wanted: DaemonProcess): Promise<unknown> {
+export function makeMaster({ cluster }: Stage, wanted: DaemonProcess): Promise<unknown> {
   return eventually(`${wanted.name} as the master`, async () => {
     const master = await cluster.master();
     if (master !== wanted) await master.post('/cluster/master/transfer', { to: wanted.peer });
