@@ -384,7 +384,11 @@ export const AREAS: Readonly<Record<string, Area>> = {
     moreTests: ['node/master/file-shares'],
   },
   outage: {
-    sources: ['node/daemon/stored-state.ts', 'node/master/budgets/local-starts.ts'],
+    sources: [
+      'node/daemon/stored-state.ts',
+      'node/master/budgets/local-starts.ts',
+      'node/cluster/membership/{stall,removal-check}.ts',
+    ],
   },
   clocks: {
     sources: ['node/base/lib/guarded-clock.ts', 'node/master/cluster/clock-repair.ts'],
