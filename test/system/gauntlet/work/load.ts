@@ -5,8 +5,6 @@ import type { AcceptedEvent, Item } from './analysis.ts';
 import type { Celery } from './celery.ts';
 
 const PERIOD_MS = 500;
-/** A worker's blocking pop expires after a second. */
-const LAST_POP_MS = 1500;
 export const EVENT_FUNCTION = 'events';
 /** Every second event prefers this label, because otherwise all events might miss the host and its fault. */
 export const HOST_LABEL = 'host';
@@ -17,23 +15,16 @@ export class Load implements Disposable {
   readonly #entry: DaemonProcess;
   readonly #submissions: Promise<unknown>[] = [];
   readonly #timer: NodeJS.Timeout;
-  #nextJobAtMs = 0;
 
   constructor(entry: DaemonProcess, celery: Pick<Celery, 'queue'>) {
     this.#entry = entry;
     this.#timer = setInterval(() => {
-      const number = this.submitted;
-      const options = number % 2 === 0 ? { prefers: [HOST_LABEL] } : {};
-      this.#submissions.push(this.submit(`event-${number}`, EVENT_FUNCTION, options));
-      if (performance.now() < this.#nextJobAtMs) return;
+      const number = this.jobs.length;
       this.jobs.push({ id: `job-${number}`, sentAtMs: performance.now() });
       celery.queue(`job-${number}`);
+      const options = number % 2 === 0 ? { prefers: [HOST_LABEL] } : {};
+      this.#submissions.push(this.submit(`event-${number}`, EVENT_FUNCTION, options));
     }, PERIOD_MS);
-  }
-
-  /** The number of steady events so far, accepted or not. */
-  get submitted(): number {
-    return this.#submissions.length;
   }
 
   /** The events of the steady load, without those that a scenario has submitted. */
@@ -53,13 +44,12 @@ export class Load implements Disposable {
   }
 
   /**
-   * Waits until a job is half done, and then queues none for a moment. Celery pops a job from Redis and marks it
-   * unacknowledged in two steps, so a job that goes to a dying worker is lost under any supervisor.
+   * Waits until a job is half done. Celery takes a job from Redis and marks it unacknowledged in two steps, so a fault
+   * just after its arrival would lose it under any supervisor.
    */
-  async untilMidJob(): Promise<void> {
+  untilMidJob(): Promise<void> {
     const sinceMs = performance.now() - (this.jobs.at(-1)?.sentAtMs ?? 0);
-    await sleep(Math.max(0, 1.5 * PERIOD_MS - sinceMs));
-    this.#nextJobAtMs = performance.now() + LAST_POP_MS;
+    return sleep(Math.max(0, 1.5 * PERIOD_MS - sinceMs));
   }
 
   /** Asks for the ends of the events that have none yet. */

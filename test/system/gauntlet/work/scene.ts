@@ -125,7 +125,7 @@ export async function suffer(
     { what: 'the fault lasted', seen: inSeconds(lastedMs) },
     { what: 'time to recovery of jobs', seen: inSeconds(recoveryMs(jobs, stage.executions, fromMs)) },
     { what: 'time to recovery of events', seen: inSeconds(recoveryMs(unfailed, stage.executions, fromMs)) },
-    { what: 'events that were not accepted', seen: `${load.submitted - events.length} of ${load.submitted}` },
+    { what: 'events that were not accepted', seen: `${jobs.length - events.length} of ${jobs.length}` },
     atMost('events that failed despite two retries', events.length - unfailed.length, 0, events.length),
     ...[observed].flat(),
     whole,
