@@ -381,7 +381,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/master/access/cluster-limits.ts',
       'node/master/files/{disk,push}-shares.ts',
     ],
-    moreTests: ['node/master/file-shares'],
+    moreTests: ['node/calls/http/trusted-proxies', 'node/master/file-shares'],
   },
   outage: {
     sources: [

@@ -143,3 +143,16 @@ test('a sick node is tried less and less often, and not by the next version', as
   assert.match(await after(25), /^v2@a v2@[ab] v2@b$/);
   assert.equal(tries(), 6);
 });
+
+test('only one worker of the cluster moves to a returned node at a time', async () => {
+  const { after, silent, dropped, deploy } = workerCluster([], 2);
+  silent.add(IDS.b);
+  await after(10);
+  deploy(version('v1', { scale: { mail: 2, clock: 2 } }));
+  await after(1);
+  silent.clear();
+  dropped.add(`${IDS.a} instance-released`);
+  assert.equal(await after(30), 'v1@a v1@a v1@a');
+  dropped.clear();
+  assert.equal(await after(5), 'v1@a v1@a v1@b v1@b');
+});
