@@ -119,8 +119,23 @@ test('shares follow the disk of the data directory, and end below its reserve', 
   assert.ok(files.reserve('a', [fileOf('a', 1)]).ok);
 });
 
+test('a reserved output counts once, and still fits when the share has shrunk', () => {
+  const { files, disk } = aDisk(true);
+  const reserve = (id: number, size: number) => files.reserve('a', [fileOf('a', id, size)]).ok;
+  assert.ok(reserve(1, 75));
+  disk.freeBytes -= 75;
+  assert.equal(reserve(2, 1), false);
+  disk.freeBytes -= 20;
+  assert.ok(reserve(1, 75));
+});
+
+test('an upload beyond the share is refused with that reason', async () => {
+  const refused = await aDisk(true).files.upload('a', Readable.from([Buffer.alloc(76)]));
+  assert.match(refused.ok ? '' : refused.error.message, /tenant a would exceed its share of the disk/);
+});
+
 /** A master that pushes to a voter's real intake. */
-function aVoter(tenants = ['a', 'b']) {
+function aVoter(tenants = ['a', 'b'], limits = { maxFileBytes: 100, maxUploadBytes: 1 }) {
   const cluster = aCluster(tenants);
   const voter = { exists: true, isUp: true, streams: 0, transfer: Promise.resolve() };
   const intake = new PushIntake(
@@ -129,20 +144,17 @@ function aVoter(tenants = ['a', 'b']) {
   );
   cluster.stateStore.onApplied((command) => intake.committed(resultBlobs(command)));
   const sizes = new Map<string, number>();
-  const shares = new PushShares(
-    { maxFileBytes: 100, maxUploadBytes: 1 },
-    {
-      ...cluster,
-      hasOtherVoters: () => voter.exists,
-      async persist(sha256) {
-        voter.streams++;
-        await voter.transfer;
-        if (!voter.isUp || (await intake.refuse('master', sha256, sizes.get(sha256) ?? 0)))
-          return fail({ code: 'UNAVAILABLE', message: '' });
-        return succeed(intake.settle(sha256, true));
-      },
+  const shares = new PushShares(limits, {
+    ...cluster,
+    hasOtherVoters: () => voter.exists,
+    async persist(sha256) {
+      voter.streams++;
+      await voter.transfer;
+      if (!voter.isUp || (await intake.refuse('master', sha256, sizes.get(sha256) ?? 0)))
+        return fail({ code: 'UNAVAILABLE', message: '' });
+      return succeed(intake.settle(sha256, true));
     },
-  );
+  });
   shares.start();
   const push = async (tenant: string, size: number, id = sizes.size) => {
     sizes.set(hashOf(id), size);
@@ -195,4 +207,23 @@ test("a tenant's pushes wait for its own slots, and another tenant's start at on
   assert.equal(voter.streams, TENANT_PUSHES + 1);
   transfer.resolve();
   assert.ok((await Promise.all(pushes)).every(Boolean));
+});
+
+test('the share of pushes follows the larger of the two size limits', async () => {
+  assert.equal(await aVoter(['a'], { maxFileBytes: 1, maxUploadBytes: 100 }).fill('a', 100), 3);
+});
+
+test('a push still counts after the log has refused its command', async () => {
+  const { fill, push, apply } = aVoter();
+  await fill('a', 100);
+  const run = spec('r', { taskId: 'unknown', eventBlob: { sha256: hashOf(0), size: 100 } });
+  assert.equal(apply({ type: 'run-create', spec: run, assignment: null }).ok, false);
+  assert.equal(await push('a', 100), false);
+});
+
+test('pushing a file that is already committed takes nothing from the share', async () => {
+  const { fill, push, apply } = aVoter();
+  apply({ type: 'file-put', file: fileOf('a', 0, 100) });
+  assert.ok(await push('a', 100, 0));
+  assert.equal(await fill('a', 100), 3);
 });
