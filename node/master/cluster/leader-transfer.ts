@@ -26,7 +26,7 @@ export interface LeaderTransferDependencies {
 }
 
 /**
- * Returns a voter that could take over leadership because it is neither drained nor stopping; null if there is none.
+ * Returns a voter that could take over leadership because it is not drained, stalled or stopping; null if there is none.
  */
 export const successorTo = (
   status: ConsensusStatus,
@@ -34,7 +34,10 @@ export const successorTo = (
 ): NodeId | null =>
   chooseSuccessor(
     status,
-    (id) => !stateStore.isDrained(id) && statusCache.get(id)?.notice.takesRuns !== false,
+    (id) =>
+      !stateStore.isDrained(id) &&
+      !statusCache.get(id)?.isStalled &&
+      statusCache.get(id)?.notice.takesRuns !== false,
   );
 
 export class LeaderTransfer extends PeriodicService {
@@ -53,7 +56,7 @@ export class LeaderTransfer extends PeriodicService {
    * @param wanted the new leader; null selects the best candidate
    */
   begin(wanted: NodeId | null): Answer<Member> {
-    const { consensus, stateStore } = this.#deps;
+    const { consensus, stateStore, statusCache } = this.#deps;
     const status = consensus.status();
     const to = wanted ?? successorTo(status, this.#deps) ?? chooseSuccessor(status);
     if (to === null) return conflict('no other voter is responding: start one, or add members');
@@ -64,6 +67,8 @@ export class LeaderTransfer extends PeriodicService {
       return conflict(`${member.name} is not a voter, so it cannot become master`);
     if (status.progress.get(to)?.active !== true)
       return conflict(`${member.name} is not responding: start it`);
+    if (statusCache.get(to)?.isStalled)
+      return conflict(`${member.name} has stopped storing the log, so it cannot become master`);
     if (this.#isBusy) return conflict('a leadership transfer is already in progress; try again in a moment');
     void this.#transfer(to);
     return succeed(member);

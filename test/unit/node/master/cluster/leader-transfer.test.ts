@@ -17,7 +17,12 @@ function setUp() {
   const clock = new FakeClock();
   const { stateStore, apply } = stateWithTask();
   for (const id of [A, B, C, L]) apply({ type: 'member-put', member: memberOf(id) });
-  const statusCache = new NodeStatusCache({ clock, logger: silentLogger });
+  const statusCache = new NodeStatusCache({
+    commitIndex: () => 9,
+    stallLimitMs: 0,
+    clock,
+    logger: silentLogger,
+  });
   const peer = (matchIndex: number, active = true) => ({
     matchIndex,
     nextIndex: matchIndex + 1,
@@ -89,4 +94,16 @@ test('leadership goes to the requested voter, or else to the most up-to-date one
   for (const wrong of [A, B, L]) assert.equal(await begin(wrong), 'CONFLICT');
   assert.equal(await begin('somebody'), 'NOT_FOUND');
   assert.equal(asked.length, 3);
+});
+
+test('leadership is not offered to a stalled voter', async () => {
+  const { clock, statusCache, leaderTransfer, asked, drain } = setUp();
+  statusCache.receive(noticeOf(B, { logProgress: { index: 8, chunks: 0 } }));
+  assert.partialDeepStrictEqual(leaderTransfer.begin(B), fail({ code: 'CONFLICT' }));
+  drain(A);
+  drain(C);
+  leaderTransfer.start();
+  await clock.pass(1_000);
+  assert.deepEqual(asked, []);
+  leaderTransfer.stop();
 });
