@@ -6,8 +6,9 @@ import type { Column } from './table.ts';
 const known = <T>(value: T | null, show: (value: T) => string = String): string =>
   value === null ? '?' : show(value);
 
-function healthOf({ alive, drained, runs, troubles }: Worker): string {
+function healthOf({ alive, stalled, drained, runs, troubles }: Worker): string {
   if (!alive) return 'down';
+  if (stalled) return 'stalled';
   if (drained) return runs > 0 ? 'draining' : 'drained';
   return troubles.length > 0 ? 'troubled' : 'well';
 }

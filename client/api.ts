@@ -3791,6 +3791,8 @@ export type Worker = {
   /** Runs assigned to the member in the replicated state. */
   runs: number;
   lag: number | null;
+  /** True if the member is alive but has stopped storing the log. Otherwise absent. */
+  stalled?: boolean | undefined;
   last_heard_seconds: number | null;
   version: string | null;
   cpus: number | null;

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import type { Cluster } from '../../client/index.ts';
+import type { Cluster, Worker } from '../../client/index.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, durationMs, makeClient, QUERY_TIMEOUT, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
@@ -60,20 +60,23 @@ async function drain(wanted: string, flags: ApiFlags): Promise<void> {
   show(flags, member, () => [`${name} is drained: ${verdictOn(after, id)}`]);
 }
 
+/** The voters besides `id` that count towards a quorum. */
+const otherVoters = ({ members, voters }: Cluster, id: string): Worker[] =>
+  members.filter((each) => each.id !== id && voters.includes(each.id) && each.alive && !each.stalled);
+
 /** Returns a phrase that says why the member is not drained yet, or null if it is drained. */
-export function obstacleTo({ members, master, voters }: Cluster, id: string): string | null {
-  const member = members.find((each) => each.id === id);
+export function obstacleTo(cluster: Cluster, id: string): string | null {
+  const member = cluster.members.find((each) => each.id === id);
   if (member === undefined) return null;
   if (member.runs > 0) return `still has ${member.runs} ${member.runs === 1 ? 'run' : 'runs'}`;
-  const hasSuccessor = members.some(
-    (each) => voters.includes(each.id) && each.id !== id && each.alive && !each.drained,
-  );
-  return master === id && hasSuccessor ? 'is still transferring leadership' : null;
+  const hasSuccessor = otherVoters(cluster, id).some((each) => !each.drained);
+  return cluster.master === id && hasSuccessor ? 'is still transferring leadership' : null;
 }
 
 /** Says whether the cluster keeps its quorum without this member. */
-export function verdictOn({ members, voters }: Cluster, id: string): string {
-  const others = members.filter((each) => each.alive && each.id !== id && voters.includes(each.id)).length;
+export function verdictOn(cluster: Cluster, id: string): string {
+  const { voters } = cluster;
+  const others = otherVoters(cluster, id).length;
   const needed = Math.floor(voters.length / 2) + 1;
   return !voters.includes(id) || others >= needed
     ? 'it is safe to stop it'

@@ -66,6 +66,11 @@ export const MemberView = Type.Object({
   drained: Type.Optional(
     Type.Boolean({ description: 'A drained node accepts no new runs and transfers leadership.' }),
   ),
+  stalled: Type.Optional(
+    Type.Boolean({
+      description: 'True if the member is alive but has stopped storing the log. Otherwise absent.',
+    }),
+  ),
   runs: Type.Optional(whole({ description: 'Runs assigned to the member in the replicated state.' })),
   lag: Type.Optional(
     nullable(

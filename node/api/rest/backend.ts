@@ -241,7 +241,7 @@ export interface LocalHealth {
   readonly modelVersion: number | null;
   /** Instructions for the operator if this node was removed from its cluster, otherwise null. */
   readonly removed: string | null;
-  /** Why the node should get no more traffic: it is draining or stopping. Null in normal operation. */
+  /** Why the node should get no more traffic: it is draining, stalled or stopping. Null in normal operation. */
   readonly leaving: string | null;
   /** Health warnings for the operator, one clause each. */
   readonly troubles: readonly string[];

@@ -60,7 +60,7 @@ export function viewCluster(dependencies: ClusterViewDependencies, viewer?: Tena
       .map(({ spec, state }) => ({ id: spec.id, taskId: spec.taskId, tenant: tenantOf(spec), state })),
   }));
   const reasons = [
-    ...healthReasons(status, members, dependencies),
+    ...healthReasons(status, members),
     ...duplicatePeerReasons(members, dependencies),
     ...clockReasons(members, dependencies),
     ...violationReasons(members, dependencies),
@@ -96,6 +96,7 @@ function viewMember(
   const lastHeardAtMs = Math.max(received?.receivedAtMs ?? -1, peer?.lastHeardAtMs ?? -1);
   const lastHeardMs = lastHeardAtMs < 0 ? null : Math.max(0, clock.monotonicMs() - lastHeardAtMs);
   const isSelf = member.id === mesh.id;
+  const alive = isSelf || (peer?.connected === true && lastHeardMs !== null && lastHeardMs < aliveMs);
   const isVoter = status.configuration.voters.includes(member.id);
   const other = isVoter ? 'voter' : member.mayVote ? 'learner' : 'worker';
   // A node that listens on all interfaces also advertises loopback, which is useless to other machines. List it last.
@@ -106,7 +107,8 @@ function viewMember(
     member: { ...member, addresses },
     role: member.id === status.leader ? 'master' : other,
     host: hostOf(addresses[0] ?? '') || 'unknown',
-    alive: isSelf || (peer?.connected === true && lastHeardMs !== null && lastHeardMs < aliveMs),
+    alive,
+    ...(alive && received?.isStalled && { stalled: true }),
     lastHeardMs: isSelf ? 0 : lastHeardMs,
     capacity: notice ? viewCapacity(notice) : null,
   };
@@ -146,15 +148,11 @@ function viewCapacity(notice: CapacityNotice): CapacityView {
 }
 
 /** Returns the reasons why the cluster is unhealthy, each with a remedy. Empty if the cluster is healthy. */
-function healthReasons(
-  status: ConsensusStatus,
-  members: readonly MemberView[],
-  { statusCache }: Pick<ClusterViewDependencies, 'statusCache'>,
-): string[] {
+function healthReasons(status: ConsensusStatus, members: readonly MemberView[]): string[] {
   const reasons: string[] = [];
   const { voters } = status.configuration;
   const down = members.filter(({ alive }) => !alive);
-  const stalled = members.filter(({ alive, member }) => alive && statusCache.get(member.id)?.isStalled);
+  const stalled = members.filter((each) => each.stalled);
   const votersDown = [...down, ...stalled].filter(({ member }) => voters.includes(member.id)).length;
   if (status.leader === null) reasons.push('there is no master: start the members that are down');
   for (const { member, host } of down) {

@@ -24,7 +24,7 @@ test('a master whose disk hangs is named, loses its work, and returns', {
   await eventually('the run', async () => (await run()).state === 'running');
 
   const well = await cluster.join();
-  await cluster.join();
+  const third = await cluster.join();
   await cluster.untilVoters(3);
   user.node = well;
   const stalled = async (): Promise<string[]> =>
@@ -43,8 +43,15 @@ test('a master whose disk hangs is named, loses its work, and returns', {
     const { state, attempts } = await run();
     return state === 'running' && attempts === 2;
   });
-  await user.ok('drain', sick.name, '--timeout', '5m');
+  assert.match(await user.ok('drain', sick.name, '--timeout', '5m'), /safe to stop/);
+  assert.match(await user.ok('node', 'list'), /stalled/);
   await user.ok('undrain', sick.name);
+
+  // The stalled voter neither counts towards the quorum, nor is awaited as the next master.
+  await user.ok('cancel', runId);
+  for (const { name } of [well, third])
+    assert.match(await user.ok('drain', name, '--timeout', '5m'), /loses the quorum.* 1 of 3/);
+  for (const { name } of [well, third]) await user.ok('undrain', name);
 
   disk.repair();
   await eventually('readiness', async () => (await sick.get('/readyz')).status === 200);

@@ -59,6 +59,7 @@ const Domain = { ...jsonOf(DomainView), title: 'Domain' };
 const Worker = named('Worker', {
   ...jsonProperties(memberProperties),
   ...jsonProperties({ role, host, alive, drained, runs, lag }),
+  stalled: Type.Optional(jsonOf(MemberView.properties.stalled)),
   last_heard_seconds: nullable(decimal("Seconds since the node's last heartbeat.")),
   ...jsonProperties(nullableProperties(machineProperties)),
   feature_level: nullable(integer('The highest feature level that the node supports.')),
@@ -120,6 +121,7 @@ function presentWorker(view: MemberView, within: string | null): WorkerJson {
     role,
     host,
     alive,
+    ...(view.stalled && { stalled: true }),
     drained,
     runs,
     lag,

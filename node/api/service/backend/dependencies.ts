@@ -49,7 +49,7 @@ export interface BackendDependencies extends ClusterViewDependencies, Pick<Backu
   readonly isRemoved: () => boolean;
   /** Upper bound on how far the local state lags behind the committed log, or null if that is unknown. */
   readonly staleMs: () => number | null;
-  /** Describes the graceful shutdown while it is in progress. Otherwise null. */
+  /** Describes the graceful shutdown or this node's stall while either lasts. Otherwise null. */
   readonly shutdown: () => string | null;
   /** Health warnings for the operator of this node. */
   readonly healthWarnings: () => readonly string[];
