@@ -129,8 +129,9 @@ export class NodeStatusCache {
     const report = { progress, gapMs, commitIndex: commitIndex?.() ?? null };
     const lag = nextLag(known?.lag ?? null, report, stallLimitMs);
     const isStalled = lag !== null && lag.forMs >= stallLimitMs;
-    if (isStalled && !known?.isStalled) logger.warn({ node, name }, 'a node has stopped storing the log');
-    if (!isStalled && known?.isStalled) logger.info({ node, name }, 'a node stores the log again');
+    if (isStalled && !known?.isStalled)
+      logger.warn({ peer: node, name }, 'a node has stopped storing the log');
+    if (!isStalled && known?.isStalled) logger.info({ peer: node, name }, 'a node stores the log again');
     return { lag, isStalled };
   }
 
