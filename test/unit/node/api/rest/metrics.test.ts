@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { NODE_LOST } from '../../../../../protocols/schema/invocation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { aTask } from './fixtures.ts';
 import { type Rest, startRest } from './harness.ts';
 
@@ -107,6 +108,16 @@ test('metric names follow the Prometheus conventions', async () => {
 
 test('the Grafana dashboard and the alerts use only metrics that exist', async () => {
   await using rest = await startRest();
+  const counts = { wanted: 2, running: 1, outdated: 0, failing: 0 };
+  const workers = {
+    key: '',
+    task: handlerTask('f'),
+    type: 'mail',
+    state: 'starting',
+    reason: null,
+    ...counts,
+  } as const;
+  rest.backend.processTypes = () => ({ ok: true, value: [workers] });
   // The first scrape creates the request metrics that the second one reports.
   await scrape(rest);
   const known = new Set((await scrape(rest)).match(/^[a-z]\w*/gm));
