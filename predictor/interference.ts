@@ -16,10 +16,10 @@ const VAGUE_PRESSURE = 0.75;
 const NEAR_FACTOR = 4;
 /** The memory traffic of one core that streams. */
 export const STREAMING_BYTES_PER_SECOND = 4e9;
-/** Work without a benchmark may be heavy, so the choice of a domain assumes this pressure. */
+/** Work without a prediction may be heavy, so the choice of a domain assumes this pressure. */
 export const UNKNOWN_PRESSURE = 0.25;
 
-export const BASES = ['measurement', 'curve'] as const;
+export const BASES = ['measurement', 'curve', 'observation'] as const;
 
 interface Estimate {
   readonly value: number;
@@ -66,7 +66,7 @@ function sensitivityOf(trials: Interference | undefined, byCurve: number | null)
 /** The margin allows for testing two kinds of neighbour, and for noise that lasts several rounds. */
 export const isSignificant = ({ low }: Interval): boolean => low >= 1.02;
 
-const withoutNoise = (slowdown: number): number => (slowdown >= MIN_SLOWDOWN ? slowdown : 1);
+export const withoutNoise = (slowdown: number): number => (slowdown >= MIN_SLOWDOWN ? slowdown : 1);
 
 function pressureOf(trials: Interference | undefined, bytesPerSecond: number | null): Estimate | null {
   const measured = trials?.measured?.pressure;

@@ -1,8 +1,14 @@
 /** The port through which the daemon loads, trains and queries model versions. */
 import type { Outcome } from '../protocols/schema/outcome.ts';
-import type { Predictor, PredictorInfo, TrainingRequest, TrainingResult } from './types.ts';
+import type {
+  FootprintPredictor,
+  Predictor,
+  PredictorInfo,
+  TrainingRequest,
+  TrainingResult,
+} from './types.ts';
 
-export interface ModelHost extends Predictor {
+export interface ModelHost extends Predictor, FootprintPredictor {
   /** Switches to these weights. If they are damaged or incompatible, returns an error and keeps the current ones. */
   load(version: number, weights: Uint8Array): Outcome<PredictorInfo, string>;
   /** Switches back to the bundled weights (version 0). */

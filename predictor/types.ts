@@ -8,6 +8,7 @@
  */
 
 import type { ModelScore, TrainingExtent } from '../protocols/schema/model.ts';
+import type { Footprint } from '../protocols/schema/observation.ts';
 import type { Hierarchy, Reuse } from '../protocols/schema/simulation.ts';
 import type { SlowdownTail } from './slowdown-tail.ts';
 
@@ -113,6 +114,17 @@ export const NOTHING_KNOWN: Prediction = {
   tail: null,
   fullCacheSeconds: null,
 };
+
+/** A prediction from the footprint of live work. */
+export interface ObservedPrediction {
+  readonly curve: Prediction;
+  /** The 5, 50 and 75 % quantiles of the memory traffic for 1..ways ways, in bytes per second of CPU time. */
+  readonly traffic: Readonly<Record<'low' | 'median' | 'high', readonly number[]>>;
+}
+
+export interface FootprintPredictor {
+  predictObserved(footprint: Footprint, geometry: CacheGeometry): ObservedPrediction;
+}
 
 /** Identifies the model that makes the predictions. */
 export interface PredictorInfo {

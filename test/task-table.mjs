@@ -75,6 +75,8 @@ export const TASKS = {
       ],
       'trade-off': ['predictor/research/eval/trade-off-main.ts', 'the plot of ways against slowdown'],
       train: ['predictor/research/train-main.ts', 'training of the bundled weights'],
+      observed: ['predictor/research/observed/main.ts', 'accuracy and training of the model of footprints'],
+      footprints: ['predictor/research/observed/sample-main.ts', "sampling of the data set's footprints"],
       dataset: ['predictor/research/dataset/main.ts', "measurement of the data set's functions"],
       programs: ['predictor/research/programs/main.ts', 'measurement of its real programs'],
     },

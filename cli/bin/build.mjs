@@ -129,7 +129,13 @@ for (const { file } of uncorrected)
   throw new Error(`no package contains ${file} any more: check whether its patch is still needed`);
 
 // Data that is read at run time, copied beside the bundle: the model and the curves for further training.
-const SHIPPED = ['model.weights', 'curves.csv', 'curves.json'];
+const SHIPPED = [
+  'model.weights',
+  'footprint-slowdown.weights',
+  'footprint-traffic.weights',
+  'curves.csv',
+  'curves.json',
+];
 const shipped = SHIPPED.map((name) => ({
   path: join(dist, 'data', name),
   contents: readFileSync(join(root, 'predictor/data', name)),

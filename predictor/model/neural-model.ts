@@ -2,14 +2,18 @@
  * The daemon's model. A prediction is computed synchronously in under a millisecond, which is less than a round trip
  * to another thread (docs/decisions/0007). Training runs in its own thread.
  */
+
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SHIPPED_VERSION } from '../../protocols/schema/model.ts';
+import type { Footprint } from '../../protocols/schema/observation.ts';
 import { fail, messageOf, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { ModelHost } from '../model-host.ts';
+import { FootprintModel } from '../observed/footprint-model.ts';
 import type {
   CacheGeometry,
   MeasuredCurve,
+  ObservedPrediction,
   Prediction,
   PredictorInfo,
   TrainingRequest,
@@ -41,6 +45,7 @@ interface Loaded {
 
 export class NeuralModel implements ModelHost {
   readonly #shipped: Loaded;
+  readonly #footprints: FootprintModel;
   readonly #stopping = new AbortController();
   #loaded: Loaded;
   #isWarm = false;
@@ -50,10 +55,11 @@ export class NeuralModel implements ModelHost {
   static async open(): Promise<NeuralModel> {
     const loaded = decode(SHIPPED_VERSION, await shippedWeights());
     if (!loaded.ok) throw new Error(`the shipped weights are damaged: ${loaded.error}`);
-    return new NeuralModel(loaded.value);
+    return new NeuralModel(loaded.value, await FootprintModel.open());
   }
 
-  private constructor(shipped: Loaded) {
+  private constructor(shipped: Loaded, footprints: FootprintModel) {
+    this.#footprints = footprints;
     this.#shipped = shipped;
     this.#loaded = shipped;
   }
@@ -65,6 +71,10 @@ export class NeuralModel implements ModelHost {
 
   predict(known: readonly MeasuredCurve[], inputSize: number, geometry: CacheGeometry): Prediction {
     return predictOnMachine(this.#loaded.predictor, known, inputSize, geometry);
+  }
+
+  predictObserved(footprint: Footprint, geometry: CacheGeometry): ObservedPrediction {
+    return this.#footprints.predict(footprint, geometry);
   }
 
   async warmUp(): Promise<void> {

@@ -10,6 +10,10 @@ const FOLDER = new URL(import.meta.url.endsWith('.ts') ? '../data/' : './data/',
 export const WEIGHTS_FILE = new URL('model.weights', FOLDER);
 /** The weights after training on synthetic functions alone. Nodes do not need them, so builds omit this file. */
 export const PRIOR_FILE = new URL('prior.weights', FOLDER);
+export const FOOTPRINT_FILES = {
+  slowdown: new URL('footprint-slowdown.weights', FOLDER),
+  traffic: new URL('footprint-traffic.weights', FOLDER),
+};
 const CURVES = ['curves'];
 
 export async function shippedWeights(): Promise<Uint8Array> {

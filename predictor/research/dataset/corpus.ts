@@ -12,6 +12,7 @@ import { onServer, SERVERS, scaledTo } from './servers.ts';
 const FILES = {
   training: ['counts.jsonl', 'programs-training.jsonl'],
   'held-out': ['programs-held-out.jsonl'],
+  patterns: ['programs-patterns.jsonl'],
 } as const;
 
 export async function readSplit(split: keyof typeof FILES): Promise<CountedExecution[]> {

@@ -53,22 +53,34 @@ export function scaledTo(
   geometry: CacheGeometry,
 ): CountedExecution[] {
   return [...Map.groupBy(executions, ({ name }) => name).values()].flatMap((own) => {
-    const footprint = Math.max(...own.map(({ lines }) => lines)) * LINE_BYTES;
-    const filled = Math.max(bytesOf(DEFAULT_GEOMETRY), footprint / SCALED_FOOTPRINT);
-    const doublings = Math.max(0, Math.round(Math.log2(bytesOf(geometry) / filled)));
+    const doublings = doublingsToFill(own, geometry);
     const sizeFactor = 2 ** (doublings / dimensionsOf(own));
-    const shifted = ({ hits, first }: Distances): Distances => ({
-      hits: new Array<number>(doublings * BUCKETS_PER_DOUBLING).fill(0).concat(hits),
-      first,
-    });
     return own.map((each) => ({
-      ...each,
+      ...enlarged(each, doublings),
       inputSize: Math.round(each.inputSize * sizeFactor),
-      lines: each.lines * 2 ** doublings,
-      streamed: shifted(each.streamed),
-      scattered: shifted(each.scattered),
     }));
   });
+}
+
+/** @param own the executions of one program */
+export function doublingsToFill(own: readonly CountedExecution[], geometry: CacheGeometry): number {
+  const footprint = Math.max(...own.map(({ lines }) => lines)) * LINE_BYTES;
+  const filled = Math.max(bytesOf(DEFAULT_GEOMETRY), footprint / SCALED_FOOTPRINT);
+  return Math.max(0, Math.round(Math.log2(bytesOf(geometry) / filled)));
+}
+
+/** Multiplies the reuse distances and the footprint by 2^`doublings`, which must be a whole number of buckets. */
+export function enlarged(execution: CountedExecution, doublings: number): CountedExecution {
+  const shifted = ({ hits, first }: Distances): Distances => ({
+    hits: new Array<number>(doublings * BUCKETS_PER_DOUBLING).fill(0).concat(hits),
+    first,
+  });
+  return {
+    ...execution,
+    lines: execution.lines * 2 ** doublings,
+    streamed: shifted(execution.streamed),
+    scattered: shifted(execution.scattered),
+  };
 }
 
 /**

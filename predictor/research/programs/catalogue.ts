@@ -1,15 +1,15 @@
 /**
  * Programs that were not written for the predictor: Debian packages and the repository's examples. The split was fixed
  * before any program was measured: in each alphabetical list, every third program is for training. Never tune on the
- * held-out programs.
+ * held-out programs. The patterns at the end train only the model of footprints.
  */
 import process from 'node:process';
 
 export interface OrdinaryProgram {
   readonly name: string;
-  readonly split: 'training' | 'held-out';
+  readonly split: 'training' | 'held-out' | 'patterns';
   readonly sizes: readonly number[];
-  /** A shell command that runs once, in a copy of examples/NAME. */
+  /** A shell command that runs once, in a copy of examples/NAME or of `patterns/`. */
   readonly install?: string;
   /**
    * A shell command that writes the file `input`. The file `rows` has SIZE lines of `ID EARLIER_ID WORD WORD WORD`.
@@ -153,3 +153,63 @@ export const PROGRAMS: readonly OrdinaryProgram[] = [
     argv: ['./wordcount', '1000000000', 'rows'],
   },
 ];
+
+const pattern = (
+  name: string,
+  largestKib: number,
+  argv: readonly string[],
+  install = 'true',
+): OrdinaryProgram => ({
+  name,
+  split: 'patterns',
+  sizes: upTo(largestKib, 243),
+  install,
+  argv,
+});
+
+/** For each kind of patterns.c, the numbers of arithmetic steps per cache line. */
+const NATIVE_PATTERNS = {
+  scan: [0, 8, 64],
+  'huge-scan': [2],
+  copy: [0],
+  random: [0, 16, 128],
+  skewed: [4],
+  sparse: [0, 128],
+  'huge-slices': [4],
+  fresh: [2],
+  'huge-fresh': [2],
+  idle: [16],
+};
+
+export const PATTERNS: readonly OrdinaryProgram[] = [
+  ...Object.entries(NATIVE_PATTERNS).flatMap(([kind, works]) =>
+    works.map((work) =>
+      pattern(
+        `c-${kind}-${work}`,
+        128_000 + 300 * work,
+        ['./a.out', kind, `${work}`, '{size}'],
+        'gcc -O2 patterns.c',
+      ),
+    ),
+  ),
+  ...Object.entries({
+    idle: 100_000,
+    compress: 4000,
+    json: 16_000,
+    random: 48_000,
+    scan: 100_000,
+    fresh: 48_000,
+  }).map(([kind, kib]) => pattern(`python-${kind}`, kib, python(kind))),
+  ...['idle', 'garbage', 'random'].map((kind) =>
+    pattern(`node-${kind}`, 24_000, [
+      process.execPath,
+      '--single-threaded',
+      'call.mjs',
+      `{"${kind}": {size}}`,
+    ]),
+  ),
+];
+
+/** Whether the program makes warm calls, which alone are measured. */
+export const isResident = ({ split, argv }: OrdinaryProgram): boolean =>
+  split === 'patterns' || argv.some((word) => word.startsWith('call.'));

@@ -1,0 +1,100 @@
+/**
+ * Reads which pages a process tree has touched, from the accessed bits of its page tables (the kernel's
+ * filesystems/proc.rst). A read or reset blocks for about 25 µs per resident MiB, so no event loop that serves calls
+ * may use this file.
+ */
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+
+/** USER_HZ is 100 on x86-64 and arm64. */
+const TICK_MS = 10;
+/** With more threads, the process's total in ticks is read instead of each thread's exact time. */
+const MAX_TIMED_THREADS = 24;
+const MAX_LISTED_THREADS = 2048;
+
+export interface ProcessUse {
+  /** Includes threads and children that have ended. */
+  readonly cpuMs: number;
+  readonly faults: number;
+  readonly isRunnable: boolean;
+}
+
+export interface ProcessPages {
+  readonly touchedBytes: number;
+  readonly residentBytes: number;
+  /** The part of `residentBytes` in transparent huge pages. */
+  readonly hugeBytes: number;
+}
+
+/** No method throws. Null or false means that the process has ended, or that access is denied. */
+export interface PageTables {
+  /** Returns a process and its descendants, or null if they have too many threads to list. */
+  members(root: number): readonly number[] | null;
+  use(pid: number): ProcessUse | null;
+  pages(pid: number): ProcessPages | null;
+  /**
+   * Marks all pages as untouched. A CPU marks a page only when it loads it into the TLB, so without `flushesTlb`, a
+   * loop over a few MiB appears to touch nothing. Only the reset of soft-dirty bits flushes another process's TLB. On
+   * a kernel that tracks those bits, the next write to each page then takes a minor fault.
+   */
+  reset(pid: number, flushesTlb: boolean): boolean;
+}
+
+function attempt<T>(action: () => T): T | null {
+  try {
+    return action();
+  } catch {
+    return null;
+  }
+}
+
+const read = (path: string): string => attempt(() => readFileSync(path, 'utf8')) ?? '';
+const threadsOf = (pid: number): string[] => attempt(() => readdirSync(`/proc/${pid}/task`)) ?? [];
+
+export const procPageTables: PageTables = {
+  members(root) {
+    const pids = new Set([root]);
+    let left = MAX_LISTED_THREADS;
+    for (const pid of pids) {
+      for (const thread of threadsOf(pid)) {
+        if (--left < 0) return null;
+        for (const child of read(`/proc/${pid}/task/${thread}/children`).match(/\d+/g) ?? [])
+          pids.add(Number(child));
+      }
+    }
+    return [...pids];
+  },
+
+  use(pid) {
+    const stat = read(`/proc/${pid}/stat`);
+    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+    const at = (field: number): number => Number(fields[field - 3]);
+    // A process that is exiting has no memory left. Neither has a main thread that ended before the others.
+    if (stat === '' || (at(23) === 0 && at(20) <= 1)) return null;
+    const threads = at(20) === 1 ? [pid] : at(20) <= MAX_TIMED_THREADS ? threadsOf(pid) : [];
+    let liveMs = 0;
+    for (const thread of threads)
+      liveMs += Number(read(`/proc/${pid}/task/${thread}/schedstat`).split(' ')[0]) / 1e6;
+    return {
+      cpuMs: Math.max(liveMs, TICK_MS * (at(14) + at(15))) + TICK_MS * (at(16) + at(17)),
+      faults: at(10) + at(11) + at(12) + at(13),
+      isRunnable: fields[0] === 'R',
+    };
+  },
+
+  pages(pid) {
+    const text = read(`/proc/${pid}/smaps_rollup`);
+    if (text === '') return null;
+    const bytesOf = (name: string): number =>
+      1024 * Number(new RegExp(`^${name}: *(\\d+)`, 'm').exec(text)?.[1] ?? 0);
+    return {
+      touchedBytes: bytesOf('Referenced'),
+      residentBytes: bytesOf('Rss'),
+      hugeBytes: bytesOf('AnonHugePages'),
+    };
+  },
+
+  reset: (pid, flushesTlb) =>
+    (flushesTlb ? ['1', '4'] : ['1']).every(
+      (mode) => attempt(() => writeFileSync(`/proc/${pid}/clear_refs`, mode)) !== null,
+    ),
+};
