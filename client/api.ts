@@ -1213,11 +1213,11 @@ export type Explanation = {
   interference?: {
     sensitivity: {
       value: number;
-      basis: "measurement" | "curve";
+      basis: "measurement" | "curve" | "observation";
     } | null;
     pressure: {
       value: number;
-      basis: "measurement" | "curve";
+      basis: "measurement" | "curve" | "observation";
     } | null;
   } | undefined;
   /** Whether to set a slowdown target. Older masters omit it. */

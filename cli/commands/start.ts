@@ -33,7 +33,7 @@ const OPTION_GROUPS: OptionGroups = {
     --build-network --build-time-limit-ms --allow-registry`,
   Limits: `--time-limit-ms --memory-limit --cpu-limit --process-limit --open-file-limit --disk-limit --file-limit
     --output-limit-bytes --queue-limit --max-upload-bytes --max-file-bytes --drain-timeout`,
-  'Cache and memory bandwidth': `--llc --llc-geometry --cache-time-sharing --pool-bandwidth --run-bandwidth
+  'Cache and memory bandwidth': `--llc --llc-geometry --observe --cache-time-sharing --pool-bandwidth --run-bandwidth
     --memory-bandwidth --background-profiling`,
   'Storage and retention': `--disk-reserve --bundle-cache-bytes --blob-store --blob-store-endpoint
     --blob-store-region --blob-cache-bytes --keep-runs --keep-runs-for --keep-runs-bytes --keep-logs-for

@@ -20,6 +20,7 @@ import type { ClusterParts } from './cluster.ts';
 import type { NodeConfig } from './config/config.ts';
 import type { Context, StartOptions } from './context.ts';
 import { apiTokenFile } from './data-directory.ts';
+import { openObserver } from './observation.ts';
 import { deliverGivenBack, deliverReport, deliverStarted } from './rpc-router.ts';
 import { GracefulShutdown } from './shutdown.ts';
 import type { StorageParts } from './storage.ts';
@@ -40,6 +41,7 @@ export async function openExecution(
   const llc = await openPartitions(config, options, { nodeId: mesh.id, onChange, logger: log('llc') });
   const { partitions, topology } = llc;
   parts.cache.isPartitioned = () => enforcementOf(llc) !== 'unenforced';
+  parts.cache.observer = openObserver(context, parts, llc);
   const profilers = new ProfilerSet(
     [
       resctrlProfiler({ enforces: () => enforcementOf(llc) === 'enforced' }),

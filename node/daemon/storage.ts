@@ -12,6 +12,7 @@ import { ProcessExecutor, type ProcessExecutorOptions } from '../worker/exec/pro
 import { chooseRunAs } from '../worker/isolation/run-user.ts';
 import { openWorkDirectory } from '../worker/isolation/work-directory.ts';
 import { openLauncher } from '../worker/launcher/open-launcher.ts';
+import type { Observer } from '../worker/observation/observer.ts';
 import { ClockKeeper, stepWarning } from './clock.ts';
 import type { NodeConfig } from './config/config.ts';
 import type { Context, StartOptions } from './context.ts';
@@ -40,14 +41,15 @@ export async function openStorage(
     ? null
     : `programs take longer to start without the native launcher: ${native.error}`;
   if (slowness !== null) log('launcher').warn({}, slowness);
-  // The partitions are opened by a later stage, which replaces this function.
-  const cache = { isPartitioned: (): boolean => false };
+  // The partitions and the observer are opened by a later stage, which replaces these.
+  const cache = { isPartitioned: (): boolean => false, observer: null as Observer | null };
   const executor = new ProcessExecutor(
     executorOptions(config, options, () => config.cacheTimeSharing && !cache.isPartitioned()),
     {
       clock,
       logger: log('worker'),
       disk: disk.watch,
+      observe: (program) => cache.observer?.watch(program),
       shortage: () => reserve.shortage,
       functions: () => functions.services,
       native: native.ok ? stack.use(native.value) : null,

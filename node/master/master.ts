@@ -72,6 +72,7 @@ import { RunService } from './runs/run-service.ts';
 import { RunTraces } from './runs/run-traces.ts';
 import { SchedulingLoop, type SchedulingLoopDependencies } from './runs/scheduling-loop.ts';
 import { Speculation } from './runs/speculation.ts';
+import { ObservationService } from './sizing/observation-service.ts';
 import { Trainer } from './sizing/trainer.ts';
 import { WayPlanner } from './sizing/way-planner.ts';
 import { SourceService, type SourceServiceDependencies } from './sources/service.ts';
@@ -128,6 +129,7 @@ export class Master {
   readonly #propose: Propose;
   /** They start in this order, and stop in reverse. */
   readonly #services: readonly { start(): void; stop?(): void }[];
+  readonly #observations: ObservationService;
   readonly #reportHandler: ReportHandler;
   readonly budgets: BudgetService;
   readonly archiver: Archiver;
@@ -195,6 +197,7 @@ export class Master {
       slowdowns,
       memoryStallShare: (...run) => expected(...run)?.waiting ?? 0,
       interference: (...run) => this.planner.interference(...run),
+      observedTraffic: (...work) => this.planner.expected(...work)?.traffic,
       callCurve: (...block) => this.planner.callCurve(...block),
     });
     this.scheduler = new SchedulingLoop(options, {
@@ -218,6 +221,7 @@ export class Master {
       scheduler: this.scheduler,
       predictor: dependencies.host,
     });
+    this.#observations = new ObservationService({ ...dependencies, propose });
     this.files = new FileService(options, { ...dependencies, ...shares, writer, propose });
     const events = new EventStore({
       ...dependencies,
@@ -333,6 +337,7 @@ export class Master {
       this.leaderTransfer,
       secretService,
       this.trainer,
+      this.#observations,
       new BackgroundProfiler(options, forBenchmarks),
       this.cronRunner,
       this.webhookSender,
@@ -387,6 +392,9 @@ export class Master {
       case 'instance-condition':
       case 'instance-workers':
         return this.budgets.handle(from, request);
+      case 'footprint-sample':
+        this.#observations.add(request);
+        return { type: 'ok' };
       case 'source-sync':
         return this.sources.coordinator.sync(from, request);
       case 'given-back':

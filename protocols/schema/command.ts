@@ -35,6 +35,7 @@ import { BuiltEnvironment } from './function.ts';
 import { IfNewest, LAMBDA_COMMANDS } from './lambda.ts';
 import { Member } from './member.ts';
 import { DroppedModel, NewModel } from './model.ts';
+import { MAX_OBSERVED_BATCH, Observation } from './observation.ts';
 import { Architectures } from './oci-image.ts';
 import { PROJECT_COMMANDS } from './project.ts';
 import { LOGIN_COMMANDS } from './registry-login.ts';
@@ -260,6 +261,7 @@ export const Command = Type.Union([
    * `atMs`.
    */
   variant('call-usage', { usage: LoadReport.properties.usage, atMs: moment() }),
+  variant('observations-put', { observations: listOf(Observation, MAX_OBSERVED_BATCH) }),
   variant('call-times', { series: listOf(CallTimes, MAX_CALL_SERIES) }),
   /**
    * Moves the schedules, usage accounts and blocks that have advanced beyond `afterMs` back to `atMs`. Needs the

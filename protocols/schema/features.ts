@@ -70,6 +70,7 @@ export const FEATURES = {
   workHealth: { level: 7, title: 'health reports of workers and runs, and rolling deploys of workers' },
   eventOutcomes: { level: 7, title: 'events that outlive their version, and ages that only expire events' },
   tenantShares: { level: 7, title: "tenants' shares of the cluster's limits" },
+  observations: { level: 7, title: 'predictions from observations of live work' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 

@@ -39,6 +39,7 @@ import {
   StatsRange,
 } from './function-activity.ts';
 import { KnownPeer, NewMember } from './member.ts';
+import { ReportedSample } from './observation.ts';
 import { PreloadRequest, PreloadStatus } from './preload.ts';
 import { ClusterKey, KeyId } from './secret.ts';
 import { TenantName } from './tenant.ts';
@@ -142,6 +143,8 @@ export const ControlRequest = Type.Union([
   variant('instance-condition', { taskId: TaskId, ...SiteCondition.properties }),
   /** To the master, every second: the state of the sender's workers. Needs the feature `workHealth`. */
   variant('instance-workers', { workers: listOf(WorkerReport, MAX_REPORTED) }),
+  /** Needs the feature `observations`. */
+  variant('footprint-sample', ReportedSample.properties),
   /**
    * From the master: preload a version. The receiver responds once the load has a result, or after one second at most.
    * Needs the feature `verifiedDeploys`.

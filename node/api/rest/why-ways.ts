@@ -36,7 +36,8 @@ export function whyWays({ spec, assignment, result }: Run): string | null {
   const choice = assignment?.choice ?? spec.choice;
   if (spec.purpose !== 'run') return null;
   if (choice === null && !sensitive) return 'it reserves less than one CPU, so it uses the shared cache pool';
-  if (spec.sizeGuess !== undefined) return 'its input size was guessed, so its cache need is unknown';
+  if (choice === null && spec.sizeGuess !== undefined)
+    return 'its input size was guessed, so its cache need is unknown';
   if (choice === null) return 'its cache need is not known yet, so it gets an equal share';
   if (!sensitive) return 'it does not benefit from dedicated cache, so it uses the shared pool';
   const { needed, maxSlowdown, expectedSlowdown } = choice;

@@ -8,6 +8,7 @@ import { toleratedPressure } from '../../../predictor/interference.ts';
 import { type CallSample, MAX_CALL_SAMPLES } from '../../../protocols/schema/budget.ts';
 import type { CallTiming } from '../../../protocols/schema/call-timing.ts';
 import { type CallResult, type FinishedCache, notStarted } from '../../../protocols/schema/invocation.ts';
+import { PeakSize } from '../../base/lib/peak-size.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { CoRunnerTracker } from '../../worker/co-runners.ts';
 import type { HandlerProcess, PipeUser } from '../../worker/handlers/handler-process.ts';
@@ -35,6 +36,8 @@ export class CallRunner {
   readonly #samples: CallSample[] = [];
   /** The calls that the daemon itself has in each process. */
   readonly #ownCalls = new WeakMap<HandlerProcess, number>();
+  readonly #peakSize = new PeakSize();
+  #inputSize = 0;
   #executing = 0;
   /** By domain: the site's calls there, which together count as one co-runner. */
   readonly #present = new Map<number, { calls: number; readonly leave: () => void }>();
@@ -72,6 +75,7 @@ export class CallRunner {
     const vacate = this.occupy(domain);
     const priority = process.resident?.priority;
     priority?.follow(workload.policy);
+    this.observe(process, workload);
     const wasTimeShared =
       workload.policy.maxSlowdown === undefined ? undefined : priority?.watchTimeSharing();
     let measurement: Measurement | undefined;
@@ -125,8 +129,11 @@ export class CallRunner {
     const cache: FinishedCache = wasTimeShared?.() ? { ...span.end(), timeShared: true } : span.end();
     leave();
     endLog?.(result.type === 'error' ? call.requestId : null);
-    if (terms?.wantsCpuTime && !isFirst && result.type === 'value')
-      this.addSample({ inputSize: holder ? holder.inputSize : sizeOf(call.event), cpuMs, cache });
+    if (terms && result.type === 'value')
+      this.addSample(
+        { inputSize: holder ? holder.inputSize : sizeOf(call.event), cpuMs, cache },
+        terms.wantsCpuTime && !isFirst,
+      );
     vacate();
     if (result.type === 'not-started') return result;
     const timing = measurement?.timing(
@@ -150,8 +157,14 @@ export class CallRunner {
     };
   }
 
-  addSample({ inputSize, cpuMs, cache }: MeasuredCall): void {
-    if (cpuMs <= 0 || this.#samples.length >= MAX_CALL_SAMPLES) return;
+  /** A footprint sample spans several calls, so it counts for the largest recent input size. */
+  observe({ resident }: HandlerProcess, workload: Workload): void {
+    resident?.observed?.noteWork(workload, this.#inputSize);
+  }
+
+  addSample({ inputSize, cpuMs, cache }: MeasuredCall, wantsCpuTime: boolean): void {
+    this.#inputSize = this.#peakSize.add(inputSize, this.#deps.clock.monotonicMs()) ?? 0;
+    if (!wantsCpuTime || cpuMs <= 0 || this.#samples.length >= MAX_CALL_SAMPLES) return;
     const wasAlone = cache.class === 'guaranteed' && cache.sharers === undefined;
     this.#samples.push({ inputSize, cpuMs, cache, wasAlone });
   }

@@ -101,7 +101,7 @@ export class PlacedSite {
 
   /**
    * Applies the current records and rules to the site, and retries failed requests to the master.
-   * @param revision values that change whenever the function's secrets, settings, profiles or tenant weights do
+   * @param revision values that change whenever the function's secrets, settings, evidence or tenant weights do
    */
   follow(records: readonly BudgetBlock[], rules: BudgetRules, revision: readonly unknown[]): void {
     this.#records = records;

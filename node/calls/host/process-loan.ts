@@ -31,7 +31,7 @@ const REPORTS_PER_USE = 8;
 export interface LoanDependencies {
   readonly domains: Pick<SiteDomains, 'at' | 'enter' | 'hasGuaranteedWays' | 'sleepsOnWays'>;
   readonly processes: Pick<SiteProcesses, 'beginCall' | 'serverLogOf'>;
-  readonly runner: Pick<CallRunner, 'occupy' | 'samplingTerms' | 'addSample'>;
+  readonly runner: Pick<CallRunner, 'occupy' | 'samplingTerms' | 'addSample' | 'observe'>;
   readonly health: Pick<SiteHealth, 'record'>;
   readonly onLog: (chunk: LogChunk) => void;
   /** Called when a borrower has given a slot back. */
@@ -88,6 +88,7 @@ export class ProcessLoan implements Loan, ProcessBorrower {
     const priority = process.resident?.priority;
     priority?.follow(workload.policy);
     const endPriority = priority?.begin('call');
+    runner.observe(process, workload);
     const unwatch = priority?.watchPauses((isPaused) => borrower.onPause(isPaused));
     const { span, leave, weigh } = domains.enter(domain, process);
     this.weigh = weigh;
@@ -141,17 +142,19 @@ export class ProcessLoan implements Loan, ProcessBorrower {
   }
 
   report({ logs, failures, sample, periodMs, failedCalls, ...activity }: LoanUse): void {
-    const { process, borrower } = this.#options;
+    const { process, borrower, workload } = this.#options;
     const { processes, runner, health, onLog, onReport } = this.#deps;
     process.addActivity(activity);
     for (const chunk of logs) onLog(chunk);
     for (const failure of failures) this.#serverLog?.link(failure);
-    if (sample !== null) runner.addSample(sample);
+    if (sample !== null) runner.addSample(sample, this.terms.sampling?.wantsCpuTime === true);
     health.record(activity.calls, failedCalls, activity.callMs / Math.max(1, activity.calls));
     onReport(this, activity.callMs / Math.max(1, periodMs));
     if (process.resident?.priority?.pausesNeighbours) this.onRecall();
     if (++this.#reports % REPORTS_PER_USE === 0) borrower.onUse(process.uses.call);
-    if (activity.calls > 0) processes.beginCall(process);
+    if (activity.calls === 0) return;
+    processes.beginCall(process);
+    runner.observe(process, workload);
   }
 
   kill(fault: Fault): void {

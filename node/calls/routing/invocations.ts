@@ -123,7 +123,8 @@ export class Invocations implements DirectInvocations {
         const measured = stateStore.profiles(taskId).map(({ measuredAtMs }) => measuredAtMs);
         if (task === undefined) return undefined;
         const weights = lineageOf(tenantOf(task)).map((name) => stateStore.tenants.get(name)?.weight);
-        return { task, rules: policyOf(stateStore, task), revision: [task, measured.join(), weights.join()] };
+        const revision = [task, measured.join(), weights.join(), stateStore.observations.of(taskId)];
+        return { task, rules: policyOf(stateStore, task), revision };
       },
       reportCondition: async (taskId, condition) => {
         if (condition.state === 'load-failed' && this.#blocks.noteLoadFailure(taskId, condition.reason)) {
@@ -133,6 +134,7 @@ export class Invocations implements DirectInvocations {
         if (!supports(stateStore.featureLevel, 'ejections')) return false;
         return (await callMaster({ type: 'instance-condition', taskId, ...condition }))?.type === 'ok';
       },
+      predictsWorkers: () => supports(stateStore.featureLevel, 'observations'),
       logWriterFor: (task) => dependencies.history?.writerFor(task) ?? (() => {}),
     });
     this.#workers = new WorkerReporter({
@@ -187,7 +189,8 @@ export class Invocations implements DirectInvocations {
       stateStore.onApplied((command) => {
         if (changesFunctions(command.type)) followFunctions();
         if (command.type === 'instance-put') this.#followSoon(command.instance);
-        else if (/^(instance|task|tenant|profile|feature)-/.test(command.type)) this.#followSoon();
+        else if (/^(instance|task|tenant|profile|observations|feature)-/.test(command.type))
+          this.#followSoon();
       }),
       stateStore.onReplaced(() => {
         followFunctions();

@@ -21,6 +21,7 @@ import { DomainTable } from './domains.ts';
 import { LambdaResourceTable } from './lambda-resources.ts';
 import { MemberTable } from './members.ts';
 import { ModelTable } from './models.ts';
+import { ObservationTable } from './observations.ts';
 import { ProfileTable } from './profiles.ts';
 import { RunTimeTable } from './run-times.ts';
 import { type RunRetention, RunTable } from './runs.ts';
@@ -175,6 +176,7 @@ export function createState(retention: RunRetention) {
     domains: new DomainTable(),
     eventSources: new EventSourceTable(),
     deliveries: new DeliveryTable(),
+    observations: new ObservationTable(),
   } satisfies Record<string, Table>;
 }
 

@@ -33,6 +33,7 @@ import { StoredFile } from '../../../protocols/schema/files.ts';
 import { LambdaResource } from '../../../protocols/schema/lambda.ts';
 import { Member } from '../../../protocols/schema/member.ts';
 import { DroppedModel, ModelVersion } from '../../../protocols/schema/model.ts';
+import { Observation } from '../../../protocols/schema/observation.ts';
 import { Project } from '../../../protocols/schema/project.ts';
 import { RegistryLogin } from '../../../protocols/schema/registry-login.ts';
 import { RouteSet } from '../../../protocols/schema/route-set.ts';
@@ -114,6 +115,7 @@ export const Row = Type.Union([
   variant('webhook', { state: WebhookState }),
   /** Further pending events of a webhook. Absent at feature level 1. */
   variant('webhook-events', { id: WebhookId, pending: WebhookState.properties.pending }),
+  variant('observation', { observation: Observation }),
   variant('deliveries', { outlet: Outlet, pending: PendingDeliveries }),
   variant('array', { header: ArrayHeader, states: ItemBytes, rounds: ItemBytes }),
   variant('array-chunk', { arrayId: ArrayId, chunk: ArrayChunk }),

@@ -274,6 +274,9 @@ export class StateStore implements StateMachine<ApplyResult> {
   get deliveries(): Pick<State['deliveries'], 'isEmpty' | 'all' | 'isPending' | 'pendingSinceMs'> {
     return this.#state.deliveries;
   }
+  get observations(): Pick<State['observations'], 'of'> {
+    return this.#state.observations;
+  }
   versions(): TableVersions {
     return { ...this.#state.versions.counters };
   }

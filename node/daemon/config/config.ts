@@ -78,6 +78,8 @@ export interface NodeConfig {
   /** One socket's peak memory traffic in bytes per second. Null pauses no run for its traffic. @default auto */
   readonly memoryBandwidth: number | 'auto' | null;
   readonly cacheTimeSharing: boolean;
+  /** Whether live work is sampled, to predict its cache need. @default true */
+  readonly observe: boolean;
   /** Whether this node, as master, benchmarks observed input sizes while the cluster is idle. @default off */
   readonly backgroundProfiling: 'off' | 'idle';
   /** The maximum number of voters. It must be odd. @default 5 */
@@ -254,6 +256,7 @@ export const FIXED_DEFAULTS = {
   runBandwidth: false,
   memoryBandwidth: 'auto',
   cacheTimeSharing: true,
+  observe: true,
   backgroundProfiling: 'off',
   voters: 5,
   replaceVoterAfter: 300_000,

@@ -27,6 +27,7 @@ export const LIVE_OPTIONS = [
   'processLimit',
   'openFileLimit',
   'cacheTimeSharing',
+  'observe',
   'logLevel',
 ] as const satisfies readonly (keyof NodeConfig)[];
 

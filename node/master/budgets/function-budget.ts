@@ -8,6 +8,7 @@ import { supports } from '../../../protocols/schema/features.ts';
 import type { Assignment, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { PeakSize } from '../../base/lib/peak-size.ts';
 import type { Clock, Logger, Random } from '../../base/lib/ports.ts';
 import { sumProcesses } from '../../calls/host/budget.ts';
 import { type Policy, policyOf } from '../../calls/routing/policy.ts';
@@ -19,7 +20,7 @@ import { type DomainOffer, waysOn } from '../scheduler/capacity/offers.ts';
 import type { Outliers } from '../scheduler/outliers.ts';
 import type { WayPlanner } from '../sizing/way-planner.ts';
 import { budgetFor, type Need } from './block-placement.ts';
-import { countedWays, PeakSize } from './block-ways.ts';
+import { countedWays } from './block-ways.ts';
 import { Candidates, type CandidatesDependencies, type NodeCandidate } from './candidates.ts';
 import type { BlockLedger } from './ledger.ts';
 import type { NodeConditions } from './node-conditions.ts';
@@ -59,7 +60,7 @@ export class FunctionBudget {
   /** The input size of the latest calls. */
   #inputSize: number | null;
   readonly #peakSize = new PeakSize();
-  #typical: { readonly spec: RunSpec; readonly atMs: number } | null = null;
+  #typical: { readonly spec: RunSpec; readonly atMs: number; readonly observations: unknown } | null = null;
 
   constructor(task: Task, dependencies: FunctionScalerDependencies) {
     this.task = task;
@@ -107,7 +108,9 @@ export class FunctionBudget {
     const atMs = clock.monotonicMs();
     const hasLimit = this.task.settings?.maxSlowdown !== undefined;
     if (concurrency > 0) this.#inputSize = hasLimit ? this.#peakSize.add(inputSize, atMs) : inputSize;
-    this.#typical ??= { spec: specOf(this.task, this.#inputSize), atMs };
+    const observations = this.#deps.stateStore.observations.of(this.task.id);
+    if (this.#typical?.observations !== observations) this.#typical = null;
+    this.#typical ??= { spec: specOf(this.task, this.#inputSize), atMs, observations };
     return this.#typical.spec;
   }
 
@@ -119,7 +122,11 @@ export class FunctionBudget {
     if (this.task.settings?.maxSlowdown === undefined) return null;
     const offer = this.#offerAt(where);
     const call = this.typicalCall();
-    if (offer === undefined || (offer.isPartitioned === false && call.mode === 'INOP')) return null;
+    if (
+      offer === undefined ||
+      (offer.isPartitioned === false && call.mode === 'INOP' && call.choice === null)
+    )
+      return null;
     return this.#deps.planner.guaranteedWays(this.task, call, offer);
   }
 

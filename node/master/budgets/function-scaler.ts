@@ -45,6 +45,8 @@ export class FunctionScaler {
   #usedAtMs = new Map<string, number>();
   #defersUntilMs = 0;
   #holds = 0;
+  /** The observations against which each block's ways were last checked. */
+  readonly #sizedFor = new WeakMap<BudgetBlock, unknown>();
 
   constructor(task: Task, dependencies: FunctionScalerDependencies) {
     this.task = task;
@@ -204,17 +206,21 @@ export class FunctionScaler {
   }
 
   /**
-   * Updates the cache ways of a block of processes, which change with the function's first benchmark. Calls are
-   * charged for the ways of their block.
+   * Updates the cache ways of a block of processes, which change with the function's first benchmark and with its
+   * observations. Calls are charged for the ways of their block.
    */
   #resize(block: BudgetBlock): void {
     const { stateStore } = this.#deps;
     if (block.state !== 'active' || block.isAllocated) return;
     // Most functions were never measured, and a prediction in every review would be the master's largest cost.
     const measurements = stateStore.profiles(this.task.id).length + stateStore.runTimes(this.task.id).length;
-    if (measurements === 0 && block.spec.mode === 'INOP') return;
-    const { mode, ways } = this.budget.typicalCall();
-    if ((block.spec.mode === 'INOP') === (mode === 'INOP')) return;
+    const observations = stateStore.observations.of(this.task.id);
+    const isNews = observations.length > 0 && this.#sizedFor.get(block) !== observations;
+    if (measurements === 0 && block.spec.mode === 'INOP' && !isNews) return;
+    const { mode, ways, choice } = this.budget.typicalCall();
+    const hasNewNeed = isNews && choice?.needed !== block.spec.choice?.needed;
+    if (!hasNewNeed) this.#sizedFor.set(block, observations);
+    if ((block.spec.mode === 'INOP') === (mode === 'INOP') && !hasNewNeed) return;
     void this.#deps.ledger.update(block, {
       spec: this.budget.spec(block),
       assignment: { ...block.assignment, ...this.budget.counted({ ...block.assignment, ways }, block) },

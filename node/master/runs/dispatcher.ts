@@ -22,7 +22,7 @@ import type { ProposerDependencies } from '../propose.ts';
 import { minimumWays } from '../scheduler/capacity/offers.ts';
 import { isBestEffort, isGuaranteedRun } from '../scheduler/demand.ts';
 import { neededBandwidth } from '../scheduler/scores/bandwidth.ts';
-import type { CallCurve } from '../sizing/call-curve.ts';
+import type { CallCurve, PredictedWork } from '../sizing/call-curve.ts';
 import { baseDispatch } from './base-dispatch.ts';
 
 /** A node may have to fetch the task's file before it responds. */
@@ -57,8 +57,10 @@ export interface DispatcherDependencies extends ProposerDependencies {
    * Returns the cache curve of the function that `block` serves, from which a node chooses the function's cache class;
    * null if there is no curve.
    */
-  readonly callCurve?: (block: RunSpec, cache: CacheGeometry) => CallCurve | null;
-  readonly interference?: (run: RunSpec, cache: CacheGeometry) => PredictedInterference;
+  readonly callCurve?: (block: PredictedWork, cache: CacheGeometry) => CallCurve | null;
+  readonly interference?: (work: PredictedWork, cache: CacheGeometry) => PredictedInterference;
+  /** The memory traffic with 1, 2, … ways, if it is predicted from observations. */
+  readonly observedTraffic?: (work: PredictedWork, cache: CacheGeometry) => readonly number[] | undefined;
   /** This master's term. Nodes reject requests from earlier terms. */
   readonly term: () => number;
   readonly call: Mesh['call'];
@@ -186,11 +188,23 @@ export class Dispatcher {
   #interference(spec: RunSpec, { node, domain }: Assignment): Pick<Dispatch, 'sensitivity' | 'pressure'> {
     const llc = this.#deps.statusCache.get(node)?.notice.domains.find(({ id }) => id === domain);
     if (llc === undefined || spec.purpose !== 'run') return {};
-    const { sensitivity, pressure } = this.#deps.interference?.(spec, llc) ?? {};
+    const { sensitivity, pressure } = this.#deps.interference?.(this.#workOf(spec), llc) ?? {};
     return {
       ...(sensitivity && { sensitivity: sensitivity.value }),
       ...(pressure && { pressure: pressure.value }),
     };
+  }
+
+  #workOf(spec: RunSpec): PredictedWork {
+    const processType = this.#deps.stateStore.blocks.get(spec.id)?.processType;
+    return processType === undefined ? spec : { ...spec, processType, sizeGuess: { field: null } };
+  }
+
+  #traffic(spec: RunSpec, llc: CacheGeometry, ways: number): number | null {
+    const work = this.#workOf(spec);
+    const profiles = work.processType === undefined ? this.#deps.stateStore.profiles(spec.taskId) : [];
+    const observed = this.#deps.observedTraffic?.(work, llc)?.[ways - 1];
+    return observed ?? neededBandwidth(profiles, spec, ways * llc.wayBytes);
   }
 
   /** The cache settings of a dispatch. Measurement runs get no bandwidth limit. */
@@ -204,9 +218,9 @@ export class Dispatcher {
     const llc = notice?.domains.find(({ id }) => id === domain);
     if (stateStore.blocks.get(spec.id) !== undefined) {
       // A call shares its cache, so its traffic is that with one way.
-      const traffic = llc && neededBandwidth(stateStore.profiles(spec.taskId), spec, llc.wayBytes);
+      const traffic = llc && this.#traffic(spec, llc, 1);
       return {
-        ...(llc && this.#deps.callCurve?.(spec, llc)),
+        ...(llc && this.#deps.callCurve?.(this.#workOf(spec), llc)),
         ...(traffic && { bandwidthBytesPerSecond: traffic }),
       };
     }
@@ -224,8 +238,9 @@ export class Dispatcher {
         },
       }),
     };
-    if (spec.purpose !== 'run' || spec.sizeGuess !== undefined || llc === undefined) return sharing;
-    const needed = neededBandwidth(stateStore.profiles(spec.taskId), spec, ways * llc.wayBytes);
+    if (spec.purpose !== 'run' || (spec.sizeGuess !== undefined && spec.choice === null) || llc === undefined)
+      return sharing;
+    const needed = this.#traffic(spec, llc, ways);
     const slowdowns = this.#deps.slowdowns(spec, ways, llc);
     return {
       ...(needed !== null && { bandwidthBytesPerSecond: needed }),

@@ -110,6 +110,7 @@ export class SchedulingState {
       offers: () => this.offers.current(),
       node: (id) => statusCache.get(id)?.notice,
       profiles: (taskId) => stateStore.profiles(taskId),
+      isObserved: (taskId) => stateStore.observations.of(taskId).length > 0,
       tenantWays: (demand) => this.shares.wayHeadroom(tenantOf(demand)),
       credit: (node) => this.#creditOf(node),
     });

@@ -56,7 +56,7 @@ export interface Demand extends WayDemand, RunOptions, History, Pick<RunSpec, 'a
   readonly taskId: string;
   readonly command: string;
   readonly inputSize: number;
-  /** Present if `inputSize` is a guess. A guessed size is not used to select a slowdown curve. */
+  /** Present if `inputSize` is a guess. A guessed size is not used to select a measured curve. */
   readonly sizeGuess?: { readonly field: string | null };
   readonly build?: BuildStep;
   /** The measured CPU and memory need, which `sizing.ts` sets for the duration of one placement decision. */

@@ -34,8 +34,13 @@ export interface ClusterView {
   readonly node?: (id: NodeId) => Partial<CapacityNotice> | undefined;
   readonly nameOf?: (id: NodeId) => string;
   readonly profiles?: (taskId: string) => readonly Profile[];
-  /** The predicted slowdown curve of a demand on a cache; null if there is no prediction. */
-  readonly expected?: (demand: Demand, cache: CacheGeometry) => CacheBehaviour | null;
+  /** Whether live work of the task has been observed. */
+  readonly isObserved?: (taskId: string) => boolean;
+  /** The predicted curve of a demand on a cache, with its memory traffic by ways if observed; null if unknown. */
+  readonly expected?: (
+    demand: Demand,
+    cache: CacheGeometry,
+  ) => (CacheBehaviour & { readonly traffic?: readonly number[] }) | null;
   /** The limit on cache ways of a demand's tenant, and how much of it is unused; null if the tenant has no limit. */
   readonly tenantWays?: (demand: Demand) => { readonly limit: number; readonly free: number } | null;
   /** How many more dispatches a node may be sent before it acknowledges earlier ones. */

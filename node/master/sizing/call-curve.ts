@@ -1,20 +1,36 @@
 /** The prediction for the direct calls of a handler. Pure. */
+
 import { chooseWays } from '../../../predictor/choose-ways.ts';
 import { COSTS } from '../../../predictor/hierarchy/miss-cost.ts';
 import { gainsFromCache } from '../../../predictor/sensitivity.ts';
 import type { CacheGeometry, Prediction } from '../../../predictor/types.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
+import type { Observation } from '../../../protocols/schema/observation.ts';
+import type { RunSpec } from '../../../protocols/schema/run.ts';
 import type { Profile } from '../../../protocols/schema/task.ts';
 import { neededBandwidth } from '../scheduler/scores/bandwidth.ts';
+
+/** A run, a typical call, or a background worker. */
+export interface PredictedWork extends Pick<RunSpec, 'taskId' | 'inputSize' | 'sizeGuess'> {
+  /** Null means the task's usual command. */
+  readonly command: string | null;
+  readonly processType?: string | undefined;
+}
 
 /** A prediction, and the share of its time that the function waits for memory with the whole cache. */
 export interface Expected {
   readonly predictedCurve: Prediction;
   readonly waiting: number;
+  /** Present if the prediction comes from live work, with its memory traffic per second for 1..ways ways. */
+  readonly observation?: Observation;
+  readonly traffic?: readonly number[];
 }
 
 /** The traffic of a CPU that does nothing but wait for misses: 64-byte lines at 2 GHz. */
 const STALLED_BYTES_PER_SECOND = (64 * 2e9) / COSTS.overlapped;
+
+export const waitingAt = (bytesPerSecond: number): number =>
+  Math.min(1, bytesPerSecond / STALLED_BYTES_PER_SECOND);
 
 /**
  * Estimates `waiting` from the memory traffic that resctrl counted. A timed curve ends at the physical cache, so it is
@@ -26,7 +42,7 @@ export function countedWaiting(
   { ways, wayBytes }: CacheGeometry,
 ): number {
   const counted = profiles.filter(({ profiler }) => profiler === 'resctrl');
-  return Math.min(1, (neededBandwidth(counted, call, ways * wayBytes) ?? 0) / STALLED_BYTES_PER_SECOND);
+  return waitingAt(neededBandwidth(counted, call, ways * wayBytes) ?? 0);
 }
 
 export type CallCurve = Required<Pick<Dispatch, 'slowdowns' | 'yields'>>;

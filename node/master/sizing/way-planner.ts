@@ -7,35 +7,27 @@ import {
   type WayChoice,
 } from '../../../predictor/choose-ways.ts';
 import { type Drift, describeDrift, type Evidence, evidenceOf } from '../../../predictor/evidence.ts';
-import { type PredictedInterference, predictInterference } from '../../../predictor/interference.ts';
+import type { PredictedInterference } from '../../../predictor/interference.ts';
 import { gainsFromCache } from '../../../predictor/sensitivity.ts';
-import { waitingShare } from '../../../predictor/sharing/waiting-share.ts';
-import {
-  type CacheGeometry,
-  type Prediction,
-  type Predictor,
-  type PredictorInfo,
-  seesCache,
-} from '../../../predictor/types.ts';
+import type { CacheGeometry, Prediction, PredictorInfo } from '../../../predictor/types.ts';
+import type { Observation } from '../../../protocols/schema/observation.ts';
 import type { Mode, Run, RunChoice, RunSpec } from '../../../protocols/schema/run.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import type { DriftView } from '../../../protocols/schema/views.ts';
-import type { Clock, Logger } from '../../base/lib/ports.ts';
-import { type TtlCache, ttlCache } from '../../base/lib/ttl-cache.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { MIN_GAIN } from '../../llc/allocation/spare.ts';
-import { predictedSize, profilesFor } from '../inputs/input-size.ts';
+import { predictedSize } from '../inputs/input-size.ts';
 import { ClusterCapacity } from '../scheduler/capacity/cluster-capacity.ts';
-import { type DomainOffer, geometryKey, geometryOf } from '../scheduler/capacity/offers.ts';
-import { neededBandwidth } from '../scheduler/scores/bandwidth.ts';
-import { type CallCurve, callCurveOf, countedWaiting, type Expected, neededWays } from './call-curve.ts';
+import { type DomainOffer, geometryOf } from '../scheduler/capacity/offers.ts';
+import { type CallCurve, callCurveOf, type Expected, neededWays, type PredictedWork } from './call-curve.ts';
+import { type ForecastDependencies, Forecasts, runTimesOf } from './forecasts.ts';
 
 export interface WayRequest {
   /** Null means the task's usual command. */
   readonly command: string | null;
   readonly inputSize: number;
-  /** Set if the input size was guessed. A guessed size selects no curve, so the run gets no prediction. */
+  /** Set if the input size was guessed. A guessed size selects no measured curve. */
   readonly isGuessed?: true;
   /** The allowed slowdown relative to the full cache; null means best effort with the default target. */
   readonly maxSlowdown: number | null;
@@ -56,6 +48,8 @@ export interface WayPlan {
   readonly isEnforced: boolean;
   readonly evidence: Evidence;
   readonly prediction: Prediction;
+  /** What `prediction` comes from, or null if that is `evidence`. It has no effect on `mode`. */
+  readonly observation: Observation | null;
   readonly model: PredictorInfo;
   /** False if the run gains nothing from dedicated cache ways, and so can use the shared pool. */
   readonly sensitive: boolean;
@@ -63,34 +57,10 @@ export interface WayPlan {
   readonly yields: boolean;
 }
 
-export interface WayPlannerDependencies {
+export interface WayPlannerDependencies extends ForecastDependencies {
   /** This node, the master. */
   readonly self: NodeId;
-  readonly stateStore: StateStore;
   readonly scheduler: { domains(): readonly DomainOffer[] };
-  readonly predictor: Predictor;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
-
-/**
- * How long a forecast is cached. A busy function needs hundreds of forecasts a second, and each run adds a new timing.
- */
-const FORECAST_TTL_MS = 500;
-/** Below this number of timings, each new timing can change the forecast, and so invalidates the cached forecast. */
-const FEW_TIMES = 16;
-
-/** A task's measurements, and the model's prediction for one input size. */
-interface Forecast {
-  readonly evidence: Evidence;
-  readonly prediction: Prediction;
-  /**
-   * The prediction from cache-aware profilers alone, since only those profilers can show that a task is insensitive to
-   * cache. Null if there is no such measurement.
-   */
-  readonly cacheAware: Prediction | null;
-  /** Derived from `cacheAware`. All callers get the same object, so that they can cache results by its identity. */
-  readonly expected: Expected | null;
 }
 
 /**
@@ -100,36 +70,39 @@ interface Forecast {
 const LONG_SECONDS = 2;
 
 const NEVER_BENCHMARKED =
-  'the task was never benchmarked, and its runs do not show its cache need yet, so it gets an equal share of the ways';
+  'the task was never benchmarked, and its live work does not show its cache need yet, so it gets an equal share of the ways';
 
 const ONLY_TIMED =
   'the benchmark measured only run time, which shows nothing about cache, so runs are best effort; benchmark with cachegrind or resctrl for a cache curve';
 
 export class WayPlanner {
   readonly #deps: WayPlannerDependencies;
-  /**
-   * The start time of each task's latest drift (a change in its run times), so that each drift is logged only once.
-   */
-  readonly #loggedDrifts = new Map<string, number>();
-  readonly #forecasts: TtlCache<Forecast>;
+  readonly #forecasts: Forecasts;
   readonly #capacity: ClusterCapacity;
 
   constructor(dependencies: WayPlannerDependencies) {
     this.#deps = dependencies;
-    this.#forecasts = ttlCache(FORECAST_TTL_MS, dependencies.clock);
+    this.#forecasts = new Forecasts(dependencies);
     const { scheduler } = dependencies;
     this.#capacity = new ClusterCapacity({ ...dependencies, domains: () => scheduler.domains() });
   }
 
   plan(task: Task, request: WayRequest): WayPlan {
-    if (request.isGuessed) return this.#planGuessed(task, request);
     const { stateStore, predictor } = this.#deps;
     const profiles = stateStore.profiles(task.id);
     const { typical: domain, freeWays } = this.#capacity.view();
     // Right after an election no node may have reported its cache yet. The cache of the machine that ran the benchmark
     // is then used instead.
     const geometry = domain ?? profiles[0] ?? { ways: 1, wayBytes: 1 };
-    const { evidence, prediction, cacheAware } = this.#forecast(task, request, geometry, profiles);
+    const { command, inputSize, isGuessed } = request;
+    const work = { taskId: task.id, command, inputSize, ...(isGuessed && { sizeGuess: { field: null } }) };
+    const expected = isGuessed
+      ? this.#forecasts.largest(task, work, geometry)
+      : this.expected(work, geometry);
+    if (isGuessed && expected?.observation === undefined) return this.#planGuessed(task, request);
+    const cacheAware = expected?.predictedCurve ?? null;
+    const measuredAt = { command, inputSize: isGuessed ? largestSize(profiles) : inputSize };
+    const { evidence, prediction } = this.#forecasts.measured(task, measuredAt, geometry);
     const maxSlowdown = request.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN;
     const price = generosity(freeWays);
     const equalShare = this.#equalShare(geometry);
@@ -148,7 +121,7 @@ export class WayPlanner {
       cacheAware === null ||
       gainsFromCache(cacheAware, { maxSlowdown });
     return {
-      mode: modeOf(prediction, profiles.length > 0),
+      mode: modeOf(prediction, profiles.length > 0 && !isGuessed),
       ways: choice?.ways ?? equalShare,
       choice,
       why: choice?.why ?? (prediction.mode === 'INOP' ? NEVER_BENCHMARKED : ONLY_TIMED),
@@ -158,6 +131,7 @@ export class WayPlanner {
       isEnforced: domain?.isEnforced === true,
       evidence,
       prediction: cacheAware ?? { ...prediction, slowdown: [], quantiles: [], tail: null },
+      observation: expected?.observation ?? null,
       model: predictor.info(),
       sensitive,
       yields: sensitive && !isGuaranteed,
@@ -169,8 +143,8 @@ export class WayPlanner {
    * the run gets at least the ways that the largest benchmarked size needs.
    */
   #planGuessed(task: Task, { command, maxSlowdown }: WayRequest): WayPlan {
-    const sizes = this.#deps.stateStore.profiles(task.id).map(({ inputSize }) => inputSize);
-    const largest = this.plan(task, { command, maxSlowdown, inputSize: Math.max(0, ...sizes) });
+    const inputSize = largestSize(this.#deps.stateStore.profiles(task.id));
+    const largest = this.plan(task, { command, maxSlowdown, inputSize });
     const needed = maxSlowdown === null ? 0 : (largest.choice?.needed ?? 0);
     return {
       ...largest,
@@ -208,68 +182,54 @@ export class WayPlanner {
     return slowdown.slice(ways).some((more) => more < own - MIN_GAIN) ? slowdown : null;
   }
 
-  /**
-   * Predicts a run's behavior on a cache. Returns null if the task has no cache-aware measurement, or if the input
-   * size was guessed.
-   */
-  expected(
-    spec: Pick<RunSpec, 'taskId' | 'command' | 'inputSize' | 'sizeGuess'>,
-    cache: CacheGeometry,
-  ): Expected | null {
-    const { stateStore } = this.#deps;
-    const task = stateStore.task(spec.taskId);
-    if (task === undefined || spec.sizeGuess !== undefined) return null;
-    return this.#forecast(task, spec, cache, stateStore.profiles(task.id)).expected;
+  /** Predicts the behavior of work on a cache. Returns null if nothing is known. */
+  expected(work: PredictedWork, cache: CacheGeometry): Expected | null {
+    return this.#forecasts.expected(work, cache);
   }
 
   /**
    * The cache curve for the direct calls that a block of processes serves. The curve is predicted on every request, so
-   * it follows later benchmarks.
+   * it follows later benchmarks and observations.
    */
-  callCurve(block: RunSpec, cache: CacheGeometry): CallCurve | null {
-    const { taskId, command } = block;
-    const sampled = block.sizeGuess === undefined ? block.inputSize : null;
-    const inputSize = predictedSize(this.#deps.stateStore.profiles(taskId), sampled);
-    const known = inputSize === null ? null : this.expected({ taskId, command, inputSize }, cache);
+  callCurve({ sizeGuess, ...block }: PredictedWork, cache: CacheGeometry): CallCurve | null {
+    const inputSize = predictedSize(
+      this.#deps.stateStore.profiles(block.taskId),
+      sizeGuess ? null : block.inputSize,
+    );
+    const known = this.expected(
+      { ...block, ...(inputSize === null ? { sizeGuess: { field: null } } : { inputSize }) },
+      cache,
+    );
     return known && callCurveOf(known);
   }
 
   /**
-   * The cache ways that one process needs for the function's slowdown target. A call of unknown size needs those of the
-   * largest benchmarked size. Null if the function has no limit, or if no partition is predicted to meet it.
+   * The cache ways that one process gets for the function's slowdown target, or null without a target. A call of
+   * unknown size needs those of the largest known size. A target that no partition meets gets all ways.
    */
-  guaranteedWays(
-    { id: taskId, settings }: Task,
-    { command, ...call }: Pick<RunSpec, 'command' | 'inputSize' | 'sizeGuess'>,
-    cache: CacheGeometry,
-  ): number | null {
-    if (settings?.maxSlowdown === undefined) return null;
-    const inputSize = sizeOrLargest(this.#deps.stateStore.profiles(taskId), call);
-    const curve = this.expected({ taskId, command, inputSize }, cache)?.predictedCurve ?? null;
-    return neededWays(curve, cache, settings.maxSlowdown);
+  guaranteedWays(task: Task, call: Omit<PredictedWork, 'taskId'>, cache: CacheGeometry): number | null {
+    if (task.settings?.maxSlowdown === undefined) return null;
+    return this.#neededWays(task, call, cache) ?? cache.ways;
   }
 
-  /** The sensitivity and pressure of a run or call. An unknown size counts as the largest benchmarked size. */
-  interference(
-    { taskId, command, ...call }: Pick<RunSpec, 'taskId' | 'command' | 'inputSize' | 'sizeGuess'>,
-    cache: CacheGeometry,
-  ): PredictedInterference {
-    const all = this.#deps.stateStore.profiles(taskId);
-    if (all.length === 0) return { sensitivity: null, pressure: null };
-    const { profiles, inputSize } = profilesFor(all, sizeOrLargest(all, call));
-    return predictInterference({
-      profiles,
-      inputSize,
-      slowdown: this.expected({ taskId, command, inputSize }, cache)?.predictedCurve.slowdown ?? null,
-      bytesPerSecond: neededBandwidth(profiles, { command, inputSize }, cache.wayBytes),
-    });
+  interference(work: PredictedWork, cache: CacheGeometry): PredictedInterference {
+    return this.#forecasts.interference(work, cache);
   }
 
-  /** Like `guaranteedWays`, for the cluster's usual cache and a call of unknown size. Undefined without a node. */
+  /**
+   * The ways that a call of unknown size needs on the cluster's usual cache. Null if no partition meets its target, and
+   * undefined without a node.
+   */
   typicalNeed(task: Task): number | null | undefined {
     const { typical } = this.#capacity.view();
     const call = { command: task.command ?? '', inputSize: 0, sizeGuess: { field: null } };
-    return typical && this.guaranteedWays(task, call, typical);
+    return typical && this.#neededWays(task, call, typical);
+  }
+
+  #neededWays(task: Task, call: Omit<PredictedWork, 'taskId'>, cache: CacheGeometry): number | null {
+    if (task.settings?.maxSlowdown === undefined) return null;
+    const expected = this.#forecasts.largest(task, { ...call, taskId: task.id }, cache);
+    return neededWays(expected?.predictedCurve ?? null, cache, task.settings.maxSlowdown);
   }
 
   /**
@@ -284,58 +244,9 @@ export class WayPlanner {
       .find(({ node, domain }) => node === assignment?.node && domain === assignment.domain);
     return this.expected(spec, { ...offer, ...llc });
   }
-
-  /** Returns the cached forecast, or computes it. A new benchmark or a new model invalidates the cached forecast. */
-  #forecast(
-    task: Task,
-    { command, inputSize: requestedSize }: Pick<WayRequest, 'command' | 'inputSize'>,
-    cache: CacheGeometry,
-    allProfiles: readonly Profile[],
-  ): Forecast {
-    const { profiles, inputSize } = profilesFor(allProfiles, requestedSize);
-    const { stateStore, predictor, clock } = this.#deps;
-    const measured = profiles.map(({ measuredAtMs }) => measuredAtMs);
-    const times = stateStore
-      .runTimes(task.id, { withCalls: true })
-      .reduce((sum, series) => sum + series.times.length, 0);
-    const known = [measured, Math.min(times, FEW_TIMES), predictor.info()];
-    const request = [task.id, command, inputSize, geometryKey(cache), known];
-    return this.#forecasts.memo(JSON.stringify(request), {
-      context: () => {
-        const evidence = evidenceOf(profiles, runTimesOf(stateStore, task, command), clock.nowMs());
-        this.#logDrift(task, evidence);
-        const predict = (curves: Evidence['curves']) =>
-          predictor.predict(curves, inputSize, geometryOf(cache));
-        const prediction = predict(evidence.curves);
-        const cacheAwareCurves = evidence.curves.filter(seesCache);
-        if (cacheAwareCurves.length === 0) return { evidence, prediction, cacheAware: null, expected: null };
-        const cacheAware =
-          cacheAwareCurves.length === evidence.curves.length ? prediction : predict(cacheAwareCurves);
-        if (cacheAware.mode === 'INOP') return { evidence, prediction, cacheAware: null, expected: null };
-        const waiting = Math.max(
-          waitingShare(cacheAwareCurves, inputSize, cache),
-          countedWaiting(profiles, { command: command ?? task.command ?? '', inputSize }, cache),
-        );
-        return { evidence, prediction, cacheAware, expected: { predictedCurve: cacheAware, waiting } };
-      },
-    });
-  }
-
-  #logDrift(task: Task, { drift }: Evidence): void {
-    if (drift === null || this.#loggedDrifts.get(task.id) === drift.sinceMs) return;
-    this.#loggedDrifts.set(task.id, drift.sinceMs);
-    this.#deps.logger.warn(
-      { taskId: task.id, function: task.name, drift: describeDrift(drift) },
-      'task drifted',
-    );
-  }
 }
 
-const sizeOrLargest = (
-  profiles: readonly Profile[],
-  { inputSize, sizeGuess }: Pick<RunSpec, 'inputSize' | 'sizeGuess'>,
-): number =>
-  predictedSize(profiles, sizeGuess === undefined ? inputSize : null) ??
+const largestSize = (profiles: readonly Profile[]): number =>
   Math.max(0, ...profiles.map((each) => each.inputSize));
 
 /** Returns the choice of cache ways in the form that is stored with the run. */
@@ -356,17 +267,6 @@ export function recordedChoice({ choice, maxSlowdown, model }: WayPlan): RunChoi
 /** Only a benchmark makes a task `BENCHMARKED`. */
 function modeOf(prediction: Prediction, wasBenchmarked: boolean): Mode {
   return prediction.mode === 'BENCHMARKED' && !wasBenchmarked ? 'ASSISTED' : prediction.mode;
-}
-
-/** Returns the task's run times for this command only, because a different command is a different program. */
-function runTimesOf(
-  stateStore: StateStore,
-  task: Task,
-  command: string | null,
-): ReturnType<StateStore['runTimes']> {
-  const all = stateStore.runTimes(task.id, { withCalls: true });
-  const wanted = command ?? task.command ?? all.at(-1)?.command;
-  return all.filter((each) => each.command === wanted);
 }
 
 export function viewDrift(drift: Drift | null): DriftView | null {

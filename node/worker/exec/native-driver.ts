@@ -100,6 +100,7 @@ async function startNatively(
     isolation,
     output,
     priority: supervisor.priority,
+    observed: supervisor.observed,
     terminate,
     ended,
   });

@@ -40,6 +40,7 @@ import { launchResident } from './resident/launch-resident.ts';
 import { PipePool } from './spawn/pipe-pool.ts';
 import { spawnDriver } from './spawn/spawn-driver.ts';
 import { findLatchShell } from './spawn/start-latch.ts';
+import type { SupervisorDependencies } from './supervisor.ts';
 import { WarmPool } from './warm-pool.ts';
 
 export interface ProcessExecutorOptions {
@@ -68,6 +69,7 @@ export interface ProcessExecutorDependencies extends IsolationDependencies {
   readonly native?: LauncherClient | null;
   /** Enforces the disk limits of runs. @default null: disk use is not watched */
   readonly disk?: DiskWatch | null;
+  readonly observe?: SupervisorDependencies['observe'];
   /** Why the disk is too full for large writes, or null if it has space. @default always null */
   readonly shortage?: () => string | null;
   /**
@@ -206,7 +208,13 @@ export class ProcessExecutor implements Executor {
     const isolator = await openIsolation(isolation, { ...place, claimsDirectory }, { clock, logger, native });
     await isolator.recoverUsers();
     const [shell] = await Promise.all([findLatchShell(searchPath), this.#pipes.start()]);
-    const supervisorDeps = { isolator, disk: this.#deps.disk ?? null, clock, logger };
+    const supervisorDeps = {
+      isolator,
+      disk: this.#deps.disk ?? null,
+      observe: this.#deps.observe,
+      clock,
+      logger,
+    };
     const driver =
       isolator.launcher === null
         ? spawnDriver({ ...supervisorDeps, pipes: this.#pipes, shell })

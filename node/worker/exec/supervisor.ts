@@ -1,4 +1,5 @@
 /** Supervises a program for either driver: sets its CPU priority, enforces memory and disk limits, and cleans up. */
+
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { Isolator } from '../isolation/isolator.ts';
@@ -7,6 +8,8 @@ import { type ManagedProcess, workOf } from '../isolation/priority/managed-proce
 import type { PrioritizedProgram } from '../isolation/priority/node-priority.ts';
 import { type AttemptMarks, killAttempt } from '../isolation/reaper.ts';
 import type { RunCgroup } from '../isolation/run-cgroup.ts';
+import { rootOf } from '../isolation/tree-root.ts';
+import type { Program, WatchedProgram } from '../observation/observer.ts';
 import type { ProcessExit, ProcessSpec } from '../process/driver.ts';
 import type { DiskWatch } from '../quota/disk-watch.ts';
 
@@ -23,6 +26,8 @@ export interface SupervisorDependencies {
   readonly kill: AbortSignal;
   /** Null if disk use is not watched. */
   readonly disk: DiskWatch | null;
+  /** Absent if work is not observed. */
+  readonly observe?: ((program: Program) => WatchedProgram | undefined) | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -31,6 +36,7 @@ export class ProcessSupervisor {
   /** Aborts when the program is to end, on request or because it exceeds a disk or memory limit. */
   readonly kills: AbortSignal;
   readonly priority: ManagedProcess;
+  readonly observed: WatchedProgram | undefined;
   readonly #prioritized: PrioritizedProgram;
   readonly #program: SupervisedProgram;
   readonly #deps: SupervisorDependencies;
@@ -52,7 +58,13 @@ export class ProcessSupervisor {
     );
     this.priority = this.#prioritized.priority;
     // Resident and pre-warmed processes have no run or call yet. Their work is registered when it arrives.
-    if (launch.resident === undefined && !program.isWarm) this.priority.begin(workOf(launch.policy));
+    const isOneRun = launch.resident === undefined && !program.isWarm;
+    const root = (): number => rootOf(pid, isolator.launcher !== null).pid;
+    this.observed = dependencies.observe?.({ root, priority: this.priority, isOneRun });
+    if (isOneRun) {
+      this.priority.begin(workOf(launch.policy));
+      this.observed?.noteWork(launch);
+    }
     launch.resident?.attach(group);
     const full = new AbortController();
     this.kills = AbortSignal.any([kill, full.signal]);
@@ -130,6 +142,7 @@ export class ProcessSupervisor {
     // Node never collects a signal from `AbortSignal.any` that still has a listener.
     this.kills.removeEventListener('abort', this.#markStopping);
     this.#unwatchMemory?.();
+    this.observed?.end(usage);
     this.#prioritized.remove(usage === undefined ? 0 : (usage.userNs + usage.systemNs) / 1e6);
     const [isCleared] = await Promise.all([onExit(exit), group?.remove()]);
     this.#unwatch?.();

@@ -95,6 +95,7 @@ export class WarmPool {
     }
     process.priority?.follow(launch.policy);
     process.priority?.begin(workOf(launch.policy));
+    process.observed?.noteWork(launch);
     const request = { environment: variablesOf(launch), arguments: [String(launch.job.inputSize)] };
     process.program.resume(JSON.stringify(request), launch.job.parameters);
     return succeed({ ...process, isWarm: true, preparedAtMs, startedAtMs: clock.nowMs() });

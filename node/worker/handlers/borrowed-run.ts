@@ -150,6 +150,7 @@ export class BorrowedRun {
     const process = started.value;
     process.priority?.follow(workload.policy);
     this.#endWork = process.priority?.begin(workOf(workload.policy));
+    process.observed?.noteWork(workload);
     const problem = this.#isNew ? null : await this.#process.place(this.#placement);
     if (problem !== null) {
       this.#process.retire();

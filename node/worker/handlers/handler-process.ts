@@ -439,6 +439,8 @@ export class HandlerProcess {
     const work = job.kind === 'worker' && process.cpuLimit !== undefined ? 'reserved' : 'best-effort';
     if (policy.alwaysOn || this.#isHeldAwake) this.#endBackground ??= resident.priority?.begin(work);
     else resident.freeze();
+    // A process that has served calls is observed already, with their workload.
+    if (policy.alwaysOn && this.session.served === 0) resident.observed?.noteWork(this.workload);
   }
 
   #wake(): void {

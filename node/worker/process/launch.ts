@@ -8,6 +8,7 @@ import type { ManagedOptions } from '../isolation/priority/managed-process.ts';
 import type { ProcessPriority } from '../isolation/priority/types.ts';
 import type { RunCgroup } from '../isolation/run-cgroup.ts';
 import type { UidLease } from '../isolation/types.ts';
+import type { ObservedProcess } from '../observation/types.ts';
 import type { Job, Workload } from '../workload.ts';
 import type { Instrument } from './instrument.ts';
 
@@ -123,6 +124,8 @@ export interface LaunchedProcess {
   readonly isolation: Isolation;
   /** Controls the CPU priority of the process. Absent if the executor does not manage priorities. */
   readonly priority?: ProcessPriority;
+  /** Absent if the executor's work is not observed. */
+  readonly observed?: ObservedProcess | undefined;
   /** Returns the output captured so far, from byte `offset` on. */
   output(stream: 'stdout' | 'stderr', offset: number): Uint8Array;
   /** Sends SIGTERM. Returns false if the program has already exited. Absent if the driver cannot send it. */

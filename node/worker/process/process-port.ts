@@ -113,7 +113,7 @@ export interface PipeReference {
 export interface ResidentProcess
   extends Pick<
     LaunchedProcess,
-    'pid' | 'cpus' | 'isolation' | 'priority' | 'preparedAtMs' | 'terminate' | 'exited' | 'ended'
+    'pid' | 'cpus' | 'isolation' | 'priority' | 'observed' | 'preparedAtMs' | 'terminate' | 'exited' | 'ended'
   > {
   /** The connection point of a web server, or null for any other process. */
   readonly server: ServerPort | null;

@@ -2,6 +2,7 @@
  * Simulates fsched with its shipped model, way planner, scheduling loop, dispatcher and partition manager. Commits are
  * immediate. fsched knows each program from one noisy benchmark over the ways that a node can allocate.
  */
+
 import assert from 'node:assert/strict';
 import { emptyStatus } from '../../../node/cluster/consensus/status-view.ts';
 import { NodeStatusCache } from '../../../node/cluster/membership/node-status-cache.ts';
@@ -14,7 +15,8 @@ import { recordedChoice, WayPlanner } from '../../../node/master/sizing/way-plan
 import { describeCapacity } from '../../../node/worker/capacity.ts';
 import { ModelPredictor } from '../../../predictor/model/model-predictor.ts';
 import { readWeights, WEIGHTS_FILE } from '../../../predictor/model/shipped.ts';
-import type { Prediction, Predictor } from '../../../predictor/types.ts';
+import { FootprintModel } from '../../../predictor/observed/footprint-model.ts';
+import type { FootprintPredictor, Prediction, Predictor } from '../../../predictor/types.ts';
 import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
@@ -201,11 +203,13 @@ function benchmark(
 }
 
 /** Returns the shipped model with cached predictions, because the measured curves rarely change in a simulation. */
-async function memoizedModel(): Promise<Predictor> {
+async function memoizedModel(): Promise<Predictor & FootprintPredictor> {
+  const footprints = await FootprintModel.open();
   const model = new ModelPredictor(await readWeights(WEIGHTS_FILE));
   const known = new Map<string, Prediction>();
   return {
     info: () => ({ name: 'shipped', version: 0, sha256: null, description: 'The shipped weights.' }),
+    predictObserved: (...request) => footprints.predict(...request),
     predict: (curves, inputSize, geometry) => {
       const key = JSON.stringify([curves.map(({ points }) => points), inputSize, geometry]);
       const prediction = known.get(key) ?? model.predict(curves, inputSize, geometry);

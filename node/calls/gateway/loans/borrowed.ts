@@ -167,7 +167,7 @@ export abstract class Borrowed {
   /** Executes a call on a standing loan. Resolves with null if the process has certainly not seen the call. */
   async execute(call: Call, queuedAtMs: number): Promise<ExecutedCall | null> {
     const { clock } = this.deps;
-    const { timeLimitMs, sampling } = this.terms;
+    const { timeLimitMs } = this.terms;
     this.tally.account(this.#pending++, clock.monotonicMs());
     this.#peak = Math.max(this.#peak, this.#pending);
     const isWarm = this.tally.totalCallMs > 0;
@@ -183,7 +183,7 @@ export abstract class Borrowed {
     if (executed?.type === 'error') this.onError(call.requestId, executed, queuedAtMs);
     if (executed !== null && measurement !== null) {
       const cpuMs = measurement.stop();
-      if (executed.type === 'value' && executed.cache && isWarm && sampling?.wantsCpuTime)
+      if (executed.type === 'value' && executed.cache && isWarm)
         void this.#addSample(call.event, cpuMs, executed.cache);
       Object.assign(executed, { timing: measurement.timing(handlerMs) });
     }

@@ -44,6 +44,7 @@ export const TASK_HANDLERS = {
     state.tasks.delete(task);
     afterTaskDelete(state, task);
     detachDomains(state);
+    state.observations.drop(taskId);
     if (state.profiles.drop(taskId)) changed(state, 'profiles');
     if (state.runTimes.drop(taskId)) changed(state, 'observations');
     return changed(state, 'tasks');
@@ -79,6 +80,10 @@ export const TASK_HANDLERS = {
     const image = withStored(task.deployment.image, architectures);
     state.tasks.replace({ ...task, deployment: { ...task.deployment, image } });
     return changed(state, 'tasks');
+  },
+  'observations-put': (state, { observations }) => {
+    for (const each of observations) if (state.tasks.get(each.taskId)) state.observations.put(each);
+    return changed(state, 'observations');
   },
   'file-put': (state, command) => {
     state.files.put(command.file);

@@ -14,7 +14,7 @@ type IsOwned = (entity: { readonly tenant?: string }) => boolean;
 /** The tables that hold nothing for a tenant to read. */
 type ClusterWide = 'versions' | 'clusterKeys' | 'models' | 'members' | 'audit' | 'blobStorage';
 /** The tables whose rows end with their task. A name with tasks is in use. */
-type OfTasks = 'tasks' | 'profiles' | 'runTimes' | 'aliases' | 'lambdaResources' | 'blocks';
+type OfTasks = 'tasks' | 'profiles' | 'observations' | 'runTimes' | 'aliases' | 'lambdaResources' | 'blocks';
 /** The tables that `TenantService` empties with their own commands, at the same two moments. */
 type OfService = 'tokens' | 'schedules' | 'webhooks';
 

@@ -50,6 +50,16 @@ export const CLUSTER_OPTIONS: readonly NodeOption[] = [
       bare: 'on',
     },
   ),
+  option(
+    'observe',
+    'on|off',
+    'sample the memory that live work touches, to predict its cache need',
+    parseSwitch,
+    {
+      default: 'on',
+      bare: 'on',
+    },
+  ),
   option('runBandwidth', 'on|off', 'throttle best-effort runs with heavy memory traffic', parseSwitch, {
     default: 'off',
     bare: 'on',

@@ -18,12 +18,15 @@ export const bandwidth: Score = {
   kind: 'sampled',
   code: 'memory-traffic',
   text: 'had more memory traffic',
-  create: ({ profiles, node: statusOf }) => {
+  create: ({ profiles, isObserved, expected, node: statusOf }) => {
     if (profiles === undefined || statusOf === undefined) return null;
     const traffic = new Tally<NodeId>();
     const trafficOf = (demand: Demand, node: NodeId, ways: number): number => {
-      const wayBytes = statusOf(node)?.domains?.[0]?.wayBytes ?? 0;
-      const needed = neededBandwidth(profiles(demand.taskId), demand, ways * wayBytes) ?? 0;
+      const cache = statusOf(node)?.domains?.[0];
+      if (cache === undefined) return 0;
+      const observed = isObserved?.(demand.taskId) ? expected?.(demand, cache)?.traffic : undefined;
+      const needed =
+        observed?.[ways - 1] ?? neededBandwidth(profiles(demand.taskId), demand, ways * cache.wayBytes) ?? 0;
       return needed < HEAVY ? 0 : Math.round(Math.min(needed, HEAVIEST));
     };
     const cost = (demand: Demand, node: NodeId): number => {

@@ -27,15 +27,16 @@ export const interference: Score = {
   code: 'interference',
   text: 'had more cache interference',
   create: (cluster) => {
-    const { profiles, node: statusOf } = cluster;
+    const { profiles, isObserved, node: statusOf } = cluster;
     if (profiles === undefined || statusOf === undefined) return null;
+    const isKnown = ({ taskId }: Demand): boolean => isObserved?.(taskId) || profiles(taskId).length > 0;
     const sensitivities = new Tally<string>();
     const pressures = new Tally<string>();
     const cacheOf = ({ node, domain }: Pick<DomainOffer, 'node' | 'domain'>): CacheGeometry | undefined =>
       statusOf(node)?.domains?.find(({ id }) => id === domain);
     return {
       prepare: (demand) => {
-        if ((sensitivities.isEmpty && pressures.isEmpty) || profiles(demand.taskId).length === 0) return null;
+        if ((sensitivities.isEmpty && pressures.isEmpty) || !isKnown(demand)) return null;
         const bySize = new Map<number, Traits>();
         return (domain) => {
           const bytes = Math.max(1, domain.ways * domain.wayBytes);
@@ -47,7 +48,7 @@ export const interference: Score = {
       },
       reserver: {
         reserve: (demand, placement) => {
-          const cache = profiles(demand.taskId).length === 0 ? undefined : cacheOf(placement);
+          const cache = isKnown(demand) ? cacheOf(placement) : undefined;
           if (cache === undefined) return;
           const { sensitivity, pressure } = traitsOf(demand, cache, cluster);
           sensitivities.hold(demand.id, keyOf(placement), sensitivity);
@@ -69,7 +70,8 @@ export const interference: Score = {
 function traitsOf(demand: Demand, cache: CacheGeometry, { expected, profiles }: ClusterView): Traits {
   const known = expected?.(demand, cache);
   const slowdown = Math.max(1, known?.predictedCurve.slowdown[0] ?? 1);
-  const measured = neededBandwidth(profiles?.(demand.taskId) ?? [], demand, cache.wayBytes);
+  const measured =
+    known?.traffic?.[0] ?? neededBandwidth(profiles?.(demand.taskId) ?? [], demand, cache.wayBytes);
   const pressure =
     measured === null
       ? ((known?.waiting ?? 0) + slowdown - 1) / slowdown

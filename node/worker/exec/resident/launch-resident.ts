@@ -3,9 +3,9 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isServer } from '../../../../protocols/schema/function.ts';
 import { messageOf, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
-import { readProcess } from '../../../base/os/procfs.ts';
 import { SOCKET_NAME } from '../../../code/runtimes/http/runtime.ts';
 import { readTreeMemory } from '../../isolation/memory-usage.ts';
+import { rootOf } from '../../isolation/tree-root.ts';
 import { workDirectoryOf } from '../../isolation/work-directory.ts';
 import type { Driver } from '../../process/driver.ts';
 import { type LaunchFailure, type LaunchSpec, notStarted, type ResidentHooks } from '../../process/launch.ts';
@@ -128,11 +128,8 @@ function hooksOf(
  * finds them all. Without that init process, all processes of the machine are scanned.
  */
 async function listMembers(pid: number, { user }: LaunchSpec, isNative: boolean): Promise<readonly number[]> {
-  const parentOf = (child: number): number => readProcess(child)?.parent ?? 0;
-  const init = parentOf(pid);
-  // Check that the init process is alive. If it was killed, the program's new parent also has children from other
-  // runs.
-  if (isNative && parentOf(parentOf(init)) === process.pid && existsSync('/proc/thread-self/children'))
+  const { pid: init, isMember } = rootOf(pid, isNative);
+  if (!isMember && existsSync('/proc/thread-self/children'))
     return (await readTreeMemory([init])).map((each) => each.pid).filter((each) => each !== init);
   const found = await findMembers([{ name: '', pid, uid: user.own ? user.user.uid : null }]);
   return found.get('') ?? [];

@@ -144,7 +144,7 @@ function supervise(
   { child, pid, streams, group }: Spawned,
   dependencies: StartDependencies,
   startedAtNs: () => bigint,
-): Pick<LaunchedProcess, 'output' | 'priority' | 'ended'> {
+): Pick<LaunchedProcess, 'output' | 'priority' | 'observed' | 'ended'> {
   const { isolator, clock, logger } = dependencies;
   const { launch, directory } = spec;
   const { name: runId, outputLimitBytes } = launch;
@@ -189,6 +189,7 @@ function supervise(
   return {
     output: (stream, offset) => (stream === 'stdout' ? stdout : stderr).from(offset),
     priority: supervisor.priority,
+    observed: supervisor.observed,
     ended: finish(),
   };
 }

@@ -147,6 +147,7 @@ export const aDropped = dropped;
 export const aModel: ModelVersion = { ...candidate({ trainedAtMs: NOW }), version: 3 };
 
 export const anExplanation: Explanation = {
+  observation: null,
   task: aTask('t1'),
   inputSize: 1024,
   mode: 'BENCHMARKED',

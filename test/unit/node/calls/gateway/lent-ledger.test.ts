@@ -184,6 +184,7 @@ function siteOf(busy: number, concurrency: number) {
   const runner = {
     executing: 0,
     samplingTerms: () => undefined,
+    observe: () => {},
     addSample: note('sample'),
     occupy() {
       runner.executing += 1;

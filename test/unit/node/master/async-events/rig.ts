@@ -5,7 +5,6 @@ import { createAsyncEvents } from '../../../../../node/master/async-events/index
 import type { SubmitRequest } from '../../../../../node/master/requests.ts';
 import { RunService } from '../../../../../node/master/runs/run-service.ts';
 import { WayPlanner } from '../../../../../node/master/sizing/way-planner.ts';
-import { CurveFitPredictor } from '../../../../../predictor/research/eval/baselines/curve-fit.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import type { FunctionSettings } from '../../../../../protocols/schema/function-settings.ts';
@@ -13,6 +12,7 @@ import { type ApiFailure, fail, succeed } from '../../../../../protocols/schema/
 import type { Run, RunResult } from '../../../../../protocols/schema/run.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { CurveFitHost } from '../../../../support/curve-fit-host.ts';
 import { emptySecretService } from '../../../../support/empty-secret-service.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../../support/memory-archive.ts';
@@ -49,7 +49,7 @@ export function rig(settings: FunctionSettings = {}, level = SUPPORTED_LEVEL) {
         ...common,
         self: 'node-a',
         scheduler: { domains: () => [] },
-        predictor: new CurveFitPredictor(),
+        predictor: new CurveFitHost(),
       }),
       scheduler: {
         async admit(spec) {

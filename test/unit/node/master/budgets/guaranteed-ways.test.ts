@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PEAK_MS, PeakSize } from '../../../../../node/master/budgets/block-ways.ts';
+import { PEAK_MS, PeakSize } from '../../../../../node/base/lib/peak-size.ts';
 import { fenceOf } from '../../../../../protocols/schema/budget.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { assignment, spec } from '../../cluster/state/fixtures.ts';

@@ -3,12 +3,12 @@ import { describe, test } from 'node:test';
 import { keyIdOf, seal } from '../../../../../node/base/secrets/sealing.ts';
 import { RunService } from '../../../../../node/master/runs/run-service.ts';
 import { WayPlanner } from '../../../../../node/master/sizing/way-planner.ts';
-import { CurveFitPredictor } from '../../../../../predictor/research/eval/baselines/curve-fit.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../../../protocols/schema/secret.ts';
 import type { ProfilerName } from '../../../../../protocols/schema/task.ts';
 import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { aliasOf, profileOf } from '../../../../support/builders/entities.ts';
+import { CurveFitHost } from '../../../../support/curve-fit-host.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../../support/memory-archive.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
@@ -42,7 +42,7 @@ function setUp() {
         self: 'node-a',
         stateStore,
         scheduler: { domains: () => [] },
-        predictor: new CurveFitPredictor(),
+        predictor: new CurveFitHost(),
         clock: new FakeClock(),
         logger: silentLogger,
       }),

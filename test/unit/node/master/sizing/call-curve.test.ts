@@ -3,20 +3,20 @@ import { test } from 'node:test';
 import { classOf } from '../../../../../node/llc/classes/plan.ts';
 import { Dispatcher } from '../../../../../node/master/runs/dispatcher.ts';
 import { WayPlanner } from '../../../../../node/master/sizing/way-planner.ts';
-import { CurveFitPredictor } from '../../../../../predictor/research/eval/baselines/curve-fit.ts';
 import { type MeasuredCurve, NOTHING_KNOWN, type Prediction } from '../../../../../predictor/types.ts';
 import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import type { Profile } from '../../../../../protocols/schema/task.ts';
 import { profileOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { trialsOf } from '../../../../support/builders/interference.ts';
+import { CurveFitHost } from '../../../../support/curve-fit-host.ts';
 import { emptySecretService } from '../../../../support/empty-secret-service.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
 import { assignment, spec } from '../../cluster/state/fixtures.ts';
 import { NODE_A, setUp } from '../runs/scheduling-fixture.ts';
 
 /** Returns the first curve exactly as it was measured. */
-class MeasuredPredictor extends CurveFitPredictor {
+class MeasuredPredictor extends CurveFitHost {
   override predict([curve]: readonly MeasuredCurve[]): Prediction {
     if (curve === undefined) return NOTHING_KNOWN;
     return {

@@ -5,7 +5,13 @@ import { RunService } from '../../../../../node/master/runs/run-service.ts';
 import type { DomainOffer } from '../../../../../node/master/scheduler/capacity/offers.ts';
 import { neededBandwidth } from '../../../../../node/master/scheduler/scores/bandwidth.ts';
 import { WayPlanner } from '../../../../../node/master/sizing/way-planner.ts';
-import type { CacheGeometry, MeasuredCurve, Prediction, Predictor } from '../../../../../predictor/types.ts';
+import type {
+  CacheGeometry,
+  FootprintPredictor,
+  MeasuredCurve,
+  Prediction,
+  Predictor,
+} from '../../../../../predictor/types.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import type { Profile } from '../../../../../protocols/schema/task.ts';
@@ -53,7 +59,7 @@ class FakePredictor extends CurveFitHost {
   }
 }
 
-function setUp(predictor: Predictor = new FakePredictor()) {
+function setUp(predictor: Predictor & FootprintPredictor = new FakePredictor()) {
   const { stateStore, apply } = stateWithTask();
   const warnings: object[] = [];
   const admitted: RunSpec[] = [];

@@ -1,0 +1,34 @@
+/** Builds the observer of live work, and connects it to the model and the master. */
+
+import { supports } from '../../protocols/schema/features.ts';
+import type { Footprint, ReportedSample } from '../../protocols/schema/observation.ts';
+import type { ChosenPartitions } from '../llc/choose-partitions.ts';
+import type { PriorityPolicy } from '../worker/isolation/priority/types.ts';
+import { correctedPolicy } from '../worker/observation/correction.ts';
+import { Observer } from '../worker/observation/observer.ts';
+import { SamplerThread } from '../worker/observation/sampler-thread.ts';
+import type { Workload } from '../worker/workload.ts';
+import type { ClusterParts } from './cluster.ts';
+import type { Context } from './context.ts';
+import type { SyncParts } from './sync.ts';
+
+export function openObserver(
+  { config, stack, ports, log }: Context,
+  { consensus, mesh, stateStore, host }: ClusterParts & SyncParts,
+  { topology }: ChosenPartitions,
+): Observer {
+  // A lost sample is not sent again, because others follow.
+  const report = (sample: ReportedSample): void => {
+    const { leader } = consensus.status();
+    if (leader !== null && supports(stateStore.featureLevel, 'observations'))
+      void mesh.call(leader, { type: 'footprint-sample', ...sample });
+  };
+  const correct = ({ policy, domain }: Workload, footprint: Footprint): PriorityPolicy => {
+    const cache = topology.domains.find(({ id }) => id === domain);
+    return cache ? correctedPolicy(policy, footprint, host.predictObserved(footprint, cache)) : policy;
+  };
+  const sampler = stack.use(new SamplerThread({ logger: log('worker') }));
+  const observer = new Observer({ ...ports, isEnabled: () => config.observe, sampler, report, correct });
+  stack.defer(() => observer.stop());
+  return observer;
+}

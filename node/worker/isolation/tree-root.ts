@@ -1,0 +1,12 @@
+/** Finds the process whose descendants include all of a program's processes. */
+import { readProcess } from '../../base/os/procfs.ts';
+import type { TreeRoot } from './priority/process-tree.ts';
+
+const parentOf = (child: number): number => readProcess(child)?.parent ?? 0;
+
+/** The launcher's init process adopts orphans. If it was killed, the new parent also has children from other runs. */
+export function rootOf(pid: number, hasLauncher: boolean): TreeRoot {
+  const init = hasLauncher ? parentOf(pid) : 0;
+  const isAlive = init !== 0 && parentOf(parentOf(init)) === process.pid;
+  return isAlive ? { pid: init, isMember: false } : { pid, isMember: true };
+}
