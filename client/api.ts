@@ -4082,7 +4082,7 @@ export type Paths = {
       };
       responses: {
         200: JsonBody<ProcessTypeList>;
-      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
+      } & Refusals<400 | 401 | 403 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/aliases": {

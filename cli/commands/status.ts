@@ -1,8 +1,9 @@
 import type { Command } from 'commander';
-import type { Cluster, HealthAnswer, ProcessTypeStatus } from '../../client/index.ts';
+import type { Cluster, HealthAnswer, ProcessTypeList, ProcessTypeStatus } from '../../client/index.ts';
 import { describeWorkers } from '../../node/api/health/workers.ts';
 import { cpuUsage } from '../../node/api/ui/shared/cpu-usage.ts';
-import { BASE_LEVEL } from '../../protocols/schema/features.ts';
+import { BASE_LEVEL, FEATURES } from '../../protocols/schema/features.ts';
+import { ApiFailure } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatSeconds, plural } from '../format.ts';
@@ -23,15 +24,10 @@ async function showStatus(flags: ApiFlags): Promise<void> {
   const health = await client.get('/healthz');
   try {
     const cluster = await asked;
-    // An older master lacks this route, and no other node can answer it.
-    const types =
-      flags.json || cluster.master === null ? null : await client.get('/process-types').catch(() => null);
+    const workers =
+      flags.json || cluster.master === null ? [] : await workerRows(client.get('/process-types'));
     show(flags, cluster, () =>
-      formatPairs([
-        ...describeNode(health),
-        ...describeCluster(cluster),
-        ...describeTypes(types?.process_types ?? []),
-      ]),
+      formatPairs([...describeNode(health), ...describeCluster(cluster), ...workers]),
     );
   } catch (error) {
     if (!(error instanceof CliError) || error.exitCode !== EXIT.NO_MASTER) throw error;
@@ -85,6 +81,16 @@ function describeLevel({ feature_level: level = BASE_LEVEL, members }: Cluster):
   if (next === level || behind.length === 0) return `level ${level}`;
   return `level ${level}; for level ${next}, upgrade or start ${behind.map(({ name }) => name).join(', ')}`;
 }
+
+/** An older master lacks the route, and a cluster at a lower feature level refuses it. */
+export const workerRows = (response: Promise<ProcessTypeList>): Promise<readonly Pair[]> =>
+  response.then(
+    ({ process_types }) => describeTypes(process_types),
+    (error: unknown) =>
+      error instanceof ApiFailure && error.code === 'CONFLICT'
+        ? [['workers', `cannot be checked below feature level ${FEATURES.workHealth.level}`]]
+        : [],
+  );
 
 function describeTypes(types: readonly ProcessTypeStatus[]): readonly Pair[] {
   if (types.length === 0) return [];

@@ -2,6 +2,7 @@
 
 import pMap from 'p-map';
 import type { FunctionStats, Task as TaskJson } from '../../../client/index.ts';
+import { FEATURES } from '../../../protocols/schema/features.ts';
 import type { Run } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { functionKey, refersTo } from '../../base/lib/function-reference.ts';
@@ -17,6 +18,7 @@ import { presentTaskDetail } from './schemas/tasks.ts';
 
 /** The statistics of each function cost one request to every node. */
 const STATS_AT_ONCE = 8;
+const UNCHECKED = `its workers cannot be checked below feature level ${FEATURES.workHealth.level}`;
 
 const HEALTH: Readonly<Record<Health['verdict'], FunctionSummaryJson['health']>> = {
   Healthy: 'healthy',
@@ -39,7 +41,9 @@ export async function summarize(
   const deploys = unwrap(await backend.failedDeploys());
   const { failed, outlets } = backend.asyncEvents();
   const failedEvents = new Map(Array.from(failed, (each) => [functionKey(each), each.count]));
-  const workers = Map.groupBy(unwrap(backend.processTypes()), ({ task }) => task.id);
+  const types = backend.processTypes();
+  const isUnchecked = !types.ok && types.error.code === 'CONFLICT';
+  const workers = Map.groupBy(isUnchecked ? [] : unwrap(types), ({ task }) => task.id);
   const lastRuns = lastRunsOf(backend);
 
   async function summaryOf(stored: Task): Promise<FunctionSummaryJson> {
@@ -68,6 +72,7 @@ export async function summarize(
       crash: undefined,
       nowMs: clock.nowMs(),
     });
+    const hasWorkers = Object.values(task.settings?.scale ?? {}).some(Boolean);
     const routeSet = backend
       .routeSets()
       .find((set) => set.tenant === tenant && set.routes.some((route) => refersTo(name, route.functionName)));
@@ -78,7 +83,7 @@ export async function summarize(
       task_id: task.task_id,
       kind: kindOf(task),
       health: HEALTH[verdict],
-      problems: problems.map(({ text }) => text),
+      problems: [...problems.map(({ text }) => text), ...(isUnchecked && hasWorkers ? [UNCHECKED] : [])],
       url: task.function_url ?? task.configured_url?.address ?? (routeSet ? functionUrlOf(routeSet) : null),
       calls: stats?.total.calls ?? 0,
       errors: stats ? stats.total.errors + countBadResponses(stats) : 0,

@@ -71,7 +71,7 @@ export function functionRoutes(app: App, context: RouteContext): void {
     summary: 'List the state of background workers',
     config: { scope: 'read' },
     querystring: ProcessTypeQuery,
-    response: { 200: ProcessTypeList, ...masterErrors() },
+    response: { 200: ProcessTypeList, ...masterErrors(409) },
     handler: async (request) => {
       const { function_name: name } = request.query;
       const wanted = name === undefined ? null : functionKey(qualify(request, name));

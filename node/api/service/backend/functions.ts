@@ -5,6 +5,7 @@ import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { type QualifiedName, tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { numbered } from '../../../cluster/state/task-versions.ts';
+import { checkedStatuses } from '../../../master/budgets/workers/status.ts';
 import { viewAlias } from '../../../master/functions/alias-service.ts';
 import { beingDeployed, deleteFunction } from '../../../master/functions/delete-function.ts';
 import { viewDomain } from '../../../master/functions/domain-targets.ts';
@@ -69,7 +70,7 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
 
     processTypes() {
       const master = deps.master();
-      return master === null ? fail(NO_MASTER) : succeed(master.budgets.workers.statuses());
+      return master === null ? fail(NO_MASTER) : checkedStatuses(master.budgets.workers.statuses(), deps);
     },
 
     functionResources(name) {

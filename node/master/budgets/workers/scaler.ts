@@ -112,6 +112,7 @@ export class WorkerScaler {
   healthWarning(within?: string): string | null {
     return describeShortfalls(
       this.statuses().filter(({ task }) => within === undefined || isWithin(tenantOf(task), within)),
+      this.#isReported,
     );
   }
 

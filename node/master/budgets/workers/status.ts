@@ -1,5 +1,8 @@
 /** Summarizes the workers of a process type for users. Pure. */
+
+import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
 import { plural } from '../../../base/lib/format.ts';
+import { requireFeature } from '../../cluster/feature-level.ts';
 import { type Group, type Kind, scaleOf } from './groups.ts';
 import type { Verdict } from './health.ts';
 import type { PlannedWorker } from './plan.ts';
@@ -53,11 +56,20 @@ export function statusOf(
   };
 }
 
-export function describeShortfalls(statuses: readonly WorkerStatus[]): string | null {
+/** Fails with CONFLICT while nodes do not report their workers, because every placed one then counts as running. */
+export function checkedStatuses(
+  statuses: readonly WorkerStatus[],
+  cluster: Parameters<typeof requireFeature>[1],
+): Answer<readonly WorkerStatus[]> {
+  const reported = requireFeature('workHealth', cluster);
+  return reported.ok || statuses.length === 0 ? succeed(statuses) : reported;
+}
+
+export function describeShortfalls(statuses: readonly WorkerStatus[], isReported: boolean): string | null {
   const short = statuses.filter(({ reason }) => reason !== null);
   const [first] = short;
   if (first === undefined) return null;
   const { task, type, running, wanted, failing, reason } = first;
-  const counts = `${running} of ${wanted} running${failing > 0 ? `, ${failing} in a crash loop` : ''}`;
+  const counts = `${running} of ${wanted} ${isReported ? 'running' : 'placed'}${failing > 0 ? `, ${failing} in a crash loop` : ''}`;
   return `${plural(short.length, 'process type')} cannot reach the scale, such as ${type} of ${task.name}: ${counts}; ${reason}`;
 }
