@@ -1,13 +1,18 @@
 /**
  * The ways in which tenants share a limit: admission to a capacity, eviction from a bounded history, turns at serial
- * work, and slots for concurrent work. Each counts by top-level tenant, so sub-tenants do not multiply a share. Pure.
+ * work, slots for concurrent work, and selection by weight. Each counts by top-level tenant, so sub-tenants do not
+ * multiply a share. Pure.
  */
 import { LRUCache } from 'lru-cache';
-import pLimit, { type LimitFunction } from 'p-limit';
 import { lineageOf, topTenantOf } from '../../../protocols/schema/tenant.ts';
 import { KeyedMutex, Mutex } from './mutex.ts';
 
 const SHARE = 0.75;
+/** A tenant and its sub-tenants together can also take half of what `SHARE` leaves. */
+const FAMILY_SHARE = 0.875;
+
+/** The share for whatever belongs to no single tenant. No tenant has this name. */
+export const NO_TENANT = '';
 
 /**
  * How much of a capacity a tenant may hold. It is a part of what the others leave, so the next tenant finds space
@@ -19,10 +24,27 @@ export const shareOf = (capacity: number, heldByOthers: number): number =>
 /** The capacity at which the share of a single tenant is `limit`. Together, tenants can hold a third more. */
 export const withReserve = (limit: number): number => limit / SHARE;
 
-/** Tracks what tenants hold of a limit with a reserve. */
+/** Amounts by name, without entries for zero. */
+class Amounts extends Map<string, number> {
+  of(name: string): number {
+    return this.get(name) ?? 0;
+  }
+
+  add(name: string, amount: number): void {
+    const sum = this.of(name) + amount;
+    if (sum === 0) this.delete(name);
+    else this.set(name, sum);
+  }
+}
+
+/**
+ * Tracks what tenants hold of a limit with a reserve. A top-level tenant and its sub-tenants are a family with one
+ * share. Once that is full, the members that hold little divide half of the reserve by the same rule.
+ */
 export class TenantPool {
   readonly #capacity: number;
-  readonly #held = new Map<string, number>();
+  readonly #byTenant = new Amounts();
+  readonly #byFamily = new Amounts();
   #used = 0;
 
   constructor(limit: number) {
@@ -31,18 +53,37 @@ export class TenantPool {
 
   /** Negative if the tenant holds more than its share. */
   remaining(tenant: string): number {
-    const own = this.#held.get(topTenantOf(tenant)) ?? 0;
-    return shareOf(this.#capacity, this.#used - own) - own;
+    const own = this.#byTenant.of(tenant);
+    const family = this.#byFamily.of(topTenantOf(tenant));
+    const others = this.#used - family;
+    const familyLimit = Math.floor(FAMILY_SHARE * (this.#capacity - others));
+    return Math.max(shareOf(this.#capacity, others) - family, shareOf(familyLimit, family - own) - own);
   }
 
   /** A negative amount releases capacity. */
   add(tenant: string, amount: number): void {
-    const top = topTenantOf(tenant);
-    const own = (this.#held.get(top) ?? 0) + amount;
     this.#used += amount;
-    if (own === 0) this.#held.delete(top);
-    else this.#held.set(top, own);
+    this.#byTenant.add(tenant, amount);
+    this.#byFamily.add(topTenantOf(tenant), amount);
   }
+}
+
+export interface Weights {
+  weightOf(tenant: string): number;
+}
+
+/** Selects up to `max` items: the first ones of each tenant, in proportion to its weight. No place stays unused. */
+export function selectByWeight<Item>(
+  items: readonly Item[],
+  max: number,
+  ownerOf: (item: Item) => string,
+  weights: Weights,
+): Item[] {
+  return [...Map.groupBy(items, (item) => topTenantOf(ownerOf(item)))]
+    .flatMap(([top, own]) => own.map((item, at) => ({ item, rank: at / weights.weightOf(top) })))
+    .sort((a, b) => a.rank - b.rank)
+    .slice(0, max)
+    .map(({ item }) => item);
 }
 
 interface Entry<Key extends string | number, Value> {
@@ -133,25 +174,48 @@ export class TenantMutex {
   }
 }
 
-/** Limits each tenant's concurrent tasks. A sub-tenant can take half of its parent's slots. */
+/**
+ * Limits each top-level tenant's concurrent tasks. A sub-tenant can take half of the slots that its parent and its
+ * siblings leave. Waiting tenants take turns.
+ */
 export class TenantSlots {
-  readonly #pools = new Map<string, { readonly limit: LimitFunction; users: number }>();
   readonly #slots: number;
+  /** The tasks in progress of each tenant, including those of its sub-tenants. */
+  readonly #held = new Amounts();
+  /** The tenant that was served last is at the end. */
+  readonly #waiting = new Map<string, (() => void)[]>();
 
   constructor(slots: number) {
     this.#slots = slots;
   }
 
-  /** The tenant's own slot is taken first, so that its waiting tasks hold none of its parent's. */
-  take<T>(tenant: string, work: () => Promise<T>): Promise<T> {
-    const ancestors = lineageOf(tenant).slice(0, -1);
-    const parent = ancestors.at(-1);
-    const slots = Math.ceil(this.#slots / 2 ** ancestors.length);
-    const pool = this.#pools.get(tenant) ?? { limit: pLimit(slots), users: 0 };
-    this.#pools.set(tenant, pool);
-    pool.users += 1;
-    return pool.limit(parent === undefined ? work : () => this.take(parent, work)).finally(() => {
-      if (--pool.users === 0) this.#pools.delete(tenant);
+  async take<T>(tenant: string, work: () => Promise<T>): Promise<T> {
+    await new Promise<void>((start) => {
+      const queue = this.#waiting.get(tenant) ?? [];
+      queue.push(start);
+      this.#waiting.set(tenant, queue);
+      this.#startWaiting();
     });
+    try {
+      return await work();
+    } finally {
+      for (const name of lineageOf(tenant)) this.#held.add(name, -1);
+      this.#startWaiting();
+    }
+  }
+
+  #startWaiting(): void {
+    for (const [tenant, queue] of this.#waiting) {
+      if (!this.#hasSlot(tenant)) continue;
+      for (const name of lineageOf(tenant)) this.#held.add(name, 1);
+      queue.shift()?.();
+      this.#waiting.delete(tenant);
+      if (queue.length > 0) this.#waiting.set(tenant, queue);
+    }
+  }
+
+  #hasSlot(tenant: string): boolean {
+    const [top = 0, ...below] = lineageOf(tenant).map((name) => this.#held.of(name));
+    return below.reduce((free, own) => Math.ceil((free + own) / 2) - own, this.#slots - top) > 0;
   }
 }

@@ -2,13 +2,11 @@
 
 import { supports } from '../../../protocols/schema/features.ts';
 import type { AuditEntry } from '../../../protocols/schema/token.ts';
-import { TenantLru } from '../../base/lib/tenant-shares.ts';
+import { NO_TENANT, TenantLru } from '../../base/lib/tenant-shares.ts';
 import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
 
 export const KEPT_AUDIT_ENTRIES = 10_000;
-/** Callers without a tenant have a share of their own. No tenant has this name. */
-const OPERATORS = '';
 
 /** Leaves out what a member at the feature level would drop, so that all members store the same entry. */
 export function entryAtLevel(entry: AuditEntry, level: number): AuditEntry {
@@ -24,7 +22,7 @@ export class AuditTrail implements Table {
   #appended = 0;
 
   append(entry: AuditEntry): void {
-    this.#entries.set(entry.tenant ?? OPERATORS, this.#appended++, entry);
+    this.#entries.set(entry.tenant ?? NO_TENANT, this.#appended++, entry);
   }
 
   /** Oldest first. */

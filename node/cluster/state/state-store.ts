@@ -227,7 +227,10 @@ export class StateStore implements StateMachine<ApplyResult> {
   get tokens(): Pick<State['tokens'], 'join' | 'api' | 'joinTokens' | 'apiTokens' | 'removedAt'> {
     return this.#state.tokens;
   }
-  get tenants(): Pick<State['tenants'], 'isEmpty' | 'get' | 'all' | 'account' | 'wayMsOn' | 'accountsAfter'> {
+  get tenants(): Pick<
+    State['tenants'],
+    'isEmpty' | 'get' | 'all' | 'account' | 'wayMsOn' | 'areSeveral' | 'weightOf' | 'accountsAfter'
+  > {
     return this.#state.tenants;
   }
   /** Oldest first. */

@@ -6,6 +6,7 @@
 import type { Run } from '../../../protocols/schema/run.ts';
 import {
   DEFAULT_TENANT,
+  isWithin,
   lineageOf,
   type Tenant,
   type TenantAccount,
@@ -55,6 +56,15 @@ export class TenantTable implements Table {
 
   get isEmpty(): boolean {
     return this.#tenants.size === 0;
+  }
+
+  /** Whether there is a top-level tenant besides the default one. */
+  get areSeveral(): boolean {
+    return this.#tenants.keys().some((name) => !isWithin(name, DEFAULT_TENANT));
+  }
+
+  weightOf(name: string): number {
+    return this.#tenants.get(name)?.weight ?? 1;
   }
 
   get(name: string): Tenant | undefined {

@@ -1,8 +1,8 @@
 /** How many objects of each kind a cluster may have, and each tenant's share of them. Pure. */
 import { MAX_EVENT_SOURCES } from '../../../protocols/schema/event-source.ts';
 import { supports } from '../../../protocols/schema/features.ts';
-import { isWithin, tenantOf, topTenantOf } from '../../../protocols/schema/tenant.ts';
-import { shareOf, withReserve } from '../../base/lib/tenant-shares.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import { TenantPool } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 
 export const CLUSTER_LIMITS = {
@@ -30,7 +30,7 @@ const OWNERS: Readonly<Record<Kind, (tables: LimitedTables) => readonly string[]
 
 /**
  * Why the tenant may not have `added` more objects; null if it may. A tenant above its share can still replace what it
- * has. Sub-tenants count together, except for the largest of the others, which could otherwise lock its siblings out.
+ * has.
  */
 export function limitRefusal(tables: LimitedTables, kind: Kind, tenant: string, added = 1): string | null {
   if (added <= 0) return null;
@@ -39,11 +39,9 @@ export function limitRefusal(tables: LimitedTables, kind: Kind, tenant: string, 
   if (owners.length + added <= limit) return null;
   if (!supports(tables.featureLevel, 'tenantShares'))
     return `the cluster would exceed the limit of ${limit} ${kind}; delete some first`;
-  const related = owners.filter((owner) => isWithin(owner, topTenantOf(tenant)));
-  const siblings = Map.groupBy(related, (owner) => owner);
-  siblings.delete(tenant);
-  const own = related.length - Math.max(0, ...siblings.values().map(({ length }) => length));
-  return own + added > shareOf(withReserve(limit), owners.length - own)
+  const pool = new TenantPool(limit);
+  for (const owner of owners) pool.add(owner, 1);
+  return added > pool.remaining(tenant)
     ? `tenant ${tenant} would exceed its share of the cluster's limit of ${limit} ${kind}; delete some first`
     : null;
 }

@@ -2,7 +2,7 @@
 
 import { QUORUM } from '../../../protocols/schema/blob-storage.ts';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
-import { DEFAULT_TENANT, isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { dependencyBlobs, retainedFiles } from '../../cluster/state/blobs.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 
@@ -60,4 +60,4 @@ export function overQuota(
 
 /** Whether several top-level tenants store their files on the voters' disks. */
 export const sharesDisks = ({ tenants, blobStorage }: Pick<StateStore, 'tenants' | 'blobStorage'>): boolean =>
-  blobStorage.current === QUORUM && tenants.all().some(({ name }) => !isWithin(name, DEFAULT_TENANT));
+  blobStorage.current === QUORUM && tenants.areSeveral;

@@ -16,7 +16,8 @@ const callerOf = (tenant: string) => ({ ...SIGNER, tokenId: tenant, tenant });
 
 test('tenants share the event streams', () => {
   const streams = new EventStreams({ maxEventStreams: 12 });
-  const open = Array.from({ length: 12 }, (_, at) => streams.enter(callerOf(`a.s${at}`)));
+  // Sub-tenants can also take half of the reserve, which is a sixth of the limit.
+  const open = Array.from({ length: 14 }, (_, at) => streams.enter(callerOf(`a.s${at}`)));
   assert.throws(() => streams.enter(callerOf('a')), { code: 'UNAVAILABLE' });
   streams.enter(callerOf('b'));
   for (const leave of open) leave();
@@ -33,7 +34,7 @@ test('tenants share the buffer for the bodies of Lambda requests', async () => {
     if (ends) request.emit('end');
     return body;
   };
-  for (let at = 0; at < 256; at++) void send(`a.s${at}`, false);
+  for (let at = 0; at < 256 + Math.floor(256 / 6); at++) void send(`a.s${at}`, false);
   await assert.rejects(send('a', true), { code: 'QUEUE_FULL' });
   assert.equal((await send('b', true)).length, chunk.length);
 });

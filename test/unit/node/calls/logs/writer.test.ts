@@ -17,8 +17,8 @@ test("a tenant that fills the node's log queue leaves room for another, also aft
     for (let count = 0; count < 4; count++) writer.append(files, files.logs, 1, [text]);
     return Math.floor(files.logs.queuedBytes / text.length);
   };
-  for (let at = 0; at < QUEUE_BYTES.node / QUEUE_BYTES.series; at++) assert.equal(flood(`a.s${at}`), 4);
+  for (let at = 0; at < QUEUE_BYTES.node / QUEUE_BYTES.series; at++) assert.equal(flood('a'), 4);
   assert.equal(flood('a'), 1);
   await writer.flush();
-  assert.deepEqual([flood('a'), flood('b')], [1, 4]);
+  assert.deepEqual([flood('a'), flood('a.web'), flood('b')], [1, 3, 4]);
 });

@@ -39,3 +39,17 @@ test("one tenant leaves a share of the cluster's triggers to another", async (t)
   for (let at = 0; at < 110; at++) await create('default', `t${at}`);
   assert.deepEqual([stateStore.triggers.all().length, (await create('acme', 't')).ok], [100, true]);
 });
+
+test('two sub-tenants leave schedules to a third, and to another tenant', () => {
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'feature-level', level: 7, members: [] });
+  apply(putTenant('a'));
+  const counts = ['a.x', 'a.y', 'a.z', 'b'].map((tenant) => {
+    apply(putTenant(tenant));
+    let count = 0;
+    while (limitRefusal(stateStore, 'schedules', tenant) === null && count < 1001)
+      apply({ type: 'schedule-put', schedule: { ...scheduleOf(`${tenant.at(-1)}${count++}`), tenant } });
+    return count;
+  });
+  assert.deepEqual(counts, [1000, 125, 31, 133]);
+});

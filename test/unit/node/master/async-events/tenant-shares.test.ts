@@ -45,7 +45,7 @@ test("destinations that hang take only their own tenant's slots", async () => {
   const all = withTenants('red', ...tenants);
   const started = [];
   for (const tenant of tenants) started.push(await all.flood(tenant));
-  assert.deepEqual(started, [TENANT_SLOTS / 2, TENANT_SLOTS / 2, 0, TENANT_SLOTS]);
+  assert.deepEqual(started, [TENANT_SLOTS / 2, TENANT_SLOTS / 4, TENANT_SLOTS / 8, TENANT_SLOTS]);
   all.recover();
   await all.clock.pass(50);
   assert.deepEqual([all.world.sent.length, all.stateStore.deliveries.isEmpty], [320, true]);

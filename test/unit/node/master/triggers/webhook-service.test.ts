@@ -106,5 +106,5 @@ test('a sub-tenant leaves webhooks to its sibling, and all siblings leave some t
     while ((await create({ tenant, name: `n${count}` })).ok) count++;
     created.push(count);
   }
-  assert.deepEqual(created, [100, 25, 0, 7]);
+  assert.deepEqual(created, [100, 12, 3, 14]);
 });
