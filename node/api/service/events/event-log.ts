@@ -1,6 +1,7 @@
 /**
  * The most recent cluster events, derived from the applied log and therefore identical on all nodes. A reader needs
- * only the id of its last event, and can resume from it on any node.
+ * only the id of its last event, and can resume from it on any node. Each tenant's share of the events is retained
+ * too, however many events of other tenants follow.
  */
 
 import { LRUCache } from 'lru-cache';
@@ -11,9 +12,10 @@ import {
   isWanted,
 } from '../../../../protocols/schema/event.ts';
 import type { NodeId } from '../../../../protocols/schema/fields.ts';
-import { DEFAULT_TENANT, lineageOf, tenantOf } from '../../../../protocols/schema/tenant.ts';
+import { DEFAULT_TENANT, lineageOf, tenantOf, topTenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import { Signal } from '../../../base/lib/signal.ts';
+import { NO_TENANT, selectByWeight, type Weights } from '../../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../../cluster/state/state-store.ts';
 import type { EventFeed } from '../../rest/backend.ts';
 import { eventOf } from './event-of.ts';
@@ -25,7 +27,7 @@ const MAX_EVENTS_PER_READ = 256;
 const FORMER_MEMBERS = 64;
 
 export interface EventLogOptions {
-  /** Minimum number of retained events. Up to twice as many are held. @default 16384 */
+  /** Minimum number of retained events. Up to three times as many are held. @default 16384 */
   readonly retainedEvents?: number;
 }
 
@@ -35,13 +37,18 @@ function isInNameScope(event: ClusterEvent, { task, within }: EventFilter): bool
   return tenantOf(event) === (within ?? DEFAULT_TENANT);
 }
 
+const ownerOf = (event: ClusterEvent): string =>
+  'taskId' in event ? topTenantOf(tenantOf(event)) : NO_TENANT;
+
 export class EventLog implements EventFeed {
   readonly #kept: number;
+  readonly #weights: Weights;
   readonly #appended = new Signal();
   /** Sorted by id. */
   #events: ClusterEvent[] = [];
-  /** Events with ids up to this value may have occurred, but are not in the buffer. */
-  #missingUpTo = 0;
+  /** By owner. Its events with ids up to this value may have occurred, but are not in the buffer. */
+  #missingUpTo = new Map<string, EventId>();
+  #trimAbove: number;
   /** Names of removed members, for the events that requeue their runs shortly afterwards. */
   readonly #formerNames = new LRUCache<NodeId, string>({ max: FORMER_MEMBERS });
   /** The log index at which each tenant was created. Earlier events with its name are a deleted tenant's. */
@@ -52,9 +59,16 @@ export class EventLog implements EventFeed {
     { retainedEvents = RETAINED_EVENTS }: EventLogOptions,
     {
       stateStore,
-    }: { readonly stateStore: Pick<StateStore, 'run' | 'task' | 'member' | 'onApplied' | 'onReplaced'> },
+    }: {
+      readonly stateStore: Pick<
+        StateStore,
+        'run' | 'task' | 'member' | 'tenants' | 'onApplied' | 'onReplaced'
+      >;
+    },
   ) {
     this.#kept = retainedEvents;
+    this.#trimAbove = 2 * retainedEvents;
+    this.#weights = { weightOf: (tenant) => stateStore.tenants.weightOf(tenant) };
     const formerMember = (id: NodeId): string | null => this.#formerNames.get(id) ?? null;
     stateStore.onApplied((command, result, applied) => {
       // The log is being replayed, or was replaced by another cluster's log.
@@ -74,9 +88,12 @@ export class EventLog implements EventFeed {
   }
 
   read(after: EventId, filter: EventFilter): ReturnType<EventFeed['read']> {
+    const owners =
+      filter.within === null ? [...this.#missingUpTo.keys()] : [NO_TENANT, topTenantOf(filter.within)];
+    const completeAfter = Math.max(after, ...owners.map((owner) => this.#missingUpTo.get(owner) ?? 0));
     const missed: ClusterEvent[] =
-      after < this.#missingUpTo ? [{ type: 'events-missed', id: this.#missingUpTo, atMs: null, after }] : [];
-    const from = this.#firstAfter(after);
+      after < completeAfter ? [{ type: 'events-missed', id: completeAfter, atMs: null, after }] : [];
+    const from = this.#firstAfter(completeAfter);
     const found = this.#events.slice(from, from + MAX_EVENTS_PER_READ);
     const isAll = from + found.length === this.#events.length;
     const upTo = isAll ? Math.max(after, this.#last) : (found.at(-1)?.id ?? after);
@@ -95,17 +112,23 @@ export class EventLog implements EventFeed {
   #add(event: ClusterEvent): void {
     this.#rememberName(event);
     this.#events.push(event);
-    if (this.#events.length > 2 * this.#kept) {
-      const dropped = this.#events.splice(0, this.#events.length - this.#kept);
-      this.#missingUpTo = dropped.at(-1)?.id ?? this.#missingUpTo;
-    }
+    if (this.#events.length > this.#trimAbove) this.#trim();
     this.#appended.raise();
+  }
+
+  #trim(): void {
+    const shares = new Set(selectByWeight(this.#events.toReversed(), this.#kept, ownerOf, this.#weights));
+    const older = this.#events.slice(0, -this.#kept);
+    for (const event of older) if (!shares.has(event)) this.#missingUpTo.set(ownerOf(event), event.id);
+    this.#events = [...older.filter((event) => shares.has(event)), ...this.#events.slice(-this.#kept)];
+    this.#trimAbove = this.#events.length + this.#kept;
   }
 
   #beginAfter(index: number): void {
     this.#events = [];
     this.#createdAt.clear();
-    this.#missingUpTo = this.#last = index;
+    this.#missingUpTo = new Map([[NO_TENANT, index]]);
+    this.#last = index;
     this.#appended.raise();
   }
 

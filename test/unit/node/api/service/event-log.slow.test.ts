@@ -306,3 +306,22 @@ test('a failed attempt that will be retried produces a requeue event, not an end
   assert.ok(again?.type === 'run-requeued' && ended?.type === 'run-ended');
   assert.match(again.reason, /ended with status 3/);
 });
+
+test("a tenant resumes without a gap after any number of another tenant's events", () => {
+  const { log, apply } = setUp({ retainedEvents: 8 });
+  apply({ type: 'task-create', task: { ...TASK, id: 'theirs', tenant: 'quiet.web' } });
+  for (let count = 0; count < 100; count++) {
+    apply({ type: 'task-create', task: { ...TASK, id: `t${count}`, tenant: `loud.s${count % 10}` } });
+    assert.notEqual(allOf(log, Math.max(0, log.last - 8))[0]?.type, 'events-missed');
+  }
+  const read = (within: string | null) => allOf(log, 0, { ...ALL, within });
+  assert.deepEqual(
+    read('quiet.web').map(({ id }) => id),
+    [2, 3, 4],
+  );
+  for (const within of ['loud.s9', null]) {
+    const [missed, ...rest] = read(within);
+    assert.equal(missed?.type, 'events-missed');
+    assert.ok(rest.length <= 24 && rest.every(({ id }) => id > missed.id));
+  }
+});
