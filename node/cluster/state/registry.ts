@@ -148,16 +148,18 @@ class EventSourceTable extends RecordsById<EventSource> implements Table {
 /** Creates all tables. Their order is the order of the rows in a snapshot, so add new tables at the end. */
 export function createState(retention: RunRetention) {
   const versions = new VersionTable();
+  const tenants = new TenantTable(versions);
+  const tasks = new TaskTable();
   return {
     versions,
     clusterKeys: new ClusterKeyTable(),
     models: new ModelTable(),
     tokens: new TokenTable(),
-    tenants: new TenantTable(versions),
+    tenants,
     members: new MemberTable(),
-    tasks: new TaskTable(),
+    tasks,
     profiles: new ProfileTable(),
-    runTimes: new RunTimeTable(),
+    runTimes: new RunTimeTable({ versions, tasks, tenants }),
     runs: new RunTable(retention),
     audit: new AuditTrail(),
     schedules: new ScheduleTable(),

@@ -6,22 +6,37 @@
 import type { CallTimes } from '../../../protocols/schema/call-times.ts';
 import { type Change, changeOf, changeRule, mergeChanges } from '../../../protocols/schema/change.ts';
 import type { Llc, Run, RunResult, RunTime } from '../../../protocols/schema/run.ts';
+import { tenantOf, topTenantOf } from '../../../protocols/schema/tenant.ts';
 import type { RowOf } from './snapshot.ts';
 import type { Table } from './table.ts';
+import type { TaskTable } from './tasks.ts';
+import type { TenantTable } from './tenants.ts';
 import type { RunTimes } from './types.ts';
+import type { VersionTable } from './versions.ts';
 
 /** The most run times retained per series. A series holds the times of one task with one command at one input size. */
 export const KEPT_TIMES = 64;
 /** The limit on series per task. The least recently used series is evicted. */
 export const KEPT_SIZES = 32;
 /** The limit on series across all tasks. */
-const KEPT_SERIES = 4096;
+export const KEPT_SERIES = 4096;
+
+interface OtherTables {
+  readonly versions: Pick<VersionTable, 'supports'>;
+  readonly tasks: Pick<TaskTable, 'get'>;
+  readonly tenants: Pick<TenantTable, 'areSeveral' | 'weightOf'>;
+}
 
 export class RunTimeTable implements Table {
   readonly rowTypes = ['run-times'] as const;
   /** By task, then by size and command, least recently used first. */
   readonly #byTask = new Map<string, Map<string, RunTimes>>();
+  readonly #tables: OtherTables;
   #count = 0;
+
+  constructor(tables: OtherTables) {
+    this.#tables = tables;
+  }
 
   /**
    * Records a run's duration. Returns false if the predictor cannot use the run: a benchmark, an unsuccessful run, a
@@ -117,8 +132,24 @@ export class RunTimeTable implements Table {
   }
 
   #dropOldest(): void {
-    const [oldest] = this.#byTask;
+    const { versions, tenants } = this.#tables;
+    const [oldest] =
+      versions.supports('tenantShares') && tenants.areSeveral ? this.#ofLargestTenant() : this.#byTask;
     if (oldest) this.#dropFirst(...oldest);
+  }
+
+  /**
+   * The tasks of the top-level tenant with the most series for its weight. The order of use breaks a tie, and
+   * snapshots preserve it.
+   */
+  #ofLargestTenant(): [string, Map<string, RunTimes>][] {
+    const { tasks, tenants } = this.#tables;
+    const byTenant = Map.groupBy(this.#byTask, ([taskId]) => topTenantOf(tenantOf(tasks.get(taskId) ?? {})));
+    const loads = Array.from(byTenant, ([tenant, own]) => ({
+      own,
+      load: own.reduce((sum, [, sizes]) => sum + sizes.size, 0) / tenants.weightOf(tenant),
+    }));
+    return loads.reduce((most, each) => (each.load > most.load ? each : most)).own;
   }
 
   #dropFirst(taskId: string, sizes: Map<string, RunTimes>): void {

@@ -1,12 +1,14 @@
 /**
  * Uses idle capacity to profile input sizes that occurred in runs and are far from every measured size. It runs one
  * simulation at a time, which takes one cache way and one CPU. The simulation is cancelled as soon as a run is queued
- * or its node stops taking runs. A new master cancels any simulation that its predecessor left.
+ * or its node stops taking runs. A new master cancels any simulation that its predecessor left. Tenants take turns, in
+ * proportion to their weights.
  */
 
-import { LRUCache } from 'lru-cache';
 import type { Run } from '../../../protocols/schema/run.ts';
+import { tenantOf, topTenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Logger, Random } from '../../base/lib/ports.ts';
+import { TenantLru } from '../../base/lib/tenant-shares.ts';
 import { type DomainOffer, fitsNow } from '../scheduler/capacity/offers.ts';
 import {
   BenchmarkService,
@@ -38,7 +40,9 @@ export class BackgroundProfiler {
   readonly #deps: BackgroundProfilerDependencies;
   readonly #benchmarks: BenchmarkService;
   /** The input sizes whose profiling failed. */
-  readonly #failures = new LRUCache<string, true>({ max: MAX_FAILURES });
+  readonly #failures = new TenantLru<string, true>(MAX_FAILURES);
+  /** How far each waiting top-level tenant is behind its share of the turns. */
+  #credits = new Map<string, number>();
   #current: AbortController | null = null;
   #stops: Cancel[] = [];
 
@@ -101,11 +105,26 @@ export class BackgroundProfiler {
   #check(): void {
     const { stateStore } = this.#deps;
     if (this.#current || stateStore.queueLength > 0 || this.#freeDomains().length === 0) return;
-    const next = nextToProfile(stateStore.runs(), {
-      profiles: (taskId) => stateStore.profiles(taskId),
-      hasFailed: (run) => this.#failures.has(nameOf(run)),
-    });
+    const next = this.#takeTurn();
     if (next) void this.#profile(next);
+  }
+
+  /** Smooth weighted round robin among the tenants that have something to profile. */
+  #takeTurn(): Unprofiled | null {
+    const { stateStore } = this.#deps;
+    const byTenant = Map.groupBy(stateStore.runs(), ({ spec }) => topTenantOf(tenantOf(spec)));
+    const waiting = [...byTenant].flatMap(([tenant, runs]) => {
+      const next = nextToProfile(runs, {
+        profiles: (taskId) => stateStore.profiles(taskId),
+        hasFailed: (run) => this.#failures.peek(nameOf(run)) === true,
+      });
+      const weight = stateStore.tenants.weightOf(tenant);
+      return next ? { tenant, next, weight, credit: (this.#credits.get(tenant) ?? 0) + weight } : [];
+    });
+    const [first] = waiting.sort((a, b) => b.credit - a.credit);
+    if (first) first.credit -= waiting.reduce((sum, { weight }) => sum + weight, 0);
+    this.#credits = new Map(waiting.map(({ tenant, credit }) => [tenant, credit]));
+    return first?.next ?? null;
   }
 
   async #profile(next: Unprofiled): Promise<void> {
@@ -135,7 +154,7 @@ export class BackgroundProfiler {
   #fail(failed: Unprofiled, reason: string): void {
     const { taskId, inputSize } = failed;
     this.#deps.logger.info({ taskId, inputSize, reason }, 'background profiling failed');
-    this.#failures.set(nameOf(failed), true);
+    this.#failures.set(tenantOf(this.#deps.stateStore.task(taskId) ?? {}), nameOf(failed), true);
   }
 }
 

@@ -11,7 +11,10 @@ import type { TrainingResult, TrainingTask } from '../../../predictor/types.ts';
 import type { WritableBlobStore } from '../../../protocols/blob/index.ts';
 import type { DroppedModel, LearnedFrom, ModelScore } from '../../../protocols/schema/model.ts';
 import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Logger, Random } from '../../base/lib/ports.ts';
+import { selectByWeight } from '../../base/lib/tenant-shares.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { ProposerDependencies } from '../propose.ts';
 import { cachePoints, isTimeToTrain, TRAINING_RULE, type TrainingRule } from './training-plan.ts';
@@ -19,8 +22,8 @@ import { cachePoints, isTimeToTrain, TRAINING_RULE, type TrainingRule } from './
 const CHECK_PERIOD_MS = 15_000;
 /** The number of tasks to process before yielding to the event loop. */
 const TASKS_PER_TURN = 16;
-/** Only the newest tasks with cache curves are used. More would lengthen training without improving the model. */
-const MAX_TASKS = 512;
+/** Each tenant's newest tasks with cache curves are used. More would only lengthen the training. */
+export const MAX_TRAINING_TASKS = 512;
 
 export interface TrainingView {
   readonly running: { readonly sinceMs: number; readonly learned: LearnedFrom } | null;
@@ -128,16 +131,17 @@ export class Trainer {
 
   async #trainingData(): Promise<Learned> {
     const { stateStore } = this.#deps;
-    const taskIds: string[] = [];
+    const measured: Task[] = [];
     let points = 0;
     for (const [at, task] of stateStore.tasks().toReversed().entries()) {
       if (at % TASKS_PER_TURN === TASKS_PER_TURN - 1) await this.#yieldToEventLoop();
       const found = cachePoints(stateStore.profiles(task.id), stateStore.runTimes(task.id));
       if (found === 0) continue;
       points += found;
-      taskIds.push(task.id);
+      measured.push(task);
     }
-    return { tasks: taskIds.length, points, taskIds: taskIds.slice(0, MAX_TASKS) };
+    const selected = selectByWeight(measured, MAX_TRAINING_TASKS, tenantOf, stateStore.tenants);
+    return { tasks: measured.length, points, taskIds: selected.map(({ id }) => id) };
   }
 
   #yieldToEventLoop(): Promise<void> {

@@ -1,10 +1,17 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { KEPT_SIZES, KEPT_TIMES } from '../../../../../node/cluster/state/run-times.ts';
+import {
+  KEPT_SERIES,
+  KEPT_SIZES,
+  KEPT_TIMES,
+  RunTimeTable,
+} from '../../../../../node/cluster/state/run-times.ts';
 import { StateStore } from '../../../../../node/cluster/state/state-store.ts';
 import { evidenceOf } from '../../../../../predictor/evidence.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
+import { supports } from '../../../../../protocols/schema/features.ts';
 import type { RunResult, RunSpec } from '../../../../../protocols/schema/run.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { assignment, finish, LLC, spec, stateWithTask, TASK } from './fixtures.ts';
 
 /** A state store, and a function that adds a successful run of the task. */
@@ -185,4 +192,32 @@ describe('a change in run time', () => {
     run({ seconds: 2 });
     assert.equal(of()[0]?.change?.held, false);
   });
+});
+
+test('from feature level 7, the tenant with the most series for its weight loses one, also after a restore', () => {
+  const { stateStore, apply } = stateWithTask();
+  apply(putTenant('a', 3));
+  const retainedAt = (level: number): number => {
+    const create = () =>
+      new RunTimeTable({
+        versions: { supports: (feature) => supports(level, feature) },
+        tasks: { get: (id) => ({ ...TASK, tenant: id }) },
+        tenants: stateStore.tenants,
+      });
+    const fill = (table: RunTimeTable, tenant: string, count: number): void => {
+      for (let at = 0; at < count; at++)
+        table.recordCalls(
+          { taskId: `${tenant}.t${Math.floor(at / KEPT_SIZES)}`, inputSize: at, times: [] },
+          '',
+        );
+    };
+    const original = create();
+    const restored = create();
+    fill(original, 'a', KEPT_SERIES);
+    for (const row of original.rows()) restored.restore(row);
+    for (const table of [original, restored]) fill(table, 'b', 1500);
+    assert.deepEqual(restored.rows(), original.rows());
+    return original.all().filter(({ taskId }) => taskId.startsWith('a')).length;
+  };
+  assert.deepEqual([6, 7].map(retainedAt), [KEPT_SERIES - 1500, 0.75 * KEPT_SERIES]);
 });

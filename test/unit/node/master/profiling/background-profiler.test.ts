@@ -9,6 +9,7 @@ import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Run, RunResult, RunSpec } from '../../../../../protocols/schema/run.ts';
 import type { Profile } from '../../../../../protocols/schema/task.ts';
 import { memberOf, noticeOf, peerId, resultOf } from '../../../../support/builders/entities.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { CurveFitHost } from '../../../../support/curve-fit-host.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
@@ -300,4 +301,18 @@ describe('stopping a background profile', () => {
     await settled();
     assert.deepEqual(states(), ['cancelled', 'assigned'], 'a requested benchmark continues');
   });
+});
+
+test('tenants take turns at background profiling by weight, whichever ran last', async () => {
+  const { apply, run, pass, work, sizes } = setUp();
+  apply(putTenant('acme', 2));
+  apply({ type: 'task-create', task: { ...TASK, id: 'theirs', tenant: 'acme' } });
+  apply({ type: 'profile-put', profile: { ...PROFILE, taskId: 'theirs' } });
+  for (let at = 0; at < 10; at++) run(`a${at}`, { taskId: 'theirs', tenant: 'acme', inputSize: 1000 + at });
+  for (let at = 0; at < 10; at++) run(`d${at}`, { inputSize: 2000 + at });
+  for (let turn = 0; turn < 6; turn++) {
+    await pass();
+    await work({ state: 'failed' });
+  }
+  assert.deepEqual(sizes(), [1009, 2009, 1008, 1007, 2008, 1006]);
 });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { ApplyResult } from '../../../../../node/cluster/state/types.ts';
-import { Trainer } from '../../../../../node/master/sizing/trainer.ts';
+import { MAX_TRAINING_TASKS, Trainer } from '../../../../../node/master/sizing/trainer.ts';
 import {
   cachePoints,
   isTimeToTrain,
@@ -10,6 +10,7 @@ import {
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import type { Profile } from '../../../../../protocols/schema/task.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { FakeModelHost, score, trained } from '../../../../support/fake-model-host.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
@@ -252,4 +253,18 @@ describe('training', () => {
     const refused = await trainer.train();
     assert.ok(!refused.ok && /curve-fit.*no weights/.test(refused.error.message));
   });
+});
+
+test("a tenant's older tasks keep its weight's part of the training set", async () => {
+  const { apply, measure, pass, host } = setUp();
+  apply(putTenant('acme', 3));
+  for (let at = 0; at < MAX_TRAINING_TASKS; at++) {
+    apply({ type: 'task-create', task: { ...TASK, id: `a${at}`, tenant: 'acme' } });
+    apply({ type: 'profile-put', profile: profile(`a${at}`) });
+  }
+  measure(MAX_TRAINING_TASKS);
+  await pass(5 * MINUTE);
+  const ids = host.requests[0]?.tasks.map(({ taskId }) => taskId) ?? [];
+  assert.deepEqual([ids.length, ids.filter((id) => id.startsWith('a')).length], [512, 384]);
+  assert.ok(ids.includes('a511') && ids.includes('t511'));
 });
