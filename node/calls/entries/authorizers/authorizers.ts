@@ -62,6 +62,7 @@ export class Authorizers {
     const [token = ''] = identity;
     if (verifiesJwts(authorizer))
       return this.#jwts.verify(token, {
+        tenant: match.set.tenant,
         authorizer,
         scopes: match.route.scopes,
         nowMs: systemMs(ports.clock),

@@ -1,9 +1,9 @@
 /** Verifies JWTs as API Gateway's JWT and Cognito authorizers do. */
 import type { JWTPayload, JWTVerifyGetKey, JWTVerifyResult } from 'jose';
-import { LRUCache } from 'lru-cache';
 import { type Authorizer, RSA_ALGORITHMS } from '../../../../protocols/schema/authorizer.ts';
 import { linearPattern } from '../../../../protocols/schema/linear-pattern.ts';
 import type { Answer } from '../../../../protocols/schema/outcome.ts';
+import { TenantLru } from '../../../base/lib/tenant-shares.ts';
 import { ApiError } from '../../http/errors.ts';
 import { parseExactly } from './exact-json.ts';
 import type { Fields, Grant } from './grant.ts';
@@ -13,9 +13,10 @@ import { invalidToken, lacksScope, noKeys } from './refusals.ts';
 /** How far a provider's clock may be ahead. Without it, a new token could be refused. Expiry has no tolerance. */
 const CLOCK_SKEW_SECONDS = 30;
 const MAX_KID_LENGTH = 256;
-const MAX_IMPORTED_BYTES = 1024 ** 2;
+export const MAX_IMPORTED_BYTES = 1024 ** 2;
 
 export interface JwtCheck {
+  readonly tenant: string;
   readonly authorizer: Authorizer;
   /** The scopes of the route. */
   readonly scopes: readonly string[] | undefined;
@@ -26,10 +27,7 @@ export interface JwtCheck {
 export class JwtVerifier {
   #jose: Promise<typeof import('jose')> | undefined;
   /** Importing a key costs more than verifying a signature. */
-  readonly #imported = new LRUCache<string, JWTVerifyGetKey>({
-    maxSize: MAX_IMPORTED_BYTES,
-    sizeCalculation: (_, json) => json.length,
-  });
+  readonly #imported = new TenantLru<string, JWTVerifyGetKey>(MAX_IMPORTED_BYTES);
 
   /** @throws ApiError */
   async verify(credentials: string, check: JwtCheck): Promise<Grant> {
@@ -48,9 +46,10 @@ export class JwtVerifier {
       if (!found.ok && found.error.code !== 'NOT_FOUND') throw noKeys(found.error);
       if (!found.ok) throw invalidToken(kid === '' ? 'it names no key' : found.error.message);
       const keys = found.value;
-      const json = JSON.stringify(keys);
-      const find = this.#imported.get(json) ?? jose.createLocalJWKSet({ keys: [...keys] });
-      this.#imported.set(json, find);
+      const json = JSON.stringify([check.tenant, keys]);
+      const known = this.#imported.get(json);
+      const find = known ?? jose.createLocalJWKSet({ keys: [...keys] });
+      if (known === undefined) this.#imported.set(check.tenant, json, find, json.length);
       return find(header, input);
     };
     const options = {

@@ -3,10 +3,10 @@
  * a short lease proves that none is still unread. The lease is renewed only while it is used, so an idle gateway
  * sends nothing. If the daemon grants none, every question goes to the daemon.
  */
-import { LRUCache } from 'lru-cache';
 import type { Clock } from '../../../base/lib/ports.ts';
+import { NO_TENANT, TenantLru } from '../../../base/lib/tenant-shares.ts';
 
-const MAX_ANSWERS = 4096;
+export const MAX_ANSWERS = 4096;
 /** Bounds the age of answers that do not come from the cluster state. */
 export const MAX_AGE_MS = 30_000;
 
@@ -26,7 +26,7 @@ interface Dependencies {
 
 export class AnswerCache {
   readonly #deps: Dependencies;
-  readonly #entries = new LRUCache<string, Entry>({ max: MAX_ANSWERS });
+  #entries = new TenantLru<string, Entry>(MAX_ANSWERS);
   #lease = { renewAtMs: Number.NEGATIVE_INFINITY, untilMs: Number.NEGATIVE_INFINITY };
   #renewal: Promise<void> | null = null;
   #invalidations = 0;
@@ -55,22 +55,30 @@ export class AnswerCache {
    * Returns the cached answer, or asks. Call `confirm` first, or the question may go to the daemon needlessly.
    * Simultaneous callers share one question.
    * @param validMsOf for how long an answer may be reused; 0 for a refusal
+   * @param ownerOf the tenant whose share of the cache holds an answer
    */
-  get<Value>(key: string, ask: () => Promise<Value>, validMsOf: (value: Value) => number): Promise<Value> {
+  get<Value>(
+    key: string,
+    ask: () => Promise<Value>,
+    validMsOf: (value: Value) => number,
+    ownerOf: (value: Value) => string,
+  ): Promise<Value> {
     const nowMs = this.#deps.clock.monotonicMs();
     if (nowMs >= this.#lease.untilMs) return ask();
     const known = this.#entries.get(key);
     if (known !== undefined && nowMs < known.untilMs) return known.value as Promise<Value>;
     const value = ask();
     const entry: Entry = { value, untilMs: nowMs + MAX_AGE_MS };
-    this.#entries.set(key, entry);
-    const keepFor = (validMs: number): void => {
+    this.#entries.set(NO_TENANT, key, entry);
+    const keepFor = (validMs: number, owner: string): void => {
+      if (this.#entries.peek(key) !== entry) return;
       entry.untilMs = Math.min(entry.untilMs, nowMs + validMs);
-      if (validMs <= 0 && this.#entries.peek(key) === entry) this.#entries.delete(key);
+      if (validMs > 0) this.#entries.set(owner, key, entry);
+      else this.#entries.delete(key);
     };
     value.then(
-      (answer) => keepFor(validMsOf(answer)),
-      () => keepFor(0),
+      (answer) => keepFor(validMsOf(answer), ownerOf(answer)),
+      () => keepFor(0, NO_TENANT),
     );
     return value;
   }
@@ -81,6 +89,6 @@ export class AnswerCache {
     this.#invalidations += 1;
     this.#lease.untilMs = Number.NEGATIVE_INFINITY;
     this.#lease.renewAtMs = Number.NEGATIVE_INFINITY;
-    this.#entries.clear();
+    this.#entries = new TenantLru(MAX_ANSWERS);
   }
 }

@@ -1,13 +1,18 @@
 /** A gateway's side of the call path for one listener. It answers from cached decisions of the daemon. */
 
+import { tenantOf } from '../../../../protocols/schema/tenant.ts';
+import { NO_TENANT } from '../../../base/lib/tenant-shares.ts';
 import { Authorizers } from '../../entries/authorizers/authorizers.ts';
+import type { KeySource } from '../../entries/authorizers/signing-keys.ts';
 import type { Control } from '../../entries/control.ts';
-import type { LookUp } from '../../entries/lookups.ts';
+import type { LookUp, Lookups } from '../../entries/lookups.ts';
+import type { Host } from '../../entries/urls/host.ts';
 import type { Authenticator } from '../../http/auth.ts';
 import type { Endpoints } from '../../http/client.ts';
 import { endpointsOf } from '../../http/client.ts';
 import type { ConnectionShares } from '../../http/connection-shares.ts';
 import { holderOf, overShare } from '../../http/connection-shares.ts';
+import type { ResolvedTask } from '../../routing/types.ts';
 import { overBudget } from '../clients/buffer-budget.ts';
 import type { SocketExchange } from '../clients/socket-exchange.ts';
 import type { CredentialKind, ListenerName, Queries } from '../messages.ts';
@@ -33,6 +38,14 @@ export interface RemoteControlDependencies
   readonly dispatcher: Pick<Dispatcher, 'invoke' | 'reject'>;
 }
 
+/** The tenant that a successful lookup is about. */
+function ownerOf(name: keyof Lookups, subject: unknown, found: unknown): string {
+  if (name === 'signingKeys') return tenantOf(subject as KeySource);
+  if (name === 'function') return tenantOf(found as ResolvedTask);
+  const host = found as Host;
+  return host.type === 'refused' ? NO_TENANT : tenantOf(host);
+}
+
 export const remoteLookUp = ({
   channel,
   answers,
@@ -46,6 +59,7 @@ export const remoteLookUp = ({
       name === 'signingKeys' ? JSON.stringify(words) : `${name} ${words[1] ?? ''} ${words[0]}`,
       () => channel.ask('lookUp', { name, words }),
       ({ ok }) => (ok ? Number.POSITIVE_INFINITY : 0),
+      (answer) => (answer.ok ? ownerOf(name, words[0], answer.value) : NO_TENANT),
     )) as LookUp;
 
 export function createRemoteControl(dependencies: RemoteControlDependencies): Control<SocketExchange> {
@@ -80,6 +94,11 @@ export function createRemoteControl(dependencies: RemoteControlDependencies): Co
   };
 }
 
+function ownerOfCredential({ known }: Queries['credential']['reply']): string {
+  if (!known.ok) return NO_TENANT;
+  return ('principal' in known.value ? known.value.principal : known.value).tenant ?? NO_TENANT;
+}
+
 function remoteAuthenticator({ channel, answers, random }: RemoteControlDependencies): Authenticator {
   const connections = new WeakMap<Endpoints, string>();
   const identify = async (kind: CredentialKind, credential: string, mayWait: () => Promise<void>) => {
@@ -89,6 +108,7 @@ function remoteAuthenticator({ channel, answers, random }: RemoteControlDependen
       `${kind} ${credential}`,
       () => ask(false),
       ({ validMs }) => validMs,
+      ownerOfCredential,
     );
     if (known.ok || known.error !== 'UNDECIDED') return known;
     await mayWait();
@@ -104,6 +124,7 @@ function remoteAuthenticator({ channel, answers, random }: RemoteControlDependen
         `localUser ${connection}`,
         () => channel.ask('localUser', { connection, endpoints: endpointsOf(socket) }),
         () => LOCAL_USER_MS,
+        () => NO_TENANT,
       );
     },
   };

@@ -2,6 +2,7 @@
 
 import { isServer } from '../../../../protocols/schema/function.ts';
 import type { Call, CallResult } from '../../../../protocols/schema/invocation.ts';
+import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { MeteredPace } from '../../../base/lib/turns.ts';
 import type { Fault } from '../../../worker/process/faults.ts';
 import { explainAbort } from '../../../worker/process/faults.ts';
@@ -52,7 +53,11 @@ export class BorrowedProcess extends Borrowed implements CallProcess {
     );
     // Only frequent calls gain from saving two system calls, and a call with a target must not wait for that.
     const mayDelay = (): boolean => this.slots > 0 && !this.#pace.account.isUrgent;
-    this.#pipes = ports.openPipes(terms, { session: this.session, pace: this.#pace, mayDelay });
+    this.#pipes = ports.openPipes(
+      terms,
+      { session: this.session, pace: this.#pace, mayDelay },
+      tenantOf(dependencies.task),
+    );
     this.session.connect({
       send: (bytes) => this.#pipes?.send(bytes),
       drainOutput: () => this.#pipes?.drainOutput(),

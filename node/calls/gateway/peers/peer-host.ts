@@ -6,8 +6,10 @@ import type { LinkKind } from '../../../../protocols/schema/call-link.ts';
 import type { NodeId } from '../../../../protocols/schema/fields.ts';
 import type { Call, CallResult, HostLoad } from '../../../../protocols/schema/invocation.ts';
 import { NO_INSTANCE, notStarted } from '../../../../protocols/schema/invocation.ts';
+import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { memoized } from '../../../base/lib/memoized.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
+import { NO_TENANT } from '../../../base/lib/tenant-shares.ts';
 import type { MeteredPace } from '../../../base/lib/turns.ts';
 import { inTurns } from '../../../base/lib/turns.ts';
 import { pacedDuplex } from '../../../base/net/paced-duplex.ts';
@@ -105,6 +107,7 @@ export class PeerHost {
       `hosted ${taskId}`,
       () => channel.ask('hosted', { taskId }),
       (answer) => (answer === null ? 0 : Number.POSITIVE_INFINITY),
+      (answer) => (answer === null ? NO_TENANT : tenantOf(answer.task)),
     );
     if (hosted === null) return NO_INSTANCE;
     const { task } = hosted;

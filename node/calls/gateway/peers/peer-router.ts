@@ -4,13 +4,14 @@ import type { Call, ExecutedCall } from '../../../../protocols/schema/invocation
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
+import { TenantPool } from '../../../base/lib/tenant-shares.ts';
 import { CALLS_PER_REPORT, LONGEST_REPORT_MS, reportPeriodMs } from '../call-groups.ts';
 import { PeerRoute, type PeerRouteDependencies } from './peer-route.ts';
 import type { PeerReport, RemotePlacement } from './placements.ts';
 
 /** A version is busy until it has had no call on another node for this long. */
 export const BUSY_MS = 10_000;
-/** Each route costs the daemon a review twice a second. The calls of further versions queue there. */
+/** Each route costs the daemon a review twice a second. The calls of versions beyond a tenant's share queue there. */
 export const MAX_ROUTES = 512;
 
 interface Dependencies extends PeerRouteDependencies {
@@ -30,6 +31,7 @@ interface Routed {
 export class PeerRouter {
   readonly #deps: Dependencies;
   readonly #routes = new Map<string, Routed>();
+  readonly #shares = new TenantPool(MAX_ROUTES);
   #cancelReports: Cancel | null = null;
 
   constructor(dependencies: Dependencies) {
@@ -75,10 +77,12 @@ export class PeerRouter {
   }
 
   #add(task: Task): Routed | null {
-    if (this.#routes.size >= MAX_ROUTES) return null;
+    const tenant = tenantOf(task);
+    if (this.#shares.remaining(tenant) <= 0) return null;
+    this.#shares.add(tenant, 1);
     const routed = {
       route: new PeerRoute(task, this.#deps),
-      tenant: tenantOf(task),
+      tenant,
       calledAtMs: 0,
       reviewedAtMs: Number.NEGATIVE_INFINITY,
       callsSinceReview: 0,
@@ -91,7 +95,7 @@ export class PeerRouter {
 
   async #review(taskId: string, routed: Routed, isBusy: boolean): Promise<void> {
     const { route, tenant } = routed;
-    if (route.calls === 0 && !isBusy) this.#routes.delete(taskId);
+    if (route.calls === 0 && !isBusy && this.#routes.delete(taskId)) this.#shares.add(tenant, -1);
     routed.isReviewing = true;
     routed.reviewedAtMs = this.#deps.clock.monotonicMs();
     routed.callsSinceReview = 0;

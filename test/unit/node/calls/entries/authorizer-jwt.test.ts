@@ -7,7 +7,7 @@ import {
   grantHeaderOf,
   isGrantHeader,
 } from '../../../../../node/calls/entries/authorizers/grant.ts';
-import { JwtVerifier } from '../../../../../node/calls/entries/authorizers/jwt.ts';
+import { JwtVerifier, MAX_IMPORTED_BYTES } from '../../../../../node/calls/entries/authorizers/jwt.ts';
 import { signingKeysIn } from '../../../../../node/calls/entries/authorizers/key-set.ts';
 import type { ApiError } from '../../../../../node/calls/http/errors.ts';
 import type { Authorizer } from '../../../../../protocols/schema/authorizer.ts';
@@ -42,6 +42,7 @@ const sign = (claims: object = {}, header: object = {}, key: KeyObject | Uint8Ar
 
 const verify = async (token: string | Promise<string>, authorizer = JWT, scopes?: string[]) =>
   verifier.verify(await token, {
+    tenant: 'default',
     authorizer,
     scopes,
     nowMs: NOW * 1000,
@@ -172,4 +173,20 @@ test("header_claims limits a server's header, but not a handler's event", async 
   const grant = await verify(sign({ sub: 'a', groups: 'g' }), { ...JWT, headerClaims: ['sub', 'absent'] });
   assert.equal(grantHeaderOf(grant), '{"claims":{"sub":"a"}}');
   assert.partialDeepStrictEqual(authorizerContextOf(grant, '1.0'), { claims: { groups: 'g' } });
+});
+
+test("one tenant's keys do not evict the imported keys of another", async (t) => {
+  const token = await sign();
+  const keys = signingKeysIn(KEYS).filter(({ kid }) => kid === 'rsa');
+  const { mock } = t.mock.method(crypto.subtle, 'importKey');
+  const importsFor = async (tenant: string, set: number) => {
+    const large = keys.map((key) => ({ ...key, kid: `${set}`.repeat(MAX_IMPORTED_BYTES / 5) }));
+    const keysOf = async () => succeed([...keys, ...large]);
+    mock.resetCalls();
+    await verifier.verify(token, { tenant, authorizer: JWT, scopes: undefined, nowMs: NOW * 1000, keysOf });
+    return mock.callCount();
+  };
+  await importsFor('quiet', 0);
+  for (let set = 1; set < 7; set++) await importsFor('loud', set);
+  assert.deepEqual([await importsFor('quiet', 0), await importsFor('loud', 1)], [0, 1]);
 });

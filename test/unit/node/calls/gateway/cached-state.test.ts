@@ -74,7 +74,13 @@ async function cache(leaseMs = 1000) {
     daemon.questions += 1;
     return daemon.value;
   };
-  const get = (validMs = Number.POSITIVE_INFINITY, key = 'k') => answers.get(key, ask, () => validMs);
+  const get = (validMs = Number.POSITIVE_INFINITY, key = 'k') =>
+    answers.get(
+      key,
+      ask,
+      () => validMs,
+      () => 'default',
+    );
   return { clock, daemon, answers, get };
 }
 
@@ -178,6 +184,7 @@ test('an answer expires with its own lifetime or the longest age, and refusals a
       'k',
       () => Promise.reject(new Error('failed')),
       () => 1000,
+      () => 'default',
     ),
   );
   await get(0);

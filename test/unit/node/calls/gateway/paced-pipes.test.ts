@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { orNull } from '../../../../../node/base/lib/or-null.ts';
 import type { Pace } from '../../../../../node/base/lib/turns.ts';
-import { systemLoanPorts } from '../../../../../node/calls/gateway/loans/ports.ts';
+import { RESTING, RestingPipes, systemLoanPorts } from '../../../../../node/calls/gateway/loans/ports.ts';
 import { openPipes } from '../../../../../node/worker/exec/resident/pipes.ts';
 import { UNPACED } from '../../../../support/builders/calls.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
@@ -48,7 +48,7 @@ function setUp() {
       listener.onResponse(bytes);
     };
     const session = { ...listener, onResponse, sliceBytes: 4096 };
-    const pipes = ports.openPipes(terms, { session, pace, mayDelay: () => mayDelay });
+    const pipes = ports.openPipes(terms, { session, pace, mayDelay: () => mayDelay }, 'default');
     return pipes;
   }
   const isOwn = (fd: string) => orNull(() => readlinkSync(`/proc/self/fd/${fd}`))?.startsWith(path);
@@ -145,4 +145,17 @@ test('a descriptor that is no longer the lent pipe is not opened', () => {
   rig.terms.pipes = rig.terms.pipes.map((each, index) => (index === 3 ? { ...each, inode: '0:0' } : each));
   assert.throws(() => rig.open('a'));
   assert.equal(rig.descriptors(), before);
+});
+
+test("one tenant's resting pipes do not close another's, and all close once in time", () => {
+  const clock = new FakeClock();
+  const resting = new RestingPipes(clock);
+  const closed: string[] = [];
+  const add = (tenant: string, process: string) =>
+    resting.add(tenant, process, { closeIfResting: () => void closed.push(process) });
+  add('quiet', 'q');
+  for (let at = 0; at < RESTING.max; at++) add('loud', `l${at}`);
+  assert.deepEqual(closed, ['l0']);
+  clock.advance(RESTING.ttlMs);
+  assert.deepEqual([closed.length, resting.get('q')], [RESTING.max + 1, undefined]);
 });

@@ -508,3 +508,17 @@ test("a result carries its host's latest load, for which no call waits", async (
   clock.advance(2 * LOAD_AGE.mostMs);
   assert.deepEqual(await works(2), [undefined, 3]);
 });
+
+test('one tenant leaves routes to another, and its idle routes free its share', async () => {
+  const { world, router, report, clock } = routed();
+  for (let round = 0; round < 2; round++) {
+    for (let index = 0; index < 2 * MAX_ROUTES; index++) router.noteSent({ ...TASK, id: `f${index}` });
+    router.noteSent({ ...TASK, id: 'theirs', tenant: 'acme' });
+    await report();
+    assert.equal(world.senders, MAX_ROUTES + 1);
+    clock.advance(BUSY_MS);
+    await report();
+    await report();
+    assert.equal(world.senders, 0);
+  }
+});

@@ -1,7 +1,7 @@
 /** What a gateway asks the daemon, and which calls it admits. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { AnswerCache } from '../../../../../node/calls/gateway/child/answer-cache.ts';
+import { AnswerCache, MAX_ANSWERS } from '../../../../../node/calls/gateway/child/answer-cache.ts';
 import { createRemoteControl } from '../../../../../node/calls/gateway/child/remote-control.ts';
 import { endpointsOf } from '../../../../../node/calls/http/client.ts';
 import { ConnectionShares } from '../../../../../node/calls/http/connection-shares.ts';
@@ -122,4 +122,30 @@ test("a request counts once against its function's share until it closes, and a 
   first.close();
   control.hold(aSocketExchange(clock), task);
   assert.equal(world.rejected, 1);
+});
+
+test("one tenant's lookups and credentials do not evict another's", async () => {
+  const { world, asked, control, answers } = await setUp();
+  const { lookUp, authenticator } = control;
+  const known = (value: object) => ({ known: succeed(value), validMs: 1000 });
+  const kinds: readonly ((tenant: string, key: string) => [reply: unknown, ask: () => Promise<unknown>])[] = [
+    (tenant, key) => [succeed({ tenant }), () => lookUp('function', key, tenant)],
+    (tenant, key) => [succeed({ type: 'routes', tenant }), () => lookUp('host', key)],
+    (tenant, key) => [succeed([]), () => lookUp('signingKeys', { tenant, issuer: 'i' }, key)],
+    (tenant, key) => [known({ tenant }), () => authenticator.bearer(key, unexpected)],
+    (tenant, key) => [known({ principal: { tenant } }), () => authenticator.accessKey(key, unexpected)],
+  ];
+  for (const kind of kinds) {
+    const questionsFor = async (tenant: string, key: string) => {
+      const [reply, ask] = kind(tenant, key);
+      world.reply = reply;
+      await ask();
+      return asked.splice(0).length;
+    };
+    answers.invalidate();
+    await answers.confirm();
+    await questionsFor('quiet', 'k');
+    for (let at = 0; at < MAX_ANSWERS; at++) await questionsFor('loud', `k${at}`);
+    assert.deepEqual([await questionsFor('quiet', 'k'), await questionsFor('loud', 'k0')], [0, 1]);
+  }
 });
