@@ -39,7 +39,7 @@ export interface ConsumerDependencies {
   readonly credentials: BrokerCredentials;
   readonly call: (event: string) => Promise<CallOutcome>;
   /** The size of the batches that all consumers of the thread have in hand. */
-  readonly memory: TenantPool;
+  readonly memory: Pick<TenantPool, 'add' | 'remaining'>;
   readonly clock: Clock;
   readonly random: Random;
 }

@@ -50,8 +50,8 @@ export interface Assignment {
 }
 
 export type ToHost =
-  /** Every other consumer stops. The reply is `reports`. */
-  | { readonly type: 'assign'; readonly assignments: readonly Assignment[] }
+  /** Every other consumer stops. The reply is `reports`. Batches are bounded only if the cluster `hasTenants`. */
+  | { readonly type: 'assign'; readonly assignments: readonly Assignment[]; readonly hasTenants: boolean }
   | { readonly type: 'check'; readonly request: number; readonly access: SourceAccess }
   | { readonly type: 'send'; readonly request: number; readonly sending: QueueSending }
   /** The reply to `call`: the address of the gateway that takes the call, or why there is none. */
@@ -84,6 +84,7 @@ export class SourceHost {
   readonly #hosted = new Map<string, Hosted>();
   readonly #calls = new Map<number, (address: Outcome<string, string>) => void>();
   readonly #memory = new TenantPool(MAX_HELD_BATCH_BYTES);
+  #hasTenants = false;
   #requests = 0;
 
   constructor(dependencies: HostDependencies) {
@@ -91,7 +92,7 @@ export class SourceHost {
   }
 
   receive(message: ToHost): void {
-    if (message.type === 'assign') this.#assign(message.assignments);
+    if (message.type === 'assign') this.#assign(message.assignments, message.hasTenants);
     else if (message.type === 'check') void this.#check(message.request, message.access);
     else if (message.type === 'send') void this.#send(message.request, message.sending);
     else {
@@ -101,7 +102,8 @@ export class SourceHost {
   }
 
   /** A consumer's successor starts only after it has ended, and its last counts have been reported. */
-  #assign(assignments: readonly Assignment[]): void {
+  #assign(assignments: readonly Assignment[], hasTenants: boolean): void {
+    this.#hasTenants = hasTenants;
     for (const assignment of assignments) if (!this.#hosted.has(assignment.id)) this.#start(assignment);
     const reports = [...this.#hosted].map(([id, hosted]) => {
       const { consumer, access, hasEnded } = hosted;
@@ -124,7 +126,10 @@ export class SourceHost {
     const consumer = new Consumer(access.settings, concurrency, {
       clock,
       random,
-      memory: this.#memory,
+      memory: {
+        add: (tenant, bytes) => this.#memory.add(tenant, bytes),
+        remaining: (tenant) => (this.#hasTenants ? this.#memory.remaining(tenant) : Number.POSITIVE_INFINITY),
+      },
       credentials: access.credentials,
       connect: (credentials, onProblem) => connect({ ...access, credentials, onProblem, clock }),
       call: (event) => this.#call(id, access.settings, event),

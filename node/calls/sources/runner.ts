@@ -57,6 +57,7 @@ export interface RunnerDependencies {
   readonly gatewayAddress: () => string | null;
   readonly stateStore: {
     readonly eventSources: Pick<StateStore['eventSources'], 'get' | 'isEmpty'>;
+    readonly tenants: Pick<StateStore['tenants'], 'areSeveral'>;
     onApplied(listener: (command: Pick<Command, 'type'>) => void): Cancel;
   };
   /** Resolves with null if there is no master, or no reply. */
@@ -164,7 +165,11 @@ export class SourceRunner {
     } else if (clock.monotonicMs() >= this.#restartAtMs) {
       for (const { id, access } of wanted) this.#assigned.set(id, access);
       this.#wanted = new Set(wanted.map(({ id }) => id));
-      this.#use().send({ type: 'assign', assignments: wanted });
+      this.#use().send({
+        type: 'assign',
+        assignments: wanted,
+        hasTenants: this.#deps.stateStore.tenants.areSeveral,
+      });
     }
   }
 

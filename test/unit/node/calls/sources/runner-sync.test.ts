@@ -19,6 +19,7 @@ function setUp() {
   const world = {
     source: aSource(),
     isEmpty: false,
+    areSeveral: false,
     last: null as ToHost | null,
     apply: (_: Pick<Command, 'type'>) => {},
     tell: (_: FromHost) => {},
@@ -34,7 +35,7 @@ function setUp() {
     clock,
     logger: { error: () => log.push('error') },
     gatewayAddress: () => world.gateway,
-    stateStore: { eventSources: world, onApplied },
+    stateStore: { eventSources: world, tenants: world, onApplied },
     invoker: {
       resolve: async () => succeed(handlerTask('f')),
     },
@@ -136,4 +137,12 @@ test('only an assigned consumer gets a gateway for its call, and only if one is 
     await after(world.tell({ type: 'call', request: 7, id }));
     assert.deepEqual(world.last, { type: 'gateway', request: 7, address });
   }
+});
+
+test('the thread learns when the cluster gets a second tenant', async () => {
+  const { world, tick } = await consuming();
+  assert.partialDeepStrictEqual(world.last, { hasTenants: false });
+  world.areSeveral = true;
+  await tick();
+  assert.partialDeepStrictEqual(world.last, { hasTenants: true });
 });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { callWithBatch, TOLERATED_WAIT_MS } from '../../../../../node/calls/sources/batch-call.ts';
-import { accessOf, SourceHost } from '../../../../../node/calls/sources/host.ts';
+import { accessOf, MAX_HELD_BATCH_BYTES, SourceHost } from '../../../../../node/calls/sources/host.ts';
 import {
   CHECK_MS,
   IDLE_MS,
@@ -14,6 +14,7 @@ import type { Source, SourceContext } from '../../../../../node/calls/sources/ty
 import type { ConsumerReport } from '../../../../../protocols/schema/event-source.ts';
 import { type CallFailure, type CallResult, notStarted } from '../../../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { unexpected } from '../../../../support/builders/calls.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 import { aMessage, aSource, settingsOf } from './fixtures.ts';
@@ -54,7 +55,11 @@ async function start() {
     clock,
     logger: { error() {} },
     gatewayAddress: () => '/gateway',
-    stateStore: { eventSources: { get: () => world.source, isEmpty: false }, onApplied: () => () => {} },
+    stateStore: {
+      eventSources: { get: () => world.source, isEmpty: false },
+      tenants: { areSeveral: false },
+      onApplied: () => () => {},
+    },
     invoker: {
       resolve: async () =>
         world.hasFunction ? succeed(handlerTask('f')) : fail({ code: 'NOT_FOUND', message: 'gone' }),
@@ -219,4 +224,39 @@ test("a handler's error becomes one line, which keeps the end of a long tracebac
     });
     assert.match(Object(outcome).message, expected);
   }
+});
+
+test('batches are bounded only in a cluster with several tenants', async () => {
+  const json = 'x'.repeat(1024 ** 2);
+  const messages = Array(MAX_HELD_BATCH_BYTES / json.length / 2).fill(aMessage('m', { json }));
+  const batchesIf = async (hasTenants: boolean) => {
+    let batches = 0;
+    const source: Source = {
+      check: async () => {},
+      backlog: async () => ({ messages: 1, partitions: null }),
+      async next() {
+        batches++;
+        return { messages, isFull: true, settle: unexpected };
+      },
+      eventOf: () => '{}',
+      close: async () => {},
+    };
+    const host = new SourceHost({
+      connect: async () => source,
+      sendToQueue: unexpected,
+      send() {},
+      callGateway: unexpected,
+      clock: new FakeClock(),
+      random,
+    });
+    const access = { ...accessOf(aSource()), credentials: {} };
+    host.receive({
+      type: 'assign',
+      assignments: [{ id: 'jobs', access, concurrency: 3, obstacle: null }],
+      hasTenants,
+    });
+    await settled();
+    return batches;
+  };
+  assert.deepEqual([await batchesIf(true), await batchesIf(false)], [2, 3]);
 });
