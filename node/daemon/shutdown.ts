@@ -5,8 +5,7 @@
 import type { Fence } from '../../protocols/schema/attempt.ts';
 import { pause } from '../base/lib/pause.ts';
 import type { Clock } from '../base/lib/ports.ts';
-import { chooseSuccessor } from '../cluster/consensus/transfer.ts';
-import { type LeaderTransferDependencies, successorTo } from '../master/cluster/leader-transfer.ts';
+import { anySuccessorTo, type LeaderTransferDependencies } from '../master/cluster/leader-transfer.ts';
 import type { AttemptService } from '../worker/attempt-service.ts';
 
 /**
@@ -72,7 +71,7 @@ export class GracefulShutdown {
   async #handOver(): Promise<void> {
     const { consensus, logger } = this.#deps;
     const status = consensus.status();
-    const to = status.role === 'leader' ? (successorTo(status, this.#deps) ?? chooseSuccessor(status)) : null;
+    const to = status.role === 'leader' ? anySuccessorTo(status, this.#deps) : null;
     if (to === null) return;
     const outcome = await consensus.transfer(to);
     logger.info({ to, outcome: outcome.ok ? 'done' : outcome.error.code }, 'leadership handed over');

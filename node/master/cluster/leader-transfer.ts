@@ -28,7 +28,7 @@ export interface LeaderTransferDependencies {
 /**
  * Returns a voter that could take over leadership because it is not drained, stalled or stopping; null if there is none.
  */
-export const successorTo = (
+const successorTo = (
   status: ConsensusStatus,
   { stateStore, statusCache }: Pick<LeaderTransferDependencies, 'stateStore' | 'statusCache'>,
 ): NodeId | null =>
@@ -39,6 +39,11 @@ export const successorTo = (
       !statusCache.get(id)?.isStalled &&
       statusCache.get(id)?.notice.takesRuns !== false,
   );
+
+/** For a leader that must go, a drained or stopping voter is better than none. A stalled one cannot lead. */
+export const anySuccessorTo: typeof successorTo = (status, dependencies) =>
+  successorTo(status, dependencies) ??
+  chooseSuccessor(status, (id) => !dependencies.statusCache.get(id)?.isStalled);
 
 export class LeaderTransfer extends PeriodicService {
   readonly #deps: LeaderTransferDependencies;
@@ -58,7 +63,7 @@ export class LeaderTransfer extends PeriodicService {
   begin(wanted: NodeId | null): Answer<Member> {
     const { consensus, stateStore, statusCache } = this.#deps;
     const status = consensus.status();
-    const to = wanted ?? successorTo(status, this.#deps) ?? chooseSuccessor(status);
+    const to = wanted ?? anySuccessorTo(status, this.#deps);
     if (to === null) return conflict('no other voter is responding: start one, or add members');
     const member = stateStore.member(to);
     if (!member) return notFound(`${to} is not a member; see /cluster/workers`);

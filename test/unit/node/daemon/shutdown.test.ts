@@ -6,6 +6,7 @@ import { NodeStatusCache } from '../../../../node/cluster/membership/node-status
 import { GracefulShutdown } from '../../../../node/daemon/shutdown.ts';
 import type { Fence } from '../../../../protocols/schema/attempt.ts';
 import { succeed } from '../../../../protocols/schema/outcome.ts';
+import { noticeOf } from '../../../support/builders/entities.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
 import { stateWithTask } from '../cluster/state/fixtures.ts';
@@ -14,8 +15,15 @@ const HELD = { runId: 'r', attempt: 1, term: 1, domain: 0, ways: 1, phase: 'runn
 const { domain: _, ways: __, phase: ___, ...FENCE } = HELD;
 
 /** A leader with `runs` active runs. `did` records its actions in order. */
-function setUp(runs: number) {
+function setUp(runs: number, ofVoter: Parameters<typeof noticeOf>[1] = {}) {
   const clock = new FakeClock();
+  const statusCache = new NodeStatusCache({
+    clock,
+    logger: silentLogger,
+    commitIndex: () => 9,
+    stallLimitMs: 0,
+  });
+  statusCache.receive(noticeOf('b', ofVoter));
   const did: string[] = [];
   const held = Array.from({ length: runs }, () => HELD);
   const idle = Promise.withResolvers<void>();
@@ -54,7 +62,7 @@ function setUp(runs: number) {
         did.push(`gives back ${runId}`);
       },
       stateStore: stateWithTask().stateStore,
-      statusCache: new NodeStatusCache({ clock, logger: silentLogger }),
+      statusCache,
       clock,
       logger: silentLogger,
     },
@@ -98,3 +106,12 @@ for (const why of ['time is over', 'the wait is aborted']) {
     assert.deepEqual(did, [...FIRST, 'gives back r', 'gives back r', 'is gone']);
   });
 }
+
+test('a stopping leader hands over to a voter that takes no runs, but not to a stalled one', async () => {
+  const nodes = [setUp(0, { takesRuns: false }), setUp(0, { logProgress: { index: 8, chunks: 0 } })];
+  await Promise.all(nodes.map(({ said }) => said));
+  assert.deepEqual(
+    nodes.map(({ did }) => did.includes('hands over to b')),
+    [true, false],
+  );
+});
