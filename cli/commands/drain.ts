@@ -4,6 +4,7 @@ import type { Cluster, Worker } from '../../client/index.ts';
 import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, durationMs, makeClient, QUERY_TIMEOUT, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
+import { plural } from '../format.ts';
 import { pickMember } from '../lookup.ts';
 import { note, show } from '../output.ts';
 
@@ -64,11 +65,16 @@ async function drain(wanted: string, flags: ApiFlags): Promise<void> {
 const otherVoters = ({ members, voters }: Cluster, id: string): Worker[] =>
   members.filter((each) => each.id !== id && voters.includes(each.id) && each.alive && !each.stalled);
 
+/** The `runs` of a drained member include its budgets of resident processes. */
+export function workOf({ runs, instances = [] }: Pick<Worker, 'runs' | 'instances'>): string {
+  return runs > instances.length ? plural(runs - instances.length, 'run') : 'workers or instances';
+}
+
 /** Returns a phrase that says why the member is not drained yet, or null if it is drained. */
 export function obstacleTo(cluster: Cluster, id: string): string | null {
   const member = cluster.members.find((each) => each.id === id);
   if (member === undefined) return null;
-  if (member.runs > 0) return `still has ${member.runs} ${member.runs === 1 ? 'run' : 'runs'}`;
+  if (member.runs > 0) return `still has ${workOf(member)}`;
   const hasSuccessor = otherVoters(cluster, id).some((each) => !each.drained);
   return cluster.master === id && hasSuccessor ? 'is still transferring leadership' : null;
 }
