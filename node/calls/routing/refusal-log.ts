@@ -8,7 +8,7 @@ import {
   MAX_REFUSAL_CAUSES,
   type RefusalCount,
 } from '../../../protocols/schema/function-activity.ts';
-import { DEFAULT_TENANT, isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { printable } from '../../../protocols/schema/text.ts';
 import { TenantLru } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
@@ -20,7 +20,7 @@ export class RefusalLog {
   /** By task id and then by cause, one count for each interval. Strangers can vary some causes, so they are limited. */
   readonly #versions = new TenantLru<string, LRUCache<string, RefusalCount[]>>(MAX_VERSIONS);
 
-  record(taskId: string, refusal: RefusalCount, tenant = DEFAULT_TENANT): void {
+  record(taskId: string, refusal: RefusalCount, tenant: string): void {
     const cause = printable(refusal.cause).slice(0, MAX_CAUSE_LENGTH).toWellFormed();
     const causes = this.#versions.get(taskId) ?? new LRUCache({ max: MAX_REFUSAL_CAUSES });
     const key = keyOf({ ...refusal, cause });

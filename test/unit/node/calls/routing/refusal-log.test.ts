@@ -7,11 +7,11 @@ const refusal = (cause: string, count: number, lastAtMs: number) => ({ status: 4
 
 test('refusals are summed by cause over the wanted versions and times, for 15 minutes', () => {
   const log = new RefusalLog();
-  log.record('v1', refusal('expired', 1, 0));
-  log.record('v1', refusal('expired', 2, 5));
-  log.record('v1', refusal('expired', 4, 60_000));
-  log.record('v2', refusal('expired', 8, 10));
-  log.record('v2', refusal('missing', 16, 20));
+  log.record('v1', refusal('expired', 1, 0), 'default');
+  log.record('v1', refusal('expired', 2, 5), 'default');
+  log.record('v1', refusal('expired', 4, 60_000), 'default');
+  log.record('v2', refusal('expired', 8, 10), 'default');
+  log.record('v2', refusal('missing', 16, 20), 'default');
   assert.deepEqual(log.read(['v1', 'v2', 'v3'], 60_000), [
     refusal('missing', 16, 20),
     refusal('expired', 15, 60_000),
@@ -24,8 +24,8 @@ test('refusals are summed by cause over the wanted versions and times, for 15 mi
 test('the number and length of causes are limited, but not their counts', () => {
   const log = new RefusalLog();
   for (let index = 0; index < 200; index++) {
-    log.record(`v${index % 2}`, refusal(`rare ${index}`, 1, index));
-    log.record('v0', refusal('x'.repeat(1000), 1, index));
+    log.record(`v${index % 2}`, refusal(`rare ${index}`, 1, index), 'default');
+    log.record('v0', refusal('x'.repeat(1000), 1, index), 'default');
   }
   const all = log.read(['v0', 'v1'], 200);
   assert.deepEqual([all.length, all[0]], [16, refusal('x'.repeat(512), 200, 199)]);
@@ -38,7 +38,7 @@ test('the overview counts recent refusals of the versions that exist within a te
     ['v2', { ...handlerTask('blog'), tenant: 'blue' }],
   ]);
   for (const id of ['v1', 'v2', 'deleted'])
-    for (const cause of ['expired', 'missing']) log.record(id, refusal(cause, 2, 0));
+    for (const cause of ['expired', 'missing']) log.record(id, refusal(cause, 2, 0), 'default');
   const state = { task: (id: string) => tasks.get(id) };
   assert.deepEqual(log.overview('red', 0, state), [{ tenant: 'red.web', name: 'shop', count: 4 }]);
   assert.equal(log.overview(null, 0, state).length, 2);
