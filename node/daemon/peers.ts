@@ -66,6 +66,7 @@ export function createPeerServices(
       readMachine,
       takesRuns,
       lowDisk,
+      dataDisk: () => reserve.statusOf(config.dataDir),
       logProgress: () => common.consensus.logProgress(),
       healthWarnings: () => health.warnings(),
       enforcement,

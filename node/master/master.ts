@@ -171,7 +171,9 @@ export class Master {
     const replicate = (sha256: string) => this.blobs.persist(sha256);
     const hasOtherVoters = (): boolean => configuration().voters.length > 1;
     const pushes = new PushShares(options, { ...dependencies, persist: replicate, hasOtherVoters });
-    const shares = { replicate: pushes.replicate, diskShares: new DiskShares(dependencies) };
+    const otherVoters = () => configuration().voters.filter((id) => id !== mesh.id);
+    const diskShares = new DiskShares({ ...dependencies, otherVoters });
+    const shares = { replicate: pushes.replicate, diskShares };
     const writer = new ArchiveWriter({ ...dependencies, replicate, propose });
     this.archiver = new Archiver(options, { ...dependencies, writer });
     // The term is fixed at construction. If this node leads again, leftover work of this master must not use the new
@@ -280,7 +282,7 @@ export class Master {
     this.#reportHandler = new ReportHandler({
       ...dependencies,
       propose,
-      replicate,
+      replicate: pushes.replicate,
       mayMove,
       outputs,
     });

@@ -199,6 +199,8 @@ export const CapacityNotice = Type.Refine(
        * versions omit this field.
        */
       lowDisk: Type.Optional(Type.Object({ takesCalls: Type.Boolean() })),
+      /** The free space above the reserve in the data directory. Absent below the reserve, and in older versions. */
+      spareDiskBytes: Type.Optional(whole()),
       /** Whether a guaranteed run can reclaim all ways of best-effort runs. Older versions omit this field. */
       reclaimsAllWays: Flag,
       /** Older versions omit this field. */

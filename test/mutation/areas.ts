@@ -378,6 +378,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/api/rest/token-lease.ts',
       'node/base/lib/tenant-shares.ts',
       'node/cluster/state/audit-trail.ts',
+      'node/cluster/store/blobs/fetch-shares.ts',
       'node/master/access/cluster-limits.ts',
       'node/master/files/{disk,push}-shares.ts',
     ],

@@ -295,6 +295,7 @@ export interface FunctionsBackend {
    * canary.
    */
   functionNamed(name: QualifiedName): Answer<TaskView>;
+  /** Fails with CONFLICT if there are workers, and the feature level is too low to check them. */
   processTypes(): Answer<readonly WorkerStatus[]>;
   functionResources(name: QualifiedName): Answer<FunctionResources>;
   /** Resolves once all reachable nodes have applied the deletion. */
@@ -339,7 +340,7 @@ export interface RunsBackend {
   deleteFile(tenant: string, sha256: string): Promise<Answer<void>>;
   deleteOutputs(runId: string): Promise<Answer<void>>;
   /** Opens a blob for reading. The caller must already have checked that the request may read this blob. */
-  openBlob(sha256: string): Promise<Answer<Readable>>;
+  openBlob(sha256: string, tenant: string): Promise<Answer<Readable>>;
   /**
    * Waits at most `waitMs` for the run to finish. A result without a `view` means that nothing was run. `signal`
    * aborts when the client disconnects; the run continues.

@@ -6,6 +6,7 @@ import { Readable } from 'node:stream';
 import type { BlobTransferStore } from '../../../protocols/blob/index.ts';
 import { type Answer, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import { isTerminal, type Output, type Run } from '../../../protocols/schema/run.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { readWhole } from '../../base/lib/read-whole.ts';
@@ -20,7 +21,7 @@ export interface RunOutputDependencies {
   readonly history: Pick<RunHistory, 'run'>;
   readonly call: Mesh['call'];
   readonly consensus: Pick<Consensus<unknown>, 'status'>;
-  readonly read: (output: Output) => Promise<Uint8Array | null>;
+  readonly read: (output: Output, tenant: string) => Promise<Uint8Array | null>;
   readonly clock: Clock;
 }
 
@@ -52,7 +53,7 @@ export class RunOutput {
       if (!run) throw new Error(`run ${id} expired while its output was being read`);
       // Send the rest of the failed attempt's output, because its last lines usually show the cause.
       const ended = run.earlierAttempts?.find((each) => each.attempt === attempt)?.result?.[stream];
-      const tail = ended && ended.size > offset ? await this.#deps.read(ended) : null;
+      const tail = ended && ended.size > offset ? await this.#deps.read(ended, tenantOf(run.spec)) : null;
       if (tail) {
         yield Object.assign(tail.subarray(offset), { attempt, position: offset });
         offset = tail.byteLength;
@@ -61,7 +62,7 @@ export class RunOutput {
       if ((run.assignment?.attempt ?? 0) !== attempt) offset = 0;
       attempt = run.assignment?.attempt ?? 0;
       if (isTerminal(run)) {
-        const rest = run.result && (await this.#deps.read(run.result[stream]));
+        const rest = run.result && (await this.#deps.read(run.result[stream], tenantOf(run.spec)));
         if (run.result && rest === null) throw new Error(`no reachable node has the output of run ${id}`);
         if (rest && rest.byteLength > offset)
           yield Object.assign(rest.subarray(offset), { attempt, position: offset });

@@ -1,6 +1,8 @@
 /**
  * Changes the run archive, one operation at a time. It guarantees that the parents of every unfinished run, and of
  * every submission in progress, are in memory, so that scheduling and dispatch never wait for the disk.
+ * Tenants' requests and the archiver take turns. A segment is pushed outside its tenant's share, because a wait there
+ * would stop them all.
  */
 
 import { Readable } from 'node:stream';
@@ -10,7 +12,7 @@ import type { Command } from '../../../protocols/schema/command.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { type Run, type RunSpec, runsBefore } from '../../../protocols/schema/run.ts';
 import { isWithin, tenantOf } from '../../../protocols/schema/tenant.ts';
-import { Mutex } from '../../base/lib/mutex.ts';
+import { NO_TENANT, TenantMutex } from '../../base/lib/tenant-shares.ts';
 import { revisionsOf, withoutFiles } from '../../cluster/state/archive.ts';
 import { hasHash, hashOf } from '../../cluster/state/hash-list.ts';
 import { withoutFailedEvent } from '../../cluster/state/inputs.ts';
@@ -53,7 +55,7 @@ export class ArchiveWriter {
   readonly #deps: ArchiveWriterDependencies;
   /** The ids of the parent runs of each submission in progress. */
   readonly #held = new Set<readonly string[]>();
-  readonly #queue = new Mutex();
+  readonly #queue = new TenantMutex();
   #lastProposal: Promise<unknown> = Promise.resolve();
   #isStopped = false;
 
@@ -65,9 +67,9 @@ export class ArchiveWriter {
     this.#isStopped = true;
   }
 
-  /** Calls `plan` after all earlier operations, and commits its edit. The value is false if `plan` returned null. */
+  /** Calls `plan` after all earlier edits, and commits its edit. The value is false if `plan` returned null. */
   edit(plan: () => Promise<Edit | null>): Promise<Answer<boolean>> {
-    return this.#enqueue(async () => {
+    return this.#enqueue(NO_TENANT, async () => {
       const edit = await plan();
       const committed = edit === null ? DONE : await this.#commit(edit);
       return committed.ok ? succeed(edit !== null) : committed;
@@ -90,13 +92,15 @@ export class ArchiveWriter {
     await this.#lastProposal;
     const isMissing = (id: string): boolean => this.#deps.stateStore.run(id) === undefined;
     const pinned = ids.some(isMissing)
-      ? await this.#enqueue(() => this.#pin(ids.filter(isMissing), request.within ?? null))
+      ? await this.#enqueue(request.within ?? this.#ownerOf(ids), () =>
+          this.#pin(ids.filter(isMissing), request.within ?? null),
+        )
       : DONE;
     return pinned.ok ? succeed(hold.move()) : pinned;
   }
 
   unpinUnused(): Promise<Answer<void>> {
-    return this.#enqueue(async () => {
+    return this.#enqueue(NO_TENANT, async () => {
       for (;;) {
         const pinned = Array.from(this.#deps.stateStore.pinnedRuns(), ({ spec }) => spec.id);
         const needed = this.#neededOf(pinned);
@@ -110,7 +114,7 @@ export class ArchiveWriter {
   /** Deletes the output files of a run, in memory and in the archive. */
   deleteOutputs(runId: string): Promise<Answer<void>> {
     const { stateStore, history } = this.#deps;
-    return this.#enqueue(async () => {
+    return this.#enqueue(this.#ownerOf([runId]), async () => {
       const hash = hashOf(runId);
       for (const replace of stateStore.archive.segments.filter(({ ids }) => hasHash(ids, hash))) {
         const runs = await history.segments.read(replace);
@@ -127,7 +131,7 @@ export class ArchiveWriter {
     const { stateStore, history } = this.#deps;
     const wanted = new Set(runIds);
     const isRemoved = (run: Run): boolean => run.isFailedEvent === true && wanted.has(run.spec.id);
-    return this.#enqueue(async () => {
+    return this.#enqueue(this.#ownerOf(runIds), async () => {
       const hashes = runIds.map(hashOf);
       for (const replace of stateStore.archive.segments) {
         if (!replace.failedEvents || !hashes.some((hash) => hasHash(replace.ids, hash))) continue;
@@ -218,7 +222,16 @@ export class ArchiveWriter {
       : fail({ code: 'UNAVAILABLE', message: 'a run changed while it was being archived; try again' });
   }
 
-  #enqueue<T>(operation: () => Promise<Answer<T>>): Promise<Answer<T>> {
-    return this.#queue.take(operation).catch(asUnavailable);
+  /** The tenant of the first run. */
+  #ownerOf([runId = '']: readonly string[]): string {
+    const { stateStore } = this.#deps;
+    const hash = hashOf(runId);
+    const owner =
+      stateStore.run(runId)?.spec ?? stateStore.archive.segments.find(({ ids }) => hasHash(ids, hash));
+    return tenantOf(owner ?? {});
+  }
+
+  #enqueue<T>(tenant: string, operation: () => Promise<Answer<T>>): Promise<Answer<T>> {
+    return this.#queue.take(tenant, operation).catch(asUnavailable);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Keeps one tenant's files from filling the disks. Every voter stores every file, so the master's disk stands for all.
+ * Keeps one tenant's files from filling the disks. Every voter stores every file, so the fullest voter's disk counts.
  * A file that was refused or deleted stays on disk until it is collected, and counts for as long.
  */
 import type { WritableBlobStore } from '../../../protocols/blob/index.ts';
@@ -9,15 +9,22 @@ import { topTenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { shareOf } from '../../base/lib/tenant-shares.ts';
 import type { DiskStatus } from '../../base/os/disk-space.ts';
+import type { NodeId } from '../../cluster/consensus/types.ts';
+import type { NodeStatusCache } from '../../cluster/membership/node-status-cache.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { UNREFERENCED_MS } from '../../cluster/store/blobs/backend.ts';
 import { type StorageState, sharesDisks, storedBytes } from '../access/storage-quota.ts';
+
+/** A voter that has been silent for longer no longer limits uploads. */
+export const REPORT_VALID_MS = 60_000;
 
 export interface DiskSharesDependencies {
   readonly stateStore: StorageState & Pick<StateStore, 'blobStorage'>;
   readonly blobStore: Pick<WritableBlobStore, 'ingest'>;
   /** The disk of the data directory. Each measurement is a new object. */
   readonly diskStatus?: () => DiskStatus | null;
+  readonly otherVoters: () => readonly NodeId[];
+  readonly statusCache: Pick<NodeStatusCache, 'get'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -95,11 +102,24 @@ export class DiskShares {
       for (const { sha256, atMs } of recent.values()) if (atMs < beforeMs) recent.delete(sha256);
       const own =
         incomingBytes + storedBytes(stateStore, topTenantOf(tenant), { files: [...recent.values()] });
-      account.allowance = { disk, bytes: shareOf(own + disk.freeBytes - disk.reserveBytes, 0) - own };
+      const spare = Math.min(disk.freeBytes - disk.reserveBytes, ...this.#spareOnVoters(account));
+      account.allowance = { disk, bytes: shareOf(own + spare, 0) - own };
     }
     if (bytes > account.allowance.bytes) return false;
     account.allowance.bytes -= bytes;
     return true;
+  }
+
+  /** The space that each other voter has reported, less the tenant's bytes that cannot have reached it by then. */
+  #spareOnVoters({ recent, incomingBytes }: Account): number[] {
+    const { otherVoters, statusCache, clock } = this.#deps;
+    return otherVoters().flatMap((voter) => {
+      const status = statusCache.get(voter);
+      if (status?.notice.spareDiskBytes === undefined) return [];
+      if (clock.monotonicMs() - status.receivedAtMs > REPORT_VALID_MS) return [];
+      const later = recent.values().filter(({ atMs }) => atMs >= status.receivedAtMs);
+      return status.notice.spareDiskBytes - later.reduce((sum, { size }) => sum + size, incomingBytes);
+    });
   }
 
   #remember(tenant: string, { sha256, size }: BlobRef): void {

@@ -15,6 +15,7 @@ import type { NodeId } from '../../cluster/consensus/types.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { UNREFERENCED_MS } from '../../cluster/store/blobs/backend.ts';
+import { FetchShares } from '../../cluster/store/blobs/fetch-shares.ts';
 import { isBelow } from '../inputs/run-inputs.ts';
 import type { FileService, FileServiceOptions } from './file-service.ts';
 import type { Replicate } from './push-shares.ts';
@@ -24,7 +25,7 @@ const RETRY_FOR_MS = 120_000;
 
 export interface OutputIntakeDependencies {
   readonly blobStore: Pick<BlobTransferStore, 'open'>;
-  readonly stateStore: Pick<StateStore, 'blobStorage'>;
+  readonly stateStore: Pick<StateStore, 'blobStorage' | 'tenants'>;
   /** Fetches a blob from wherever the cluster has it. */
   readonly ensureBlob: (sha256: string, size: number) => Promise<boolean>;
   readonly mesh: Pick<Mesh, 'fetchBlob'>;
@@ -42,6 +43,7 @@ export interface IntakeFailure {
 export class OutputIntake {
   readonly #options: FileServiceOptions;
   readonly #deps: OutputIntakeDependencies;
+  readonly #fetches: FetchShares;
   /**
    * When each transfer began to fail. The key is the run's record, so a new attempt, which gets a new record, starts
    * afresh.
@@ -51,6 +53,7 @@ export class OutputIntake {
   constructor(options: FileServiceOptions, dependencies: OutputIntakeDependencies) {
     this.#options = options;
     this.#deps = dependencies;
+    this.#fetches = new FetchShares(dependencies.stateStore);
   }
 
   /**
@@ -98,7 +101,10 @@ export class OutputIntake {
 
   /** Transfers one blob. Returns null once the blob is durable, or else the failure. */
   async #transfer(run: Run, worker: NodeId, blob: BlobRef): Promise<IntakeFailure | null> {
-    const problem = await this.#fetch(worker, blob);
+    const problem = await this.#fetches.take(
+      () => tenantOf(run.spec),
+      () => this.#fetch(worker, blob),
+    );
     if (problem !== null) return this.#failure(run, problem);
     const replicated = await this.#deps.replicate(blob.sha256, {
       tenant: tenantOf(run.spec),

@@ -28,14 +28,14 @@ function inline(bytes: Uint8Array, truncated: boolean): Output {
 export async function storeOutput(
   captured: CapturedOutput,
   blobStore: WritableBlobStore,
-  replicate: (sha256: string) => Promise<Answer<void>>,
+  replicate: (sha256: string, size: number) => Promise<Answer<void>>,
   inlineBytes = INLINE_OUTPUT_BYTES,
 ): Promise<Answer<Output>> {
   const { bytes, truncated } = captured;
   if (bytes.byteLength <= inlineBytes) return { ok: true, value: inline(bytes, truncated) };
   const stored = await blobStore.ingest(Readable.from([bytes]), bytes.byteLength, { mayUseReserve: true });
   if (!stored.ok) return { ok: false, error: { code: 'UNAVAILABLE', message: stored.error.message } };
-  const replicated = await replicate(stored.value.sha256);
+  const replicated = await replicate(stored.value.sha256, bytes.byteLength);
   if (!replicated.ok) return replicated;
   return {
     ok: true,

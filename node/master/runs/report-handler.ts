@@ -12,16 +12,18 @@ import { supports } from '../../../protocols/schema/features.ts';
 import type { ControlResponse } from '../../../protocols/schema/messages.ts';
 import type { Answer } from '../../../protocols/schema/outcome.ts';
 import { isPlaced, type Run, type RunResult } from '../../../protocols/schema/run.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Logger } from '../../base/lib/ports.ts';
 import type { NodeId } from '../../cluster/consensus/types.ts';
 import { retryAfterMs, startRun } from '../../cluster/state/run-lifecycle.ts';
 import type { OutputIntake } from '../files/output-intake.ts';
+import type { Replicate } from '../files/push-shares.ts';
 import type { ProposerDependencies } from '../propose.ts';
 import { storeOutput } from './outputs.ts';
 
 export interface ReportHandlerDependencies extends ProposerDependencies {
   readonly blobStore: WritableBlobStore;
-  readonly replicate: (sha256: string) => Promise<Answer<void>>;
+  readonly replicate: Replicate;
   readonly outputs: Pick<OutputIntake, 'take'>;
   /** Whether a run that node `from` could not start may move to another node. */
   readonly mayMove: (run: Run, from: NodeId) => boolean;
@@ -145,7 +147,8 @@ export class ReportHandler {
     const isRetried =
       supports(this.#deps.stateStore.featureLevel, 'runHistory') && retryAfterMs(current, report) !== null;
     const inlineBytes = isRetried ? RETRIED_INLINE_BYTES : undefined;
-    const result = report.result && (await this.#store(report.result, files, inlineBytes));
+    const result =
+      report.result && (await this.#store(tenantOf(current.spec), report.result, files, inlineBytes));
     if (result && !result.ok) {
       this.#deps.logger.warn({ run: runId, reason: result.error.message }, 'run output not stored yet');
       return RETRY;
@@ -218,11 +221,16 @@ export class ReportHandler {
     this.#sweepAt = 2 * this.#stored.size + 1;
   }
 
-  async #store(result: AttemptResult, files: Set<string>, inlineBytes?: number): Promise<Answer<RunResult>> {
+  async #store(
+    tenant: string,
+    result: AttemptResult,
+    files: Set<string>,
+    inlineBytes?: number,
+  ): Promise<Answer<RunResult>> {
     const { blobStore, replicate } = this.#deps;
-    const onStored = (sha256: string) => {
+    const onStored = (sha256: string, size: number) => {
       files.add(sha256);
-      return replicate(sha256);
+      return replicate(sha256, { tenant, size });
     };
     const stdout = await storeOutput(result.stdout, blobStore, onStored, inlineBytes);
     if (!stdout.ok) return stdout;

@@ -2,6 +2,7 @@
 import { Readable } from 'node:stream';
 import Type from 'typebox';
 import { isPlaced, type Run, type RunResult } from '../../../../protocols/schema/run.ts';
+import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { masterErrors } from '../schemas/fields.ts';
 import { OutputAnswer, OutputQuery, RunParams } from '../schemas/runs.ts';
@@ -48,7 +49,7 @@ export function attemptRoutes(app: App, { backend }: RouteContext): void {
       const content =
         output.kind === 'inline'
           ? Readable.from([Buffer.from(output.data, output.encoding)])
-          : unwrap(await backend.openBlob(output.sha256));
+          : unwrap(await backend.openBlob(output.sha256, tenantOf(run.spec)));
       return reply
         .headers({
           'content-length': output.size,

@@ -3,6 +3,7 @@ import type { Readable } from 'node:stream';
 import type { FastifyReply } from 'fastify';
 import type { BlobRef } from '../../../../protocols/schema/files.ts';
 import { isTerminal, outputFiles, type Run } from '../../../../protocols/schema/run.ts';
+import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { tenantAccessOf } from '../../../calls/http/tenancy.ts';
 import { InvokeAnswer } from '../schemas/deployments.ts';
@@ -85,8 +86,8 @@ export function outputRoutes(app: App, { backend }: RouteContext): void {
     return run;
   }
 
-  async function open(reply: FastifyReply, { sha256, size }: BlobRef): Promise<Readable> {
-    const content = unwrap(await backend.openBlob(sha256));
+  async function open(reply: FastifyReply, run: Run, { sha256, size }: BlobRef): Promise<Readable> {
+    const content = unwrap(await backend.openBlob(sha256, tenantOf(run.spec)));
     reply.headers({ 'content-length': size, etag: `"${sha256}"` });
     return content;
   }
@@ -99,11 +100,12 @@ export function outputRoutes(app: App, { backend }: RouteContext): void {
     params: RunParams,
     response: { 200: InvokeAnswer, ...masterErrors(404, 409) },
     handler: async (request, reply) => {
-      const { spec, state, result } = await finishedRun(request);
+      const run = await finishedRun(request);
+      const { spec, state, result } = run;
       const value = result?.value;
       if (value === undefined)
         throw new ApiError('NOT_FOUND', `run ${spec.id} (${state}) has no return value`);
-      const body = 'json' in value ? value.json : await open(reply, value);
+      const body = 'json' in value ? value.json : await open(reply, run, value);
       return reply
         .headers({ 'fsched-run-id': spec.id, 'x-content-type-options': 'nosniff' })
         .type('application/json; charset=utf-8')
@@ -132,7 +134,7 @@ export function outputRoutes(app: App, { backend }: RouteContext): void {
             ? `the outputs of run ${id} were deleted`
             : `run ${id} has no output file ${JSON.stringify(name)}`,
         );
-      const content = await open(reply, file);
+      const content = await open(reply, run, file);
       // A browser must never render a function's output in the dashboard's origin.
       return reply
         .headers({ 'content-disposition': 'attachment', 'x-content-type-options': 'nosniff' })

@@ -3,6 +3,7 @@
 import type { Readable } from 'node:stream';
 import { type Answer, fail, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Mode, Output, ReturnValue, Run } from '../../../../protocols/schema/run.ts';
+import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { Cancel } from '../../../base/lib/ports.ts';
 import { readWhole } from '../../../base/lib/read-whole.ts';
 import { failureToError } from '../../../calls/http/errors.ts';
@@ -20,8 +21,14 @@ import type { MasterAccess } from './master-access.ts';
 type RunAnswer = { readonly mode: 'INOP' } | { readonly mode: Mode; readonly view: RunView };
 
 /** Fetches the blob from another node if necessary. */
-async function openBlob(deps: BackendDependencies, sha256: string): Promise<Answer<Readable>> {
-  const blob = (await deps.blobSync.ensure(sha256)) ? await deps.blobStore.open(sha256) : null;
+async function openBlob(
+  deps: BackendDependencies,
+  sha256: string,
+  tenant: string,
+): Promise<Answer<Readable>> {
+  const blob = (await deps.blobSync.ensure(sha256, undefined, tenant))
+    ? await deps.blobStore.open(sha256)
+    : null;
   return blob
     ? succeed(blob.content)
     : fail({ code: 'UNAVAILABLE', message: `${deps.blobSync.whyUnavailable(sha256)}; try again later` });
@@ -50,7 +57,8 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
       const waits = deps.master()?.scheduler.waitOf(run) ?? null;
       return { run, functionName, stdout: null, stderr: null, waits };
     }
-    const [stdout, stderr] = await Promise.all([read(result.stdout), read(result.stderr)]);
+    const tenant = tenantOf(run.spec);
+    const [stdout, stderr] = await Promise.all([read(result.stdout, tenant), read(result.stderr, tenant)]);
     // Fail if the output is unavailable, because empty output would look like a valid result.
     if (stdout === null || stderr === null)
       throw failureToError({
@@ -62,13 +70,13 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
       (cache) => deps.master()?.planner.expectedWhereRun(run, cache)?.predictedCurve,
     );
     const sizeFrom = deps.stateStore.task(run.spec.taskId)?.settings?.sizeFrom;
-    const value = result.value && (await readValue(result.value));
+    const value = result.value && (await readValue(result.value, tenant));
     return { run, functionName, stdout, stderr, receipt: estimate, value, sizeFrom };
   }
 
-  async function readValue(value: ReturnValue): Promise<string | Buffer | null> {
+  async function readValue(value: ReturnValue, tenant: string): Promise<string | Buffer | null> {
     if ('json' in value) return value.json;
-    const blob = await openBlob(deps, value.sha256);
+    const blob = await openBlob(deps, value.sha256, tenant);
     return blob.ok ? readWhole(blob.value) : null;
   }
 
@@ -76,8 +84,8 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
     return deps.stateStore.task(run.spec.taskId)?.name ?? run.spec.functionName ?? null;
   }
 
-  function read(output: Output): Promise<Uint8Array | null> {
-    return readOutput(output, deps.blobStore, (sha256) => deps.blobSync.ensure(sha256));
+  function read(output: Output, tenant: string): Promise<Uint8Array | null> {
+    return readOutput(output, deps.blobStore, (sha256) => deps.blobSync.ensure(sha256, undefined, tenant));
   }
 
   return {
@@ -161,6 +169,6 @@ export function runsBackend(deps: BackendDependencies, access: MasterAccess): Ru
     uploadFile: (tenant, content) => access.run((master) => master.files.upload(tenant, content)),
     deleteFile: (tenant, sha256) => access.run((master) => master.files.delete(tenant, sha256)),
     deleteOutputs: (runId) => access.run((master) => master.files.deleteOutputs(runId)),
-    openBlob: (sha256) => openBlob(deps, sha256),
+    openBlob: (sha256, tenant) => openBlob(deps, sha256, tenant),
   };
 }

@@ -14,6 +14,7 @@ import { LEGACY_FLAGS, SUPPORTED_LEVEL } from '../../../../protocols/schema/feat
 import type { LimitStatus } from '../../../../protocols/schema/limits.ts';
 import type { Inspection } from '../../../../protocols/schema/views.ts';
 import type { InterpreterOffers } from '../../../base/lib/interpreter-choice.ts';
+import type { DiskStatus } from '../../../base/os/disk-space.ts';
 import type { MachineReading } from '../../../base/os/machine.ts';
 import type { Mesh } from '../../../cluster/mesh/types.ts';
 import { OWN_ARCHITECTURE } from '../../../code/images/start.ts';
@@ -57,6 +58,7 @@ export interface NodeStatusReporterDependencies extends ClusterViewDependencies 
   /** Whether this node currently starts new runs. */
   readonly takesRuns: () => boolean;
   readonly lowDisk?: () => CapacityNotice['lowDisk'];
+  readonly dataDisk?: () => DiskStatus | null;
   readonly logProgress: () => LogProgress;
   /** Health warnings for the operator, one clause each. */
   readonly healthWarnings: () => readonly string[];
@@ -67,6 +69,10 @@ export interface NodeStatusReporterDependencies extends ClusterViewDependencies 
   /** The address of this node's REST API. */
   readonly rest: { readonly url: string };
 }
+
+/** Some network file systems report more space than a message can state. */
+const spareBytesOf = ({ freeBytes, reserveBytes }: DiskStatus): number =>
+  Math.min(Number.MAX_SAFE_INTEGER, Math.floor(freeBytes - reserveBytes));
 
 export class NodeStatusReporter {
   readonly #options: NodeStatusReporterOptions;
@@ -86,6 +92,7 @@ export class NodeStatusReporter {
     const { name, version, labels, memoryLimit } = this.#options;
     const blobStore = this.#deps.blobStoreSetting?.();
     const lowDisk = this.#deps.lowDisk?.();
+    const disk = this.#deps.dataDisk?.();
     return {
       node: mesh.id,
       name,
@@ -110,6 +117,7 @@ export class NodeStatusReporter {
       modelVersion,
       takesRuns: takesRuns(),
       ...(lowDisk && { lowDisk }),
+      ...(disk?.isLow === false && { spareDiskBytes: spareBytesOf(disk) }),
       logProgress: this.#deps.logProgress(),
       troubles: healthWarnings(),
     };

@@ -11,6 +11,7 @@ import { QUORUM, usesVoters } from '../../../../protocols/schema/blob-storage.ts
 import type { BlobRef } from '../../../../protocols/schema/files.ts';
 import { pause } from '../../../base/lib/pause.ts';
 import type { Cancel, Clock, Logger } from '../../../base/lib/ports.ts';
+import { NO_TENANT } from '../../../base/lib/tenant-shares.ts';
 import type { Configuration, NodeId } from '../../consensus/types.ts';
 import { runBlobs } from '../../state/blobs.ts';
 import type { StateStore } from '../../state/state-store.ts';
@@ -18,6 +19,7 @@ import { loadSegment } from '../history/segment-reader.ts';
 import type { BlobBackend, FetchResult } from './backend.ts';
 import type { BlobStore } from './blob-store.ts';
 import type { Buckets } from './buckets.ts';
+import { FetchShares, ownerOfBlob } from './fetch-shares.ts';
 
 const PERIOD_MS = 10_000;
 const COLLECT_PERIOD_MS = 600_000;
@@ -43,6 +45,7 @@ export interface BlobSyncDependencies {
 export class BlobSync {
   readonly #deps: BlobSyncDependencies;
   readonly #fetching = new Map<string, Promise<FetchResult>>();
+  readonly #shares: FetchShares;
   #stops: Cancel[] = [];
   #sweeping = false;
   /** Archive segments whose runs' blobs were all found on this node. The set is cleared at each garbage collection. */
@@ -50,6 +53,7 @@ export class BlobSync {
 
   constructor(dependencies: BlobSyncDependencies) {
     this.#deps = dependencies;
+    this.#shares = new FetchShares(dependencies.stateStore);
   }
 
   start(): void {
@@ -72,16 +76,18 @@ export class BlobSync {
 
   /**
    * Fetches a blob. Concurrent callers share one transfer. `fetched` means that an intact copy is in the local store.
+   * @param tenant whose share the transfer takes if the state does not list the blob, as for an archived run
    */
-  fetch(sha256: string, size?: number): Promise<FetchResult> {
+  fetch(sha256: string, size?: number, tenant = NO_TENANT): Promise<FetchResult> {
     const fetching =
-      this.#fetching.get(sha256) ?? this.#fetch(sha256, size).finally(() => this.#fetching.delete(sha256));
+      this.#fetching.get(sha256) ??
+      this.#fetch(sha256, size, tenant).finally(() => this.#fetching.delete(sha256));
     this.#fetching.set(sha256, fetching);
     return fetching;
   }
 
-  async ensure(sha256: string, size?: number): Promise<boolean> {
-    return (await this.fetch(sha256, size)) === 'fetched';
+  async ensure(sha256: string, size?: number, tenant?: string): Promise<boolean> {
+    return (await this.fetch(sha256, size, tenant)) === 'fetched';
   }
 
   /**
@@ -202,13 +208,21 @@ export class BlobSync {
     });
   }
 
+  async #fetch(sha256: string, size: number | undefined, tenant: string): Promise<FetchResult> {
+    const { blobStore, stateStore, buckets } = this.#deps;
+    if (await blobStore.has(sha256)) return 'fetched';
+    const transfer = (): Promise<FetchResult> => this.#transfer(sha256, size);
+    // The downloads that an outage interrupted may hold their slots for a minute.
+    if (buckets.isDown) return transfer();
+    return this.#shares.take(() => ownerOfBlob(stateStore, sha256) ?? tenant, transfer);
+  }
+
   /**
    * Tries each blob source in turn. Buckets normally come first, and other members are the fallback. Members come
    * first while the voters store blobs or a bucket is down.
    */
-  async #fetch(sha256: string, size?: number): Promise<FetchResult> {
-    const { blobStore, stateStore, quorum, buckets } = this.#deps;
-    if (await blobStore.has(sha256)) return 'fetched';
+  async #transfer(sha256: string, size?: number): Promise<FetchResult> {
+    const { stateStore, quorum, buckets } = this.#deps;
     const isOnVoters = usesVoters(stateStore.blobStorage);
     const sources = isOnVoters || buckets.isDown ? [quorum, ...buckets.all()] : [...buckets.all(), quorum];
     let isCertain = true;

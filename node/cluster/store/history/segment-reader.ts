@@ -6,7 +6,7 @@ import { ArchiveUnavailableError, type Segment } from '../../../../protocols/sch
 import type { Run } from '../../../../protocols/schema/run.ts';
 import { decodeSegment } from './segment.ts';
 
-const CACHED_SEGMENTS = 8;
+export const CACHED_SEGMENTS = 8;
 
 export interface SegmentSource {
   readonly blobStore: Pick<BlobTransferStore, 'open'>;

@@ -1,20 +1,26 @@
-/** Tenants' shares of the disk and of the pushes to voters. */
+/** Tenants' shares of the disks, of the transfers of files, and of the run archive. */
 import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { DiskReserve } from '../../../../node/base/os/disk-reserve.ts';
+import { NodeStatusCache } from '../../../../node/cluster/membership/node-status-cache.ts';
 import { resultBlobs } from '../../../../node/cluster/state/blobs.ts';
 import { UNREFERENCED_MS } from '../../../../node/cluster/store/blobs/backend.ts';
+import { BlobSync } from '../../../../node/cluster/store/blobs/blob-sync.ts';
+import { ownerOfBlob, TENANT_FETCHES } from '../../../../node/cluster/store/blobs/fetch-shares.ts';
 import { PushIntake } from '../../../../node/cluster/store/blobs/push-intake.ts';
-import { DiskShares } from '../../../../node/master/files/disk-shares.ts';
+import { DiskShares, REPORT_VALID_MS } from '../../../../node/master/files/disk-shares.ts';
 import { FileService } from '../../../../node/master/files/file-service.ts';
+import { OutputIntake } from '../../../../node/master/files/output-intake.ts';
 import { PushShares, TENANT_PUSHES } from '../../../../node/master/files/push-shares.ts';
 import { fail, succeed } from '../../../../protocols/schema/outcome.ts';
+import { unexpected } from '../../../support/builders/calls.ts';
+import { noticeOf } from '../../../support/builders/entities.ts';
 import { putTenant } from '../../../support/builders/tenants.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 import { memoryArchive } from '../../../support/memory-archive.ts';
 import { silentLogger } from '../../../support/silent-logger.ts';
-import { spec, stateWithTask, TASK } from '../cluster/state/fixtures.ts';
+import { assignment, finish, spec, stateWithTask, TASK } from '../cluster/state/fixtures.ts';
 
 const hashOf = (id: number): string => String(id).padStart(64, '0');
 const fileOf = (tenant: string, id: number, size = 1) => ({
@@ -36,6 +42,7 @@ function aDisk(isPolled: boolean, tenants = ['a', 'a.x', 'b']) {
   const cluster = aCluster(tenants);
   const disk = { directory: '/', freeBytes: 110, reserveBytes: 10, isLow: false };
   const first = { ...disk };
+  const statusCache = new NodeStatusCache({ ...cluster, logger: silentLogger });
   let ids = 0;
   const blobStore = {
     open: async () => null,
@@ -62,6 +69,8 @@ function aDisk(isPolled: boolean, tenants = ['a', 'a.x', 'b']) {
       diskShares: new DiskShares({
         ...cluster,
         blobStore,
+        statusCache,
+        otherVoters: () => ['small', 'older', 'silent'],
         diskStatus: () => (isPolled ? { ...disk } : first),
       }),
       statusCache: { get: () => undefined },
@@ -71,7 +80,7 @@ function aDisk(isPolled: boolean, tenants = ['a', 'a.x', 'b']) {
   );
   const upload = async (tenant: string, size: number) =>
     (await files.upload(tenant, Readable.from(Array(size).fill(Buffer.alloc(1))))).ok;
-  return { ...cluster, disk, files, upload };
+  return { ...cluster, disk, files, upload, statusCache };
 }
 
 test('uploads and outputs of a tenant leave disk space to the next, also between measurements', async () => {
@@ -89,8 +98,9 @@ test('a deleted file counts until it can be collected, and a retained one beyond
   const { upload, files, disk, clock } = aDisk(true);
   for (const size of [50, 25]) await upload('a', size);
   await files.delete('a', hashOf(1));
+  clock.advance(UNREFERENCED_MS);
   assert.equal(await upload('a', 1), false);
-  clock.advance(UNREFERENCED_MS + 1);
+  clock.advance(1);
   disk.freeBytes += 50;
   assert.deepEqual([await upload('a', 51), await upload('a', 50)], [false, true]);
 });
@@ -226,4 +236,122 @@ test('pushing a file that is already committed takes nothing from the share', as
   apply({ type: 'file-put', file: fileOf('a', 0, 100) });
   assert.ok(await push('a', 100, 0));
   assert.equal(await fill('a', 100), 3);
+});
+
+test('the share of the disk follows the fullest voter for as long as it reports', async () => {
+  const { upload, statusCache, clock } = aDisk(true);
+  statusCache.receive(noticeOf('older'));
+  statusCache.receive(noticeOf('learner', { spareDiskBytes: 0 }));
+  statusCache.receive(noticeOf('small', { sequence: 1, spareDiskBytes: 40 }));
+  assert.deepEqual(
+    [await upload('a', 31), await upload('a', 20), await upload('a', 11)],
+    [false, true, false],
+  );
+  clock.advance(1);
+  statusCache.receive(noticeOf('small', { sequence: 2, spareDiskBytes: 20 }));
+  assert.deepEqual([await upload('a', 10), await upload('b', 7)], [true, true]);
+  clock.advance(REPORT_VALID_MS);
+  assert.equal(await upload('a', 1), false);
+  clock.advance(1);
+  assert.ok(await upload('a', 30));
+});
+
+/** A node whose fetches never end. */
+function aFetcher(tenants: readonly string[], isDown = false) {
+  const cluster = aCluster(tenants);
+  const started: string[] = [];
+  const sync = new BlobSync({
+    ...cluster,
+    self: 'self',
+    blobStore: { has: async () => false, open: unexpected, looksWhole: unexpected },
+    quorum: { fetch: (sha256) => new Promise(() => started.push(sha256)), collect: unexpected },
+    buckets: { all: () => [], current: () => null, isDown },
+    caughtUp: unexpected,
+    held: unexpected,
+    configuration: unexpected,
+    logger: silentLogger,
+  });
+  let ids = 0;
+  /** Returns how many of 100 fetches start. The state lists no blobs of archived runs. */
+  return async (tenant: string, isArchived = false) => {
+    for (let at = 0; at < 100; at++) {
+      const file = fileOf(tenant, ++ids);
+      if (!isArchived) cluster.apply({ type: 'file-put', file });
+      void sync.ensure(file.sha256, 1, isArchived ? tenant : undefined);
+    }
+    await settled();
+    return started.splice(0).length;
+  };
+}
+
+test("a tenant's fetches wait for its own slots, unless it is alone or the bucket is down", async () => {
+  const flood = aFetcher(['a', 'b']);
+  assert.deepEqual(
+    [await flood('a'), await flood('a', true), await flood('b')],
+    [TENANT_FETCHES, 0, TENANT_FETCHES],
+  );
+  assert.deepEqual([await aFetcher([])('default'), await aFetcher(['a'], true)('a')], [100, 100]);
+});
+
+test('a blob belongs to the tenant of its task or run, and to none if several have it', () => {
+  const { stateStore, apply } = aCluster(['a', 'b']);
+  const eventBlob = { sha256: hashOf(2), size: 1 };
+  apply({ type: 'task-create', task: { ...TASK, id: 't', tenant: 'a', sha256: hashOf(1) } });
+  apply({ type: 'run-create', spec: spec('r', { tenant: 'b', eventBlob }), assignment: null });
+  for (const tenant of 'ab') apply({ type: 'file-put', file: fileOf(tenant, 3) });
+  assert.deepEqual(
+    [1, 2, 3, 4].map((id) => ownerOfBlob(stateStore, hashOf(id))),
+    ['a', 'b', '', undefined],
+  );
+});
+
+test("the master fetches a tenant's outputs while another's wait", async () => {
+  const cluster = aCluster(['a', 'b']);
+  let streams = 0;
+  const intake = new OutputIntake(
+    { maxFileBytes: 1 },
+    {
+      ...cluster,
+      blobStore: { open: async () => null },
+      mesh: { fetchBlob: () => new Promise(() => streams++) },
+      files: { reserve: unexpected },
+      ensureBlob: unexpected,
+      replicate: unexpected,
+    },
+  );
+  for (const [id, tenant] of [...'a'.repeat(100), 'b'].entries()) {
+    cluster.apply({ type: 'run-create', spec: spec(`r${id}`, { tenant }), assignment: null });
+    void intake.take(cluster.stateStore.run(`r${id}`) ?? assert.fail(), 'node', {
+      value: fileOf(tenant, id),
+    });
+  }
+  await settled();
+  assert.equal(streams, TENANT_FETCHES + 1);
+});
+
+test('tenants and the archiver take turns at the archive, which pushes one segment at a time', async () => {
+  const { stateStore, apply } = aCluster(['a', 'b']);
+  const { writer, hooks } = memoryArchive(stateStore);
+  let pushes = 0;
+  hooks.replicate = async () => {
+    assert.equal(++pushes, 1);
+    await settled();
+    return succeed(void pushes--);
+  };
+  for (const tenant of 'ab') {
+    apply({ type: 'run-create', spec: spec(tenant, { tenant }), assignment: assignment() });
+    apply(finish(tenant));
+    const runs = [stateStore.run(tenant) ?? assert.fail()];
+    assert.ok((await writer.edit(async () => ({ tenant, evict: runs, store: runs }))).ok);
+  }
+  assert.deepEqual(
+    stateStore.archive.segments.map(({ sha256 }) => ownerOfBlob(stateStore, sha256)),
+    ['a', 'b'],
+  );
+  const order: string[] = [];
+  await Promise.all([
+    ...[...'aaab'].map((id) => writer.deleteOutputs(id).then(() => order.push(id))),
+    writer.edit(async () => null).then(() => order.push('archiver')),
+  ]);
+  assert.equal(order.join(' '), 'a b archiver a a');
 });

@@ -263,3 +263,12 @@ test('a one-off command that a stopping node returns is lost, because it may hav
   await handler.givenBack(WORKER, { ...FENCE, runId: 'once' });
   assert.equal(stateStore.run('once')?.state, 'lost');
 });
+
+test("a run's logs are pushed within its tenant's share", async () => {
+  const charges: unknown[] = [];
+  const { handler, apply } = handlerWith(async (_, charge) => succeed(void charges.push(charge)));
+  const assignment = { node: WORKER, domain: 0, ways: 1, term, attempt, atMs: 1 };
+  apply({ type: 'run-create', spec: spec('theirs', { tenant: 'acme' }), assignment });
+  await handler.report(WORKER, largeReport(1, { ...FENCE, runId: 'theirs' }));
+  assert.deepEqual(charges, Array(2).fill({ tenant: 'acme', size: 100_000 }));
+});
