@@ -8,9 +8,13 @@ import { plural, formatBytes as size } from '../../node/base/lib/format.ts';
 import { NARROW_RUN_UIDS, type UidRange, WIDE_RUN_UIDS } from '../../node/base/os/uid-range.ts';
 import { MAX_CACHED_BYTES } from '../../node/calls/entries/authorizers/authorizers.ts';
 import { MAX_RESULT_BYTES } from '../../node/calls/entries/authorizers/decision.ts';
+import { MAX_IMPORTED_BYTES } from '../../node/calls/entries/authorizers/jwt.ts';
 import { MAX_CACHED_KEY_BYTES } from '../../node/calls/entries/authorizers/signing-keys.ts';
 import { MAX_REMEMBERED } from '../../node/calls/entries/lambda/retry-guard.ts';
 import { MAX_HEADER_BYTES } from '../../node/calls/entries/urls/response.ts';
+import { MAX_ANSWERS } from '../../node/calls/gateway/child/answer-cache.ts';
+import { RESTING } from '../../node/calls/gateway/loans/ports.ts';
+import { MAX_ROUTES as MAX_PEER_ROUTES } from '../../node/calls/gateway/peers/peer-router.ts';
 import { MAX_LOG_BYTES, RETAINED_BYTES } from '../../node/calls/host/call-log.ts';
 import { restDefaults } from '../../node/calls/http/options.ts';
 import { INVOCATION_FACTOR, WINDOW_MS } from '../../node/calls/http/rate-limits.ts';
@@ -21,7 +25,10 @@ import { MAX_VERSIONS } from '../../node/calls/routing/refusal-log.ts';
 import { QUEUE_TIMEOUT_MS } from '../../node/calls/routing/route.ts';
 import { MAX_HELD_BATCH_BYTES } from '../../node/calls/sources/host.ts';
 import { KEPT_AUDIT_ENTRIES } from '../../node/cluster/state/audit-trail.ts';
+import { KEPT_SERIES } from '../../node/cluster/state/run-times.ts';
+import { TENANT_FETCHES } from '../../node/cluster/store/blobs/fetch-shares.ts';
 import { MAX_UNCOMMITTED, UNCOMMITTED_LARGEST } from '../../node/cluster/store/blobs/push-intake.ts';
+import { CACHED_SEGMENTS } from '../../node/cluster/store/history/segment-reader.ts';
 import { BUNDLE_LIMITS } from '../../node/code/bundle/member.ts';
 import { MAX_IMAGE_BYTES } from '../../node/code/images/root-cache.ts';
 import { MAX_ENTRIES } from '../../node/code/images/tree.ts';
@@ -37,6 +44,7 @@ import { MAX_ACTIVE_PER_TENANT } from '../../node/master/functions/deploy-jobs.t
 import { FAILURE_LIMITS } from '../../node/master/functions/failed-deploys.ts';
 import { MAX_PENDING_DELIVERIES, STALLED_MS } from '../../node/master/runs/event-backlog.ts';
 import { MAX_RECORD_BYTES } from '../../node/master/runs/event-store.ts';
+import { MAX_TRAINING_TASKS } from '../../node/master/sizing/trainer.ts';
 import { LIMITS as TASK_ARCHIVE } from '../../node/worker/archive.ts';
 import { MAX_PARAMETERS_VARIABLE_BYTES } from '../../node/worker/workspace/variables.ts';
 import { MAX_ALIASES_PER_FUNCTION } from '../../protocols/schema/alias.ts';
@@ -114,8 +122,12 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ['Response of an authorizer', 'object', size(MAX_RESULT_BYTES)],
     ["Cache of authorizers' responses, per gateway", 'history', size(MAX_CACHED_BYTES)],
     ["Cache of issuers' keys, per node", 'history', size(MAX_CACHED_KEY_BYTES)],
+    ['Cache of imported keys, per gateway', 'history', size(MAX_IMPORTED_BYTES)],
+    ['Cache of functions, hosts and tokens, per gateway', 'history', count(MAX_ANSWERS)],
+    ['Idle processes with open pipes, per gateway', 'history', count(RESTING.max)],
+    ['Versions that a gateway sends directly to other nodes', 'pool', count(MAX_PEER_ROUTES)],
     [
-      'Batches of event sources in memory, per node',
+      'Batches of event sources in memory, per node, if there are tenants',
       'pool',
       `${size(MAX_HELD_BATCH_BYTES)}. Beyond that, each source has one batch at a time`,
     ],
@@ -175,7 +187,7 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     [
       'Deliveries in progress, if there are tenants',
       'tenant',
-      `${TENANT_SLOTS} per top-level tenant. A sub-tenant can take half of its parent's`,
+      `${TENANT_SLOTS} per top-level tenant. A sub-tenant can take half of what its parent and siblings leave`,
     ],
     [
       'Pending deliveries, if there are tenants',
@@ -290,7 +302,7 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     [
       'Files stored on the voters',
       'share',
-      "The master's disk, less its reserve. A deleted file counts for up to an hour",
+      "The fullest voter's disk, less its reserve. A deleted file counts for up to an hour",
       '--disk-reserve',
     ],
     [
@@ -299,9 +311,14 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       `${count(MAX_UNCOMMITTED)}, and ${UNCOMMITTED_LARGEST} times the largest allowed file. Each counts for up to an hour`,
     ],
     [
-      'Files being copied to the voters, if there are tenants',
+      'Files and logs being copied to the voters, if there are tenants',
       'tenant',
       `${TENANT_PUSHES} per top-level tenant. Further ones wait`,
+    ],
+    [
+      'Files being fetched, per node, if there are tenants',
+      'tenant',
+      `${TENANT_FETCHES} per top-level tenant, and as many outputs on the master. Further ones wait`,
     ],
     ['Uploaded files', 'tenant', count(MAX_UPLOADS)],
     ['Registry logins', 'tenant', count(MAX_LOGINS_PER_TENANT)],
@@ -325,7 +342,20 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ['Custom domains of a tenant', 'tenant', count(MAX_DOMAINS_PER_TENANT)],
     ['Audit entries', 'history', count(KEPT_AUDIT_ENTRIES)],
     ['Event streams, per node', 'pool', `${restDefaults.maxEventStreams}, and a quarter of that per caller`],
-    ['Events from which a stream can resume', 'none', count(RETAINED_EVENTS)],
+    [
+      'Events from which a stream can resume',
+      'weight',
+      `${count(RETAINED_EVENTS)}, besides the newest ${count(RETAINED_EVENTS)}`,
+    ],
+    ['Background profiling', 'weight', 'One input size at a time'],
+    ['Tasks that the model trains on', 'weight', count(MAX_TRAINING_TASKS)],
+    ['Series of run times', 'weight', count(KEPT_SERIES)],
+    ['Changes to the run archive', 'turns', 'One at a time'],
+    [
+      'Archive segments in memory, per node',
+      'none',
+      `${CACHED_SEGMENTS}, too few to divide. Others are read from disk`,
+    ],
   ],
 };
 
