@@ -20,6 +20,8 @@ test('a tenant displaces only its own audit entries, also after a snapshot', () 
   for (const each of [trail, restored]) each.append(ENTRY);
   assert.deepEqual([trail.entries().slice(0, 2), trail.entries()[2]?.atMs], [others, 3]);
   assert.deepEqual(restored.entries(), trail.entries());
+  trail.clear();
+  assert.deepEqual(trail.entries(), []);
 });
 
 test('an audit entry has a tenant only from feature level 7', () => {
