@@ -1,14 +1,17 @@
 /**
- * Applies priorities and pauses to one real program.
+ * Measures one real program, and applies priorities and pauses to it.
  *
  * With a cgroup, that has the weight. Otherwise both the threads and their autogroups get it: where autogroups apply,
  * the kernel first divides a CPU among sessions, and each program has its own session.
  */
+import { dirname } from 'node:path';
 import { orNull } from '../../../base/lib/or-null.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import type { Ids } from '../../../base/os/act-as.ts';
 import { readProcess } from '../../../base/os/procfs.ts';
 import type { RunCgroup } from '../run-cgroup.ts';
+import { ActivityProbe, MAX_THREADS } from './activity-probe.ts';
+import { CgroupUsage } from './cgroup-usage.ts';
 import { readThreads, sampleThreads, type Thread, type TreeRoot, walkThreads } from './process-tree.ts';
 import type { ResumeGuard } from './resume-guard.ts';
 import { clampNice } from './share-levels.ts';
@@ -27,8 +30,6 @@ import {
   type PriorityControl,
 } from './types.ts';
 
-/** The limit on threads that are read on the path of a call. */
-const MAX_THREADS = 96;
 /** Process groups that were seen longer ago are not signalled, because their ids may have been reused. */
 const GROUPS_VALID_MS = 1500;
 /** After a pause, this many readings look for strays, because the first may have begun before it. */
@@ -53,6 +54,8 @@ export class KernelControl implements PriorityControl {
   readonly #program: ControlledProgram;
   readonly #deps: ControlDependencies;
   readonly #waits = new Map<number, number>();
+  readonly #cgroup: CgroupUsage | null;
+  readonly #activity: ActivityProbe;
   #foundRoot: TreeRoot | undefined;
   #priority = NORMAL;
   #groups = {
@@ -66,16 +69,36 @@ export class KernelControl implements PriorityControl {
   constructor(program: ControlledProgram, dependencies: ControlDependencies) {
     this.#program = program;
     this.#deps = dependencies;
+    const { pid, group } = program;
+    const { clock } = dependencies;
+    this.#cgroup = group && new CgroupUsage(dirname(group.freezeFile), clock.monotonicMs());
+    this.#activity = new ActivityProbe(pid, {
+      cgroup: this.#cgroup,
+      walk: () => walkThreads(this.#root),
+      clock,
+    });
   }
 
-  async sample(): Promise<CpuSample> {
+  async sample(hasWork: boolean): Promise<CpuSample> {
+    const cpuMs = this.#cgroup?.readCpuMs() ?? null;
+    if (this.#cgroup !== null && cpuMs !== null) {
+      // Before Linux 5.2, a cgroup has no freezer, so its program also gets signals.
+      if (this.#strayReadings > 0) this.#noteGroups(await readThreads(this.#root));
+      return this.#cgroup.sample({
+        atMs: this.#deps.clock.monotonicMs(),
+        cpuMs,
+        hasWork,
+        priority: this.#priority,
+      });
+    }
     const threads = await readThreads(this.#root);
     this.#noteGroups(threads);
+    this.#activity.note(threads);
     return sampleThreads(threads, this.#waits);
   }
 
-  isRunnable(): boolean {
-    return walkThreads(this.#root).some(({ isRunnable }, index) => isRunnable || index === MAX_THREADS);
+  isRunnable(wokenAtMs: number): boolean {
+    return this.#activity.isRunnable(wokenAtMs);
   }
 
   async setPriority(priority: KernelPriority): Promise<boolean> {

@@ -58,6 +58,7 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
   readonly #isBenchmark: boolean;
   #servesCalls: boolean;
   #jobs = 0;
+  #wokenAtMs = 0;
   #life: 'running' | 'ending' | 'ended' = 'running';
   #priority = NORMAL;
   #recheckAtMs = Number.POSITIVE_INFINITY;
@@ -106,6 +107,7 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
   begin(work: Work): Cancel {
     this.#counts[work]++;
     this.#jobs++;
+    this.#wokenAtMs = this.#deps.clock.monotonicMs();
     this.#servesCalls ||= work === 'call';
     this.#classify();
     if (this.#life !== 'ended') this.#deps.onBegin(this, work);
@@ -120,7 +122,7 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
   }
 
   isComputing(): boolean {
-    return this.#life !== 'ended' && (this.isPaused || this.#deps.control.isRunnable());
+    return this.#life !== 'ended' && (this.isPaused || this.#deps.control.isRunnable(this.#wokenAtMs));
   }
 
   noteProtection(outcome: 'cache' | 'cpu' | 'denied'): void {
@@ -154,7 +156,7 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
 
   /** Returns the load since the previous measurement. */
   async measure(intervalMs: number): Promise<Load> {
-    const sample = await this.#deps.control.sample();
+    const sample = await this.#deps.control.sample(this.work !== null);
     const reading = { ...sample, atMs: this.#deps.clock.monotonicMs(), pausedMs: this.pausedMs };
     const cpus = this.#meter.measure(reading, intervalMs, this.#jobs);
     this.#jobs = Number(this.work !== null);
@@ -168,6 +170,7 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
     if (this.isPaused === this.#pauses.size > 0) return;
     this.#deps.control.setPaused(!this.isPaused);
     this.record(!this.isPaused);
+    if (!this.isPaused) this.#wokenAtMs = this.#deps.clock.monotonicMs();
   }
 
   setPriority(priority: KernelPriority): void {

@@ -64,15 +64,39 @@ export function* walkThreads(root: TreeRoot): Generator<Thread> {
   }
 }
 
-const isTurnOver = (): boolean => ++threadsRead % THREADS_PER_TURN === 0;
-
-export async function readThreads(root: TreeRoot): Promise<Thread[]> {
-  const threads: Thread[] = [];
-  for (const thread of walkThreads(root)) {
-    threads.push(thread);
-    if (isTurnOver()) await yieldToLoop();
+/** Maps items that each cost a few reads, and lets the event loop run in between. */
+export async function pacedReads<T, R>(items: Iterable<T>, read: (item: T) => R): Promise<R[]> {
+  const results: R[] = [];
+  for (const item of items) {
+    results.push(read(item));
+    if (++threadsRead % THREADS_PER_TURN === 0) await yieldToLoop();
   }
-  return threads;
+  return results;
+}
+
+export const readThreads = (root: TreeRoot): Promise<Thread[]> =>
+  pacedReads(walkThreads(root), (each) => each);
+
+export function isThreadRunnable(tid: number): boolean {
+  const text = readSmallFile(`/proc/${tid}/task/${tid}/stat`) ?? '';
+  return text[text.lastIndexOf(')') + 2] === 'R';
+}
+
+export interface ThreadTimes {
+  readonly ranMs: number;
+  readonly queuedMs: number;
+}
+
+export function readThreadTimes(tid: number): ThreadTimes {
+  const [ranNs = 0, queuedNs = 0] = readProcFile(`/proc/${tid}/task/${tid}/schedstat`).split(' ');
+  return { ranMs: Number(ranNs) / 1e6, queuedMs: Number(queuedNs) / 1e6 };
+}
+
+/** The CPU time of a process and of its reaped children, in whole clock ticks. */
+export function readProcessTimes(pid: number): { ownMs: number; reapedMs: number } {
+  const stat = readStat(`/proc/${pid}/stat`);
+  const timeMs = (user: number): number => (Number(stat(user) ?? 0) + Number(stat(user + 1) ?? 0)) * TICK_MS;
+  return { ownMs: timeMs(14), reapedMs: timeMs(16) };
 }
 
 /** @param waits each thread's total wait at the previous sample, which this function brings up to date */
@@ -85,20 +109,15 @@ export async function sampleThreads(
   const total = { cpuMs: 0, queuedMs: 0, runnable: threads.filter(({ isRunnable }) => isRunnable).length };
   for (const [pid, members] of Map.groupBy(threads, (thread) => thread.pid)) {
     let liveMs = 0;
-    for (const { tid } of members) {
-      if (isTurnOver()) await yieldToLoop();
-      const [runNs = 0, queuedNs = 0] = readProcFile(`/proc/${pid}/task/${tid}/schedstat`)
-        .split(' ')
-        .map(Number);
-      liveMs += runNs / 1e6;
-      total.queuedMs += Math.max(0, queuedNs - (before.get(tid) ?? 0)) / 1e6;
-      waits.set(tid, queuedNs);
-    }
-    const stat = readStat(`/proc/${pid}/stat`);
-    const timeMs = (user: number): number =>
-      (Number(stat(user) ?? 0) + Number(stat(user + 1) ?? 0)) * TICK_MS;
+    await pacedReads(members, ({ tid }) => {
+      const { ranMs, queuedMs } = readThreadTimes(tid);
+      liveMs += ranMs;
+      total.queuedMs += Math.max(0, queuedMs - (before.get(tid) ?? 0));
+      waits.set(tid, queuedMs);
+    });
+    const { ownMs, reapedMs } = readProcessTimes(pid);
     // Clock ticks are coarser, but they include threads and children that have ended.
-    total.cpuMs += Math.max(timeMs(14), liveMs) + timeMs(16);
+    total.cpuMs += Math.max(ownMs, liveMs) + reapedMs;
   }
   return total;
 }

@@ -64,8 +64,9 @@ export const isSamePriority = (one: KernelPriority, other: KernelPriority): bool
 
 /** Reads and sets the kernel's scheduling state of one process and its descendants. No method rejects or throws. */
 export interface PriorityControl {
-  sample(): Promise<CpuSample>;
-  isRunnable(): boolean;
+  sample(hasWork: boolean): Promise<CpuSample>;
+  /** @param wokenAtMs when the process last got work or was resumed */
+  isRunnable(wokenAtMs: number): boolean;
   /** Resolves to true if nothing had to change. Otherwise a child may have been missed, so repeat the call. */
   setPriority(priority: KernelPriority): Promise<boolean>;
   setPaused(isPaused: boolean): void;

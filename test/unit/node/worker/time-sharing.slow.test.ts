@@ -118,9 +118,9 @@ async function controlled(t: TestContext, source: string) {
 
 test('a program is runnable while it computes, and not while it waits', async (t) => {
   const { control, input } = await controlled(t, 'print(0)\ninput()\nwhile True: pass');
-  await eventually('it waits', () => !control.isRunnable());
+  await eventually('it waits', () => !control.isRunnable(0));
   input.write('\n');
-  await eventually('it computes', () => control.isRunnable());
+  await eventually('it computes', () => control.isRunnable(0));
 });
 
 test('a child that left its process group as a pause began continues after the next sample', async (t) => {
@@ -138,7 +138,7 @@ signal.pause()`;
   control.setPaused(false);
   input.write('\n');
   await eventually('the child is stopped', () => isStopped(child));
-  await control.sample();
+  await control.sample(true);
   assert.equal(isStopped(child), false);
 });
 
