@@ -6,11 +6,19 @@ import { spawn } from 'node:child_process';
 import type { Writable } from 'node:stream';
 import { orNull } from '../../../base/lib/or-null.ts';
 
-/** Each line of input lists process groups and cgroup.freeze files. The last one applies when the input ends. */
+/**
+ * Each line of input has a program's pid, and its process groups or cgroup.freeze file. The last line of each program
+ * is kept in a variable, and applies when the input ends.
+ */
 const SCRIPT = `set -f; IFS='\t'
-while read -r line; do last=$line; done
-for each in $last; do
-  case $each in /*) echo 0 >"$each" ;; *) kill -s CONT -- "-$each" ;; esac
+while read -r pid line; do
+  if [ "$line" ]; then eval "covered_$pid=\\$line"; else unset "covered_$pid"; fi
+done
+set | while IFS== read -r name line; do
+  case $name in covered_*) eval "line=\\$$name" ;; *) continue ;; esac
+  for each in $line; do
+    case $each in /*) echo 0 >"$each" ;; *) kill -s CONT -- "-$each" ;; esac
+  done
 done`;
 
 export class ResumeGuard {
@@ -23,8 +31,9 @@ export class ResumeGuard {
     if (line === (this.#covered.get(pid) ?? '') && (line === '' || this.#input?.writable)) return;
     if (line === '') this.#covered.delete(pid);
     else this.#covered.set(pid, line);
-    if (!this.#input?.writable) this.#input = orNull(startShell);
-    this.#input?.write(`${[...this.#covered.values()].join('\t')}\n`);
+    const isRunning = this.#input?.writable;
+    if (!isRunning) this.#input = orNull(startShell);
+    for (const each of isRunning ? [[pid, line]] : this.#covered) this.#input?.write(`${each.join('\t')}\n`);
   }
 
   stop(): void {
