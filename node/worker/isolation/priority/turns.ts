@@ -13,6 +13,8 @@ interface TurnsDependencies {
 
 export class Turns {
   readonly #deps: TurnsDependencies;
+  /** The processes of the accounts that take turns. */
+  readonly #held = new Set<ManagedProcess>();
   /** By account, the turns that it has earned but not taken. */
   readonly #earned = new Map<string, number>();
   readonly #lastTurns = new WeakMap<ManagedProcess, number>();
@@ -27,13 +29,16 @@ export class Turns {
 
   /** Call this when levels have changed. */
   refresh(): void {
+    for (const each of this.#deps.processes) if (this.#shareOf(each) < 1) this.#held.add(each);
     if (this.#cancel === null) this.#next();
   }
 
   /** New work waits for a turn. Otherwise short calls would never be held back. */
   onBegin(process: ManagedProcess): void {
     if (this.#cancel === null) return;
-    process.setPaused('share', this.#shareOf(process) < 1 && !this.#take(process));
+    const isHeld = this.#shareOf(process) < 1;
+    if (isHeld) this.#held.add(process);
+    process.setPaused('share', isHeld && !this.#take(process));
   }
 
   stop(): void {
@@ -55,12 +60,15 @@ export class Turns {
 
   #next(): void {
     const { processes, clock } = this.#deps;
-    const { held = [], free = [] } = Object.groupBy(processes, (each) =>
-      this.#shareOf(each) < 1 ? 'held' : 'free',
+    const { held = [], free = [] } = Object.groupBy(this.#held, (each) =>
+      processes.has(each) && this.#shareOf(each) < 1 ? 'held' : 'free',
     );
     const waiting = held.filter(({ mayPause }) => mayPause);
     this.#lastEnded = this.#turn;
-    for (const each of free) each.setPaused('share', false);
+    for (const each of free) {
+      each.setPaused('share', false);
+      this.#held.delete(each);
+    }
     for (const each of waiting)
       this.#earned.set(accountOf(each), (this.#earned.get(accountOf(each)) ?? 0) + this.#shareOf(each));
     waiting.sort((a, b) => (this.#lastTurns.get(a) ?? 0) - (this.#lastTurns.get(b) ?? 0));
