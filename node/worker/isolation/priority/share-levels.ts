@@ -65,7 +65,17 @@ interface Division {
   readonly idleCpus: number;
 }
 
-export const accountOf = ({ policy, cpuClass }: Owner): string => `${cpuClass} ${tenantNameOf(policy)}`;
+/** Each call looks its account up several times, and a new string would have to be hashed each time. */
+const accountNames = new WeakMap<PriorityPolicy, { readonly cpuClass: CpuClass; readonly name: string }>();
+
+export function accountOf({ policy, cpuClass }: Owner): string {
+  const known = accountNames.get(policy);
+  if (known?.cpuClass === cpuClass) return known.name;
+  const name = `${cpuClass} ${tenantNameOf(policy)}`;
+  accountNames.set(policy, { cpuClass, name });
+  return name;
+}
+
 export const isUrgent = (level: number): boolean => level <= HIGHEST_NICE / 2;
 /** The fraction of an account's processes that may run at a time. */
 export const runningShare = (level: number): number => WEIGHT_PER_LEVEL ** -Math.max(0, level - LOWEST_NICE);
@@ -128,7 +138,9 @@ export class ShareLevels {
         0,
         FLOOR_OF_SHARE * Math.min(nominalCpus, account.wantedCpus),
       );
-      return { ...account, nominalCpus, ...(this.#yields(account) && { wantedCpus: floorCpus }) };
+      const { policy, cpuClass, path, usedCpus } = account;
+      const wantedCpus = this.#yields(account) ? floorCpus : account.wantedCpus;
+      return { policy, cpuClass, path, usedCpus, wantedCpus, nominalCpus };
     });
     const next = [...divideCpus(capacity, claims)].map(([claim, shareCpus]) => {
       const level = this.#nextLevel(claim, { shareCpus, othersCpus: capacity - shareCpus, idleCpus });
