@@ -58,6 +58,11 @@ export class TrafficLimit {
   readonly #credits = new WeakMap<TrafficSource, number>();
   /** By domain, the last round in which it counts as saturated. */
   readonly #saturatedUntil = new Map<number, number>();
+  /** Whether each process was computing when it was last read, and the round of that. */
+  readonly #readings = new WeakMap<
+    TrafficSource,
+    { readonly round: number; readonly isComputing: boolean }
+  >();
   #round = 0;
   #paused: ReadonlySet<TrafficSource> = new Set();
 
@@ -85,12 +90,26 @@ export class TrafficLimit {
 
   #reviewSocket(socket: readonly LlcDomain[]): TrafficSource[] {
     const busy = socket.flatMap(this.#deps.processesOn).filter(({ work }) => work !== null);
-    const paused = this.#choose(socket, busy);
+    const paused = new Set(this.#choose(socket, busy));
     for (const each of busy) {
-      const credit = (this.#credits.get(each) ?? 0) + (paused.includes(each) ? -1 : PAUSED_ROUNDS.earned);
+      const credit = (this.#credits.get(each) ?? 0) + (paused.has(each) ? -1 : PAUSED_ROUNDS.earned);
       this.#credits.set(each, Math.min(PAUSED_ROUNDS.most, credit));
     }
-    return paused;
+    return [...paused];
+  }
+
+  /**
+   * Work that cannot be paused counts only in a sum, and may be thousands of calls that wait. So beside new processes,
+   * a round reads only `mostReads` of it, in rotation.
+   */
+  #computingOf(sources: readonly TrafficSource[], mostReads: number): TrafficSource[] {
+    const { known = [], due = [] } = Object.groupBy(sources, (each) =>
+      each.work !== 'best-effort' && this.#readings.has(each) ? 'known' : 'due',
+    );
+    const roundOf = (source: TrafficSource): number => this.#readings.get(source)?.round ?? 0;
+    for (const each of [...due, ...known.sort((a, b) => roundOf(a) - roundOf(b)).slice(0, mostReads)])
+      this.#readings.set(each, { round: this.#round, isComputing: each.isComputing() });
+    return sources.filter((each) => this.#readings.get(each)?.isComputing);
   }
 
   #choose(socket: readonly LlcDomain[], busy: readonly TrafficSource[]): TrafficSource[] {
@@ -99,7 +118,10 @@ export class TrafficLimit {
     const limit = MAX_LOAD * peak;
     // This spares a quiet socket all reads of procfs.
     if (totalOf(busy) <= limit || !busy.some(hasTarget)) return [];
-    const computing = busy.filter((each) => trafficOf(each) > 0 && each.isComputing());
+    const computing = this.#computingOf(
+      busy.filter((each) => trafficOf(each) > 0),
+      cpus,
+    );
     const unpausable = totalOf(computing.filter(({ work }) => work !== 'best-effort'));
     for (const { id } of socket)
       if (unpausable > peak) this.#saturatedUntil.set(id, this.#round + OVERLOAD_ROUNDS);

@@ -97,3 +97,16 @@ test('a socket whose calls have exceeded its peak stays saturated for fifty roun
   const states = Array.from({ length: 60 }, () => round() && limit.isSaturated(0));
   assert.equal(states.indexOf(false), 50);
 });
+
+test('a round reads every run, but only one known call per CPU, in rotation', (t) => {
+  const probes = Array.from({ length: 49 }, () => t.mock.fn(() => false));
+  const sources = probes.map((isComputing, at) =>
+    run(5, { isComputing, work: at === 0 ? 'best-effort' : 'call' }),
+  );
+  const { round } = setUp([TARGET, ...sources]);
+  for (let rounds = 0; rounds < 3; rounds++) round();
+  assert.deepEqual(
+    probes.map(({ mock }) => mock.callCount()),
+    [4, ...Array(48).fill(2)],
+  );
+});
