@@ -129,8 +129,11 @@ export class CacheClasses implements Functions, MemberHost {
 
   onStart(member: ClassMembership): void {
     const sharers = this.sharersOf(member);
-    for (const each of this.#callsOn(member.request.domain).active)
-      if (each.home === member.home) each.refresh(sharers);
+    const { guaranteed } = this.#callsOn(member.request.domain);
+    guaranteed.add(member);
+    for (const each of guaranteed)
+      if (!each.hasCalls) guaranteed.delete(each);
+      else if (each.home === member.home) each.refresh(sharers);
   }
 
   sharersOf({ request }: ClassMembership): number {

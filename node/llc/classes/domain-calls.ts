@@ -8,6 +8,8 @@ import type { CallDemand } from './unowned-ways.ts';
 export class DomainCalls implements CallDemand {
   /** The functions that have been called within the last `IDLE_MS`. */
   readonly active = new Set<ClassMembership>();
+  /** The functions with a guaranteed call in progress, and some whose last call has just ended. */
+  readonly guaranteed = new Set<ClassMembership>();
   /** By `guaranteeKey`, oldest first. */
   readonly claims = new Map<string, Claim>();
   /** The latest mask writes that calls wait for, until they have finished. */

@@ -115,6 +115,10 @@ export class ClassMembership implements ClassMember {
     return this.#cache;
   }
 
+  get hasCalls(): boolean {
+    return this.#calls.size > 0;
+  }
+
   get current(): FinishedCache {
     const { cache } = this;
     return this.request.guarantee === null

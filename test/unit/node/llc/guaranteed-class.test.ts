@@ -4,6 +4,7 @@ import { openDomain } from '../../../../node/llc/allocation/domain.ts';
 import { spanMask } from '../../../../node/llc/allocation/spans.ts';
 import { Claim } from '../../../../node/llc/classes/claim.ts';
 import { divideGuaranteed } from '../../../../node/llc/classes/guaranteed-ways.ts';
+import { ClassMembership } from '../../../../node/llc/classes/member.ts';
 import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced.ts';
 import { ResctrlError } from '../../../../node/llc/resctrl/port.ts';
 import {
@@ -144,6 +145,18 @@ describe('the division of guaranteed ways', () => {
 });
 
 describe('a guaranteed class', () => {
+  test('starts a call without visiting its functions that have no call', async (t) => {
+    await using rig = new Rig();
+    const node = await rig.node('node-a', rig.fs);
+    const fn = await host(rig, node, guaranteed(4));
+    const other = await host(rig, node, guaranteed(4));
+    for (const each of [other, fn]) await call(each);
+    assert.ok(other.member instanceof ClassMembership);
+    const refresh = t.mock.method(other.member, 'refresh');
+    await call(fn);
+    assert.equal(refresh.mock.callCount(), 0);
+  });
+
   test('has exclusive ways during its calls, holds none in the allocator, and returns them afterwards', async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
