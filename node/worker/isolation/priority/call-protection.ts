@@ -7,15 +7,16 @@
  */
 import { toleratedPressure } from '../../../../predictor/interference.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
+import type { LoopBudget } from './loop-budget.ts';
 import type { ManagedProcess } from './managed-process.ts';
-import { choosePauses, PauseBudget, type PauseChoice } from './pause-choice.ts';
+import { PauseBudget, PauseChoice, type Room } from './pause-choice.ts';
 import { accountOf, isUrgent, type Load, type Owner, type ShareLevels } from './share-levels.ts';
 
 export const LONGEST_PAUSE_MS = 500;
-/** The interval between checks whether the calls compute. It grows while none does. */
+/** The interval between checks whether the calls compute. It grows while none does, and to keep the node's budget. */
 const POLL = { shortestMs: 4, longestMs: 50, growth: 1.1 };
-/** With many calls, the interval also grows so that checks take at most this share of the time. */
-const MAX_POLLING_SHARE = 0.05;
+/** A call waits for the pauses of this many neighbours, the heaviest. The others are paused while it starts. */
+export const PAUSES_BEFORE_START = 8;
 /** Neighbours resume this long after a call, so that they do not delay its response. */
 const RESUME_MS = 1;
 
@@ -28,6 +29,7 @@ export interface ProtectionOptions {
 interface ProtectionDependencies {
   readonly processes: ReadonlySet<ManagedProcess>;
   readonly levels: Pick<ShareLevels, 'levelOf' | 'spareCpusOf'>;
+  readonly polls: LoopBudget;
   readonly clock: Clock;
 }
 
@@ -36,16 +38,22 @@ interface Payer extends Owner {
   costCpus: number;
   /** The CPU time that it has paid since `takeLoads`. */
   paidMs: number;
+  paidAtMs: number;
 }
 
 export class CallProtection {
   readonly #options: ProtectionOptions;
   readonly #deps: ProtectionDependencies;
-  /** The processes with calls that may need protection, and whether each was last seen computing. */
-  readonly #calls = new Map<ManagedProcess, boolean>();
+  /** The processes with calls that may need protection, and those among them that were last seen computing. */
+  readonly #calls = new Set<ManagedProcess>();
+  readonly #computing = new Set<ManagedProcess>();
+  readonly #choice: PauseChoice;
   readonly #payers = new Map<string, Payer>();
+  /** The payers of the current pauses. */
+  #charged: readonly Payer[] = [];
   readonly #budget = new PauseBudget(LONGEST_PAUSE_MS);
-  #paused: ReadonlySet<ManagedProcess> = new Set();
+  /** Whether the last review left neighbours paused. */
+  #isPausing = false;
   #paidAtMs = 0;
   #pollMs = POLL.shortestMs;
   #timer: { readonly atMs: number; readonly cancel: Cancel } | null = null;
@@ -53,30 +61,37 @@ export class CallProtection {
   constructor(options: ProtectionOptions, dependencies: ProtectionDependencies) {
     this.#options = options;
     this.#deps = dependencies;
+    this.#choice = new PauseChoice(options.canRaise);
   }
 
   /** Call this before the work reaches the process. A new call is assumed to compute. */
   onBegin(process: ManagedProcess): void {
     if (this.#isUrgent(process) && (!this.#options.canRaise || Number.isFinite(this.#tolerance(process)))) {
-      this.#calls.set(process, true);
+      this.#calls.add(process);
+      this.#computing.add(process);
       this.#pollMs = POLL.shortestMs;
     }
-    if (this.#calls.size > 0 || this.#paused.size > 0) this.#review();
+    this.#rank(process);
+    if (this.#calls.size > 0 || this.#isPausing) this.#review(PAUSES_BEFORE_START);
   }
 
-  onIdle(process: ManagedProcess): void {
-    if (this.#calls.delete(process) && this.#paused.size > 0) this.#pollWithin(RESUME_MS);
+  onChange(process: ManagedProcess): void {
+    this.#rank(process);
+    if (process.isAtWork || !this.#calls.delete(process)) return;
+    this.#computing.delete(process);
+    if (this.#isPausing) this.#pollWithin(RESUME_MS);
   }
 
   /** Applies new levels and measurements. */
   refresh(): void {
+    for (const each of this.#deps.processes) if (each.isAtWork) this.#rank(each);
     if (this.#calls.size > 0) this.#pollWithin(this.#pollMs);
   }
 
   /** Returns the cost of the pauses since the previous call, as demand of the accounts that paid it. */
   takeLoads(elapsedMs: number): Load[] {
-    this.#pay();
     return [...this.#payers].map(([key, payer]) => {
+      this.#pay(payer);
       const wantedCpus = payer.paidMs / elapsedMs;
       payer.paidMs = 0;
       if (payer.budget.isFull && payer.costCpus === 0) this.#payers.delete(key);
@@ -96,42 +111,37 @@ export class CallProtection {
     return this.#options.sharesCacheInTime() ? toleratedPressure(policy) : Number.POSITIVE_INFINITY;
   }
 
-  #choose(calls: readonly ManagedProcess[]): PauseChoice<ManagedProcess> {
-    const neighbours = calls.length === 0 ? [] : [...this.#deps.processes];
-    const neededCpus = calls.reduce((sum, { busyCpus }) => sum + Math.max(1, busyCpus), 0);
-    return choosePauses(
-      neighbours.filter((each) => each.mayPause && !this.#isUrgent(each) && !calls.includes(each)),
-      {
-        pressure: Math.min(...calls.map((each) => this.#tolerance(each))),
-        cpus: Math.max(0, this.#options.cpus - neededCpus),
-        hasWeights: this.#options.canRaise,
-      },
-    );
+  #rank(process: ManagedProcess): void {
+    if (process.mayPause && !this.#isUrgent(process)) this.#choice.set(process);
+    else this.#choice.delete(process);
   }
 
-  #review(): void {
-    this.#pay();
-    const all = [...this.#calls.keys()];
-    const computing = all.filter((each) => this.#calls.get(each));
-    const served = computing.filter(
-      (each) => this.#budget.isAvailable && this.#isUrgent(each) && this.#payerOf(each).budget.isAvailable,
-    );
-    const { paused, sharesCache, costCpus } = this.#choose(served);
-    for (const each of paused) each.setPaused('protection', true);
-    for (const each of this.#paused) if (!paused.has(each)) each.setPaused('protection', false);
-    this.#paused = paused;
-    for (const payer of this.#payers.values()) payer.costCpus = 0;
-    for (const each of computing) {
-      if (!served.includes(each)) each.noteProtection('denied');
-      else if (paused.size > 0) {
-        this.#payerOf(each).costCpus += costCpus / served.length;
+  #roomBeside(calls: readonly ManagedProcess[]): Room {
+    const neededCpus = calls.reduce((sum, { busyCpus }) => sum + Math.max(1, busyCpus), 0);
+    return {
+      pressure: Math.min(...calls.map((each) => this.#tolerance(each))),
+      cpus: calls.length === 0 ? Number.POSITIVE_INFINITY : Math.max(0, this.#options.cpus - neededCpus),
+    };
+  }
+
+  #review(mostChanges = Number.POSITIVE_INFINITY): void {
+    this.#payForPauses();
+    const served: ManagedProcess[] = [];
+    for (const each of this.#computing)
+      if (this.#budget.isAvailable && this.#isUrgent(each) && this.#payerOf(each).budget.isAvailable)
+        served.push(each);
+      else each.noteProtection('denied');
+    const room = this.#roomBeside(served);
+    if (!this.#choice.fit(room, mostChanges)) this.#deps.clock.soon(() => this.#review());
+    this.#isPausing = this.#choice.hasPauses;
+    if (this.#isPausing && served.length > 0) {
+      const sharesCache = Number.isFinite(room.pressure) && this.#choice.sharesCache(room);
+      this.#charged = served.map((each) => this.#payerOf(each));
+      for (const payer of this.#charged) payer.costCpus += this.#choice.costCpus(room) / served.length;
+      for (const each of served)
         each.noteProtection(sharesCache && Number.isFinite(this.#tolerance(each)) ? 'cache' : 'cpu');
-      }
     }
-    const hasNeighbours = this.#deps.processes
-      .values()
-      .some((each) => each.mayPause && !this.#isUrgent(each));
-    if (all.length > 0 && hasNeighbours) this.#pollWithin(this.#pollMs);
+    if (this.#calls.size > 0 && this.#choice.hasNeighbours) this.#pollWithin(this.#pollMs);
   }
 
   #pollWithin(delayMs: number): void {
@@ -143,14 +153,19 @@ export class CallProtection {
   }
 
   #poll(): void {
-    const { clock } = this.#deps;
+    const { clock, polls } = this.#deps;
     const startedAtMs = clock.monotonicMs();
     this.#timer = null;
-    for (const each of this.#calls.keys()) this.#calls.set(each, each.isComputing());
-    const wantedMs = this.#calls.values().some(Boolean) ? POLL.shortestMs : this.#pollMs * POLL.growth;
-    const affordableMs = (clock.monotonicMs() - startedAtMs) / MAX_POLLING_SHARE;
-    this.#pollMs = Math.min(POLL.longestMs, Math.max(wantedMs, affordableMs));
+    for (const each of this.#calls)
+      if (each.isComputing()) this.#computing.add(each);
+      else this.#computing.delete(each);
+    const wantedMs = this.#computing.size > 0 ? POLL.shortestMs : this.#pollMs * POLL.growth;
+    this.#pollMs = Math.min(
+      POLL.longestMs,
+      polls.intervalOf(this, clock.monotonicMs() - startedAtMs, wantedMs),
+    );
     this.#review();
+    if (this.#timer === null) polls.release(this);
   }
 
   #payerOf({ policy, cpuClass }: Owner): Payer {
@@ -158,20 +173,29 @@ export class CallProtection {
     let payer = this.#payers.get(key);
     if (payer === undefined) {
       const budget = new PauseBudget((LONGEST_PAUSE_MS * this.#options.cpus) / 2);
-      payer = { policy, cpuClass, budget, costCpus: 0, paidMs: 0 };
+      payer = { policy, cpuClass, budget, costCpus: 0, paidMs: 0, paidAtMs: this.#paidAtMs };
       this.#payers.set(key, payer);
     }
+    this.#pay(payer);
     return payer;
   }
 
-  #pay(): void {
+  /** Settles the time since the last review. */
+  #payForPauses(): void {
     const nowMs = this.#deps.clock.monotonicMs();
-    const elapsedMs = nowMs - this.#paidAtMs;
+    this.#budget.add((this.#isPausing ? -1 : 1) * (nowMs - this.#paidAtMs));
     this.#paidAtMs = nowMs;
-    this.#budget.add(this.#paused.size > 0 ? -elapsedMs : elapsedMs);
-    for (const payer of this.#payers.values()) {
-      payer.budget.add(elapsedMs * (this.#deps.levels.spareCpusOf(payer) - payer.costCpus));
-      payer.paidMs += elapsedMs * payer.costCpus;
+    for (const payer of this.#charged) {
+      this.#pay(payer);
+      payer.costCpus = 0;
     }
+    this.#charged = [];
+  }
+
+  #pay(payer: Payer): void {
+    const elapsedMs = this.#deps.clock.monotonicMs() - payer.paidAtMs;
+    payer.paidAtMs += elapsedMs;
+    payer.budget.add(elapsedMs * (this.#deps.levels.spareCpusOf(payer) - payer.costCpus));
+    payer.paidMs += elapsedMs * payer.costCpus;
   }
 }

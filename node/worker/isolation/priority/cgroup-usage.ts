@@ -7,7 +7,7 @@
 import { readProcFile, readSmallFile } from '../../../base/os/procfs.ts';
 import { isThreadRunnable, pacedReads, readThreadTimes, type ThreadTimes } from './process-tree.ts';
 import { WEIGHT_PER_LEVEL } from './share-levels.ts';
-import type { CpuSample, KernelPriority } from './types.ts';
+import type { CpuSample, KernelPriority, Waits } from './types.ts';
 
 /** All threads are read when those that were not busy have used this much CPU time per thread of the program. */
 const UNEXPLAINED_MS_PER_THREAD = 5;
@@ -22,7 +22,7 @@ interface SampleRequest {
   readonly atMs: number;
   /** The result of `readCpuMs`. */
   readonly cpuMs: number;
-  readonly hasWork: boolean;
+  readonly waits: Waits;
   readonly priority: KernelPriority;
 }
 
@@ -31,10 +31,12 @@ export class CgroupUsage {
   readonly #seen = new Map<number, Seen>();
   #busy: readonly number[] = [];
   #unexplainedMs = 0;
+  #listedAtMs: number;
   #last: { readonly atMs: number; readonly cpuMs: number };
 
   constructor(directory: string, atMs: number) {
     this.#directory = directory;
+    this.#listedAtMs = atMs;
     this.#last = { atMs, cpuMs: 0 };
   }
 
@@ -48,14 +50,14 @@ export class CgroupUsage {
     return readProcFile(`${this.#directory}/cgroup.threads`).match(/\d+/g)?.map(Number) ?? [];
   }
 
-  async sample({ atMs, cpuMs, hasWork, priority }: SampleRequest): Promise<CpuSample> {
+  async sample({ atMs, cpuMs, waits, priority }: SampleRequest): Promise<CpuSample> {
     const last = this.#last;
     this.#last = { atMs, cpuMs };
-    if (cpuMs === last.cpuMs && !hasWork) return { cpuMs, queuedMs: 0, runnable: 0 };
+    this.#unexplainedMs += cpuMs - last.cpuMs;
+    const hasWork = waits === 'all';
+    if (waits === 'none' || (cpuMs === last.cpuMs && !hasWork)) return { cpuMs, queuedMs: 0, runnable: 0 };
     const read = (tid: number) => ({ tid, ...this.#timesSince(last.atMs, tid) });
     let threads = await pacedReads(this.#busy, read);
-    this.#unexplainedMs += threads.reduce((left, { ranMs }) => left - ranMs, cpuMs - last.cpuMs);
-    this.#unexplainedMs = Math.max(0, this.#unexplainedMs);
     // At a low weight, little CPU time can mean long waits. With the idle policy, a thread may get none at all.
     const mayStarve = hasWork && priority.policy === 'idle';
     const weightedMs = this.#unexplainedMs * WEIGHT_PER_LEVEL ** Math.max(0, priority.nice);
@@ -64,6 +66,7 @@ export class CgroupUsage {
       threads = threads.concat(await pacedReads(all.difference(new Set(this.#busy)), read));
       for (const tid of this.#seen.keys()) if (!all.has(tid)) this.#seen.delete(tid);
       this.#unexplainedMs = 0;
+      this.#listedAtMs = atMs;
     }
     const totalMs = threads.reduce((sum, { ranMs, queuedMs }) => sum + ranMs + queuedMs, 0);
     const busyMs = BUSY_SHARE * Math.min(totalMs, atMs - last.atMs);
@@ -82,9 +85,10 @@ export class CgroupUsage {
   /** If the thread was last read before `sinceMs`, its times are assumed to have grown evenly. */
   #timesSince(sinceMs: number, tid: number): ThreadTimes {
     const { atMs } = this.#last;
-    const before = this.#seen.get(tid) ?? { atMs: sinceMs, ranMs: 0, queuedMs: 0 };
+    const before = this.#seen.get(tid) ?? { atMs: this.#listedAtMs, ranMs: 0, queuedMs: 0 };
     const { ranMs, queuedMs } = readThreadTimes(tid);
     this.#seen.set(tid, { atMs, ranMs, queuedMs });
+    this.#unexplainedMs = Math.max(0, this.#unexplainedMs - Math.max(0, ranMs - before.ranMs));
     const part = before.atMs < sinceMs ? (atMs - sinceMs) / (atMs - before.atMs) : 1;
     return {
       ranMs: part * Math.max(0, ranMs - before.ranMs),

@@ -5,6 +5,7 @@
 
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
 import { CallProtection, type ProtectionOptions } from './call-protection.ts';
+import type { LoopBudgets } from './loop-budget.ts';
 import { type ManagedOptions, ManagedProcess } from './managed-process.ts';
 import type { Owner } from './share-levels.ts';
 import { accountOf, type Load, ShareLevels } from './share-levels.ts';
@@ -12,9 +13,12 @@ import { Turns } from './turns.ts';
 import type { PriorityControl, Work } from './types.ts';
 
 const TICK_MS = 250;
-/** With many busy processes, the interval between ticks grows so that they take at most this share of the time. */
-const MAX_TICK_SHARE = 0.03;
+/** With many busy processes, the interval between ticks grows up to this, to keep the node's budget. */
 const MAX_TICK_MS = 1000;
+/** A domain has spare CPUs while this part of them is idle, and at least one. */
+const SPARE_SHARE = 0.25;
+/** Beside spare CPUs, a tick measures this many light processes, in rotation. The rest keep their loads. */
+const LIGHT_PER_TICK = { perCpu: 2, least: 16 };
 /** Runs yield for this long after the last call, so that infrequent calls also find the CPUs free. */
 const LINGER_MS = 30_000;
 /** A process is measured for this long after its work, because it can compute until it is frozen. */
@@ -29,11 +33,18 @@ export interface DomainOptions extends ProtectionOptions {
   readonly canRaiseDaemon: boolean;
 }
 
+/** The total time that the domain's CPUs had been idle at a recent moment. */
+export interface IdleReading {
+  readonly atMs: number;
+  readonly idleMs: number;
+}
+
 export interface DomainDependencies {
-  /** The total time that the domain's CPUs have been idle. */
-  readonly readIdleMs: () => number;
+  readonly readIdle: () => IdleReading;
   /** Called when `hasTargets` or `load` may have changed. */
   readonly onChange: () => void;
+  /** Shared by all domains of the node. */
+  readonly budgets: LoopBudgets;
   readonly clock: Clock;
 }
 
@@ -49,9 +60,11 @@ export class CpuDomain {
   readonly #turns: Turns;
   readonly #protection: CallProtection;
   readonly #ended: ((intervalMs: number) => Load)[] = [];
+  /** By account, since the previous tick. */
+  readonly #charges = new Map<string, { readonly owner: Owner; readonly cpuMs: number }>();
   #offset = 0;
   #lastCallAtMs = Number.NEGATIVE_INFINITY;
-  #last = { atMs: 0, idleMs: 0 };
+  #last = { atMs: 0, idle: { atMs: 0, idleMs: 0 } };
   /** How long the previous tick took. */
   #lastTickMs = 0;
   /** Cancels the next tick. It is set from the moment a tick is scheduled until that tick has ended. */
@@ -63,7 +76,7 @@ export class CpuDomain {
     this.#levels = new ShareLevels(options);
     const parts = { processes: this.#active, levels: this.#levels, clock: dependencies.clock };
     this.#turns = new Turns(parts);
-    this.#protection = new CallProtection(options, parts);
+    this.#protection = new CallProtection(options, { ...parts, polls: dependencies.budgets.polls });
   }
 
   /** Whether a process of a function with a slowdown target is loaded. */
@@ -84,7 +97,7 @@ export class CpuDomain {
       canRaise: this.#options.canRaise,
       clock: this.#deps.clock,
       onBegin: (process, work) => this.#onBegin(process, work),
-      onIdle: (process) => this.#protection.onIdle(process),
+      onChange: (process) => this.#protection.onChange(process),
     });
   }
 
@@ -96,14 +109,10 @@ export class CpuDomain {
   }
 
   /** Counts CPU time that was used outside the account's processes. A domain without work has no shares to keep. */
-  charge({ policy, cpuClass }: Owner, cpuMs: number): void {
+  charge(owner: Owner, cpuMs: number): void {
     if (this.#active.size === 0) return;
-    this.#ended.push((intervalMs) => ({
-      policy,
-      cpuClass,
-      usedCpus: cpuMs / intervalMs,
-      wantedCpus: cpuMs / intervalMs,
-    }));
+    const account = accountOf(owner);
+    this.#charges.set(account, { owner, cpuMs: cpuMs + (this.#charges.get(account)?.cpuMs ?? 0) });
   }
 
   /** Call this only when no process is left. */
@@ -121,14 +130,20 @@ export class CpuDomain {
     if (process.cpuClass === 'target') this.#targets.add(process);
     this.#active.add(process);
     if (isFirstTarget) this.#deps.onChange();
-    if (this.#levels.setHasCalls(nowMs - this.#lastCallAtMs < LINGER_MS))
-      for (const each of this.#active) this.#prioritize(each);
-    else this.#prioritize(process);
+    this.#noteCalls(nowMs);
+    this.#prioritize(process);
     this.#turns.onBegin(process);
     this.#protection.onBegin(process);
     if (this.#cancelTick !== null) return;
-    this.#last = { atMs: nowMs, idleMs: this.#deps.readIdleMs() };
+    this.#last = { atMs: nowMs, idle: this.#deps.readIdle() };
     this.#schedule(TICK_MS);
+  }
+
+  /** The first call and the end of `LINGER_MS` reset all levels. */
+  #noteCalls(nowMs: number): void {
+    if (!this.#levels.setHasCalls(nowMs - this.#lastCallAtMs < LINGER_MS)) return;
+    for (const each of this.#active) this.#prioritize(each);
+    this.#protection.refresh();
   }
 
   #prioritize(process: ManagedProcess): void {
@@ -136,7 +151,7 @@ export class CpuDomain {
   }
 
   #schedule(delayMs: number): void {
-    const { clock } = this.#deps;
+    const { clock, budgets } = this.#deps;
     const cancel = clock.after(delayMs, async () => {
       const startedAtMs = clock.monotonicMs();
       const wasBusy = this.#active.size + this.#ended.length > 0;
@@ -146,39 +161,56 @@ export class CpuDomain {
       this.#deps.onChange();
       // A single slow tick is typical when load begins, which is when priorities must follow quickly.
       const tookMs = clock.monotonicMs() - startedAtMs;
-      const spreadMs = Math.min(tookMs, this.#lastTickMs) / MAX_TICK_SHARE;
+      const spreadMs = budgets.ticks.intervalOf(this, Math.min(tookMs, this.#lastTickMs), TICK_MS);
       this.#lastTickMs = tookMs;
-      if (wasBusy || this.#active.size > 0)
-        this.#schedule(Math.min(MAX_TICK_MS, Math.max(TICK_MS, spreadMs)));
+      if (wasBusy || this.#active.size > 0) this.#schedule(Math.min(MAX_TICK_MS, spreadMs));
+      else budgets.ticks.release(this);
     });
     this.#cancelTick = cancel;
+  }
+
+  async #measure(active: readonly ManagedProcess[], intervalMs: number, idleCpus: number): Promise<Load[]> {
+    const hasSpareCpus = idleCpus >= Math.max(1, SPARE_SHARE * this.#options.cpus);
+    const light = hasSpareCpus ? active.filter(({ isLight }) => isLight) : [];
+    const count = Math.max(LIGHT_PER_TICK.least, LIGHT_PER_TICK.perCpu * this.#options.cpus);
+    const deferred = new Set(light.sort((a, b) => a.measuredAtMs - b.measuredAtMs).slice(count));
+    const loads: Load[] = [];
+    for (const each of active) {
+      if (!this.#active.has(each)) continue;
+      if (!deferred.has(each)) await each.measure(intervalMs, hasSpareCpus);
+      loads.push(each);
+    }
+    return loads;
   }
 
   async #tick(nowMs: number): Promise<void> {
     const { cpus, canRaiseDaemon } = this.#options;
     const before = this.#last;
-    this.#last = { atMs: nowMs, idleMs: this.#deps.readIdleMs() };
+    this.#last = { atMs: nowMs, idle: this.#deps.readIdle() };
     const intervalMs = nowMs - before.atMs;
-    const idleCpus = Math.max(0, this.#last.idleMs - before.idleMs) / intervalMs;
+    const { idle } = this.#last;
+    const idleCpus = Math.max(0, idle.idleMs - before.idle.idleMs) / (idle.atMs - before.idle.atMs);
     for (const each of this.#active) {
       if (each.work === 'call') this.#lastCallAtMs = nowMs;
       if (each.work === null && nowMs - each.idleSinceMs >= ACTIVE_MS) this.#active.delete(each);
     }
-    this.#levels.setHasCalls(nowMs - this.#lastCallAtMs < LINGER_MS);
+    this.#noteCalls(nowMs);
     const active = [...this.#active];
     const loads = [
       ...this.#protection.takeLoads(intervalMs),
       ...this.#ended.splice(0).map((rest) => rest(intervalMs)),
     ];
+    for (const { owner, cpuMs } of this.#charges.values())
+      loads.push({ ...owner, usedCpus: cpuMs / intervalMs, wantedCpus: cpuMs / intervalMs });
+    this.#charges.clear();
     const hasTargetCalls = active.some(({ cpuClass }) => cpuClass === 'target');
-    const hasRivals = new Set([...loads, ...active].map(accountOf)).size > 1;
-    // Measuring costs several reads per thread, and changes nothing for equals with CPUs to spare.
+    const hasRivals = (): boolean => new Set([...loads, ...active].map(accountOf)).size > 1;
+    // Measuring costs several reads per process, and changes nothing for equals with CPUs to spare.
     const isNeeded =
       hasTargetCalls ||
-      (hasRivals && idleCpus < cpus / 2) ||
+      (idleCpus < cpus / 2 && hasRivals()) ||
       active.some((each) => this.#levels.levelOf(each) !== 0);
-    for (const each of active)
-      if (isNeeded && this.#active.has(each)) loads.push(await each.measure(intervalMs));
+    if (isNeeded) loads.push(...(await this.#measure(active, intervalMs, idleCpus)));
     this.#levels.update(isNeeded ? loads : [], idleCpus);
     this.#offset = hasTargetCalls && !canRaiseDaemon && !this.#levels.isHostBusy ? BELOW_DAEMON : 0;
     for (const each of this.#active) {

@@ -5,6 +5,7 @@
  * the kernel first divides a CPU among sessions, and each program has its own session.
  */
 import { dirname } from 'node:path';
+import { setImmediate as yieldToLoop } from 'node:timers/promises';
 import { orNull } from '../../../base/lib/or-null.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import type { Ids } from '../../../base/os/act-as.ts';
@@ -12,7 +13,14 @@ import { readProcess } from '../../../base/os/procfs.ts';
 import type { RunCgroup } from '../run-cgroup.ts';
 import { ActivityProbe, MAX_THREADS } from './activity-probe.ts';
 import { CgroupUsage } from './cgroup-usage.ts';
-import { readThreads, sampleThreads, type Thread, type TreeRoot, walkThreads } from './process-tree.ts';
+import {
+  isTurnOver,
+  readThreads,
+  sampleThreads,
+  type Thread,
+  type TreeRoot,
+  walkThreads,
+} from './process-tree.ts';
 import type { ResumeGuard } from './resume-guard.ts';
 import { clampNice } from './share-levels.ts';
 import {
@@ -28,6 +36,7 @@ import {
   type KernelPriority,
   NORMAL,
   type PriorityControl,
+  type Waits,
 } from './types.ts';
 
 /** Process groups that were seen longer ago are not signalled, because their ids may have been reused. */
@@ -79,7 +88,8 @@ export class KernelControl implements PriorityControl {
     });
   }
 
-  async sample(hasWork: boolean): Promise<CpuSample> {
+  async sample(waits: Waits): Promise<CpuSample> {
+    if (isTurnOver()) await yieldToLoop();
     const cpuMs = this.#cgroup?.readCpuMs() ?? null;
     if (this.#cgroup !== null && cpuMs !== null) {
       // Before Linux 5.2, a cgroup has no freezer, so its program also gets signals.
@@ -87,7 +97,7 @@ export class KernelControl implements PriorityControl {
       return this.#cgroup.sample({
         atMs: this.#deps.clock.monotonicMs(),
         cpuMs,
-        hasWork,
+        waits,
         priority: this.#priority,
       });
     }

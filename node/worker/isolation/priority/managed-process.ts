@@ -18,6 +18,7 @@ import {
 
 /** A priority is checked this often, because a new session starts with the normal weight. */
 const RECHECK_MS = 1000;
+const LIGHT_CPUS = 0.2;
 const PROTECTION_MEMORY_MS = 2000;
 
 export interface ManagedOptions {
@@ -34,8 +35,8 @@ interface ManagedDependencies {
   /** Whether the priority of a process can be raised again after it was lowered. */
   readonly canRaise: boolean;
   readonly onBegin: (process: ManagedProcess, work: Work) => void;
-  /** Called when the process has no work left. */
-  readonly onIdle: (process: ManagedProcess) => void;
+  /** Called when the process has ended some work, is stopping, or has a new policy for its work. */
+  readonly onChange: (process: ManagedProcess) => void;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -44,12 +45,16 @@ export type PauseReason = 'share' | 'protection' | 'bandwidth';
 export const workOf = ({ lowPriority }: Pick<WorkloadPolicy, 'lowPriority'>): Work =>
   lowPriority ? 'best-effort' : 'reserved';
 
-export class ManagedProcess extends PausedTime implements ProcessPriority {
+export class ManagedProcess extends PausedTime implements ProcessPriority, Load {
   policy: PriorityPolicy;
   /** An idle process keeps the class of its last work, so that a series of calls changes nothing in the kernel. */
   cpuClass: CpuClass = 'normal';
   isStuckLow = false;
   idleSinceMs = 0;
+  /** The last measurement. Until then, a process is assumed to compute. */
+  usedCpus = 1;
+  wantedCpus = 1;
+  measuredAtMs = 0;
   readonly #deps: ManagedDependencies;
   readonly #meter: LoadMeter;
   readonly #counts: Record<Work, number> = { call: 0, 'best-effort': 0, reserved: 0 };
@@ -83,6 +88,10 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
     return counts.reserved > 0 ? 'reserved' : counts['best-effort'] > 0 ? 'best-effort' : null;
   }
 
+  get isAtWork(): boolean {
+    return this.work !== null && this.#life !== 'ended';
+  }
+
   get mayLower(): boolean {
     return this.#deps.canRaise || !this.#servesCalls;
   }
@@ -90,6 +99,11 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
   /** An idle process belongs to the freezer, which uses the same signals. A pause would falsify a benchmark. */
   get mayPause(): boolean {
     return this.work !== null && this.#life === 'running' && !this.#isBenchmark;
+  }
+
+  /** Whether the process is between calls without a target, and wanted little when it was last measured. */
+  get isLight(): boolean {
+    return this.work === null && this.cpuClass !== 'target' && this.wantedCpus < LIGHT_CPUS;
   }
 
   get busyCpus(): number {
@@ -102,6 +116,7 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
 
   follow(policy: PriorityPolicy): void {
     this.policy = policy;
+    if (this.work !== null) this.#deps.onChange(this);
   }
 
   begin(work: Work): Cancel {
@@ -118,6 +133,7 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
       this.#counts[work]--;
       if (this.work === null) this.#rest();
       else this.#classify();
+      this.#deps.onChange(this);
     };
   }
 
@@ -141,6 +157,7 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
     this.setPriority(NORMAL);
     this.#life = 'ending';
     this.#resume();
+    this.#deps.onChange(this);
     // Best-effort work is guaranteed a minimum of CPU time, which lets even an idle process exit.
     if (this.isStuckLow) this.begin('best-effort');
   }
@@ -151,16 +168,22 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
     const { policy, cpuClass } = this;
     this.#life = 'ended';
     this.#rest();
+    this.#deps.onChange(this);
     return (intervalMs) => ({ policy, cpuClass, ...this.#meter.finish(cpuMs, atMs, intervalMs) });
   }
 
-  /** Returns the load since the previous measurement. */
-  async measure(intervalMs: number): Promise<Load> {
-    const sample = await this.#deps.control.sample(this.work !== null);
-    const reading = { ...sample, atMs: this.#deps.clock.monotonicMs(), pausedMs: this.pausedMs };
-    const cpus = this.#meter.measure(reading, intervalMs, this.#jobs);
+  /** Measures the load since the last time. Work that has finished beside spare CPUs got all it wanted. */
+  async measure(intervalMs: number, hasSpareCpus: boolean): Promise<void> {
+    const { control, clock } = this.#deps;
+    const { cpuMs, queuedMs, runnable } = await control.sample(
+      this.work !== null ? 'all' : hasSpareCpus ? 'none' : 'ended',
+    );
+    const reading = { cpuMs, queuedMs, runnable, atMs: clock.monotonicMs(), pausedMs: this.pausedMs };
+    const { usedCpus, wantedCpus } = this.#meter.measure(reading, intervalMs, this.#jobs);
     this.#jobs = Number(this.work !== null);
-    return { policy: this.policy, cpuClass: this.cpuClass, ...cpus };
+    this.usedCpus = usedCpus;
+    this.wantedCpus = wantedCpus;
+    this.measuredAtMs = reading.atMs;
   }
 
   /** The process stays paused until every reason is withdrawn, or until it has no work. */
@@ -193,7 +216,6 @@ export class ManagedProcess extends PausedTime implements ProcessPriority {
   #rest(): void {
     this.idleSinceMs = this.#deps.clock.monotonicMs();
     this.#resume();
-    this.#deps.onIdle(this);
   }
 
   #resume(): void {

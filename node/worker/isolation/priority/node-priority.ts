@@ -1,13 +1,15 @@
 /** Chooses how this node sets CPU priorities, and connects real processes to the `CpuDomain` of their CPUs. */
 
+import { readFileSync } from 'node:fs';
 import { getPriority } from 'node:os';
 import type { LimitStatus } from '../../../../protocols/schema/limits.ts';
+import { orNull } from '../../../base/lib/or-null.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
-import { readProcFile } from '../../../base/os/procfs.ts';
 import type { CgroupTree } from '../cgroup-tree.ts';
-import { CpuDomain } from './cpu-domain.ts';
+import { CpuDomain, type IdleReading } from './cpu-domain.ts';
 import { DaemonPriority, daemonPriorityFor } from './daemon-priority.ts';
 import { type ControlDependencies, type ControlledProgram, KernelControl } from './kernel-control.ts';
+import { loopBudgets } from './loop-budget.ts';
 import type { ManagedOptions, ManagedProcess } from './managed-process.ts';
 import { idleMsOf } from './process-tree.ts';
 import { ResumeGuard } from './resume-guard.ts';
@@ -17,6 +19,8 @@ import { IDLE, NORMAL } from './types.ts';
 
 /** How long the daemon stays urgent after it has passed on a call with a target. */
 export const TARGET_TRAFFIC_MS = 10 * 60_000;
+/** Domains share a reading of /proc/stat, which lists all CPUs. This must be shorter than a tick. */
+const STAT_VALID_MS = 100;
 
 export interface NodePriorityOptions extends Pick<ThreadTools, 'launcher' | 'chrt'> {
   /** Null unless each program has a cgroup with the cpu controller. */
@@ -42,8 +46,10 @@ export class NodePriority {
   readonly #daemon: DaemonPriority;
   readonly #guard: ResumeGuard | null;
   readonly #shares: NonNullable<LimitStatus['shares']>;
+  readonly #budgets = loopBudgets();
   /** Keyed by CPU set. */
   readonly #domains = new Map<string, CpuDomain>();
+  #stat = { atMs: Number.NEGATIVE_INFINITY, text: '' };
   /** Set while gateways have recently passed calls with a target, which may run on other nodes. */
   #passesTargets: Cancel | null = null;
 
@@ -132,6 +138,14 @@ export class NodePriority {
     this.#daemon.set(daemonPriorityFor([...this.#domains.values()], this.#passesTargets !== null));
   }
 
+  #readIdle(cpus: readonly number[]): IdleReading {
+    const atMs = this.#clock.monotonicMs();
+    // `readProcFile` would make the kernel compose this large file twice.
+    if (atMs - this.#stat.atMs >= STAT_VALID_MS)
+      this.#stat = { atMs, text: orNull(() => readFileSync('/proc/stat', 'latin1')) ?? '' };
+    return { atMs: this.#stat.atMs, idleMs: idleMsOf(this.#stat.text, cpus) };
+  }
+
   #openDomain(cpus: readonly number[]): CpuDomain {
     const options = {
       cpus: Math.max(1, cpus.length),
@@ -140,8 +154,9 @@ export class NodePriority {
       sharesCacheInTime: this.#options.sharesCacheInTime,
     };
     const domain = new CpuDomain(options, {
-      readIdleMs: () => idleMsOf(readProcFile('/proc/stat'), cpus),
+      readIdle: () => this.#readIdle(cpus),
       onChange: () => this.#review(),
+      budgets: this.#budgets,
       clock: this.#clock,
     });
     this.#domains.set(cpus.join(), domain);

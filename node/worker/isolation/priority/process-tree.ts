@@ -64,12 +64,15 @@ export function* walkThreads(root: TreeRoot): Generator<Thread> {
   }
 }
 
+/** Counts a few reads, and returns whether the event loop should run now. */
+export const isTurnOver = (): boolean => ++threadsRead % THREADS_PER_TURN === 0;
+
 /** Maps items that each cost a few reads, and lets the event loop run in between. */
 export async function pacedReads<T, R>(items: Iterable<T>, read: (item: T) => R): Promise<R[]> {
   const results: R[] = [];
   for (const item of items) {
     results.push(read(item));
-    if (++threadsRead % THREADS_PER_TURN === 0) await yieldToLoop();
+    if (isTurnOver()) await yieldToLoop();
   }
   return results;
 }

@@ -50,6 +50,9 @@ export interface CpuSample {
   readonly runnable: number;
 }
 
+/** The waits for a CPU that a sample must include: none, those that have ended, or also those in progress. */
+export type Waits = 'none' | 'ended' | 'all';
+
 export interface KernelPriority {
   readonly nice: number;
   /** An `urgent` thread preempts others when it wakes up. An `idle` one runs only if nothing else wants the CPU. */
@@ -64,7 +67,7 @@ export const isSamePriority = (one: KernelPriority, other: KernelPriority): bool
 
 /** Reads and sets the kernel's scheduling state of one process and its descendants. No method rejects or throws. */
 export interface PriorityControl {
-  sample(hasWork: boolean): Promise<CpuSample>;
+  sample(waits: Waits): Promise<CpuSample>;
   /** @param wokenAtMs when the process last got work or was resumed */
   isRunnable(wokenAtMs: number): boolean;
   /** Resolves to true if nothing had to change. Otherwise a child may have been missed, so repeat the call. */

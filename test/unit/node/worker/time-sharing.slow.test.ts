@@ -138,7 +138,7 @@ signal.pause()`;
   control.setPaused(false);
   input.write('\n');
   await eventually('the child is stopped', () => isStopped(child));
-  await control.sample(true);
+  await control.sample('all');
   assert.equal(isStopped(child), false);
 });
 

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { afterUnpaused, PausedTime } from '../../../../../node/base/lib/paused-time.ts';
 import { LONGEST_PAUSE_MS } from '../../../../../node/worker/isolation/priority/call-protection.ts';
-import { choosePauses } from '../../../../../node/worker/isolation/priority/pause-choice.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { assertNear, modelNode, tenant } from './model-kernel.ts';
 
@@ -127,23 +126,6 @@ test('where priorities cannot be raised, just enough neighbours are paused to fr
     [calls.filter(({ isPaused }) => isPaused).length, run.isPaused, wasTimeShared()],
     [2, false, false],
   );
-});
-
-test('the heaviest neighbours are paused first, and those without a CPU put no pressure on the cache', () => {
-  const neighbours = [1, 0.2, 0.1, 0.3].map((pressure) => ({
-    policy: { pressure },
-    busyCpus: 1,
-    isStuckLow: false,
-  }));
-  const choose = (cpus: number) => {
-    const { paused, costCpus } = choosePauses(neighbours, { pressure: 0.35, cpus, hasWeights: true });
-    return [[...paused].map(({ policy }) => policy.pressure), costCpus];
-  };
-  assert.deepEqual([7, 1, 0].map(choose), [
-    [[0.3, 1], 2],
-    [[1], 0],
-    [[], 0],
-  ]);
 });
 
 test('a time limit excludes the pauses since it began, and may exceed the range of a timer', () => {

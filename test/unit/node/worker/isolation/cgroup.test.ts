@@ -11,8 +11,10 @@ import { describe, test } from 'node:test';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
 import { findOwnCgroup } from '../../../../../node/base/os/own-cgroup.ts';
 import { CgroupTree } from '../../../../../node/worker/isolation/cgroup-tree.ts';
+import { KernelControl } from '../../../../../node/worker/isolation/priority/kernel-control.ts';
 import { RunCgroup } from '../../../../../node/worker/isolation/run-cgroup.ts';
 import { UNLIMITED } from '../../../../../node/worker/isolation/types.ts';
+import { eventually } from '../../../../support/eventually.ts';
 
 const tag = () => `test${randomBytes(4).toString('hex')}`;
 
@@ -125,6 +127,32 @@ describe('a real cgroup', { skip: REFUSAL }, () => {
     assert.deepEqual(await exited, [null, 'SIGKILL']);
     assert.equal(await group.remove(), true);
     assert.equal(await group.kill(), true, 'killing a removed cgroup succeeds');
+  });
+
+  test('a real cgroup shows whether a program with many threads computes, and its CPU time', async (t) => {
+    const directory = join(OWN ?? '', `fsched-${tag()}`);
+    mkdirSync(directory);
+    const group = new RunCgroup(directory, systemClock);
+    t.after(() => group.kill().then(() => group.remove()));
+    const source = `import threading, time
+for _ in range(120): threading.Thread(target=time.sleep, args=(600,)).start()
+input("up")
+threading.Thread(target=exec, args=("while True: pass",)).start()`;
+    const child = spawn('python3', ['-uc', source]);
+    const pid = child.pid as number;
+    group.enter(pid);
+    await once(child.stdout, 'data');
+    const tools = { launcher: null, chrt: null, isPrivileged: false, startNice: 0, hasCgroups: true };
+    const control = new KernelControl(
+      { pid, group, owner: null },
+      { ...tools, guard: null, clock: systemClock },
+    );
+    await eventually('it waits', () => !control.isRunnable(0));
+    child.stdin.write('\n');
+    await eventually('one thread computes', async () => {
+      const { cpuMs, runnable } = await control.sample('all');
+      return cpuMs > 100 && runnable === 1 && control.isRunnable(0);
+    });
   });
 
   test('a cgroup left by a previous daemon process is emptied and removed at the next startup', async () => {

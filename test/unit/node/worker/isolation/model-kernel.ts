@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { CpuDomain } from '../../../../../node/worker/isolation/priority/cpu-domain.ts';
+import { loopBudgets } from '../../../../../node/worker/isolation/priority/loop-budget.ts';
 import {
   NORMAL,
   type PriorityPolicy,
@@ -11,7 +12,7 @@ import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 const STEP_MS = 10;
 
-const newProgram = (demand: number) => ({
+export const newProgram = (demand: number) => ({
   /** The CPUs that the program would use without competition. */
   demand,
   cpuMs: 0,
@@ -27,7 +28,32 @@ type Program = ReturnType<typeof newProgram>;
 
 export const tenant = (name: string, ...weights: number[]) => ({ tenant: { name, weights } });
 
-export function modelNode({ cpus = 2, canRaise = true, canRaiseDaemon = true } = {}) {
+/** Lets the programs run for one step. Returns the idle time of the CPUs. */
+export function shareCpus(
+  programs: Iterable<Program>,
+  { cpus, canRaise, stepMs }: { cpus: number; canRaise: boolean; stepMs: number },
+): number {
+  const weightOf = ({ isLow, priority, demand }: Program) =>
+    Math.ceil(demand) * (isLow ? 0.003 : canRaise ? 1.25 ** -priority.nice : 1);
+  const ready = [...programs].filter((each) => each.demand > 0 && !each.isPaused);
+  let free = cpus;
+  let weights = ready.reduce((sum, each) => sum + weightOf(each), 0);
+  for (const each of ready.sort((a, b) => a.demand / weightOf(a) - b.demand / weightOf(b))) {
+    const used = Math.min(each.demand, (free * weightOf(each)) / weights);
+    each.cpuMs += stepMs * used;
+    each.queuedMs += stepMs * (each.demand - used);
+    free -= used;
+    weights -= weightOf(each);
+  }
+  return stepMs * free;
+}
+
+export function modelNode({
+  cpus = 2,
+  canRaise = true,
+  canRaiseDaemon = true,
+  budgets = loopBudgets(),
+} = {}) {
   const clock = new FakeClock();
   const node = { idleMs: 0, sharesCache: true, changes: 0, tickMs: 0 };
   const onChange = () => {
@@ -36,11 +62,9 @@ export function modelNode({ cpus = 2, canRaise = true, canRaiseDaemon = true } =
   };
   const domain = new CpuDomain(
     { cpus, canRaise, canRaiseDaemon, sharesCacheInTime: () => node.sharesCache },
-    { clock, readIdleMs: () => node.idleMs, onChange },
+    { clock, budgets, readIdle: () => ({ atMs: clock.monotonicMs(), idleMs: node.idleMs }), onChange },
   );
   const programs = new Set<Program>();
-  const weightOf = ({ isLow, priority, demand }: Program) =>
-    Math.ceil(demand) * (isLow ? 0.003 : canRaise ? 1.25 ** -priority.nice : 1);
   function addProgram(demand: number) {
     const program = newProgram(demand);
     programs.add(program);
@@ -76,17 +100,7 @@ export function modelNode({ cpus = 2, canRaise = true, canRaiseDaemon = true } =
   }
   async function pass(ms: number) {
     for (let left = ms; left > 0; left -= STEP_MS) {
-      const ready = [...programs].filter((each) => each.demand > 0 && !each.isPaused);
-      let free = cpus;
-      let weights = ready.reduce((sum, each) => sum + weightOf(each), 0);
-      for (const each of ready.sort((a, b) => a.demand / weightOf(a) - b.demand / weightOf(b))) {
-        const used = Math.min(each.demand, (free * weightOf(each)) / weights);
-        each.cpuMs += STEP_MS * used;
-        each.queuedMs += STEP_MS * (each.demand - used);
-        free -= used;
-        weights -= weightOf(each);
-      }
-      node.idleMs += STEP_MS * free;
+      node.idleMs += shareCpus(programs, { cpus, canRaise, stepMs: STEP_MS });
       clock.advance(STEP_MS);
       await settled();
     }
