@@ -47,6 +47,10 @@ export const TASKS = {
       'no-harm': ['test/bench/no-harm.ts', 'benchmarked runs without cache allocation'],
       placement: ['test/bench/placement.ts', 'the cost of placing a run'],
       policy: ['test/bench/policy.ts', 'cache policies, simulated'],
+      protection: [
+        'test/bench/protection/main.ts',
+        'the cost of protecting calls on a modelled large server',
+      ],
       queue: ['test/bench/queue.ts', 'a full queue'],
       runs: ['test/bench/runs.ts', 'durable runs, beside other schedulers'],
       soak: ['test/bench/soak/main.ts', 'resource use under an hour of mixed traffic'],
