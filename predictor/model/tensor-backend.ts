@@ -1,5 +1,5 @@
 /**
- * Opens TensorFlow.js with the fastest available backend: `tfjs-node` if its native library is installed, then
+ * Opens TensorFlow.js with the first backend that works: `tfjs-node` if its native library is installed, then
  * WebAssembly, then plain JavaScript. All three give the same results within float tolerance.
  */
 import { globSync } from 'node:fs';
