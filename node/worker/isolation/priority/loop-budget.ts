@@ -29,5 +29,5 @@ export class LoopBudget {
 }
 
 /** The budgets of one node, for measuring its processes and for checking whether calls compute. */
-export const loopBudgets = () => ({ ticks: new LoopBudget(0.03), polls: new LoopBudget(0.05) });
+export const loopBudgets = () => ({ ticks: new LoopBudget(0.03), polls: new LoopBudget(0.15) });
 export type LoopBudgets = ReturnType<typeof loopBudgets>;
