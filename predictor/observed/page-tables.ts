@@ -3,13 +3,24 @@
  * filesystems/proc.rst). A read or reset blocks for about 25 µs per resident MiB, so no event loop that serves calls
  * may use this file.
  */
+
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { sumOf } from '../../protocols/schema/statistics.ts';
 
 /** USER_HZ is 100 on x86-64 and arm64. */
 const TICK_MS = 10;
 /** With more threads, the process's total in ticks is read instead of each thread's exact time. */
 const MAX_TIMED_THREADS = 24;
 const MAX_LISTED_THREADS = 2048;
+
+/**
+ * The part of the pages of executables and libraries that counts. Few of their lines are used, and other processes
+ * mark them too. The discount is limited, because a program can map its data as code.
+ */
+const CODE = { share: 1 / 8, mostBytes: 48 * 2 ** 20 };
+/** Captures a mapping's right to execute, its inode, and its resident, referenced and huge KiB. */
+const MAPPING =
+  /^[\da-f]+-[\da-f]+ ..(.). \S+ \S+ (\d+)[^\n]*.*?\nRss: *(\d+).*?\nReferenced: *(\d+).*?\nAnonHugePages: *(\d+)/gms;
 
 export interface ProcessUse {
   /** Includes threads and children that have ended. */
@@ -50,6 +61,18 @@ function attempt<T>(action: () => T): T | null {
 const read = (path: string): string => attempt(() => readFileSync(path, 'utf8')) ?? '';
 const threadsOf = (pid: number): string[] => attempt(() => readdirSync(`/proc/${pid}/task`)) ?? [];
 
+export function parseSmaps(text: string): ProcessPages | null {
+  const mappings = [...text.matchAll(MAPPING)];
+  if (mappings.length === 0) return null;
+  const programs = new Set(mappings.flatMap(([, x, inode]) => (x === 'x' && inode !== '0' ? [inode] : [])));
+  const code = mappings.filter(([, , inode]) => programs.has(inode));
+  const bytesOf = (some: typeof mappings, group: number): number =>
+    1024 * sumOf(some, (each) => Number(each[group]));
+  const discounted = (group: number): number =>
+    bytesOf(mappings, group) - (1 - CODE.share) * Math.min(CODE.mostBytes, bytesOf(code, group));
+  return { residentBytes: discounted(3), touchedBytes: discounted(4), hugeBytes: bytesOf(mappings, 5) };
+}
+
 export const procPageTables: PageTables = {
   members(root) {
     const pids = new Set([root]);
@@ -81,17 +104,7 @@ export const procPageTables: PageTables = {
     };
   },
 
-  pages(pid) {
-    const text = read(`/proc/${pid}/smaps_rollup`);
-    if (text === '') return null;
-    const bytesOf = (name: string): number =>
-      1024 * Number(new RegExp(`^${name}: *(\\d+)`, 'm').exec(text)?.[1] ?? 0);
-    return {
-      touchedBytes: bytesOf('Referenced'),
-      residentBytes: bytesOf('Rss'),
-      hugeBytes: bytesOf('AnonHugePages'),
-    };
-  },
+  pages: (pid) => parseSmaps(read(`/proc/${pid}/smaps`)),
 
   reset: (pid, flushesTlb) =>
     (flushesTlb ? ['1', '4'] : ['1']).every(

@@ -15,21 +15,22 @@ import { bytesOf, SERVERS } from '../dataset/servers.ts';
 import { type Case, caseOf, type ObservedExecution } from './cases.ts';
 
 const CASES = 20_000;
-const HIDDEN = [32, 24];
+const HIDDEN = [64, 48];
 const NETWORKS = 3;
-const FIT = { steps: 2500, batchSize: 256, learningRate: 6e-3, weightDecay: 1e-3 };
+const FIT = { steps: 4000, batchSize: 256, learningRate: 6e-3, weightDecay: 2e-4 };
 const TRAFFIC_THRESHOLDS = [16, 32, 64, 125, 250, 500, 1000, 1500, 2000, 3000, 4000, 6000, 8000];
 /** The standard deviation of the log of a machine's speed, which neighbours change too. */
 const SPEED_SPREAD = 0.35;
-const SHARES = { referenceCache: 0.2, unscaled: 0.3, lateReadings: 0.25 };
+const SHARES = { referenceCache: 0.2, unscaled: 0.3, lateReadings: 0.25, earlyEnd: 0.25 };
 
-/** Varies what differs between nodes: the number of samples, the speed, and whether the early readings were missed. */
+/** Varies what differs between nodes: the number of samples, the speed, and which readings were missed. */
 function varied(samples: readonly FootprintSample[], random: () => number): FootprintSample[] {
   const slowness = Math.exp(SPEED_SPREAD * normalFrom(random)());
   const missed = random() < SHARES.lateReadings ? pick([1, 2], random) : 0;
+  const taken = random() < SHARES.earlyEnd ? pick([2, 3], random) : undefined;
   return Array.from({ length: pick([MIN_SAMPLES, 5, SETTLED_SAMPLES, 12], random) }, () => {
     const { readings, ...rest } = pick(samples, random);
-    const kept = readings.slice(Math.min(missed, readings.length - 1));
+    const kept = readings.slice(Math.min(missed, readings.length - 1)).slice(0, taken);
     return { ...rest, readings: kept.map(({ cpuMs, bytes }) => ({ cpuMs: slowness * cpuMs, bytes })) };
   });
 }
