@@ -34,6 +34,7 @@ export const ORDER: Readonly<Record<string, readonly string[]>> = {
     'workspace',
     'warm',
     'process',
+    'observation',
     'isolation',
     'quota',
     'launcher',

@@ -46,6 +46,8 @@ import { MAX_PENDING_DELIVERIES, STALLED_MS } from '../../node/master/runs/event
 import { MAX_RECORD_BYTES } from '../../node/master/runs/event-store.ts';
 import { MAX_TRAINING_TASKS } from '../../node/master/sizing/trainer.ts';
 import { LIMITS as TASK_ARCHIVE } from '../../node/worker/archive.ts';
+import { MAX_SERIES } from '../../node/worker/observation/observer.ts';
+import { CPU_SHARE } from '../../node/worker/observation/sample-budget.ts';
 import { MAX_PARAMETERS_VARIABLE_BYTES } from '../../node/worker/workspace/variables.ts';
 import { MAX_ALIASES_PER_FUNCTION } from '../../protocols/schema/alias.ts';
 import {
@@ -349,6 +351,8 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ],
     ['Background profiling', 'weight', 'One input size at a time'],
     ['Tasks that the model trains on', 'weight', count(MAX_TRAINING_TASKS)],
+    ['CPU time for footprint samples, per node', 'turns', `${100 * CPU_SHARE} % of one CPU`],
+    ['Series of footprint samples, per node', 'history', count(MAX_SERIES)],
     ['Series of run times', 'weight', count(KEPT_SERIES)],
     ['Changes to the run archive', 'turns', 'One at a time'],
     [

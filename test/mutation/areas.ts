@@ -36,6 +36,16 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/calls/entries/{http-routes.slow,lambda-invoke}',
     ],
   },
+  observation: {
+    sources: [
+      'node/base/lib/peak-size.ts',
+      'node/cluster/state/observations.ts',
+      'node/master/sizing/{observation-service,observed-forecasts,observed-size}.ts',
+      'node/worker/observation/{correction,observer,sample-budget,series,subject}.ts',
+      'predictor/observed/{features,footprint-model,sampling,summary,traits}.ts',
+    ],
+    partly: { sources: ['node/master/sizing/forecasts.ts'], mentioning: /observed|grewAtMs/ },
+  },
   authorizers: {
     sources: [
       'cli/projects/aws/authorizers.ts',

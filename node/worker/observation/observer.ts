@@ -25,8 +25,8 @@ import { describesFunction, subjectOf } from './subject.ts';
 import type { CountCacheUse, ObservedProcess, PendingSample, Sampler } from './types.ts';
 
 export const ROUND_MS = 250;
-/** A sample ends this long after its series first had work. Until there is a prediction, it ends sooner. */
-export const SAMPLE_MS = { first: 1000, later: 5000 };
+/** A sample ends this long after its series first had work. */
+export const SAMPLE_MS = { learning: 1000, routine: 5000 };
 export const MAX_SERIES = 8192;
 /** Later work wakes the sampler this seldom, so that a high call rate sends it few messages. */
 const WAKE_GROWTH = 1.5;
@@ -91,6 +91,10 @@ const reserveFor = ({ series, hasTarget }: Group): number => {
 };
 
 const hasWork = ({ priority }: Member): boolean => priority.work !== null;
+
+/** A series is finished before another is begun, because too few samples predict nothing. Busy ones matter most. */
+const urgencyOf = ({ series: { samples }, latest }: Group): number =>
+  samples.length < MIN_SAMPLES ? 2 * samples.length + Number(latest !== null && hasWork(latest)) : 0;
 
 export class Observer {
   readonly #deps: ObserverDependencies;
@@ -210,20 +214,14 @@ export class Observer {
       if (this.#deps.isEnabled() && series.isDue(nowMs, latest?.priority.busyCpus ?? 0)) return true;
       if (!members.values().some(hasWork)) this.#active.delete(group);
     } else if (sampling === 'next-run' || sampling.workedAtMs === null) this.#active.delete(group);
-    else if (
-      nowMs - sampling.workedAtMs >=
-      SAMPLE_MS[series.samples.length < MIN_SAMPLES ? 'first' : 'later']
-    )
+    else if (nowMs - sampling.workedAtMs >= SAMPLE_MS[series.isLearning ? 'learning' : 'routine'])
       sampling.pending.finish();
     return false;
   }
 
   #mostDeserving(due: readonly Group[]): Group | undefined {
-    // A series is finished before another is begun, because too few samples predict nothing.
-    const progressOf = ({ series }: Group): number =>
-      series.samples.length < MIN_SAMPLES ? series.samples.length : 0;
     const firsts = [...Map.groupBy(due, ({ tenant }) => tenant).values()].map((own) =>
-      own.reduce((a, b) => ((reserveFor(a) - reserveFor(b) || progressOf(b) - progressOf(a)) <= 0 ? a : b)),
+      own.reduce((a, b) => ((reserveFor(a) - reserveFor(b) || urgencyOf(b) - urgencyOf(a)) <= 0 ? a : b)),
     );
     return firsts
       .filter((group) => this.#budget.allows(group.tenant, reserveFor(group)))

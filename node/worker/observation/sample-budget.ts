@@ -12,6 +12,8 @@ export class SampleBudget {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   /** When each debt will have been paid off. */
   readonly #tenants = new Map<string, number>();
+  /** The largest value in `#tenants`. */
+  #latestMs = Number.NEGATIVE_INFINITY;
   #node = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
@@ -23,11 +25,16 @@ export class SampleBudget {
     return this.#debtMs(this.#tenants.get(tenant));
   }
 
-  /** @param reserve the share of the burst that must be left for more urgent samples */
+  /**
+   * @param reserve the share of the burst that must be left for more urgent samples. A tenant that has spent less than
+   * half as much as another may use it, or else that one's targets could take all samples.
+   */
   allows(tenant: string, reserve: number): boolean {
+    const spentMs = this.spentMs(tenant);
+    const isBehind = 2 * spentMs < this.#debtMs(this.#latestMs);
     return (
-      this.#debtMs(this.#node) < (1 - reserve) * BURST_MS.node &&
-      this.spentMs(tenant) < (1 - reserve) * BURST_MS.tenant
+      this.#debtMs(this.#node) < (isBehind ? 1 : 1 - reserve) * BURST_MS.node &&
+      spentMs < (1 - reserve) * BURST_MS.tenant
     );
   }
 
@@ -36,7 +43,9 @@ export class SampleBudget {
     const nowMs = this.#clock.monotonicMs();
     for (const [name, paidAtMs] of this.#tenants) if (paidAtMs <= nowMs) this.#tenants.delete(name);
     this.#node = Math.max(nowMs, this.#node) + Math.min(MAX_SHARED_MS, costMs) / CPU_SHARE;
-    this.#tenants.set(tenant, (this.#tenants.get(tenant) ?? nowMs) + (competitors * costMs) / CPU_SHARE);
+    const paidAtMs = (this.#tenants.get(tenant) ?? nowMs) + (competitors * costMs) / CPU_SHARE;
+    this.#tenants.set(tenant, paidAtMs);
+    this.#latestMs = Math.max(this.#latestMs, paidAtMs);
   }
 
   #debtMs(paidAtMs = Number.NEGATIVE_INFINITY): number {

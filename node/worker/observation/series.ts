@@ -8,7 +8,7 @@ import {
 import type { FootprintSample } from '../../../protocols/schema/observation.ts';
 
 /** The mean interval starts short, and doubles with each sample once the series has settled. */
-const INTERVAL = { shortestMs: 500, longestMs: 30_000 };
+const INTERVAL = { shortestMs: 500, longestMs: 10_000 };
 /** A process that uses this many more CPUs than during its last sample is doing something else. */
 const BUSIER = { factor: 2, cpus: 0.25 };
 

@@ -28,6 +28,7 @@ import {
   webhookOf,
 } from '../../support/builders/entities.ts';
 import { handlerTask } from '../../support/builders/handler-task.ts';
+import { observationOf } from '../../support/builders/observation.ts';
 import { aRoute, aRouteSet } from '../../support/builders/routes.ts';
 import { aSource, settingsOf } from '../../unit/node/calls/sources/fixtures.ts';
 import { AllocationMachine } from './allocation.ts';
@@ -165,6 +166,11 @@ function drawCommand(random: Prng, atMs: number): Command {
     return { type: 'run-requeue', runId, attempt, reason: 'refused', atMs, ...marks[atMs % marks.length] };
   }
   if (dice < 0.94) return { type: 'model-put', model: { ...drawModel(random, atMs), ...MODEL_FILE } };
+  if (dice < 0.95 && atMs % 2 === 0)
+    return {
+      type: 'observations-put',
+      observations: [observationOf({ taskId: `task${atMs % 3}`, inputSize: 2 ** (atMs % 24), atMs })],
+    };
   if (dice < 0.95) return { type: 'model-drop', model: drawModel(random, atMs) };
   if (dice < 0.96) return { type: 'model-select', version: random.between(0, 8) };
   if (dice < 0.985) {

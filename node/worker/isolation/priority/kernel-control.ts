@@ -9,8 +9,8 @@ import { setImmediate as yieldToLoop } from 'node:timers/promises';
 import { orNull } from '../../../base/lib/or-null.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import type { Ids } from '../../../base/os/act-as.ts';
-import { readProcess } from '../../../base/os/procfs.ts';
 import type { RunCgroup } from '../run-cgroup.ts';
+import { rootOf } from '../tree-root.ts';
 import { ActivityProbe, MAX_THREADS } from './activity-probe.ts';
 import { CgroupUsage } from './cgroup-usage.ts';
 import {
@@ -176,12 +176,7 @@ export class KernelControl implements PriorityControl {
    * killed, the program's new parent cannot be the root, because other runs are also below it.
    */
   get #root(): TreeRoot {
-    if (this.#foundRoot !== undefined) return this.#foundRoot;
-    const { pid } = this.#program;
-    const parentOf = (child: number): number => readProcess(child)?.parent ?? 0;
-    const subreaper = this.#deps.launcher === null ? 0 : parentOf(pid);
-    const isSubreaper = subreaper !== 0 && parentOf(parentOf(subreaper)) === process.pid;
-    this.#foundRoot = isSubreaper ? { pid: subreaper, isMember: false } : { pid, isMember: true };
+    this.#foundRoot ??= rootOf(this.#program.pid, this.#deps.launcher !== null);
     return this.#foundRoot;
   }
 }
