@@ -45,6 +45,7 @@ export const TASKS = {
       model: ['test/bench/model.ts', 'the cost of predictions and training'],
       neighbours: ['test/bench/neighbours/main.ts', 'slowdown targets and CPU shares beside other tenants'],
       'no-harm': ['test/bench/no-harm.ts', 'benchmarked runs without cache allocation'],
+      observation: ['test/bench/observation.ts', 'the cost of observing live work'],
       placement: ['test/bench/placement.ts', 'the cost of placing a run'],
       policy: ['test/bench/policy.ts', 'cache policies, simulated'],
       protection: [

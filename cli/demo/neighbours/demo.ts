@@ -21,7 +21,7 @@ import { CASES, measureRound, type Round } from './experiment.ts';
 import { type IdlePolling, startIdlePolling } from './idle-polling.ts';
 import { enterOwnSession, raisePriority } from './load-priority.ts';
 import { SEARCH } from './programs.ts';
-import { addTenant, BENCHMARK_ROUNDS, deployStreamers, deployVictim, timeSharingSwitch } from './tenants.ts';
+import { addTenant, deployStreamers, deployVictim, timeSharingSwitch } from './tenants.ts';
 import { describeRounds } from './view.ts';
 
 export async function runNeighbourDemo(roundCount: number, environment: Environment): Promise<ExitCode> {
@@ -91,12 +91,11 @@ async function measure(
   const readLog = () => readFileSync(daemon.logFile, 'utf8');
   const node = {
     rest: daemon.ready.rest,
-    benchmarkRounds: BENCHMARK_ROUNDS,
     apiToken: readToken('the demo', join(daemon.dataDir, 'api-token')),
     setTimeSharing: timeSharingSwitch(configFile, () => daemon.reload(), readLog),
     keepAwake,
   };
-  let stage = 'deploying and benchmarking';
+  let stage = 'deploying and warming up';
   const endProgress = showProgress(() => stage);
   const rounds: Round[] = [];
   try {

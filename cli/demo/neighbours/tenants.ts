@@ -11,8 +11,8 @@ import { waitFor } from '../demo-cluster.ts';
 import { calibrate, type Neighbour, type Pace, type Rig, TARGET } from './experiment.ts';
 import { type Program, STREAM } from './programs.ts';
 
-/** The number of rounds that `fsched benchmark` advises on a noisy host. */
-export const BENCHMARK_ROUNDS = 50;
+/** The victim gets ordinary calls for at least this long before it is timed, and at most that long. */
+const WARM_UP = { leastMs: 10_000, mostMs: 60_000 };
 const STREAMERS = 4;
 const STREAM_CPU_MS = 300;
 /** The time from the first requests until the streamers compute. */
@@ -21,8 +21,6 @@ const LEAD_MS = 200;
 export interface MeasuredNode {
   readonly rest: string;
   readonly apiToken: string;
-  /** The `--rounds` of a victim's benchmark. With 0, the node chooses. */
-  readonly benchmarkRounds: number;
   setTimeSharing(isOn: boolean): Promise<void>;
   readonly keepAwake: Rig['keepAwake'];
 }
@@ -66,12 +64,12 @@ export async function invoke<Value>(client: ApiClient, name: string, event: obje
   return { value, clientMs: performance.now() - startMs, headers: response.headers };
 }
 
-/** Deploys functions that stream through memory, each with one client that calls it directly or as durable runs. */
-export async function deployStreamers(client: ApiClient, name: 'calls' | 'runs'): Promise<Neighbour> {
+/** Deploys busy functions, each with one client that calls it directly, or durably if they are named `runs`. */
+export async function deployStreamers(client: ApiClient, name: string, program = STREAM): Promise<Neighbour> {
   const functions = Array.from({ length: STREAMERS }, (_, index) => `${name}-${index}`);
   const stream = async (each: string) =>
     (await invoke<number[]>(client, each, { cpu_ms: STREAM_CPU_MS }, name === 'runs')).value;
-  for (const each of functions) await deploy(client, STREAM, { name: each });
+  for (const each of functions) await deploy(client, program, { name: each });
   await Promise.all(functions.map(stream));
   const start = async () => {
     let isStopped = false;
@@ -95,14 +93,12 @@ export interface Victim {
   readonly client: ApiClient;
   readonly rig: Rig;
   readonly pace: Pace;
-  /** The benchmark's measurements beside neighbours, as the API returns them. */
-  readonly trials: unknown;
   /** The task of the copy that has a target. */
-  readonly taskId: string;
+  readonly task: Deployment;
 }
 
 /**
- * Deploys a victim without and with a target, and benchmarks the latter.
+ * Deploys a victim without and with a target, and calls both until the node has observed them.
  * @param program a handler that takes `{ steps }`, and returns its own duration as `{ ms }`
  */
 export async function deployVictim(
@@ -130,20 +126,21 @@ export async function deployVictim(
     nowMs: Date.now,
   };
   const pace = await calibrate(rig);
-  await client.post('/controller/task/benchmark', {
-    body: {
-      task_id: task.task_id,
-      command: task.command ?? '',
-      parameters: { steps: pace.steps },
-      profiler: 'wallclock',
-      ...(node.benchmarkRounds > 0 && { rounds: node.benchmarkRounds }),
-    },
-  });
-  const { profiles } = JSON.parse(await client.text('/tasks/{task_id}', { path: { task_id: task.task_id } }));
-  const trials = profiles[0]?.interference ?? null;
-  if (trials?.obstacle)
-    note(
-      `the benchmark could not measure sensitivity (${trials.obstacle}), so the node will pause no neighbour`,
-    );
-  return { client, rig, pace, trials, taskId: task.task_id };
+  const startMs = performance.now();
+  for (let elapsedMs = 0; elapsedMs < WARM_UP.mostMs; elapsedMs = performance.now() - startMs) {
+    if (elapsedMs > WARM_UP.leastMs && (await readInterference(client, task.task_id)).sensitivity)
+      return { client, rig, pace, task };
+    for (const hasTarget of [false, true]) await rig.call(hasTarget, pace.steps);
+    await sleep(pace.pauseMs);
+  }
+  note('the node could not observe the function, so it will pause no neighbour; "fsched doctor" says why');
+  return { client, rig, pace, task };
+}
+
+export async function readInterference(
+  client: ApiClient,
+  taskId: string,
+): Promise<Partial<Record<'sensitivity' | 'pressure', { readonly value: number } | null>>> {
+  const explained = await client.text('/predictor/explain', { query: { task_id: taskId, input_size: 0 } });
+  return JSON.parse(explained).interference ?? {};
 }

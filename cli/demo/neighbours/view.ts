@@ -59,7 +59,7 @@ export function describeRounds(rounds: readonly Round[], beside: string): string
     }),
     '',
     ...wrap(
-      `The last row is --max-slowdown ${TARGET} after a benchmark, without cache partitions. ` +
+      `The last row is --max-slowdown ${TARGET}, without a benchmark or cache partitions. ` +
         `${describeGain(attributeGain(rounds, beside))} The neighbour retained ${kept} of its throughput.`,
     ),
   ];

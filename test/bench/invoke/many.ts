@@ -31,8 +31,13 @@ async function readGatewayCalls(node: DaemonProcess): Promise<Record<string, num
 }
 
 /** Starts a node with `count` loaded functions. Returns a function that spreads calls over the first of them. */
-async function start(stack: AsyncDisposableStack, count: number, bundle?: string) {
-  const node = stack.use(await TestCluster.of(1, FLAGS, bundle)).first;
+export async function startLoaded(
+  stack: AsyncDisposableStack,
+  count: number,
+  bundle?: string,
+  flags: readonly string[] = [],
+) {
+  const node = stack.use(await TestCluster.of(1, [...FLAGS, ...flags], bundle)).first;
   // A killed daemon would leave hundreds of user ids for the next daemon of this machine to clean up.
   stack.defer(async () => void (await node.kill('SIGTERM')));
   for (const [tenant, limits] of Object.entries(TENANTS)) {
@@ -84,7 +89,7 @@ export async function many(
     const systems: Record<string, System> = { granian: await startGranian(stack) };
     await callOnce(systems.granian ?? assert.fail());
     for (const [suffix, bundle] of builds) {
-      const spread = await start(stack, rates.length, bundle);
+      const spread = await startLoaded(stack, rates.length, bundle);
       systems[`one${suffix}`] = spread([1]);
       systems[name + suffix] = { ...spread(rates), peer: `one${suffix}`, goal: GOAL };
     }

@@ -4,12 +4,12 @@
  * The method is in `cli/demo/neighbours/experiment.ts`.
  *
  *     npm run bench -- neighbours [latency] [shares] [traffic] [--victims dictionary,numpy,sqlite,onnx,compression,flask]
- *         [--neighbours calls,runs,builds] [--cases none,weights,full] [--rounds 8] [--seed 1]
- *         [--benchmark-rounds 50] [--share-seconds 3] [--checkout DIRECTORY] [--non-root] [--json]
+ *         [--neighbours calls,runs,builds,computing] [--cases none,weights,full] [--rounds 8] [--seed 1]
+ *         [--benchmark-rounds 0] [--share-seconds 3] [--checkout DIRECTORY] [--non-root] [--json]
  *         [--loads NAME,...] [--paths direct,tls,nginx,remote,nginx-remote] [--seconds 1.5] [--baseline DIRECTORY]
  *         [--without-nginx]
  *
- * `--benchmark-rounds` is the `--rounds` of each victim's `fsched benchmark`, and 0 is that command's default.
+ * `--benchmark-rounds` benchmarks each victim with that many `--rounds`. By default, nothing is benchmarked.
  * `--share-seconds` is how long each pair of tenants is measured, from 2 s after their load begins.
  * `--checkout` measures another built checkout. `--non-root` runs the daemon as an ordinary user, who must be able to
  * read the checkout. `--json` includes every call. The exit status is 1 if a measurement could not finish.
@@ -24,14 +24,14 @@ import { execFileSync } from 'node:child_process';
 import { cpus } from 'node:os';
 import { measureRound, type Neighbour, type Round } from '../../../cli/demo/neighbours/experiment.ts';
 import { enterOwnSession, raisePriority } from '../../../cli/demo/neighbours/load-priority.ts';
-import { addTenant, type MeasuredNode } from '../../../cli/demo/neighbours/tenants.ts';
+import { addTenant, type MeasuredNode, readInterference } from '../../../cli/demo/neighbours/tenants.ts';
 import { EXIT } from '../../../cli/exit-codes.ts';
 import { onInterrupt } from '../../../cli/signals.ts';
 import { hash, randomFrom } from '../../../predictor/random.ts';
 import { firstCpus } from '../traffic/testbed.ts';
 import { CPUS, hasTimeSharing, startMeasuredNode } from './node.ts';
 import { parseOptions } from './options.ts';
-import { formatPrediction, readSensitivity } from './prediction.ts';
+import { benchmark, formatPrediction } from './prediction.ts';
 import { formatRows, formatShares, LEGEND, summarize } from './report.ts';
 import { measureShares } from './shares.ts';
 import { LEGEND as TRAFFIC_LEGEND } from './traffic/report.ts';
@@ -81,7 +81,7 @@ const NO_PRIORITY = '\nThe client has no priority, so its own waits count as lat
 const onFreshNode =
   (measure: (node: MeasuredNode) => Promise<object>) =>
   async (stack: AsyncDisposableStack): Promise<object> => {
-    const node = await startMeasuredNode({ bundle, dropsRoot, benchmarkRounds }, stack);
+    const node = await startMeasuredNode({ bundle, dropsRoot }, stack);
     const hasPriority = stack.use(raisePriority()) !== null;
     if (!hasPriority) print(NO_PRIORITY);
     return { hasPriority, ...(await measure(node)) };
@@ -106,8 +106,9 @@ async function traffic(): Promise<void> {
 
 async function latency(node: MeasuredNode, name: keyof typeof VICTIMS): Promise<object> {
   const victim = await VICTIMS[name](node);
-  const { rig, pace, trials } = victim;
-  const sensitivity = await readSensitivity(victim);
+  const { rig, pace, task } = victim;
+  if (benchmarkRounds > 0) await benchmark(victim, benchmarkRounds);
+  const sensitivity = (await readInterference(victim.client, task.task_id)).sensitivity?.value ?? null;
   const client = await addTenant(node, 'neighbour');
   const neighbours: Neighbour[] = [];
   for (const kind of kinds) neighbours.push(await NEIGHBOURS[kind](client));
@@ -123,7 +124,7 @@ async function latency(node: MeasuredNode, name: keyof typeof VICTIMS): Promise<
     `\n${name}: ${pace.steps} steps a call, after pauses of ${Math.round(pace.pauseMs)} ms\n${formatRows(rows)}`,
   );
   print(formatPrediction(sensitivity, rows));
-  return { ...pace, sensitivity, trials, rows, rounds };
+  return { ...pace, sensitivity, rows, rounds };
 }
 
 async function shares(node: MeasuredNode): Promise<object> {

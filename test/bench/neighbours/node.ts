@@ -17,17 +17,16 @@ export interface NodeOptions {
   readonly bundle: string;
   /** Whether root starts the daemon as an ordinary user. The load generator then still has priority. */
   readonly dropsRoot: boolean;
-  readonly benchmarkRounds: number;
 }
 
-export const hasOption = (bundle: string, command: string, option: string): boolean =>
+const hasOption = (bundle: string, command: string, option: string): boolean =>
   execFileSync(process.execPath, [bundle, command, '--help']).includes(option);
 
 export const hasTimeSharing = (bundle: string): boolean => hasOption(bundle, 'start', '--cache-time-sharing');
 
 /** Starts a node, which `stack` stops and removes. */
 export async function startMeasuredNode(
-  { bundle, dropsRoot, benchmarkRounds }: NodeOptions,
+  { bundle, dropsRoot }: NodeOptions,
   stack: AsyncDisposableStack,
 ): Promise<MeasuredNode> {
   const root = stack.use(await mkdtempDisposable(join(tmpdir(), 'fsched-neighbours-'))).path;
@@ -59,5 +58,5 @@ export async function startMeasuredNode(
       )
     : async () => {};
   const { keepAwake } = stack.use(await startIdlePolling(await firstCpus(CPUS)));
-  return { rest: node.rest, apiToken: node.apiToken, benchmarkRounds, setTimeSharing, keepAwake };
+  return { rest: node.rest, apiToken: node.apiToken, setTimeSharing, keepAwake };
 }

@@ -3,10 +3,8 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { CASES } from '../../../cli/demo/neighbours/experiment.ts';
-import { BENCHMARK_ROUNDS } from '../../../cli/demo/neighbours/tenants.ts';
 import { EXIT, messageOf } from '../../../cli/exit-codes.ts';
 import { BUNDLE } from '../../support/daemon-process.ts';
-import { hasOption } from './node.ts';
 import { planSections, type Section } from './traffic/plan.ts';
 import { NEIGHBOURS, VICTIMS } from './workloads.ts';
 
@@ -84,7 +82,6 @@ export function parseOptions() {
   const seconds = Number(values.seconds ?? 1.5);
   if (!(seconds >= 0.5 && seconds <= 600)) refuse('--seconds must be between 0.5 and 600');
   const bundle = bundleOf(values.checkout);
-  const usualBenchmarkRounds = hasOption(bundle, 'benchmark', '--rounds') ? BENCHMARK_ROUNDS : 0;
   return {
     scenarios,
     victims: select(values.victims, keysOf(VICTIMS)),
@@ -92,7 +89,7 @@ export function parseOptions() {
     cases: select(values.cases, CASES),
     roundCount: wholeNumber('rounds', values.rounds ?? 8, scenarios.includes('latency') ? 2 : 1),
     seed: wholeNumber('seed', values.seed ?? 1, 0),
-    benchmarkRounds: wholeNumber('benchmark-rounds', values['benchmark-rounds'] ?? usualBenchmarkRounds, 0),
+    benchmarkRounds: wholeNumber('benchmark-rounds', values['benchmark-rounds'] ?? 0, 0),
     shareSeconds: wholeNumber('share-seconds', values['share-seconds'] ?? 3, 1),
     sections: sectionsOf(values.loads, values.paths),
     traffic: {

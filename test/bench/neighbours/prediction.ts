@@ -3,10 +3,17 @@ import { formatEstimate } from '../../../cli/demo/neighbours/estimates.ts';
 import type { Victim } from '../../../cli/demo/neighbours/tenants.ts';
 import type { Row } from './report.ts';
 
-/** Returns null if the benchmark could not tell, or the build is too old. */
-export async function readSensitivity({ client, taskId }: Victim): Promise<number | null> {
-  const explained = await client.text('/predictor/explain', { query: { task_id: taskId, input_size: 0 } });
-  return JSON.parse(explained).interference?.sensitivity?.value ?? null;
+export async function benchmark({ client, task, pace }: Victim, rounds: number): Promise<void> {
+  const { task_id, command } = task;
+  await client.post('/controller/task/benchmark', {
+    body: {
+      task_id,
+      command: command ?? '',
+      parameters: { steps: pace.steps },
+      profiler: 'wallclock',
+      rounds,
+    },
+  });
 }
 
 /** Sensitivity excludes waits for a CPU, so its counterpart is the time inside the handler with CPU weights alone. */

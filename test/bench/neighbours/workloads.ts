@@ -1,7 +1,9 @@
 /** The victims and neighbours of the benchmark. */
+
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ApiClient } from '../../../cli/api-client.ts';
 import { waitFor } from '../../../cli/demo/demo-cluster.ts';
 import type { Neighbour } from '../../../cli/demo/neighbours/experiment.ts';
@@ -70,8 +72,18 @@ function builds(client: ApiClient): Neighbour {
   return { name: 'builds', start };
 }
 
+/** Work counts as heavy until it has been observed, so these functions run for a while first. */
+async function computing(client: ApiClient): Promise<Neighbour> {
+  const neighbour = await deployStreamers(client, 'computing', readProgram('compute.py'));
+  const stop = await neighbour.start();
+  await sleep(10_000);
+  await stop();
+  return neighbour;
+}
+
 export const NEIGHBOURS = {
   calls: (client: ApiClient) => deployStreamers(client, 'calls'),
   runs: (client: ApiClient) => deployStreamers(client, 'runs'),
   builds,
+  computing,
 };
