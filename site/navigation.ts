@@ -24,7 +24,10 @@ export const SECTIONS: readonly Section[] = Object.entries({
     'call',
     'invocations function-urls streaming authorizers domains runs arrays schedules async-events event-sources triggers webhooks',
   ),
-  Cache: [...pagesIn('cache', 'noisy-neighbours cache-allocation profiling'), 'predictor/data/README.md'],
+  Cache: [
+    ...pagesIn('cache', 'noisy-neighbours cache-allocation observation profiling'),
+    'predictor/data/README.md',
+  ],
   Operate: pagesIn(
     'operate',
     'operations networking reverse-proxy tenants dashboard monitoring function-logs tuning',
