@@ -1,4 +1,4 @@
-/** Builds the observer of live work, and connects it to the model and the master. */
+/** Builds the observer of live work, and connects it to resctrl's counters, the model and the master. */
 
 import { supports } from '../../protocols/schema/features.ts';
 import type { Footprint, ReportedSample } from '../../protocols/schema/observation.ts';
@@ -15,7 +15,7 @@ import type { SyncParts } from './sync.ts';
 export function openObserver(
   { config, stack, ports, log }: Context,
   { consensus, mesh, stateStore, host }: ClusterParts & SyncParts,
-  { topology }: ChosenPartitions,
+  { topology, counters }: ChosenPartitions,
 ): Observer {
   // A lost sample is not sent again, because others follow.
   const report = (sample: ReportedSample): void => {
@@ -28,7 +28,16 @@ export function openObserver(
     return cache ? correctedPolicy(policy, footprint, host.predictObserved(footprint, cache)) : policy;
   };
   const sampler = stack.use(new SamplerThread({ logger: log('worker') }));
-  const observer = new Observer({ ...ports, isEnabled: () => config.observe, sampler, report, correct });
+  if (counters) void stack.use(counters).sweep();
+  const countCacheUse = counters?.count.bind(counters);
+  const observer = new Observer({
+    ...ports,
+    isEnabled: () => config.observe,
+    sampler,
+    countCacheUse,
+    report,
+    correct,
+  });
   stack.defer(() => observer.stop());
   return observer;
 }

@@ -1,6 +1,7 @@
 /**
  * Chooses how this node enforces its allocations of cache ways: with resctrl, with an emulation of it, or not at all.
  */
+
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
@@ -12,6 +13,8 @@ import { EmulatedResctrl } from './emulator/emulator.ts';
 import { machineLike } from './emulator/machine.ts';
 import { fileMemory } from './emulator/memory.ts';
 import { listFamilies, ProcProcesses, residentMemory, threadsOf } from './emulator/processes.ts';
+import { GroupNames } from './groups/group-names.ts';
+import { readTree } from './groups/tree-threads.ts';
 import { PartitionManager } from './partitions/manager.ts';
 import type { Partitions } from './partitions/types.ts';
 import { UnenforcedPartitions } from './partitions/unenforced.ts';
@@ -19,6 +22,7 @@ import { detectResctrl } from './resctrl/detect.ts';
 import type { ResctrlFs } from './resctrl/port.ts';
 import { RealResctrl } from './resctrl/real.ts';
 import { allocatableTopology, readResctrlTopology } from './resctrl/resctrl-topology.ts';
+import { SampleCounters } from './sample-counters.ts';
 import type { Topology } from './types.ts';
 
 export interface ChosenPartitions {
@@ -26,6 +30,8 @@ export interface ChosenPartitions {
   readonly kind: 'resctrl' | 'emulated' | 'unenforced';
   /** The cache topology as resctrl reports it or, if resctrl is not used, the topology that the caller gave. */
   readonly topology: Topology;
+  /** Present only with the real resctrl, because the emulator's counters are invented. */
+  readonly counters?: SampleCounters;
 }
 
 /** Creates an emulated resctrl filesystem. */
@@ -84,20 +90,13 @@ export async function choosePartitions(
   if (mayBeMounted && topology.source !== 'override') {
     dependencies.logger.warn({}, found.message);
     const fs = new RealResctrl({ root: found.root, searchPath: options.searchPath });
-    return succeed({ partitions: manage(fs, topology, options, dependencies), kind: 'resctrl', topology });
+    return succeed(enforcing(fs, topology, options, dependencies));
   }
   if (found.kind === 'usable' && topology.source !== 'override') {
     const fs = new RealResctrl({ root: found.root, searchPath: options.searchPath });
     const read = await readResctrlTopology(fs, topology);
     const divided = read.ok ? allocatableTopology(topology, read.value) : read;
-    if (divided.ok) {
-      const held = divided.value;
-      return succeed({
-        partitions: manage(fs, held, options, dependencies),
-        kind: 'resctrl',
-        topology: held,
-      });
-    }
+    if (divided.ok) return succeed(enforcing(fs, divided.value, options, dependencies));
     await fs[Symbol.asyncDispose]();
     if (mode === 'resctrl') return fail(divided.error.message);
     return count(divided.error.message);
@@ -136,6 +135,17 @@ function counting(
     kind: 'unenforced',
     topology,
   };
+}
+
+function enforcing(
+  fs: ResctrlFs,
+  topology: Topology,
+  options: ChoiceOptions,
+  dependencies: ChoiceDependencies,
+): ChosenPartitions {
+  const { nodeId, clock, logger } = dependencies;
+  const counters = new SampleCounters({ fs, names: new GroupNames(nodeId), readTree, clock, logger });
+  return { partitions: manage(fs, topology, options, dependencies), kind: 'resctrl', topology, counters };
 }
 
 function manage(

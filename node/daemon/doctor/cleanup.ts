@@ -1,6 +1,8 @@
 /** Finds and removes the resctrl groups of a stopped node, and restores the root group. */
+
 import { join } from 'node:path';
 import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { succeeds } from '../../base/lib/or-null.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { loadCredential } from '../../cluster/mesh/key-file.ts';
 import { DEFAULT_POOL_LIMITS } from '../../llc/allocation/types.ts';
@@ -12,6 +14,7 @@ import {
 } from '../../llc/choose-partitions.ts';
 import { fileMaskStore } from '../../llc/classes/root-group.ts';
 import { GroupNames } from '../../llc/groups/group-names.ts';
+import { rootSampleGroups, SampleGroups } from '../../llc/groups/sample-groups.ts';
 import { formatMask } from '../../llc/masks.ts';
 import { findLeftovers, isClean, type Leftovers } from '../../llc/partitions/leftovers.ts';
 import { detectResctrl } from '../../llc/resctrl/detect.ts';
@@ -99,14 +102,20 @@ async function stoppedNode(
   };
   const topology = await discoverTopology({ geometry: found === null ? llcGeometry : null });
   const dependencies = { topology, nodeId: bearer.id, clock, logger: SILENT, onChange: () => {} };
+  const names = new GroupNames(bearer.id);
+  const open = () =>
+    found === null ? emulator(options, dependencies)(topology) : new RealResctrl({ root: found.root });
   return {
     async leftovers(): Promise<Leftovers> {
-      await using fs =
-        found === null ? emulator(options, dependencies)(topology) : new RealResctrl({ root: found.root });
-      return await findLeftovers(fs, new GroupNames(bearer.id), fileMaskStore(options.noteFile));
+      await using fs = open();
+      const left = await findLeftovers(fs, names, fileMaskStore(options.noteFile));
+      return { ...left, groups: [...left.groups, ...(await rootSampleGroups(fs, names))] };
     },
     /** Cleans up as a starting node would. Returns the likely reason for failure, to be shown if any state remains. */
     async sweep(): Promise<string> {
+      await using fs = open();
+      // A group that the kernel does not remove is reported as a leftover.
+      await succeeds(new SampleGroups({ fs, names }).sweep());
       const chosen = await choosePartitions(options, dependencies);
       if (!chosen.ok) return chosen.error;
       await using partitions = chosen.value.partitions;

@@ -6,11 +6,14 @@ const FAMILY = 'fsched-';
 export class GroupNames {
   readonly prefix: string;
   readonly pool: string;
+  /** The monitor group of the threads whose sample has ended. */
+  readonly sampled: string;
 
   /** @param nodeId peer id of this node */
   constructor(nodeId: string) {
     this.prefix = `${FAMILY}${digest(nodeId, 8)}-`;
     this.pool = `${this.prefix}pool`;
+    this.sampled = `${this.prefix}sampled`;
   }
 
   /** Returns a name such as `fsched-1a2b3c4d-RUN-ATTEMPT`. A run id that is unsuitable as a file name is hashed. */
@@ -30,6 +33,20 @@ export class GroupNames {
   /** Returns a name such as `fsched-1a2b3c4d-guaranteed-5e6f7a8b-class`. */
   ofGuarantee(key: string): string {
     return `${this.prefix}guaranteed-${digest(key, 8)}-class`;
+  }
+
+  /** Returns the name of a monitor group, such as `fsched-1a2b3c4d-sample.7`. No run's name has a dot. */
+  ofSample(number: number): string {
+    return `${this.prefix}sample.${number}`;
+  }
+
+  isSample(monitor: string): boolean {
+    return monitor.startsWith(`${this.prefix}sample.`);
+  }
+
+  /** Whether the group is one of this node's cache classes, guaranteed or not. */
+  isOwnClass(group: string): boolean {
+    return this.isOurs(group) && (isClassGroup(group) || group.endsWith('-class'));
   }
 
   isOurs(group: string): boolean {

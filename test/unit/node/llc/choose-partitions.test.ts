@@ -53,7 +53,8 @@ for (const [ways, state] of [
       },
     );
     assert.ok(chosen.ok);
-    const { partitions } = chosen.value;
+    const { partitions, counters } = chosen.value;
+    assert.ok(counters);
     await partitions.start();
     assert.equal(partitions.view().state, 'lost');
     await mount(root, ways);

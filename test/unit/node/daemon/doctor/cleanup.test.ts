@@ -2,6 +2,7 @@
  * Tests the cleanup of what a killed node leaves in an emulated resctrl. `npm run test:vm` covers real resctrl under
  * systemd.
  */
+
 import assert from 'node:assert/strict';
 import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,7 +14,8 @@ import { openLevelLogStore } from '../../../../../node/cluster/store/level-log-s
 import { defaultsOf, type NodeConfig, readHost } from '../../../../../node/daemon/config/config.ts';
 import { checkLeftovers, cleanUp } from '../../../../../node/daemon/doctor/cleanup.ts';
 import { DEFAULT_POOL_LIMITS } from '../../../../../node/llc/allocation/types.ts';
-import { choosePartitions, partitionFiles } from '../../../../../node/llc/choose-partitions.ts';
+import { choosePartitions, emulator, partitionFiles } from '../../../../../node/llc/choose-partitions.ts';
+import { GroupNames } from '../../../../../node/llc/groups/group-names.ts';
 import { describeUnusedWays } from '../../../../../node/llc/partitions/leftovers.ts';
 import { discoverTopology } from '../../../../../node/llc/topology.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
@@ -21,23 +23,25 @@ import { silentLogger } from '../../../../support/silent-logger.ts';
 import { Rig } from '../../llc/partitions-rig.ts';
 
 /**
- * Simulates a killed node: allocates guaranteed ways and never releases them. The fake clock never advances, so
- * nothing else happens.
+ * Simulates a killed node: allocates guaranteed ways and a sample's group, and never releases them. The fake clock
+ * never advances, so nothing else happens.
  */
 async function crash({ dataDir }: NodeConfig): Promise<void> {
   const nodeId = peerIdFromPrivateKey(await loadKey(join(dataDir, 'peer-key'))).toString();
   const topology = await discoverTopology({ geometry: null });
-  const chosen = await choosePartitions(
-    {
-      ...partitionFiles(dataDir),
-      mode: 'emulated',
-      pool: DEFAULT_POOL_LIMITS,
-      runBandwidth: false,
-      searchPath: '',
-    },
-    { topology, nodeId, clock: new FakeClock(), logger: silentLogger, onChange: () => {} },
-  );
+  const options = {
+    ...partitionFiles(dataDir),
+    mode: 'emulated',
+    pool: DEFAULT_POOL_LIMITS,
+    runBandwidth: false,
+    searchPath: '',
+  } as const;
+  const dependencies = { topology, nodeId, clock: new FakeClock(), logger: silentLogger, onChange: () => {} };
+  const fs = emulator(options, dependencies)(topology);
+  await fs.mkdir(`mon_groups/${new GroupNames(nodeId).ofSample(1)}`);
+  const chosen = await choosePartitions(options, { ...dependencies, emulate: () => fs });
   assert.ok(chosen.ok);
+  assert.equal(chosen.value.counters, undefined, 'invented counters must not reach predictions');
   const { partitions } = chosen.value;
   await partitions.start();
   const domain = topology.domains[0]?.id ?? 0;
@@ -63,7 +67,7 @@ test("doctor reports a killed node's resctrl state, and cleanup removes it unles
     assert.deepEqual([await findings(), await removed()], [[], 'IN_USE']);
   }
   assert.deepEqual(await findings(), [['leftovers', 'missing']]);
-  assert.deepEqual(await removed(), [1, 1]);
+  assert.deepEqual(await removed(), [2, 1]);
   assert.deepEqual([await findings(), await removed()], [[], [0, 0]]);
 });
 
