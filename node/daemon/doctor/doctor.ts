@@ -23,6 +23,7 @@ import { checkHardening } from './check-hardening.ts';
 import { checkIsolation, SILENT } from './check-isolation.ts';
 import { checkLimits } from './check-limits.ts';
 import { checkMembers, inspectOwnNode } from './check-members.ts';
+import { checkObservation } from './check-observation.ts';
 import {
   checkDataDirectory,
   checkDiskSpace,
@@ -82,6 +83,7 @@ async function examineWith(
     checkValgrind(searchPath),
     checkTraining(),
     checkResctrl(config),
+    checkObservation(config),
     checkLeftovers(config, searchPath, clock),
     checkDataDirectory(config),
     checkDiskSpace(config),
