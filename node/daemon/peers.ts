@@ -53,6 +53,7 @@ export function createPeerServices(
       ...common,
       clusterId,
       blobStoreSetting: () => config.blobStore,
+      observes: () => config.observe,
       topology,
       attempts,
       profilers,

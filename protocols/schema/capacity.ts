@@ -203,6 +203,8 @@ export const CapacityNotice = Type.Refine(
       spareDiskBytes: Type.Optional(whole()),
       /** Whether a guaranteed run can reclaim all ways of best-effort runs. Older versions omit this field. */
       reclaimsAllWays: Flag,
+      /** Whether the node samples live work. Older versions omit this field. */
+      observes: Flag,
       /** Older versions omit this field. */
       logProgress: Type.Optional(LogProgress),
       ...machine,

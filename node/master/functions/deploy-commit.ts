@@ -204,6 +204,7 @@ export class VersionCommitter {
     const missing = missingForGuarantee(task, {
       profiles: stateStore.profiles(id),
       nodes: nodes(),
+      featureLevel: stateStore.featureLevel,
       neededWays: this.#deps.neededWays(task),
       wayLimit: Math.min(
         ...lineageOf(tenant).flatMap((each) => stateStore.tenants.get(each)?.limits.ways ?? []),

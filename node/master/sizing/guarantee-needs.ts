@@ -1,6 +1,8 @@
 /** Which slowdown target applies to a function, and what is missing to guarantee that limit. Pure. */
+
 import { seesCache } from '../../../predictor/types.ts';
 import type { CapacityNotice } from '../../../protocols/schema/capacity.ts';
+import { supports } from '../../../protocols/schema/features.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 
 /** The slowdown target of a run: its own limit, or else its function's. Null means best effort. */
@@ -9,9 +11,16 @@ export const slowdownLimit = (
   { maxSlowdown }: { readonly maxSlowdown: number | null },
 ): number | null => maxSlowdown ?? settings?.maxSlowdown ?? null;
 
+/** Whether live work leads to predictions in this cluster. */
+export const clusterObserves = (
+  featureLevel: number,
+  nodes: readonly Pick<CapacityNotice, 'observes'>[],
+): boolean => supports(featureLevel, 'observations') && nodes.some(({ observes }) => observes);
+
 export interface GuaranteeFacts {
   readonly profiles: readonly Pick<Profile, 'profiler' | 'interference'>[];
-  readonly nodes: readonly Pick<CapacityNotice, 'enforcement'>[];
+  readonly nodes: readonly Pick<CapacityNotice, 'enforcement' | 'observes'>[];
+  readonly featureLevel: number;
   /** The cache ways that one call needs. Null if no partition meets the limit, and undefined if that is unknown. */
   readonly neededWays: number | null | undefined;
   /** The tightest limit on cache ways of the function's tenant; infinite without a limit. */
@@ -21,25 +30,30 @@ export interface GuaranteeFacts {
 /** Returns deployment warnings about what is missing to guarantee the function's slowdown target, if it has one. */
 export function missingForGuarantee(
   { name, settings }: Pick<Task, 'name' | 'settings'>,
-  { profiles, nodes, neededWays, wayLimit }: GuaranteeFacts,
+  { profiles, nodes, featureLevel, neededWays, wayLimit }: GuaranteeFacts,
 ): string[] {
   if (settings?.maxSlowdown === undefined) return [];
   const warnings: string[] = [];
   const isPartitioned = nodes.some(({ enforcement }) => enforcement !== 'unenforced');
-  const benchmark = `run "fsched benchmark ${name} --event JSON"`;
+  const needsBenchmark = !clusterObserves(featureLevel, nodes);
+  const benchmark = `the cluster does not observe live work, so run "fsched benchmark ${name} --event JSON"`;
   if (isPartitioned && neededWays === null)
     warnings.push(
-      `max_slowdown ${settings.maxSlowdown} cannot be met: ${name} is predicted to be slower than that with all ways outside the system reserve, so its calls get CPU priority but no partition; raise the limit`,
+      `max_slowdown ${settings.maxSlowdown} cannot be met: ${name} is predicted to be slower than that in any partition, so its calls get CPU priority and all ways outside the system reserve; raise the limit`,
     );
   else if (isPartitioned && (neededWays ?? 0) > wayLimit)
     warnings.push(
-      `max_slowdown cannot be met: a call of ${name} needs ${neededWays} cache ways, but its tenant may have ${wayLimit}; raise the tenant's limit`,
+      `max_slowdown cannot be met${profiles.some(seesCache) ? '' : ' unless it proves to need less cache'}: a call of ${name} needs ${neededWays} cache ways, but its tenant may have ${wayLimit}; raise the tenant's limit`,
     );
-  if (isPartitioned && !profiles.some(seesCache))
+  if (needsBenchmark && isPartitioned && !profiles.some(seesCache))
     warnings.push(
       `${name} has no cache curve, so each of its calls claims a whole cache for max_slowdown, leaves other work only the system reserve, and its durable runs are best effort: ${benchmark}`,
     );
-  if (!isPartitioned && !profiles.some((profile) => seesCache(profile) || profile.interference?.measured))
+  if (
+    needsBenchmark &&
+    !isPartitioned &&
+    !profiles.some((profile) => seesCache(profile) || profile.interference?.measured)
+  )
     warnings.push(
       `max_slowdown gives the calls of ${name} CPU priority, but cache time sharing also needs its sensitivity: ${benchmark}`,
     );

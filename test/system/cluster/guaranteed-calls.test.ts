@@ -101,9 +101,9 @@ async function lead(node: DaemonProcess): Promise<void> {
   await eventually(`${node.name} to lead`, async () => (await cluster.master()) === node);
 }
 
-test('a deploy warns of a missing curve, of emulation, and of a way limit that is too low', async () => {
+test('a deploy warns of emulation and of a way limit that is too low, but asks for no benchmark', async () => {
   const output = await deploy('urgent', '--max-slowdown', '1.05');
-  assert.match(output, /urgent has no cache curve/);
+  assert.doesNotMatch(output, /fsched benchmark/);
   assert.match(output, /partitions are only emulated/);
   assert.doesNotMatch(output, /cannot be met/);
   await operator.ok('PUT', '/tenants/small', { limits: { ways: 4 } });

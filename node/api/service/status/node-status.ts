@@ -38,6 +38,8 @@ export interface NodeStatusReporterOptions {
 export interface NodeStatusReporterDependencies extends ClusterViewDependencies {
   /** This node's `--blob-store`, which a reload may change. */
   readonly blobStoreSetting?: () => string | null;
+  /** This node's `--observe`, which a reload may change. */
+  readonly observes?: () => boolean;
   readonly mesh: Pick<Mesh, 'id' | 'addresses' | 'peers' | 'duplicatePeers'>;
   readonly topology: Topology;
   readonly attempts: Pick<AttemptService, 'capacity' | 'held'>;
@@ -109,6 +111,7 @@ export class NodeStatusReporter {
       ...this.#deps.executor.sandboxNotice,
       ...(this.#deps.executor.runsImages && { imageArchitecture: OWN_ARCHITECTURE }),
       ...(blobStore && { blobStore }),
+      ...(this.#deps.observes?.() && { observes: true }),
       cpuModel: topology.cpuModel,
       enforcement: enforcement(),
       ...readMachine(),

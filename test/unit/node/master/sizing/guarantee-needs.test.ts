@@ -7,6 +7,7 @@ const TASK = { name: 'f', settings: { maxSlowdown: 1.05 } };
 const READY = {
   profiles: [{ profiler: 'cachegrind' }],
   nodes: [{ enforcement: 'enforced' }],
+  featureLevel: 7,
   neededWays: 4,
   wayLimit: 4,
 } as const;
@@ -33,4 +34,16 @@ test('without partitions, a slowdown target needs only a known sensitivity', () 
     missingForGuarantee(TASK, { ...facts, profiles: [{ profiler: 'wallclock', interference }] });
   assert.deepEqual([missingForGuarantee(TASK, facts), timed(trialsOf([1, 1, 1]))], [[], []]);
   assert.match(timed(BUSY).join(), /CPU priority.*fsched benchmark f/);
+});
+
+test('a target needs a benchmark only if the cluster cannot observe', () => {
+  for (const enforcement of ['enforced', 'unenforced'] as const) {
+    const facts = {
+      ...READY,
+      profiles: [],
+      nodes: [{ enforcement }, { enforcement, observes: true }],
+    } as const;
+    assert.deepEqual(missingForGuarantee(TASK, facts), []);
+    assert.match(missingForGuarantee(TASK, { ...facts, featureLevel: 6 }).join(), /fsched benchmark f/);
+  }
 });
