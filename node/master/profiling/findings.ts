@@ -54,7 +54,7 @@ export function curveFinding(
   if (plan.choice === null || oneWay === undefined) {
     const known = plan.mode === 'INOP' ? 'Nothing was measured' : 'Only run time was measured';
     const simulation = whyNotSimulated(task) === null ? '--profiler cachegrind (needs valgrind) or ' : '';
-    const text = `${known}, which cannot tell whether cache matters for ${task.name}. A cache curve needs a benchmark with ${simulation}--profiler resctrl.`;
+    const text = `${known}, which cannot tell whether cache matters for ${task.name}. A cache curve comes from observed live work, or from a benchmark with ${simulation}--profiler resctrl.`;
     return { verdict: 'cannot-tell', text };
   }
   const effect = `Confined to 1 of ${plan.geometry.ways} cache ways, ${task.name} is predicted to be ${percent(oneWay)} slower`;

@@ -37,7 +37,7 @@ export interface Recommendation {
   readonly notes: readonly string[];
 }
 
-type PlannedWays = Pick<WayPlan, 'mode' | 'choice' | 'prediction' | 'evidence' | 'geometry'>;
+type PlannedWays = Pick<WayPlan, 'mode' | 'choice' | 'prediction' | 'evidence' | 'geometry' | 'observation'>;
 
 export interface RecommendationInput {
   readonly task: Pick<Task, 'name' | 'deployment' | 'settings' | 'needs' | 'tenant'>;
@@ -55,10 +55,11 @@ export function recommend(input: RecommendationInput): Recommendation {
   const { task, enforced } = input;
   const limit = input.maxSlowdown ?? task.settings?.maxSlowdown ?? DEFAULT_MAX_SLOWDOWN;
   const plan = input.plan(limit);
-  const curves = plan.choice === null ? [] : plan.evidence.curves.filter(seesCache);
+  const isObserved = plan.observation !== null;
+  const curves = plan.choice === null || isObserved ? [] : plan.evidence.curves.filter(seesCache);
   const known = profilesFor(input.profiles, input.inputSize);
   const timed = nearestTrials(known.profiles, known.inputSize);
-  const profiles = known.profiles.filter(seesCache);
+  const profiles = isObserved ? [] : known.profiles.filter(seesCache);
   const isCold = isHandler(task) && profiles.length > 0 && profiles.every(({ calls }) => calls === undefined);
   const simulated = curves.some(isSimulated);
   const notes = [
@@ -68,14 +69,13 @@ export function recommend(input: RecommendationInput): Recommendation {
     timed !== undefined &&
       timed.inputSize !== known.inputSize &&
       `Real calls were timed at input size ${timed.inputSize}.`,
-    known.profiles.some(({ unsized }) => unsized)
-      ? 'This profile applies to every call without an input size. If calls differ much in the data they touch, deploy with --size-from FIELD and benchmark again.'
-      : plan.choice !== null &&
-        `This ${plan.mode === 'BENCHMARKED' ? 'holds' : 'is extrapolated'} for input size ${input.inputSize}; other sizes may differ.`,
+    scopeNote(plan, known.profiles, input.inputSize),
   ].filter((note) => note !== false);
   const trials = timed?.interference;
   const measured = trials && measuredFinding(task.name, trials, limit);
-  const byCurve = measured && plan.choice === null ? undefined : curveFinding(task, plan, limit, isCold);
+  // Timed calls say more than footprints do, so an observed curve decides only what they leave open.
+  const isDecided = measured && (plan.choice === null || (isObserved && measured.verdict !== 'cannot-tell'));
+  const byCurve = isDecided ? undefined : curveFinding(task, plan, limit, isCold);
   const verdict = verdictOf(byCurve, measured);
   const matters = verdict === 'cache-matters';
   const target = adviseTarget(input, plan, limit, matters);
@@ -83,7 +83,10 @@ export function recommend(input: RecommendationInput): Recommendation {
   const flags = [...target.flags, ...(resources?.flags ?? [])].join(' ');
   const tenant = tenantOf(task);
   const name = quoted(task.name) + (tenant === DEFAULT_TENANT ? '' : ` --tenant ${tenant}`);
-  const command = isHandler(task) ? `fsched update ${name}` : `fsched run ${name} ${input.inputSize}`;
+  const unmeasured = plan.mode === 'INOP' ? ' --unmeasured' : '';
+  const command = isHandler(task)
+    ? `fsched update ${name}`
+    : `fsched run ${name} ${input.inputSize}${unmeasured}`;
   return {
     verdict,
     ...(measured && { measuredVerdict: measured.verdict }),
@@ -97,6 +100,18 @@ export function recommend(input: RecommendationInput): Recommendation {
     enforced,
     notes,
   };
+}
+
+/** Says which work the curve describes. */
+function scopeNote(plan: PlannedWays, profiles: readonly Profile[], inputSize: number): string | false {
+  if (plan.observation !== null)
+    return 'The curve is predicted from the memory that live work touches; a benchmark with a cache profiler refines it.';
+  if (profiles.some(({ unsized }) => unsized))
+    return 'This profile applies to every call without an input size. If calls differ much in the data they touch, deploy with --size-from FIELD and benchmark again.';
+  return (
+    plan.choice !== null &&
+    `This ${plan.mode === 'BENCHMARKED' ? 'holds' : 'is extrapolated'} for input size ${inputSize}; other sizes may differ.`
+  );
 }
 
 /** A limit helps the calls of every handler. It helps the runs of a plain program only in a partition. */

@@ -17,7 +17,8 @@ export interface SlowdownEstimate {
   readonly basis: string;
 }
 
-type Curve = Pick<Prediction, 'slowdown' | 'quantiles' | 'calibration'>;
+type Curve = Pick<Prediction, 'slowdown' | 'quantiles' | 'calibration'> &
+  Partial<Pick<Prediction, 'fullCacheSeconds'>>;
 
 /**
  * Estimates a run's duration alone. Returns null unless the run is a successful ordinary run whose share of the cache
@@ -29,16 +30,19 @@ export function estimateSlowdown(
   predictionOn: (cache: CacheGeometry) => Curve | undefined,
 ): SlowdownEstimate | null {
   if (spec.purpose !== 'run' || state !== 'succeeded' || !assignment || !result?.llc) return null;
-  if (spec.sizeGuess !== undefined) return null;
+  // Only observed work gives a curve for a guessed size.
+  if (spec.sizeGuess !== undefined && spec.choice === null) return null;
   const effective = effectiveWays(result, assignment.ways, result.llc.ways);
   if (effective === null) return null;
   const curve = effective.fewest >= result.llc.ways ? FLAT : predictionOn(result.llc);
   if (!curve?.slowdown.length) return null;
   const tookSeconds = result.executionTimeNs / 1e9;
-  // A simulated curve covers only CPU time, and not the time in which the program sleeps or waits.
+  // A simulated curve covers only CPU time, and not the time in which the program sleeps or waits. So does an observed
+  // curve, which predicts no duration.
+  const isCpuOnly = curve.calibration != null || curve.fullCacheSeconds === null;
   const { usage } = result;
   const busy =
-    curve.calibration && usage ? Math.min(tookSeconds, (usage.userNs + usage.systemNs) / 1e9) : tookSeconds;
+    isCpuOnly && usage ? Math.min(tookSeconds, (usage.userNs + usage.systemNs) / 1e9) : tookSeconds;
   const alone = (ways: number, level: number): number =>
     tookSeconds - busy * (1 - 1 / (quantileCurve(curve, level)[ways - 1] ?? 1));
   return {

@@ -13,16 +13,19 @@ const handler = { runtime: 'python', file: 'app.py', name: 'handler' } as const;
 const TASK = { name: 'f', deployment: { handler, dependencies: null } };
 const STEEP = [1.6, 1.3, 1.01, 1];
 const FLAT = [1.001, 1, 1, 1];
+const footprint = { samples: 3, readings: [], peakBytes: 1, grownShare: 0, freedBytesPerSecond: 0 };
+const OBSERVATION = { taskId: 't', program: 'p', inputSize: 5, footprint, atMs: 1 };
 
 interface Case extends Partial<RecommendationInput> {
   readonly profiler?: ProfilerName;
+  readonly isObserved?: boolean;
   readonly reservedWays?: number;
   readonly calibration?: Prediction['calibration'];
 }
 
 function advice(
   slowdown: number[],
-  { profiler = 'cachegrind', reservedWays, calibration, ...rest }: Case = {},
+  { profiler = 'cachegrind', reservedWays, calibration, isObserved, ...rest }: Case = {},
 ) {
   const profile = profileOf({ taskId: 't', profiler, inputSize: 5, calls: 2 });
   const prediction: Prediction = {
@@ -41,7 +44,8 @@ function advice(
     enforced: true,
     sensitivity: null,
     plan: (maxSlowdown) => ({
-      mode: 'BENCHMARKED',
+      mode: isObserved ? 'INOP' : 'BENCHMARKED',
+      observation: isObserved ? OBSERVATION : null,
       prediction,
       choice: slowdown.length === 0 ? null : chooseWays(prediction, { maxSlowdown, reservedWays }),
       evidence: { curves: [profile], drift: null },
@@ -184,4 +188,14 @@ test('the notes name the input size of the curve, and that of the trials if it d
     [sizes(5, []), sizes(5, STEEP), sizes(9, []), sizes(9, STEEP)],
     [null, ['5'], ['5'], ['5', '9']],
   );
+});
+
+test('an observed curve is not called simulated, and its command runs without a benchmark', () => {
+  const { simulated, command } = advice(STEEP, { isObserved: true, task: { name: 'f' } });
+  assert.deepEqual([simulated, command], [false, 'fsched run f 5 --unmeasured --max-slowdown 1.05']);
+});
+
+test('an observed curve decides only what timed calls leave open', () => {
+  assert.equal(timed(trialsOf([1, 1, 1]), { isObserved: true }, STEEP).verdict, 'cache-does-not-matter');
+  assert.equal(timed(BUSY, { isObserved: true }, STEEP).verdict, 'cache-matters');
 });

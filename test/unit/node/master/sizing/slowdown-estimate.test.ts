@@ -56,6 +56,27 @@ describe('the slowdown estimate of a run', () => {
     );
   });
 
+  test('an observed curve also applies to a guessed size, and scales only CPU time', () => {
+    const run = ran({
+      enforcement: 'enforced',
+      usage: { userNs: 3e9, systemNs: 1e9, minorFaults: 1, peakMemoryBytes: 1 },
+    });
+    const choice = {
+      needed: 2,
+      ways: 2,
+      expectedSlowdown: 2,
+      atMost: 3,
+      maxSlowdown: 3,
+      model: 'm',
+      modelVersion: 0,
+    };
+    const spec = specOf({ choice, sizeGuess: { field: null } });
+    assert.equal(
+      estimateSlowdown({ ...run, spec }, () => ({ ...CURVE, fullCacheSeconds: null }))?.aloneSeconds,
+      10,
+    );
+  });
+
   test('a slowdown estimate needs a cache curve, the number of concurrent runs, and a successful run', () => {
     assert.equal(alone({ enforcement: 'enforced' }, false), null);
     assert.equal(alone({ enforcement: 'unenforced' }), null, 'its node did not report the neighbours');
