@@ -1,6 +1,7 @@
 /** Formats the model, its versions and explanations for the terminal. */
 
 import type { Explanation, Model } from '../client/index.ts';
+import { needFacts, workerFacts } from '../node/api/health/need-text.ts';
 import { describeMode } from '../node/api/ui/shared/mode-text.ts';
 import { formatAge, formatBytes, formatSeconds, plural } from './format.ts';
 import { drawExplanation } from './plot.ts';
@@ -72,6 +73,7 @@ export function describeExplanation(explained: Explanation): readonly string[] {
   const granted = needed === null || needed === ways ? '' : ` (${needed} needed)`;
   const version = model.version === null ? '' : `, version ${model.version}`;
   const pairs: Pair[] = [
+    ...needFacts(explained),
     ['ways', `${ways} of ${cache.ways} × ${formatBytes(cache.way_bytes)}${granted}`],
     ['why', explained.why],
     ['allowed', `${explained.max_slowdown.toFixed(2)}x`],
@@ -98,7 +100,26 @@ export function describeExplanation(explained: Explanation): readonly string[] {
   if (drift !== null) pairs.push(['drift', `since ${drift.since} ${drift.message}`]);
   const head = `${explained.function} at input size ${explained.input_size}`;
   const drawn = drawExplanation(explained);
-  return [head, ...(drawn.length === 0 ? [] : [...drawn, '']), ...formatPairs(pairs)];
+  return [
+    head,
+    ...(drawn.length === 0 ? [] : [...drawn, '']),
+    ...formatPairs(pairs),
+    ...describeWorkers(explained),
+  ];
+}
+
+const describeWorkers = (explained: Explanation): readonly string[] =>
+  workerFacts(explained).flatMap((facts) => ['', ...formatPairs(facts)]);
+
+/** The short form of an explanation. Each paragraph starts with an empty line. */
+export function describeNeeds(explained: Explanation, hasCalls: boolean): readonly string[] {
+  const workers = describeWorkers(explained);
+  const drawn = drawExplanation(explained);
+  // A function with only workers would wait for samples of calls forever.
+  if (workers.length > 0 && drawn.length === 0 && !hasCalls) return workers;
+  const { input_size: size } = explained;
+  const sized: Pair[] = size === 0 ? [] : [['input size', String(size)]];
+  return ['', ...formatPairs([...needFacts(explained), ...sized]), ...drawn, ...workers];
 }
 
 function describePrice({ price, aim, runs }: NonNullable<Explanation['calibration']>): string {
@@ -107,11 +128,12 @@ function describePrice({ price, aim, runs }: NonNullable<Explanation['calibratio
   return `${figure(price)} times the simulated cost, from ${plural(runs, 'run')}; ${aimed}`;
 }
 
-function describeEvidence({ measured }: Explanation): string {
+function describeEvidence({ measured, cache_need: need }: Explanation): string {
   const parts = measured.map(({ input_size, profiler, origin, points, weight }) => {
     const what = origin === 'benchmark' ? profiler : profiler === 'run' ? 'runs with enforced ways' : 'runs';
     const counts = weight < 1 ? `, weight ${percent(weight)}` : '';
     return `${plural(points.length, 'point')} at ${input_size} by ${what}${profiler === 'cachegrind' ? ' (simulated)' : ''}${counts}`;
   });
+  if (need?.observed) parts.unshift(`${plural(need.observed.samples, 'sample')} of live work`);
   return parts.join('; ') || 'nothing';
 }

@@ -631,7 +631,7 @@ export type DeployRequest = {
   grace_seconds?: number | undefined;
   /** Whether the function has network access. */
   network?: boolean | undefined;
-  /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until you benchmark the function. Without resctrl, they get cache time sharing if a benchmark shows the need. Default: best effort. */
+  /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until live work or a benchmark shows the need. Without resctrl, they get cache time sharing if they are predicted to be sensitive. Default: best effort. */
   max_slowdown?: number | undefined;
   /** Retries of an asynchronous event, after one minute and after two more. Default: 2 for Lambda's Event type and for destinations, else 0. */
   event_retries?: number | undefined;
@@ -1144,7 +1144,7 @@ export type Explanation = {
   task_id: string;
   function: string;
   input_size: number;
-  /** Basis of the cache allocation. INOP: no prediction is available, so the run gets an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
+  /** Basis of the cache allocation. INOP: no benchmark or run time gives a prediction, so the run gets the ways that observed live work predicts, or else an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
   mode: "INOP" | "BENCHMARKED" | "ASSISTED";
   /** Ways that a run would request now. */
   ways: number;
@@ -1220,6 +1220,45 @@ export type Explanation = {
       basis: "measurement" | "curve" | "observation";
     } | null;
   } | undefined;
+  /** The predicted cache need and its origin. Older masters omit it. */
+  cache_need?: {
+    ways: number | null;
+    /** The requested slowdown target, else the function's, else the default. */
+    max_slowdown: number;
+    /** True if no partition meets the target. The function then gets all allocatable ways. */
+    target_unreachable: boolean;
+    source: "observation" | "benchmark" | "runs" | null;
+    observed: {
+      footprint_bytes: number;
+      samples: number;
+      input_size: number;
+    } | null;
+    /** True if the benchmark is not used, because live work is heavier. */
+    benchmark_outdated: boolean;
+    obstacle: "too-few-samples" | "other-sizes" | "unreadable" | "not-observing" | null;
+    sensitivity: number | null;
+    pressure: number | null;
+  } | undefined;
+  /** The cache need of each type of worker. Older masters omit it. */
+  workers?: Array<{
+    process_type: string;
+    ways: number | null;
+    /** The requested slowdown target, else the function's, else the default. */
+    max_slowdown: number;
+    /** True if no partition meets the target. The function then gets all allocatable ways. */
+    target_unreachable: boolean;
+    source: "observation" | "benchmark" | "runs" | null;
+    observed: {
+      footprint_bytes: number;
+      samples: number;
+      input_size: number;
+    } | null;
+    /** True if the benchmark is not used, because live work is heavier. */
+    benchmark_outdated: boolean;
+    obstacle: "too-few-samples" | "other-sizes" | "unreadable" | "not-observing" | null;
+    sensitivity: number | null;
+    pressure: number | null;
+  }> | undefined;
   /** Whether to set a slowdown target. Older masters omit it. */
   recommendation?: {
     verdict: "cache-matters" | "cache-does-not-matter" | "cannot-tell";
@@ -1519,7 +1558,7 @@ export type FunctionStats = {
       enforcement: "enforced" | "shared" | "emulated" | "unenforced";
     } | null;
     calls: number | null;
-    /** Basis of the cache allocation. INOP: no prediction is available, so the run gets an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
+    /** Basis of the cache allocation. INOP: no benchmark or run time gives a prediction, so the run gets the ways that observed live work predicts, or else an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
     mode: "INOP" | "BENCHMARKED" | "ASSISTED";
     /** Present for a worker. */
     process_type?: string | undefined;
@@ -1727,7 +1766,7 @@ export type InstanceList = {
       enforcement: "enforced" | "shared" | "emulated" | "unenforced";
     } | null;
     calls: number | null;
-    /** Basis of the cache allocation. INOP: no prediction is available, so the run gets an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
+    /** Basis of the cache allocation. INOP: no benchmark or run time gives a prediction, so the run gets the ways that observed live work predicts, or else an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
     mode: "INOP" | "BENCHMARKED" | "ASSISTED";
     /** Present for a worker. */
     process_type?: string | undefined;
@@ -2175,7 +2214,7 @@ export type ProjectDeployment = {
       grace_seconds?: number | undefined;
       /** Whether the function has network access. */
       network?: boolean | undefined;
-      /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until you benchmark the function. Without resctrl, they get cache time sharing if a benchmark shows the need. Default: best effort. */
+      /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until live work or a benchmark shows the need. Without resctrl, they get cache time sharing if they are predicted to be sensitive. Default: best effort. */
       max_slowdown?: number | undefined;
       /** Retries of an asynchronous event, after one minute and after two more. Default: 2 for Lambda's Event type and for destinations, else 0. */
       event_retries?: number | undefined;
@@ -2325,7 +2364,7 @@ export type ProjectRequest = {
     grace_seconds?: number | undefined;
     /** Whether the function has network access. */
     network?: boolean | undefined;
-    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until you benchmark the function. Without resctrl, they get cache time sharing if a benchmark shows the need. Default: best effort. */
+    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until live work or a benchmark shows the need. Without resctrl, they get cache time sharing if they are predicted to be sensitive. Default: best effort. */
     max_slowdown?: number | undefined;
     /** Retries of an asynchronous event, after one minute and after two more. Default: 2 for Lambda's Event type and for destinations, else 0. */
     event_retries?: number | undefined;
@@ -2663,7 +2702,7 @@ export type Result = {
   } | undefined;
   /** Output files, if the run declared any. */
   files?: Array<OutputFile> | undefined;
-  /** Present if the input size was guessed. Such a run has no slowdown prediction. */
+  /** Present if the input size was guessed. Only observed live work predicts the slowdown of such a run. */
   size_guess?: {
     field: string | null;
     message: string;
@@ -2866,7 +2905,7 @@ export type Run = {
   /** Id of the task. */
   task_id: string;
   purpose: "run" | "benchmark" | "build" | "release" | "exec";
-  /** Basis of the cache allocation. INOP: no prediction is available, so the run gets an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
+  /** Basis of the cache allocation. INOP: no benchmark or run time gives a prediction, so the run gets the ways that observed live work predicts, or else an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
   mode: "INOP" | "BENCHMARKED" | "ASSISTED";
   /** Program and arguments, split as a shell would; started as COMMAND FILE INPUT_SIZE without a shell. */
   command: string;
@@ -2957,7 +2996,7 @@ export type RunAnswer = {
   result: Result;
   mode: "INOP" | "BENCHMARKED" | "ASSISTED";
 } | {
-  /** Nothing was run, because the task's cache need is unknown (mode INOP). Benchmark it, or set `unmeasured`. */
+  /** Nothing was run, because the task was not benchmarked (mode INOP). Benchmark it, or set `unmeasured`. */
   message: string;
 };
 
@@ -3068,7 +3107,7 @@ export type RunRequest = {
   secrets?: { [key: string]: string } | undefined;
   /** Allow a speculative attempt on another node when the run takes much longer than expected. The first success is the result. Only for programs that are safe to run twice. */
   race?: boolean | undefined;
-  /** Run the task even if its cache need is unknown (mode INOP), with an equal share of the cache. Default: false. */
+  /** Run the task even if it was not benchmarked (mode INOP), with its observed cache need or else an equal share of the cache. Default: false. */
   unmeasured?: boolean | undefined;
 };
 
@@ -3207,7 +3246,7 @@ export type StoppedInstance = {
     enforcement: "enforced" | "shared" | "emulated" | "unenforced";
   } | null;
   calls: number | null;
-  /** Basis of the cache allocation. INOP: no prediction is available, so the run gets an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
+  /** Basis of the cache allocation. INOP: no benchmark or run time gives a prediction, so the run gets the ways that observed live work predicts, or else an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs. */
   mode: "INOP" | "BENCHMARKED" | "ASSISTED";
   /** Present for a worker. */
   process_type?: string | undefined;
@@ -3393,7 +3432,7 @@ export type Task = {
     grace_seconds?: number | undefined;
     /** Whether the function has network access. */
     network?: boolean | undefined;
-    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until you benchmark the function. Without resctrl, they get cache time sharing if a benchmark shows the need. Default: best effort. */
+    /** Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until live work or a benchmark shows the need. Without resctrl, they get cache time sharing if they are predicted to be sensitive. Default: best effort. */
     max_slowdown?: number | undefined;
     /** Retries of an asynchronous event, after one minute and after two more. Default: 2 for Lambda's Event type and for destinations, else 0. */
     event_retries?: number | undefined;
@@ -5400,21 +5439,21 @@ export type Paths = {
     };
   };
   "/predictor/explain": {
-    /** Explain how many ways a run would get. Returns the measured points, the predicted curve with its uncertainty band, the chosen ways, and a recommendation. format=svg returns a chart (image/svg+xml). */
+    /** Explain how many ways a run would get. Returns the measured points, the predicted curve with its uncertainty band, whether it was observed or benchmarked, the chosen ways, and a recommendation. format=svg returns a chart (image/svg+xml). */
     get: {
       parameters: {
-        query: {
+        query?: {
           /** Id of the task. */
           task_id?: string | undefined;
           /** Alternative to task_id: NAME for the newest version of a function, NAME@VERSION or NAME@ALIAS. */
           function?: string | undefined;
-          /** Input size, passed to the program as its last argument. */
-          input_size: number;
+          /** Default: the input size of recent work. The default of max_slowdown is then the function's own target. */
+          input_size?: number | undefined;
           /** The maximum slowdown to choose ways for, relative to having the whole last-level cache. */
           max_slowdown?: number | undefined;
           /** Response format. Default: json. */
           format?: "json" | "svg" | undefined;
-        };
+        } | undefined;
       };
       responses: {
         200: {

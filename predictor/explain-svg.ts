@@ -9,6 +9,8 @@ import type { CacheGeometry, Prediction } from './types.ts';
 export interface ExplainedPicture extends DotsQuestion {
   readonly title: string;
   readonly subtitle: string;
+  /** Lines of text below the chart. */
+  readonly notes?: readonly string[];
   readonly quantiles: Prediction['quantiles'];
   /** The chosen number of cache ways. Null if the number was not chosen from the curve. */
   readonly chosenWays: number | null;
@@ -69,11 +71,17 @@ export function explainSvg(picture: ExplainedPicture): string {
   const subtitle = wrapped(picture.subtitle)
     .slice(0, 2)
     .map((line, index) => `<text class="soft" x="20" y="${48 + index * 16}">${escapeXml(line)}</text>`);
-  return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${HEIGHT}" width="${WIDTH}" height="${HEIGHT}" role="img" aria-label="${escapeXml(`${picture.title}. ${picture.subtitle}`)}">
+  const notes = (picture.notes ?? [])
+    .flatMap(wrapped)
+    .map(
+      (line, index) => `<text class="soft" x="20" y="${HEIGHT + 10 + index * 18}">${escapeXml(line)}</text>`,
+    );
+  const height = HEIGHT + 18 * notes.length;
+  return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" width="${WIDTH}" height="${height}" role="img" aria-label="${escapeXml(`${picture.title}. ${picture.subtitle}`)}">
 <style>${STYLE}</style>
-<rect class="paper" width="${WIDTH}" height="${HEIGHT}"/>
+<rect class="paper" width="${WIDTH}" height="${height}"/>
 <text class="title" x="20" y="28">${escapeXml(picture.title)}</text>
-${[...subtitle, ...parts.filter((part) => part !== '')].join('\n')}
+${[...subtitle, ...parts.filter((part) => part !== ''), ...notes].join('\n')}
 </svg>
 `;
 }

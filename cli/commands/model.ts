@@ -10,10 +10,11 @@ export function registerModel(program: Command): void {
   const model = withApiOptions(program.command('model'))
     .description('show the prediction model: version, scores, rollout and generosity')
     .action(showModel);
-  withApiOptions(model.command('explain <task> <size>'))
+  withApiOptions(model.command('explain <task> [size]'))
     .description('explain how many ways a run would get, with the measured and predicted curves')
     .addOption(maxSlowdownOption('the maximum slowdown to choose ways for (default: 1.05)'))
     .option('--svg <file>', 'write an SVG chart to this file (- for standard output)')
+    .addHelpText('after', "\nWithout SIZE, it explains recent work under the function's own slowdown target.")
     .action(explain);
   withApiOptions(model.command('select <version>'))
     .description('switch to a model version (0: the bundled model)')
@@ -32,18 +33,23 @@ async function showModel(flags: ApiFlags): Promise<void> {
   show(flags, await makeClient(flags).get('/predictor/model'), describeModel);
 }
 
-async function explain(wanted: string, size: string, flags: ExplainFlags): Promise<void> {
-  const inputSize = wholeNumber('SIZE', size);
+async function explain(wanted: string, size: string | undefined, flags: ExplainFlags): Promise<void> {
+  const inputSize = size === undefined ? undefined : wholeNumber('SIZE', size);
   const client = makeClient(flags);
   const task = await findTask(client, wanted);
   const query = { task_id: task.task_id, input_size: inputSize, max_slowdown: flags.maxSlowdown };
   const path = '/predictor/explain';
+  const askForSize = (error: unknown): never => {
+    if (size !== undefined || !(error instanceof CliError) || !error.message.includes('input_size'))
+      throw error;
+    throw new CliError(EXIT.USAGE, 'the cluster runs an older release, which needs an input size: give SIZE');
+  };
   if (flags.svg !== undefined) {
-    await save(flags.svg, await client.text(path, { query: { ...query, format: 'svg' } }));
+    await save(flags.svg, await client.text(path, { query: { ...query, format: 'svg' } }).catch(askForSize));
     // The SVG went to standard output, so do not append text to it.
     if (flags.svg === '-') return;
   }
-  show(flags, await client.get(path, { query }), describeExplanation);
+  show(flags, await client.get(path, { query }).catch(askForSize), describeExplanation);
 }
 
 async function save(file: string, picture: string): Promise<void> {

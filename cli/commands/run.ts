@@ -38,7 +38,10 @@ export function registerRun(program: Command): void {
     .addOption(maxSlowdownOption())
     .addOption(secretOption())
     .addOption(raceOption())
-    .option('--unmeasured', "run even if the task's cache need is unknown, with an equal share of the cache")
+    .option(
+      '--unmeasured',
+      'run even if the task was not benchmarked, with its observed cache need or an equal share',
+    )
     .option('--idempotency-key <key>', 'repeating the key returns the same run')
     .addHelpText('after', MORE)
     .action(run);
@@ -94,7 +97,7 @@ async function run(wanted: string, size: string | undefined, flags: RunFlags): P
     const next = `fsched benchmark ${wanted} ${inputSize ?? '--event EVENT'}`;
     throw new CliError(
       EXIT.REFUSED,
-      `nothing was run, because the task's cache need is unknown (mode INOP): "${next}" measures it, and --unmeasured runs it with an equal share, as "fsched submit" does`,
+      `nothing was run, because the task was not benchmarked (mode INOP): "${next}" measures it, and --unmeasured runs it with its observed cache need or an equal share, as "fsched submit" does`,
     );
   }
   const { result, mode } = answer;

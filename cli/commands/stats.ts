@@ -12,6 +12,7 @@ import {
 import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatSeconds, formatShare, plural } from '../format.ts';
+import { describeNeeds } from '../model-view.ts';
 import { note, show } from '../output.ts';
 import { formatPairs, formatTable, type Pair } from '../table.ts';
 import { type RangeFlags, rangeOf, withRangeOptions } from '../time-range.ts';
@@ -19,8 +20,11 @@ import { CACHE_COLUMNS, ID_COLUMN } from './instances.ts';
 
 export function registerStats(program: Command): void {
   withRangeOptions(withApiOptions(program.command('stats <function>')))
-    .description("show a function's calls, latency, cache and instances")
-    .addHelpText('after', '\nNAME covers all versions; NAME@VERSION and NAME@ALIAS only their own.')
+    .description("show a function's calls, latency, cache need and instances")
+    .addHelpText(
+      'after',
+      '\nNAME covers all versions; NAME@VERSION and NAME@ALIAS only their own.\nThe cache need is the current one, and for NAME that of the newest version.',
+    )
     .action(async (name: string, flags: ApiFlags & RangeFlags) => {
       const range = rangeOf(flags);
       const client = makeClient(flags);
@@ -41,7 +45,15 @@ export function registerStats(program: Command): void {
       const query = { function_name: name };
       const isListed = versions.length > 0 && !flags.json;
       const listed = isListed ? await client.get('/aliases', { query }).catch(() => null) : null;
-      show(flags, stats, () => describe(stats, range, describeVersions(versions, listed?.aliases ?? [])));
+      // An older master refuses a request without an input size.
+      const explained = await client
+        .get('/predictor/explain', { query: { function: name } })
+        .catch(() => null);
+      const needs = explained && { cache_need: explained.cache_need, worker_cache_needs: explained.workers };
+      show(flags, { ...stats, ...needs }, () => [
+        ...describe(stats, range, describeVersions(versions, listed?.aliases ?? [])),
+        ...(explained === null ? [] : describeNeeds(explained, stats.total.calls > 0)),
+      ]);
     });
 }
 

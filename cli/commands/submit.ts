@@ -40,8 +40,8 @@ PARAMETERS is JSON, @FILE or @-. A handler receives it as its event. A plain
 program gets it as written on standard input and, up to 100 KiB, in
 FSCHED_PARAMETERS. The input size is the field that the function names with
 --size-from, else the field input_size. Without either, the size is guessed (the
-length of the JSON) and the run gets an equal share of the cache, as does a
-function that was never benchmarked.
+length of the JSON). Until live work shows its cache need, such a run gets an
+equal share of the cache, as does a function that was never benchmarked.
 
 --array and --batch create an array, which is accepted whole or not at all. Its
 id goes to standard error, and the run ids go to standard output as the queue

@@ -185,6 +185,8 @@ const describe = (task: TaskDetail): readonly string[] => [
     ...describeVersion(task),
   ]),
   ...(task.drift === null ? [] : ['', ...wrap(`Since ${task.drift.since} ${task.drift.message}.`)]),
-  ...(task.profiles.length === 0 ? ['never benchmarked: run "fsched benchmark TASK SIZE"'] : []),
+  ...(task.profiles.length === 0
+    ? ['never benchmarked: "fsched model explain TASK" shows what live work predicts']
+    : []),
   ...task.profiles.flatMap((profile) => ['', ...describeProfile(profile)]),
 ];

@@ -111,7 +111,8 @@ export interface ExplainRequest {
   readonly task: { readonly id: string } | QualifiedName;
   /** See `ExecuteRequest.within`. */
   readonly within: string | null;
-  readonly inputSize: number;
+  /** Null means the size of recent work. */
+  readonly inputSize: number | null;
   readonly maxSlowdown: number | null;
 }
 

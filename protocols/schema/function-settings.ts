@@ -324,7 +324,7 @@ export const VERSION_SETTINGS = {
     {
       ...MaxSlowdown,
       description:
-        'Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until you benchmark the function. Without resctrl, they get cache time sharing if a benchmark shows the need. Default: best effort.',
+        'Slowdown target of direct calls relative to an idle node, and the default of runs. Calls get CPU priority on any node. With resctrl they also get a cache partition, which is the whole cache until live work or a benchmark shows the need. Without resctrl, they get cache time sharing if they are predicted to be sensitive. Default: best effort.',
     },
     {
       flag: {

@@ -50,7 +50,7 @@ import { TraceParent } from './trace.ts';
 
 export const Mode = oneOf(['INOP', 'BENCHMARKED', 'ASSISTED'], {
   description:
-    'Basis of the cache allocation. INOP: no prediction is available, so the run gets an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs.',
+    'Basis of the cache allocation. INOP: no benchmark or run time gives a prediction, so the run gets the ways that observed live work predicts, or else an equal share of the cache. BENCHMARKED: the task was benchmarked at this input size. ASSISTED: predicted from other input sizes or earlier runs.',
 });
 export type Mode = Value<typeof Mode>;
 

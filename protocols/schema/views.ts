@@ -193,3 +193,44 @@ export const Inspection = Type.Object({
 });
 /** One node's own view, which is available even without a master. */
 export type Inspection = Value<typeof Inspection>;
+
+export const CacheNeed = Type.Object(
+  {
+    ways: nullable(whole({ description: 'Ways that one process needs for max_slowdown. Null if unknown.' })),
+    maxSlowdown: amount({
+      description: "The requested slowdown target, else the function's, else the default.",
+    }),
+    targetUnreachable: Type.Boolean({
+      description: 'True if no partition meets the target. The function then gets all allocatable ways.',
+    }),
+    source: nullable(
+      oneOf(['observation', 'benchmark', 'runs'], {
+        description:
+          'Origin of the curve: samples of live work, a benchmark, or the times of runs with enforced ways.',
+      }),
+    ),
+    observed: nullable(
+      Type.Object(
+        { footprintBytes: whole(), samples: whole(), inputSize: whole() },
+        {
+          description: 'The samples behind an observed curve, and the most memory that one of them touched.',
+        },
+      ),
+    ),
+    benchmarkOutdated: Type.Boolean({
+      description: 'True if the benchmark is not used, because live work is heavier.',
+    }),
+    obstacle: nullable(
+      oneOf(['too-few-samples', 'other-sizes', 'unreadable', 'not-observing'], {
+        description: 'Why live work gives no curve. Null if there is a curve.',
+      }),
+    ),
+    sensitivity: nullable(amount({ description: 'Slowdown beside heavy neighbours. Null if unknown.' })),
+    pressure: nullable(amount({ description: 'Effect on neighbours, from 0 to 1. Null if unknown.' })),
+  },
+  { description: 'The predicted cache need and its origin. Older masters omit it.' },
+);
+export type CacheNeed = Value<typeof CacheNeed>;
+
+export const WorkerCacheNeed = Type.Object({ processType: Type.String(), ...CacheNeed.properties });
+export type WorkerCacheNeed = Value<typeof WorkerCacheNeed>;

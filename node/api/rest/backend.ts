@@ -23,7 +23,13 @@ import type { Mode, Run, RunState } from '../../../protocols/schema/run.ts';
 import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import type { QualifiedName, Tenant } from '../../../protocols/schema/tenant.ts';
 import type { AuditEntry, TokenId } from '../../../protocols/schema/token.ts';
-import type { ClusterView, ConsensusView, DriftView } from '../../../protocols/schema/views.ts';
+import type {
+  CacheNeed,
+  ClusterView,
+  ConsensusView,
+  DriftView,
+  WorkerCacheNeed,
+} from '../../../protocols/schema/views.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { DiskStatus } from '../../base/os/disk-space.ts';
 import type { Principals } from '../../calls/http/principal.ts';
@@ -161,6 +167,8 @@ export interface Explanation extends Omit<WayPlan, 'evidence' | 'sensitive' | 'y
   readonly curves: readonly MeasuredCurve[];
   readonly drift: DriftView | null;
   readonly interference: PredictedInterference;
+  readonly cacheNeed: CacheNeed;
+  readonly workers: readonly WorkerCacheNeed[];
   readonly recommendation: Recommendation;
 }
 

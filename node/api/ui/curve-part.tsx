@@ -2,25 +2,27 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Explanation, TaskDetail } from '../../../client/index.ts';
+import { needFacts, workerFacts } from '../health/need-text.ts';
 import { fsched } from './api.ts';
 import { drawCurve } from './curve.ts';
 import { BenchmarkForm } from './forms.tsx';
 import { useRuns } from './function-data.ts';
 import { useDefaultSize } from './function-runs.tsx';
 import { describeCacheNeed } from './shared/mode-text.ts';
-import { maySubmit, runs } from './state.ts';
+import { maySubmit } from './state.ts';
 import { dark } from './theme.tsx';
-import { useApi } from './use-api.ts';
-import { Section } from './widgets.tsx';
+import { POLL_MS, useApi } from './use-api.ts';
+import { Facts } from './widgets.tsx';
 
 export function CacheTab({ task }: { readonly task: TaskDetail }) {
   const [chosenSize, setSize] = useState<number | null>(null);
   const defaultSize = useDefaultSize(task, useRuns(task).value);
   const sizes = [...new Set(task.profiles.map(({ input_size }) => input_size))].toSorted((a, b) => a - b);
   const size = chosenSize ?? defaultSize;
+  const shown = size === null || sizes.includes(size) ? sizes : [...sizes, size];
   return (
     <>
-      <CurvePart task={task} sizes={sizes} size={size} onSize={setSize} />
+      <CurvePart task={task} sizes={shown} size={chosenSize} onSize={setSize} />
       {maySubmit.value && <BenchmarkForm task={task} size={size} />}
     </>
   );
@@ -29,37 +31,35 @@ export function CacheTab({ task }: { readonly task: TaskDetail }) {
 interface CurvePartProps {
   readonly task: TaskDetail;
   readonly sizes: readonly number[];
+  /** Null means the size of recent work. */
   readonly size: number | null;
-  readonly onSize: (size: number) => void;
+  readonly onSize: (size: number | null) => void;
 }
 
 function CurvePart({ task, sizes, size, onSize }: CurvePartProps) {
-  // Reload when a run finishes, because that run may have changed the prediction.
-  const lastFinished = runs.value.find(
-    ({ task_id, finished_at }) => task_id === task.task_id && finished_at !== null,
+  const query = { task_id: task.task_id, ...(size !== null && { input_size: size }) };
+  // No event announces a new observation, so the prediction is polled.
+  const { value, error, code } = useApi(
+    (signal) => fsched.GET('/predictor/explain', { params: { query }, signal }),
+    [task.task_id, size, task.profiles.length],
+    POLL_MS,
   );
-  const ask = (input_size: number) => (signal: AbortSignal) =>
-    fsched.GET('/predictor/explain', { params: { query: { task_id: task.task_id, input_size } }, signal });
-  const { value, error } = useApi(size === null ? null : ask(size), [
-    task.task_id,
-    size,
-    task.profiles.length,
-    lastFinished?.run_id,
-  ]);
-  const shown = size === null || sizes.includes(size) ? sizes : [...sizes, size];
-  if (size === null)
-    return (
-      <Section title="Slowdown by cache size">
-        <Mode mode="INOP" />
-      </Section>
-    );
+  // An older master refuses a request without an input size.
+  useEffect(() => {
+    if (code === 'BAD_REQUEST' && size === null) onSize(sizes.at(-1) ?? 0);
+  }, [code]);
   return (
     <section class="section" aria-labelledby="curve-title">
       <div class="title-row">
         <h2 id="curve-title">Slowdown by cache size</h2>
         <fieldset class="choice">
           <legend class="soft">Input size</legend>
-          {shown.map((each) => (
+          <label>
+            <input type="radio" name="size" checked={size === null} onChange={() => onSize(null)} />
+            recent work
+            {size === null && value?.input_size ? ` (${value.input_size.toLocaleString('en')})` : ''}
+          </label>
+          {sizes.map((each) => (
             <label key={each}>
               <input type="radio" name="size" checked={each === size} onChange={() => onSize(each)} />
               {each === 0 && task.profiles.some(({ unsized }) => unsized)
@@ -75,13 +75,9 @@ function CurvePart({ task, sizes, size, onSize }: CurvePartProps) {
   );
 }
 
-function Mode({ mode }: { readonly mode: string }) {
+function NeedFacts({ facts }: { readonly facts: ReturnType<typeof needFacts> }) {
   return (
-    <p>
-      Cache need: {describeCacheNeed(mode)}.
-      {mode === 'INOP' && ' The function works, with a default share of the cache.'}
-      {mode === 'INOP' && maySubmit.value && ' Benchmark it to find out how much it needs.'}
-    </p>
+    <Facts facts={facts.map(([label, text]) => [label.charAt(0).toUpperCase() + label.slice(1), text])} />
   );
 }
 
@@ -96,7 +92,11 @@ function Explained({ explained }: { readonly explained: Explanation }) {
   }, [JSON.stringify(explained), isDark]);
   return (
     <>
-      <Mode mode={explained.mode} />
+      <NeedFacts
+        facts={
+          explained.cache_need ? needFacts(explained) : [['cache need', describeCacheNeed(explained.mode)]]
+        }
+      />
       <p class="soft">{why}</p>
       {slowdown.length > 0 && (
         <>
@@ -106,9 +106,10 @@ function Explained({ explained }: { readonly explained: Explanation }) {
             role="img"
             aria-label={`Slowdown with 1 to ${cache.ways} ways: ${why}`}
           />
-          {explained.measured.some(({ profiler }) => profiler === 'cachegrind') && (
-            <p class="soft">This curve is based on simulated times from valgrind.</p>
-          )}
+          {!explained.cache_need?.observed &&
+            explained.measured.some(({ profiler }) => profiler === 'cachegrind') && (
+              <p class="soft">This curve is based on simulated times from valgrind.</p>
+            )}
           <details>
             <summary>Show as a table</summary>
             {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be reachable by keyboard */}
@@ -137,6 +138,9 @@ function Explained({ explained }: { readonly explained: Explanation }) {
           </details>
         </>
       )}
+      {workerFacts(explained).map((facts) => (
+        <NeedFacts key={facts[0]?.[1]} facts={facts} />
+      ))}
     </>
   );
 }

@@ -123,7 +123,7 @@ function RunFacts({ run }: { readonly run: RunDetail }) {
       ),
     ],
     ['Placement reason', run.node_reason ?? null],
-    ['Cache need', describeCacheNeed(run.mode)],
+    ['Cache need', describeCacheNeed(run.mode, choice !== null)],
     ['Cache ways', waysOf(run)],
     ['Allocation reason', choice && chosenBecause(choice)],
     ['Input size', result?.size_guess?.message ?? null],

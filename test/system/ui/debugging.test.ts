@@ -83,7 +83,7 @@ test('the dashboard shows why a function is slow or failing', { skip: WITHOUT_BR
     await fact('Latency p99', /^\d.*s$/);
     await checkLayout();
     await openTab(page, 'Instances');
-    await region('Instances').getByText('not measured').first().waitFor();
+    await region('Instances').getByText('not benchmarked').first().waitFor();
     await openTab(page, 'Logs');
     await region('Logs').getByText('<b>log</b>').nth(1).waitFor();
     await checkLayout();

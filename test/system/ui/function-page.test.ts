@@ -91,7 +91,10 @@ test("a function's page", { skip: WITHOUT_BROWSER }, async (t) => {
   await t.test("no tab shows the original API's mode names", async () => {
     for (const tab of ['Instances', 'Cache']) {
       await openTab(page, tab);
-      await page.getByText('not measured').first().waitFor();
+      await page
+        .getByText(tab === 'Cache' ? 'Cache need' : 'not benchmarked')
+        .first()
+        .waitFor();
       assert.doesNotMatch(await page.getByRole('main').innerText(), /INOP/);
     }
   });

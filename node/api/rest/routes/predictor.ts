@@ -69,7 +69,7 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
     operationId: 'explainPrediction',
     summary: 'Explain how many ways a run would get',
     description:
-      'Returns the measured points, the predicted curve with its uncertainty band, the chosen ways, and a recommendation. format=svg returns a chart (image/svg+xml).',
+      'Returns the measured points, the predicted curve with its uncertainty band, whether it was observed or benchmarked, the chosen ways, and a recommendation. format=svg returns a chart (image/svg+xml).',
     config: { scope: 'read' },
     querystring: ExplainQuery,
     response: { 200: ExplanationAnswer, ...masterErrors(404) },
@@ -80,7 +80,7 @@ export function predictorRoutes(app: App, { backend }: RouteContext): void {
         await backend.explain({
           task: whichTask(query, own),
           within,
-          inputSize: query.input_size,
+          inputSize: query.input_size ?? null,
           maxSlowdown: query.max_slowdown ?? null,
         }),
       );

@@ -40,7 +40,7 @@ export const RunBody = documented('RunRequest', {
     race: runOptionFields.race,
     unmeasured: Type.Optional(
       flag(
-        'Run the task even if its cache need is unknown (mode INOP), with an equal share of the cache. Default: false.',
+        'Run the task even if it was not benchmarked (mode INOP), with its observed cache need or else an equal share of the cache. Default: false.',
       ),
     ),
   },
@@ -57,7 +57,7 @@ export const RunAnswer = Type.Union(
     Type.Object({ result: Result, mode: Type.Enum(['INOP', 'BENCHMARKED', 'ASSISTED']) }),
     Type.Object({
       message: text(
-        "Nothing was run, because the task's cache need is unknown (mode INOP). Benchmark it, or set `unmeasured`.",
+        'Nothing was run, because the task was not benchmarked (mode INOP). Benchmark it, or set `unmeasured`.',
       ),
     }),
   ],

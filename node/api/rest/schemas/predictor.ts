@@ -1,4 +1,5 @@
 /** The predictor as JSON: generosity, versions of the model, explanations. */
+
 import Type, { type Static } from 'typebox';
 import { DEFAULT_MAX_SLOWDOWN } from '../../../../predictor/choose-ways.ts';
 import { type ExplainedPicture, explainSvg } from '../../../../predictor/explain-svg.ts';
@@ -18,7 +19,9 @@ import {
 } from '../../../../protocols/schema/model.ts';
 import { Mode } from '../../../../protocols/schema/run.ts';
 import { PROFILERS } from '../../../../protocols/schema/task.ts';
+import { CacheNeed, WorkerCacheNeed } from '../../../../protocols/schema/views.ts';
 import { VERDICTS } from '../../../master/profiling/findings.ts';
+import { needFacts } from '../../health/need-text.ts';
 import type { Explanation, PredictorView } from '../backend.ts';
 import { jsonOf, jsonProperties, timestamp, toJson } from '../json.ts';
 import { decimal, documented, flag, integer, named, Timestamp, text, textList } from './fields.ts';
@@ -132,7 +135,11 @@ export const ExplainQuery = Type.Object({
     description:
       'Alternative to task_id: NAME for the newest version of a function, NAME@VERSION or NAME@ALIAS.',
   }),
-  input_size: InputSize,
+  input_size: Type.Optional({
+    ...InputSize,
+    description:
+      "Default: the input size of recent work. The default of max_slowdown is then the function's own target.",
+  }),
   max_slowdown: Type.Optional({
     ...MaxSlowdown,
     description: 'The maximum slowdown to choose ways for, relative to having the whole last-level cache.',
@@ -246,6 +253,12 @@ const ExplanationBody = named('Explanation', {
   ),
   drift: Drift,
   interference: Type.Optional(PredictedInterference),
+  cache_need: Type.Optional(jsonOf(CacheNeed)),
+  workers: Type.Optional(
+    Type.Array(jsonOf(WorkerCacheNeed), {
+      description: 'The cache need of each type of worker. Older masters omit it.',
+    }),
+  ),
   recommendation: Type.Optional(Recommendation),
 });
 export type ExplanationJson = Static<typeof ExplanationBody>;
@@ -365,6 +378,8 @@ export const presentExplanation = (explained: Explanation): ExplanationJson => (
   calibration: explained.prediction.calibration ?? null,
   drift: toJson(explained.drift),
   interference: explained.interference,
+  cache_need: toJson(explained.cacheNeed),
+  workers: toJson(explained.workers),
   recommendation: toJson(explained.recommendation),
 });
 
@@ -373,7 +388,8 @@ export function drawExplanation(explained: Explanation): string {
   const version = model.version === null ? '' : ` v${model.version}`;
   const picture: ExplainedPicture = {
     title: `${task.name} at input size ${inputSize}`,
-    subtitle: `${mode} by ${model.name}${version}: ${qualifiedReason(explained)}`,
+    subtitle: `${explained.observation ? 'Predicted from live work' : mode} by ${model.name}${version}: ${qualifiedReason(explained)}`,
+    notes: needFacts(presentExplanation(explained)).map((fact) => fact.join(': ')),
     geometry,
     inputSize,
     curves: explained.curves,

@@ -22,18 +22,25 @@ export const Products = Type.Object({
         field: nullable(text('The probable source of the real size.')),
         message: Type.String(),
       },
-      { description: 'Present if the input size was guessed. Such a run has no slowdown prediction.' },
+      {
+        description:
+          'Present if the input size was guessed. Only observed live work predicts the slowdown of such a run.',
+      },
     ),
   ),
 });
 
 export function presentProducts({ run, value, sizeFrom }: RunView): Static<typeof Products> {
-  const { id, outputs, sizeGuess } = run.spec;
+  const { id, outputs, sizeGuess, choice } = run.spec;
   if (value === null)
     throw new ApiError(
       'UNAVAILABLE',
       `run ${id} succeeded, but no reachable node has its return value; try again later`,
     );
+  const consequence =
+    choice === null
+      ? 'no slowdown is predicted or guaranteed'
+      : 'its cache need is that of the heaviest observed work';
   const exception = run.result?.exception;
   return {
     ...(value !== undefined && { value: rawJson(value) }),
@@ -42,7 +49,7 @@ export function presentProducts({ run, value, sizeFrom }: RunView): Static<typeo
     ...(sizeGuess !== undefined && {
       size_guess: {
         field: sizeGuess.field,
-        message: `the input size was guessed, so no slowdown is predicted or guaranteed; ${adviseSize(sizeGuess.field, sizeFrom)}`,
+        message: `the input size was guessed, so ${consequence}; ${adviseSize(sizeGuess.field, sizeFrom)}`,
       },
     }),
   };

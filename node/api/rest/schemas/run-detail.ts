@@ -40,7 +40,7 @@ const Receipt = Type.Object(
   },
   {
     description:
-      "Estimated slowdown from limited cache, based on the function's current profiles. Null if the run has not succeeded or there is too little data; a later benchmark can supply it.",
+      "Estimated slowdown from limited cache, based on the function's current cache curve. Null if the run has not succeeded or there is too little data; later observations or a benchmark can supply it.",
   },
 );
 

@@ -7,9 +7,11 @@ import { resolveFunction } from '../../../master/names.ts';
 import { recommend } from '../../../master/profiling/recommendation.ts';
 import type { BenchmarkRequest, ExplainRequest } from '../../../master/requests.ts';
 import { findVisibleTask } from '../../../master/runs/run-service.ts';
+import { clusterObserves } from '../../../master/sizing/guarantee-needs.ts';
 import { viewDrift } from '../../../master/sizing/way-planner.ts';
 import type { Explanation, PredictorBackend, PredictorView } from '../../rest/backend.ts';
 import { viewCluster } from '../cluster-view.ts';
+import { explainNeeds } from './cache-need.ts';
 import type { BackendDependencies } from './dependencies.ts';
 import type { MasterAccess } from './master-access.ts';
 
@@ -54,28 +56,30 @@ export function predictorBackend(deps: BackendDependencies, access: MasterAccess
       return access.run(async (master) => master.trainer.train());
     },
 
-    explain({ task: wanted, within, inputSize, maxSlowdown }: ExplainRequest): Promise<Answer<Explanation>> {
+    explain({ task: wanted, within, ...asked }: ExplainRequest): Promise<Answer<Explanation>> {
       return access.run<Explanation>(async (master) => {
         const found =
           'id' in wanted ? visibleTask(wanted.id, within) : resolveFunction(deps.stateStore, wanted);
         if (!found.ok) return found;
         const task = found.value;
-        const plan = await master.planner.plan(task, { command: null, inputSize, maxSlowdown });
+        const { stateStore, statusCache } = deps;
+        const nodes = stateStore.members().flatMap(({ id }) => statusCache.get(id)?.notice ?? []);
+        const isObserving = clusterObserves(stateStore.featureLevel, nodes);
+        const { request, plan, ...needs } = explainNeeds(task, asked, {
+          stateStore,
+          planner: master.planner,
+          isObserving,
+        });
+        const { inputSize, maxSlowdown } = request;
         const { evidence, ...rest } = plan;
-        const profiles = deps.stateStore.profiles(task.id);
-        const command = task.command ?? profiles.at(-1)?.command ?? '';
-        const interference = master.planner.interference(
-          { taskId: task.id, command, inputSize },
-          plan.geometry,
-        );
         const recommendation = recommend({
           task,
           inputSize,
           maxSlowdown,
-          profiles,
-          sensitivity: interference.sensitivity?.value ?? null,
+          profiles: stateStore.profiles(task.id),
+          sensitivity: needs.cacheNeed.sensitivity,
           enforced: master.scheduler.domains().some(({ isEnforced }) => isEnforced),
-          plan: (limit) => master.planner.plan(task, { command: null, inputSize, maxSlowdown: limit }),
+          plan: (limit) => master.planner.plan(task, { ...request, maxSlowdown: limit }),
         });
         const drift = viewDrift(evidence.drift);
         return succeed({
@@ -84,7 +88,7 @@ export function predictorBackend(deps: BackendDependencies, access: MasterAccess
           inputSize,
           curves: evidence.curves,
           drift,
-          interference,
+          ...needs,
           recommendation,
         });
       });

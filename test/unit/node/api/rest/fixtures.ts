@@ -148,6 +148,18 @@ export const aModel: ModelVersion = { ...candidate({ trainedAtMs: NOW }), versio
 
 export const anExplanation: Explanation = {
   observation: null,
+  cacheNeed: {
+    ways: 2,
+    maxSlowdown: 1.05,
+    targetUnreachable: false,
+    source: 'benchmark',
+    observed: null,
+    benchmarkOutdated: false,
+    obstacle: null,
+    sensitivity: 1.3,
+    pressure: null,
+  },
+  workers: [],
   task: aTask('t1'),
   inputSize: 1024,
   mode: 'BENCHMARKED',

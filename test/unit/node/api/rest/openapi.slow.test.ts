@@ -96,9 +96,7 @@ test('the API description is a well-formed OpenAPI 3.1 document', async () => {
     );
     for (const parameter of parameters) {
       assert.ok(['path', 'query', 'header'].includes(parameter.in), where);
-      const isNeeded =
-        parameter.in === 'path' ||
-        ['GET /predictor/explain input_size', 'GET /tls-check domain'].includes(`${where} ${parameter.name}`);
+      const isNeeded = parameter.in === 'path' || `${where} ${parameter.name}` === 'GET /tls-check domain';
       assert.equal(parameter.required === true, isNeeded, `${where} ${parameter.name}`);
       assert.ok(parameter.schema, where);
     }

@@ -121,6 +121,18 @@ test("a prediction's explanation has the measured points, the curve, the uncerta
     ],
     calibration: { price: 0.3, aim: 0.9, runs: 12 },
     interference: { sensitivity: { value: 1.3, basis: 'measurement' }, pressure: null },
+    cache_need: {
+      ways: 2,
+      max_slowdown: 1.05,
+      target_unreachable: false,
+      source: 'benchmark',
+      observed: null,
+      benchmark_outdated: false,
+      obstacle: null,
+      sensitivity: 1.3,
+      pressure: null,
+    },
+    workers: [],
     recommendation: {
       verdict: 'cache-matters',
       message: 'Cache matters.',
@@ -136,6 +148,8 @@ test("a prediction's explanation has the measured points, the curve, the uncerta
   await rest.call('GET', '/predictor/explain?function=sort&input_size=7');
   const byName = { task: { name: 'sort', tenant: 'default' }, within: null, inputSize: 7, maxSlowdown: null };
   assert.deepEqual(rest.backend.explainRequests.at(-1), byName);
+  await rest.call('GET', '/predictor/explain?function=sort');
+  assert.deepEqual(rest.backend.explainRequests.at(-1), { ...byName, inputSize: null });
 });
 
 test("a prediction's explanation is available as SVG, also through a follower", async () => {
@@ -155,7 +169,6 @@ test('the endpoint that explains predictions refuses missing or invalid paramete
   await using rest = await startRest();
   for (const query of [
     'input_size=1',
-    'task_id=t1',
     'task_id=t1&function=f&input_size=1',
     'task_id=t1&input_size=-1',
     'task_id=t1&input_size=1.5',

@@ -1,0 +1,53 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { registerModel } from '../../../cli/commands/model.ts';
+import { registerStats } from '../../../cli/commands/stats.ts';
+import { describeExplanation, describeNeeds } from '../../../cli/model-view.ts';
+import { drawExplanation, presentExplanation } from '../../../node/api/rest/schemas/predictor.ts';
+import { anExplanation } from '../node/api/rest/fixtures.ts';
+import { runCommand } from './run-command.ts';
+
+const cacheNeed = {
+  ...anExplanation.cacheNeed,
+  ways: 4,
+  source: 'observation',
+  observed: { footprintBytes: 3 * 2 ** 20, samples: 7, inputSize: 0 },
+  benchmarkOutdated: true,
+  targetUnreachable: true,
+  pressure: 0.25,
+} as const;
+const OBSERVED = {
+  ...anExplanation,
+  cacheNeed,
+  workers: [{ ...anExplanation.cacheNeed, processType: 'mail' }],
+};
+const total = { calls: 0, errors: 0, rejected: 0, cold_starts: 0, p50_ms: null, p95_ms: null, p99_ms: null };
+const OLDER_MASTER = {
+  'GET /functions/f': [200, { task_id: 't1' }],
+  'GET /functions/f/stats': [200, { total, instances: [], unreachable: [] }],
+  'GET /predictor/explain': [400, { code: 'BAD_REQUEST', message: 'input_size is required' }],
+} as const;
+
+test('stats, explain and the chart give the need and its origin', async (t) => {
+  const explained = presentExplanation(OBSERVED);
+  const { stdout } = await runCommand(t, registerStats, 'stats f', {
+    ...OLDER_MASTER,
+    'GET /predictor/explain': [200, explained],
+  });
+  for (const text of [stdout, describeExplanation(explained).join('\n'), drawExplanation(OBSERVED)])
+    assert.match(text, /no partition.*3 MiB in 7 samples.*outdated.*1\.30x.*0\.25/s);
+  assert.match(stdout, /░.*mail.*2 of 4 ways \(2 MiB\)/s);
+});
+
+test('a function with only workers shows only their needs', () => {
+  const explained = { ...presentExplanation(OBSERVED), slowdown: [] };
+  const needs = (hasCalls: boolean) =>
+    describeNeeds(explained, hasCalls).filter((line) => line.startsWith('cache need'));
+  assert.deepEqual([needs(false).length, needs(true).length], [1, 2]);
+});
+
+test('under an older master, stats omits the need, and explain asks for a size', async (t) => {
+  const { stdout, stderr } = await runCommand(t, registerStats, 'stats f', OLDER_MASTER);
+  assert.deepEqual([stdout.includes('cache need'), stderr], [false, '']);
+  await assert.rejects(runCommand(t, registerModel, 'model explain f', OLDER_MASTER), /SIZE/);
+});

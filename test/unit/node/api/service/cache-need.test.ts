@@ -1,0 +1,118 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { explainNeeds } from '../../../../../node/api/service/backend/cache-need.ts';
+import { WayPlanner } from '../../../../../node/master/sizing/way-planner.ts';
+import { programKey } from '../../../../../node/worker/observation/subject.ts';
+import type { Observation } from '../../../../../protocols/schema/observation.ts';
+import type { Task } from '../../../../../protocols/schema/task.ts';
+import { profileOf } from '../../../../support/builders/entities.ts';
+import { CurveFitHost } from '../../../../support/curve-fit-host.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
+import { silentLogger } from '../../../../support/silent-logger.ts';
+import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+
+const MIB = 2 ** 20;
+const CACHE = { ways: 8, wayBytes: MIB };
+const DOMAIN = { node: 'a', domain: 0, ...CACHE, reservedWays: 2, freeWays: 8, cpus: 4, freeCpus: 4 };
+const FOOTPRINT = {
+  samples: 5,
+  readings: [1, 4, 16].map((cpuMs) => ({ cpuMs, bytes: MIB })),
+  peakBytes: MIB,
+  grownShare: 0,
+  freedBytesPerSecond: 0,
+};
+
+function setUp(settings: Task['settings'] = {}) {
+  const { stateStore, apply } = stateWithTask();
+  const planner = new WayPlanner({
+    self: 'a',
+    stateStore,
+    predictor: new CurveFitHost(),
+    scheduler: { domains: () => [DOMAIN] },
+    clock: new FakeClock(),
+    logger: silentLogger,
+  });
+  const observe = (changes: Partial<Observation> = {}) => {
+    const subject = { taskId: TASK.id, program: programKey('python3'), inputSize: 100 };
+    apply({
+      type: 'observations-put',
+      observations: [{ ...subject, footprint: FOOTPRINT, atMs: 2, ...changes }],
+    });
+  };
+  const benchmark = () => {
+    const points = [1, 4, 6, 7, 8].map((ways) => ({ ways, seconds: [12 - ways] }));
+    const measured = {
+      taskId: TASK.id,
+      command: 'python3',
+      inputSize: 200,
+      ...CACHE,
+      points,
+      measuredAtMs: 1,
+    };
+    apply({ type: 'profile-put', profile: profileOf({ ...measured, profiler: 'cachegrind' }) });
+  };
+  const explain = (inputSize: number | null = null, isObserving = true) =>
+    explainNeeds(
+      { ...TASK, settings },
+      { inputSize, maxSlowdown: null },
+      { stateStore, planner, isObserving },
+    );
+  return { observe, benchmark, explain };
+}
+
+test("without a size, recent work is explained under the function's target", () => {
+  const { observe, explain } = setUp({ maxSlowdown: 1.2 });
+  observe();
+  const { request, plan, cacheNeed } = explain();
+  assert.deepEqual([request.inputSize, plan.maxSlowdown, plan.mode], [100, 1.2, 'INOP']);
+  assert.deepEqual([cacheNeed.source, cacheNeed.benchmarkOutdated], ['observation', false]);
+  assert.deepEqual(cacheNeed.observed, { footprintBytes: MIB, samples: 5, inputSize: 100 });
+  assert.equal(explain(100).plan.maxSlowdown, 1.05);
+});
+
+test('a missing prediction has a reason', () => {
+  const { observe, explain } = setUp();
+  assert.equal(explain(null, false).cacheNeed.obstacle, 'not-observing');
+  assert.equal(explain().cacheNeed.obstacle, 'too-few-samples');
+  observe({ footprint: { ...FOOTPRINT, isPartial: true } });
+  assert.equal(explain().cacheNeed.obstacle, 'unreadable');
+  assert.equal(explain(1e6).cacheNeed.obstacle, 'other-sizes');
+});
+
+test('a benchmark describes calls without a size until they outdate it', () => {
+  const { observe, benchmark, explain } = setUp();
+  benchmark();
+  observe({ inputSize: 0 });
+  assert.deepEqual([explain().request.inputSize, explain().cacheNeed.source], [200, 'benchmark']);
+  observe({ inputSize: 0, grewAtMs: 2 });
+  assert.deepEqual([explain().request.inputSize, explain().cacheNeed.benchmarkOutdated], [0, true]);
+});
+
+test('only a target can be unreachable, and it then gets all ways', () => {
+  for (const settings of [{ maxSlowdown: 1.01 }, {}]) {
+    const { benchmark, explain } = setUp(settings);
+    benchmark();
+    const { ways, targetUnreachable } = explain().cacheNeed;
+    assert.deepEqual([ways, targetUnreachable], 'maxSlowdown' in settings ? [8, true] : [7, false]);
+  }
+});
+
+test('each type of worker has a need of its own', () => {
+  const { observe, explain } = setUp({
+    scale: [
+      { type: 'mail', value: 1 },
+      { type: 'clock', value: 1 },
+      { type: 'off', value: 0 },
+    ],
+  });
+  observe({ program: programKey('', 'mail'), inputSize: 0 });
+  const { cacheNeed, workers } = explain();
+  assert.equal(cacheNeed.source, null);
+  assert.deepEqual(
+    workers.map(({ processType, source }) => [processType, source]),
+    [
+      ['mail', 'observation'],
+      ['clock', null],
+    ],
+  );
+});
