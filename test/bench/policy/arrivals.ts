@@ -13,6 +13,8 @@ const POLICIES = [
   { name: 'one domain per guarantee', create: domainPerGuarantee },
   { name: 'KPart', create: kpart },
   { name: 'fsched', create: fsched({ isEnforced: true }) },
+  { name: 'fsched, benchmarked', create: fsched({ isEnforced: true, knowledge: 'benchmarked' }) },
+  { name: 'fsched, nothing known', create: fsched({ isEnforced: true, knowledge: 'none' }) },
   { name: 'fsched, no score', create: fsched({ isEnforced: true, ...WITHOUT_SCORE }) },
   { name: 'fsched, unenforced', create: fsched({ isEnforced: false }) },
   { name: 'fsched, unenforced, no score', create: fsched({ isEnforced: false, ...WITHOUT_SCORE }) },

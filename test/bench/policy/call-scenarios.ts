@@ -15,7 +15,7 @@ const BURST = 8;
 export interface CalledFunction {
   readonly name: string;
   readonly tenant?: string;
-  /** The program as it was benchmarked, and as it behaves if that differs. */
+  /** The program as it was observed or benchmarked, and as it behaves if that differs. */
   readonly program: Program;
   readonly actual?: Program;
   /** The CPU time of a call that has a domain to itself. */
@@ -90,8 +90,8 @@ export function trafficOf(
 }
 
 /**
- * Gives every second guaranteed function to another tenant, and makes it stream through memory although its benchmark
- * showed a modest need.
+ * Gives every second guaranteed function to another tenant, and makes it stream through memory although its samples or
+ * its benchmark showed a modest need.
  */
 export function withRogues({ functions, calls, ...rest }: Traffic): Traffic {
   const rogues = functions.filter(({ maxSlowdown }) => maxSlowdown !== null).filter((_, at) => at % 2 === 1);

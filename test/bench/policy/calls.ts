@@ -16,9 +16,13 @@ const POLICIES = [
   { name: 'fsched', create: fschedCalls({ isEnforced: true }) },
   ALONE,
   { name: 'fsched, no traffic limit', create: fschedCalls({ isEnforced: true, limitsTraffic: false }) },
-  { name: 'fsched, no curves', create: fschedCalls({ isEnforced: true, hasCurves: false }) },
+  { name: 'fsched, benchmarked', create: fschedCalls({ isEnforced: true, knowledge: 'benchmarked' }) },
+  { name: 'fsched, nothing known', create: fschedCalls({ isEnforced: true, knowledge: 'none' }) },
   { name: 'fsched, unenforced', create: fschedCalls({ isEnforced: false }) },
-  { name: 'fsched, unenforced, no curves', create: fschedCalls({ isEnforced: false, hasCurves: false }) },
+  {
+    name: 'fsched, unenforced, nothing known',
+    create: fschedCalls({ isEnforced: false, knowledge: 'none' }),
+  },
 ];
 const ONE_CLASS = {
   name: 'fsched, one class',
@@ -119,7 +123,7 @@ function summarize(trials: readonly Trial[]) {
       guaranteed.map(({ slowdown }) => slowdown),
       0.99,
     ),
-    /** The share of guaranteed calls whose function's target was refused at deployment. */
+    /** The share of guaranteed calls whose function's target is predicted to be unreachable. */
     refused: mean(guaranteed.map(({ call }) => Number(refused.has(call.callee)))),
     /** The share of guaranteed calls whose response would report guaranteed cache ways. */
     labelled: labelled.length / guaranteed.length,

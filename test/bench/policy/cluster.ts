@@ -1,6 +1,6 @@
 /**
  * Simulates fsched with its shipped model, way planner, scheduling loop, dispatcher and partition manager. Commits are
- * immediate. fsched knows each program from one noisy benchmark over the ways that a node can allocate.
+ * immediate. What fsched knows of each program is fixed before the first arrival.
  */
 
 import assert from 'node:assert/strict';
@@ -9,10 +9,13 @@ import { NodeStatusCache } from '../../../node/cluster/membership/node-status-ca
 import type { Mesh } from '../../../node/cluster/mesh/types.ts';
 import { StateStore } from '../../../node/cluster/state/state-store.ts';
 import type { Lease } from '../../../node/llc/partitions/types.ts';
+import type { Propose } from '../../../node/master/propose.ts';
 import { Dispatcher } from '../../../node/master/runs/dispatcher.ts';
 import { SchedulingLoop } from '../../../node/master/runs/scheduling-loop.ts';
+import { COMMIT_MS, ObservationService } from '../../../node/master/sizing/observation-service.ts';
 import { recordedChoice, WayPlanner } from '../../../node/master/sizing/way-planner.ts';
 import { describeCapacity } from '../../../node/worker/capacity.ts';
+import { programKey } from '../../../node/worker/observation/subject.ts';
 import { ModelPredictor } from '../../../predictor/model/model-predictor.ts';
 import { readWeights, WEIGHTS_FILE } from '../../../predictor/model/shipped.ts';
 import { FootprintModel } from '../../../predictor/observed/footprint-model.ts';
@@ -21,16 +24,18 @@ import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { succeed } from '../../../protocols/schema/outcome.ts';
-import type { Profile } from '../../../protocols/schema/task.ts';
+import type { Profile, Task } from '../../../protocols/schema/task.ts';
 import type { EventClock } from '../../model/simulation/at-scale/event-clock.ts';
 import { type Prng, prng } from '../../model/simulation/prng.ts';
 import { memberOf, noticeOf, profileOf, specOf } from '../../support/builders/entities.ts';
 import { handlerTask } from '../../support/builders/handler-task.ts';
 import { emptySecretService } from '../../support/empty-secret-service.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger as logger } from '../../support/silent-logger.ts';
 import { TASK } from '../../unit/node/cluster/state/fixtures.ts';
 import type { CalledFunction } from './call-scenarios.ts';
-import type { Program } from './programs.ts';
+import { drawSamples } from './observations.ts';
+import { LINE_RATE, type Program } from './programs.ts';
 import { type Job, MEAN_WORK_MS, type Server } from './scenarios.ts';
 import type { Policy } from './simulate.ts';
 import { partitionsOf, topologyOf } from './worker.ts';
@@ -41,18 +46,19 @@ const GOSSIP_MS = 500;
 const SYSTEM_WAYS = 2;
 /** Each simulated timing has a relative error of at most this fraction. */
 export const NOISE = 0.01;
-/** Converts misses per cycle to bytes per second: 64-byte lines at 2 GHz. */
-const LINE_RATE = 64 * 2e9;
 
 export interface Variant {
   readonly isEnforced: boolean;
-  /** Whether the programs have been benchmarked. @default true */
-  readonly hasCurves?: boolean;
+  /**
+   * Programs are known from footprint samples, from one noisy benchmark over the allocatable ways, or not at all.
+   * @default 'observed'
+   */
+  readonly knowledge?: 'observed' | 'benchmarked' | 'none';
   readonly disabledScores?: readonly string[];
 }
 
 export async function startCluster(
-  { isEnforced, hasCurves = true, ...options }: Variant,
+  { isEnforced, knowledge = 'observed', ...options }: Variant,
   server: Server,
   clock: EventClock,
   jobs: readonly Job[],
@@ -61,8 +67,16 @@ export async function startCluster(
   const stateStore = new StateStore();
   let index = 0;
   const commit = (command: Command) => stateStore.applyDecoded(command, ++index);
-  for (const command of setUpCommands(server, jobs, functions, clock.nowMs()))
-    if (hasCurves || command.type !== 'profile-put') assert.ok(commit(command).ok, command.type);
+  const propose = async (command: Command) => succeed(commit(command));
+  const subjects = subjectsOf(jobs, functions);
+  const setUp: Command[] = [
+    { type: 'member-put', member: memberOf(NODE) },
+    { type: 'feature-level', level: SUPPORTED_LEVEL, members: [NODE] },
+    ...subjects.map(({ task }): Command => ({ type: 'task-create', task })),
+    ...(knowledge === 'benchmarked' ? benchmarks(subjects, server, clock.nowMs()) : []),
+  ];
+  for (const command of setUp) assert.ok(commit(command).ok, command.type);
+  if (knowledge === 'observed') await observe(subjects, stateStore, propose);
 
   const counts = { maskWrites: 0 };
   const partitions = partitionsOf(server, isEnforced, clock, () => void counts.maskWrites++);
@@ -99,13 +113,14 @@ export async function startCluster(
   gossip();
   clock.every(GOSSIP_MS, gossip);
 
-  const propose = async (command: Command) => succeed(commit(command));
   const common = { self: NODE, stateStore, statusCache, clock, logger, propose, call, term: () => 1 };
   const dispatcher = new Dispatcher({
     ...common,
     secretService: emptySecretService,
     slowdowns: (...run) => planner.slowdowns(...run),
     memoryStallShare: (...run) => planner.expected(...run)?.waiting ?? 0,
+    interference: (...run) => planner.interference(...run),
+    observedTraffic: (...work) => planner.expected(...work)?.traffic,
     callCurve: (...block) => planner.callCurve(...block),
   });
   const scheduler = new SchedulingLoop(
@@ -159,30 +174,61 @@ export async function startCluster(
   };
 }
 
-function* setUpCommands(
-  server: Server,
-  jobs: readonly Job[],
-  functions: readonly CalledFunction[],
-  measuredAtMs: number,
-): Generator<Command> {
-  yield { type: 'member-put', member: memberOf(NODE) };
-  yield { type: 'feature-level', level: SUPPORTED_LEVEL, members: [NODE] };
+interface Subject {
+  readonly task: Task;
+  readonly program: Program;
+  readonly workMs: number;
+  /** It comes from a random duration of the traffic, so samples differ between seeds but not between policies. */
+  readonly seed: number;
+}
+
+function subjectsOf(jobs: readonly Job[], functions: readonly CalledFunction[]): Subject[] {
+  const seedOf = (ms = 0): number => Math.round(1e6 * ms);
+  return [
+    ...[...Map.groupBy(jobs, ({ program }) => program)].map(([program, [first]]) => ({
+      task: { ...TASK, id: program.name, name: program.name },
+      program,
+      workMs: MEAN_WORK_MS,
+      seed: seedOf(first?.workMs),
+    })),
+    ...functions.map(({ name, program, cpuMs, maxSlowdown }) => ({
+      task: { ...handlerTask(name), settings: maxSlowdown === null ? {} : { maxSlowdown } },
+      program,
+      workMs: cpuMs,
+      seed: seedOf(cpuMs),
+    })),
+  ];
+}
+
+/** Samples arrive one at a time, so the state has the last summary that the master found worth committing. */
+async function observe(
+  subjects: readonly Subject[],
+  stateStore: StateStore,
+  propose: Propose,
+): Promise<void> {
+  const clock = new FakeClock();
+  const service = new ObservationService({ stateStore, propose, clock });
+  service.start();
+  for (const { task, program, seed } of subjects) {
+    for (const sample of await drawSamples(program, prng(seed))) {
+      service.add({ taskId: task.id, program: programKey(task.command ?? ''), inputSize: 1, sample });
+      clock.advance(COMMIT_MS);
+    }
+    assert.equal(stateStore.observations.of(task.id).length, 1, task.id);
+  }
+  service.stop();
+}
+
+function benchmarks(subjects: readonly Subject[], server: Server, measuredAtMs: number): Command[] {
   const random = prng(1);
   const { ways, wayBytes } = server;
-  for (const program of new Set(jobs.map((job) => job.program))) {
-    yield { type: 'task-create', task: { ...TASK, id: program.name, name: program.name } };
-    const points = benchmark(program, MEAN_WORK_MS, server, random);
-    yield {
+  return subjects.map(({ task, program, workMs }) => {
+    const points = benchmark(program, workMs, server, random);
+    return {
       type: 'profile-put',
-      profile: profileOf({ taskId: program.name, ways, wayBytes, points, measuredAtMs }),
+      profile: profileOf({ taskId: task.id, ways, wayBytes, points, measuredAtMs }),
     };
-  }
-  for (const { name, program, cpuMs, maxSlowdown } of functions) {
-    const task = { ...handlerTask(name), settings: maxSlowdown === null ? {} : { maxSlowdown } };
-    yield { type: 'task-create', task };
-    const points = benchmark(program, cpuMs, server, random);
-    yield { type: 'profile-put', profile: profileOf({ taskId: name, ways, wayBytes, points, measuredAtMs }) };
-  }
+  });
 }
 
 function benchmark(

@@ -1,10 +1,11 @@
 /** The options and the table layout that the simulations of whole servers share. */
 import { parseArgs } from 'node:util';
 import { wholeNumber } from '../../../predictor/research/eval/options.ts';
-import { hardwarePrograms, shippedPrograms } from './programs.ts';
+import { hardwarePrograms, heldOutPrograms, shippedPrograms } from './programs.ts';
 import { SCENARIOS } from './scenarios.ts';
 
 const OPTIONS = `  --hardware FILE     PBBCache's metrics.csv (default: the shipped functions)
+  --held-out          the programs that no model was trained on
   --scenario PATTERN  only matching scenarios, such as "8x8 .* noisy"
   --policy PATTERN    only matching policies
   --seed N            seed of the arrivals (default: 1)
@@ -25,6 +26,7 @@ export async function readOptions<Policy extends { readonly name: string }>(
       rogue: { type: 'boolean' },
       seconds: { type: 'string' },
       hardware: { type: 'string' },
+      'held-out': { type: 'boolean' },
       scenario: { type: 'string', default: '' },
       policy: { type: 'string', default: '' },
       seed: { type: 'string', default: '1' },
@@ -38,11 +40,14 @@ export async function readOptions<Policy extends { readonly name: string }>(
   }
   if ((values.costs || values.rogue || values.seconds) && !values.calls)
     throw new Error('--costs, --rogue and --seconds need --calls');
+  if (values['held-out'] && values.hardware !== undefined)
+    throw new Error('--held-out and --hardware both select the programs; use only one');
   const seed = wholeNumber('--seed', values.seed, 0);
   const scenarios = matching(SCENARIOS, '--scenario', values.scenario);
   const policies = matching(all, '--policy', values.policy);
+  const recordedPrograms = values['held-out'] ? heldOutPrograms : shippedPrograms;
   const programs = await (values.hardware === undefined
-    ? shippedPrograms()
+    ? recordedPrograms()
     : hardwarePrograms(values.hardware));
   return {
     seed,
@@ -70,6 +75,6 @@ function matching<T extends { readonly name: string }>(
 export const formatTable = (lines: readonly (readonly string[])[]): string =>
   lines
     .map(([scenario = '', policy = '', ...figures]) =>
-      [scenario.padEnd(22), policy.padEnd(28), ...figures.map((cell) => cell.padStart(12))].join(''),
+      [scenario.padEnd(22), policy.padEnd(34), ...figures.map((cell) => cell.padStart(12))].join(''),
     )
     .join('\n');

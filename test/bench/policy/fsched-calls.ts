@@ -233,13 +233,12 @@ export const fschedCalls =
         maskWrites: cluster.counts.maskWrites,
         processes: hosted.values().reduce((sum, { processes }) => sum + processes, 0),
         refused: new Set(
-          hosted
-            .values()
-            .filter(
-              ({ callee, order }) =>
-                variant.isEnforced && callee.maxSlowdown !== null && order?.guaranteedWays === undefined,
-            )
-            .map(({ callee }) => callee),
+          functions.filter(
+            ({ name, maxSlowdown }) =>
+              variant.isEnforced &&
+              maxSlowdown !== null &&
+              cluster.planner.typicalNeed(stateStore.task(name) ?? assert.fail()) === null,
+          ),
         ),
       }),
     };

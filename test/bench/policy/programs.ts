@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { expectedMisses } from '../../../predictor/onepass/counts.ts';
 import { parseHardware } from '../../../predictor/research/eval/hardware.ts';
 import { loadCounts } from '../../../predictor/research/eval/load.ts';
+import { type ObservedExecution, readObserved } from '../../../predictor/research/observed/cases.ts';
+import type { FootprintSample } from '../../../protocols/schema/observation.ts';
 
 export interface Program {
   readonly name: string;
@@ -11,6 +13,8 @@ export interface Program {
   readonly time: (bytes: number) => number;
   /** Misses per cycle, which is the rate at which the program inserts cache lines. */
   readonly missRate: (bytes: number) => number;
+  /** The real footprint samples of a program of the data set. */
+  readonly samples?: readonly FootprintSample[];
 }
 
 /** A program that gains nothing from cache. It misses about as often as the heaviest programs measured on hardware. */
@@ -20,6 +24,13 @@ export const STREAMER: Program = { name: 'streamer', time: () => 1, missRate: ()
 export const MISS_CYCLES = 11;
 /** The minimum miss rate, because every program inserts some cache lines. */
 const LEAST_RATE = 1e-6;
+/** Converts misses per cycle to bytes per second: 64-byte lines at 2 GHz. */
+export const LINE_RATE = 64 * 2e9;
+/** The data set's programs are enlarged from a 2 MiB cache to 32 MiB. */
+const SCALE = 16;
+
+/** The cycles per instruction of a program of the data set, from its misses per instruction. */
+export const cyclesOf = (misses: number): number => 0.5 + MISS_CYCLES * misses;
 
 /**
  * Builds a program from `cycles` and `misses` per instruction, measured with 0, 1, 2, … times `stepBytes` of cache.
@@ -67,13 +78,27 @@ export async function hardwarePrograms(path: string): Promise<Program[]> {
   });
 }
 
-/**
- * Returns each shipped function at its median input size, with its working set scaled from a 2 MiB cache to 32 MiB.
- */
+/** The shipped functions, which are among those that the models were trained on. */
 export async function shippedPrograms(): Promise<Program[]> {
   const counts = await loadCounts(join(import.meta.dirname, '../../../predictor/data/curves.csv'));
+  const names = new Set(counts.map(({ name }) => name));
+  return scaledPrograms((await readObserved('training')).filter(({ name }) => names.has(name)));
+}
+
+/** The programs that no model was trained on. Never tune a policy on them. */
+export const heldOutPrograms = async (): Promise<Program[]> => scaledPrograms(await readObserved('held-out'));
+
+const scaledSample = ({ readings, grownBytes, freedBytes, isPartial }: FootprintSample): FootprintSample => ({
+  readings: readings.map(({ cpuMs, bytes }) => ({ cpuMs: SCALE * cpuMs, bytes: SCALE * bytes })),
+  grownBytes: SCALE * grownBytes,
+  freedBytes: SCALE * freedBytes,
+  ...(isPartial && { isPartial }),
+});
+
+/** Returns each program at its median input size, with `SCALE` times the data at the same rates. */
+function scaledPrograms(executions: readonly ObservedExecution[]): Program[] {
   const wayBytes = 2 ** 17;
-  return [...Map.groupBy(counts, ({ name }) => name)].flatMap(([name, sizes]) => {
+  return [...Map.groupBy(executions, ({ name }) => name)].flatMap(([name, sizes]) => {
     const execution = sizes.toSorted((a, b) => a.inputSize - b.inputSize)[sizes.length >> 1];
     if (execution === undefined) return [];
     const { instructions, codeMisses, dataMisses } = execution;
@@ -82,11 +107,9 @@ export async function shippedPrograms(): Promise<Program[]> {
       (_, ways) =>
         (ways === 0 ? codeMisses + dataMisses : expectedMisses(execution, { ways, wayBytes })) / instructions,
     );
-    return programOf(
-      name,
-      16 * wayBytes,
-      misses.map((each) => 0.5 + MISS_CYCLES * each),
-      misses,
-    );
+    return {
+      ...programOf(name, SCALE * wayBytes, misses.map(cyclesOf), misses),
+      samples: execution.samples.map(scaledSample),
+    };
   });
 }
