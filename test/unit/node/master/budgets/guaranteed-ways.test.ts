@@ -29,8 +29,8 @@ test('the dispatch carries the need of a slowdown target, and the log holds no w
   ];
   assert.deepEqual(await needs(), [4, undefined]);
   assert.equal(rig.record('i1').assignment.ways, 4, 'calls are charged for their need');
-  rig.world.neededWays = null;
-  assert.deepEqual(await needs(), [undefined, undefined]);
+  rig.world.neededWays = 16;
+  assert.deepEqual(await needs(), [16, undefined]);
 });
 
 test('a node without partitions learns of a slowdown target once there is a curve, and no ways are charged for it', async () => {

@@ -46,7 +46,7 @@ export function masterRig(tasks: readonly Task[], { nodes = ['a'], level = 4 } =
     orderFault: null as string | null,
     prediction: { mode: 'INOP', ways: 2 } as Partial<RunSpec>,
     /** The cache ways that a process needs for a slowdown target, and the tenant's limit on ways. */
-    neededWays: 4 as number | null,
+    neededWays: 4,
     wayLimit: null as number | null,
     /** The cache ways that each block's processes count as, by instance id. */
     counted: new Map<string, number>(),

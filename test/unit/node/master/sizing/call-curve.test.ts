@@ -108,7 +108,7 @@ test('an instance without an input size gets a cache curve only from a benchmark
   assert.deepEqual(curve(), [5, 2]);
 });
 
-test('a slowdown target needs all ways without a curve, fewer with one, and none if no partition meets it', () => {
+test('a slowdown target needs all ways without a curve, fewer with one, and all if no partition meets it', () => {
   for (const changes of [{}, { inputSize: 0, sizeGuess: { field: null } }]) {
     const { benchmark, need } = blockWith(changes);
     assert.deepEqual([need(), need(1.05)], [null, 16]);
@@ -116,7 +116,7 @@ test('a slowdown target needs all ways without a curve, fewer with one, and none
     assert.deepEqual([need(), need(1.05), need(2)], [null, 5, 1]);
     const points = Array.from({ length: 16 }, (_, at) => ({ ways: at + 1, seconds: [1.1 ** (15 - at)] }));
     benchmark({ points, measuredAtMs: 99 });
-    assert.deepEqual([need(1.05), need(1.05, 2)], [16, null]);
+    assert.deepEqual([need(1.05), need(1.05, 2)], [16, 16]);
   }
 });
 
