@@ -240,7 +240,9 @@ export class Dispatcher {
     };
     if (spec.purpose !== 'run' || (spec.sizeGuess !== undefined && spec.choice === null) || llc === undefined)
       return sharing;
-    const needed = this.#traffic(spec, llc, ways);
+    // A best-effort run loses its ways to guaranteed calls, which is when its traffic matters.
+    const squeezed = isBestEffort(spec) ? this.#traffic(spec, llc, 1) : null;
+    const needed = squeezed ?? this.#traffic(spec, llc, ways);
     const slowdowns = this.#deps.slowdowns(spec, ways, llc);
     return {
       ...(needed !== null && { bandwidthBytesPerSecond: needed }),

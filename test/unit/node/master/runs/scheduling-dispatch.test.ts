@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { keyIdOf, open, seal } from '../../../../../node/base/secrets/sealing.ts';
 import type { ControlResponse } from '../../../../../protocols/schema/messages.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
-import { peerId } from '../../../../support/builders/entities.ts';
+import { peerId, profileOf } from '../../../../support/builders/entities.ts';
 import type { emptySecretService } from '../../../../support/empty-secret-service.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { finish, spec, TASK } from '../../cluster/state/fixtures.ts';
@@ -96,6 +96,30 @@ test('a dispatch carries the expected memory bandwidth, except for a measurement
     request.type === 'dispatch' ? [request.dispatch.bandwidthBytesPerSecond] : [],
   );
   assert.deepEqual(told, [5e6, undefined, undefined]);
+});
+
+test('a best-effort run is dispatched with its traffic in one way, if that is known', async () => {
+  for (const [fewestWays, changes, expected] of [
+    [1, {}, 1e8],
+    [1, { yields: true }, 8e9],
+    [2, { yields: true }, 1e8],
+  ] as const) {
+    const { scheduler, apply, calls } = setUp();
+    const points = [
+      { ways: fewestWays, seconds: [2], bandwidthBytesPerSecond: 8e9 },
+      { ways: 4, seconds: [1], bandwidthBytesPerSecond: 1e8 },
+    ];
+    apply({
+      type: 'profile-put',
+      profile: profileOf({ taskId: TASK.id, inputSize: 100, wayBytes: 1, points }),
+    });
+    await scheduler.admit(spec('r1', { ways: 4, ...changes }));
+    await settled();
+    const traffic = calls.map(
+      ({ request }) => request.type === 'dispatch' && request.dispatch.bandwidthBytesPerSecond,
+    );
+    assert.deepEqual(traffic, [expected]);
+  }
 });
 
 describe('a node that overstates its capacity', () => {
