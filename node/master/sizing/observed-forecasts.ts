@@ -59,7 +59,8 @@ export class ObservedForecasts {
       prediction,
       predictedCurve: prediction.curve,
       traffic: prediction.traffic.median,
-      waiting: waitingAt(prediction.traffic.median.at(-1) ?? 0),
+      // Confining a function with a flat curve costs it little, but one that streams unconfined evicts all others.
+      waiting: waitingAt(prediction.traffic.high.at(-1) ?? 0),
       interference: {
         sensitivity: { value: observedSensitivity(prediction), basis },
         pressure: footprint.hasUnseen ? null : { value: observedPressure(prediction), basis },

@@ -3,7 +3,13 @@ import { test } from 'node:test';
 import { classOf } from '../../../../../node/llc/classes/plan.ts';
 import { Dispatcher } from '../../../../../node/master/runs/dispatcher.ts';
 import { WayPlanner } from '../../../../../node/master/sizing/way-planner.ts';
-import { type MeasuredCurve, NOTHING_KNOWN, type Prediction } from '../../../../../predictor/types.ts';
+import { programKey } from '../../../../../node/worker/observation/subject.ts';
+import {
+  type MeasuredCurve,
+  NOTHING_KNOWN,
+  type ObservedPrediction,
+  type Prediction,
+} from '../../../../../predictor/types.ts';
 import type { RunSpec } from '../../../../../protocols/schema/run.ts';
 import type { Profile } from '../../../../../protocols/schema/task.ts';
 import { profileOf } from '../../../../support/builders/entities.ts';
@@ -15,8 +21,17 @@ import { silentLogger as logger } from '../../../../support/silent-logger.ts';
 import { assignment, spec } from '../../cluster/state/fixtures.ts';
 import { NODE_A, setUp } from '../runs/scheduling-fixture.ts';
 
+const flat = (value: number): number[] => Array(16).fill(value);
+/** Only the high estimate of this traffic counts as streaming. */
+const VAGUE_STREAM: ObservedPrediction = {
+  curve: { ...NOTHING_KNOWN, mode: 'ASSISTED', slowdown: flat(1) },
+  traffic: { low: flat(1e8), median: flat(5e8), high: flat(2e9) },
+};
+
 /** Returns the first curve exactly as it was measured. */
 class MeasuredPredictor extends CurveFitHost {
+  override readonly predictObserved = () => VAGUE_STREAM;
+
   override predict([curve]: readonly MeasuredCurve[]): Prediction {
     if (curve === undefined) return NOTHING_KNOWN;
     return {
@@ -69,6 +84,12 @@ function blockWith(changes: Partial<RunSpec>) {
     const points = Array.from({ length: 16 }, (_, at) => ({ ways: at + 1, seconds: [at < 4 ? 2 : 1] }));
     apply({ type: 'profile-put', profile: profileOf({ taskId: 'f', points, ...profile }) });
   };
+  const observe = () => {
+    const readings = [{ cpuMs: 1, bytes: 1 }];
+    const footprint = { samples: 8, readings, peakBytes: 1, grownShare: 0, freedBytesPerSecond: 0 };
+    const observation = { taskId: 'f', program: programKey('python3'), inputSize: 1, footprint, atMs: 1 };
+    apply({ type: 'observations-put', observations: [observation] });
+  };
   const curve = () => {
     const order = dispatcher.buildDispatch(block.spec, block.assignment);
     assert.ok(order.ok);
@@ -87,7 +108,7 @@ function blockWith(changes: Partial<RunSpec>) {
     const known = planner.callCurve(block.spec, { ways: 16, wayBytes: 1024 });
     return classOf(known && { slowdowns: known.slowdowns, ...known.yields });
   };
-  return { benchmark, curve, need, interference, cacheClass };
+  return { benchmark, observe, curve, need, interference, cacheClass };
 }
 const NONE = [undefined, undefined];
 
@@ -143,4 +164,10 @@ test('a flat curve from resctrl gives the streaming class if its counted traffic
     benchmark({ points, wayBytes: 1024 });
     assert.equal(cacheClass(), expected);
   }
+});
+
+test('a flat observed curve gives the streaming class if its traffic may well be heavy', () => {
+  const { observe, cacheClass } = blockWith({});
+  observe();
+  assert.equal(cacheClass(), 'streaming');
 });
