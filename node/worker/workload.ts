@@ -16,7 +16,14 @@ const PARTS = {
   limits: ['timeLimitMs', 'alwaysOn', 'warm', 'tenant', 'lowPriority', 'registryCredentials'],
   ways: ['ways', 'sensitive', 'exclusive'],
   target: ['maxSlowdown', 'guaranteedWays'],
-  predictions: ['slowdowns', 'yields', 'sensitivity', 'pressure', 'bandwidthBytesPerSecond'],
+  predictions: [
+    'slowdowns',
+    'isCurveObserved',
+    'yields',
+    'sensitivity',
+    'pressure',
+    'bandwidthBytesPerSecond',
+  ],
   attempt: ['runId', 'attempt', 'term', 'lane', 'finishWithinMs', 'reuseProcess'],
   input: ['inputSize', 'parameters', 'eventBlob', 'qualifier', 'traceparent'],
 } as const;

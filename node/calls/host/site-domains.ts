@@ -185,7 +185,7 @@ export class SiteDomains {
    * @param isLoading whether the process is loading its handler instead, which takes a whole CPU
    */
   enter(domain: SiteDomain, process: object, isLoading = false): Stay {
-    const { guaranteedWays, slowdowns, maxSlowdown } = this.#workload.policy;
+    const { guaranteedWays } = this.#workload.policy;
     let uncount = this.#count(domain, isLoading ? { ...this.#profile, cpus: 1 } : this.#profile);
     const leave = (): void => uncount();
     const weigh = (share: number): void => {
@@ -198,7 +198,7 @@ export class SiteDomains {
       mostWays: this.#allowed(guaranteedWays),
       extraWays: this.#deps.loads.isSaturated(domain.id)
         ? 0
-        : extraWaysFor(guaranteedWays, slowdowns, maxSlowdown),
+        : extraWaysFor(guaranteedWays, this.#workload.policy),
       calls: 0,
     };
     this.#occupants.set(process, occupant);

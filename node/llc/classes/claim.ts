@@ -2,6 +2,7 @@
  * What the guaranteed calls of one class ask of one LLC domain. The claim grows with each call, and stays at its peak
  * for one to two maintenance rounds, so that steady traffic rewrites no masks. Pure.
  */
+import type { Dispatch } from '../../../protocols/schema/attempt.ts';
 import type { Occupant } from './types.ts';
 
 /** Processes that share ways occupy them by miss rate and not by need, so several get this multiple of their need. */
@@ -12,15 +13,19 @@ const SPARE_WAYS = 1;
 export const waysFor = (need: number, processes: number): number =>
   processes === 0 ? 0 : Math.ceil((processes > 1 ? SHARING_MARGIN : 1) * need + SPARE_WAYS);
 
-/** Refills and loaded memory slow a call too, so a lack of ways should use only this share of the allowed slowdown. */
-const CAPACITY_SHARE = 0.2;
+/**
+ * Refills and loaded memory slow a call too, so a lack of ways should use only this share of the allowed slowdown. An
+ * observed curve can understate the loss several times.
+ */
+const CAPACITY_SHARE = { measured: 0.2, observed: 0.05 };
 
 export function extraWaysFor(
   need: number,
-  slowdowns: readonly number[] = [],
-  maxSlowdown = Number.POSITIVE_INFINITY,
+  policy: Pick<Dispatch, 'slowdowns' | 'maxSlowdown' | 'isCurveObserved'>,
 ): number {
-  const tooFew = slowdowns.findLastIndex((each) => each - 1 > CAPACITY_SHARE * (maxSlowdown - 1)) + 1;
+  const { slowdowns = [], maxSlowdown = Number.POSITIVE_INFINITY, isCurveObserved } = policy;
+  const share = CAPACITY_SHARE[isCurveObserved ? 'observed' : 'measured'];
+  const tooFew = slowdowns.findLastIndex((each) => each - 1 > share * (maxSlowdown - 1)) + 1;
   return Math.max(0, tooFew + 1 - need);
 }
 

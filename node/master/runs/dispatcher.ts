@@ -211,7 +211,7 @@ export class Dispatcher {
   #cacheSettings(
     spec: RunSpec,
     assignment: Assignment,
-  ): Pick<Dispatch, 'bandwidthBytesPerSecond' | 'slowdowns' | 'yields' | 'exclusive'> {
+  ): Pick<Dispatch, 'bandwidthBytesPerSecond' | keyof CallCurve | 'exclusive'> {
     const { stateStore, statusCache } = this.#deps;
     const { node, domain, ways } = assignment;
     const notice = statusCache.get(node)?.notice;

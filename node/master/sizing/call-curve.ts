@@ -45,15 +45,19 @@ export function countedWaiting(
   return waitingAt(neededBandwidth(counted, call, ways * wayBytes) ?? 0);
 }
 
-export type CallCurve = Required<Pick<Dispatch, 'slowdowns' | 'yields'>>;
+export type CallCurve = Required<Pick<Dispatch, 'slowdowns' | 'yields'>> & Pick<Dispatch, 'isCurveObserved'>;
 
 /**
  * Returns the slowdown curve by which a node chooses the function's cache class. A cache-insensitive function needs
  * only one cache way.
  */
-export function callCurveOf({ predictedCurve, waiting }: Expected): CallCurve {
+export function callCurveOf({ predictedCurve, waiting, observation }: Expected): CallCurve {
   const wanted = gainsFromCache(predictedCurve) ? chooseWays(predictedCurve).needed : 1;
-  return { slowdowns: predictedCurve.slowdown, yields: { wanted, waiting } };
+  return {
+    slowdowns: predictedCurve.slowdown,
+    yields: { wanted, waiting },
+    ...(observation && { isCurveObserved: true }),
+  };
 }
 
 /**

@@ -141,6 +141,22 @@ test("guaranteed calls have no more exclusive ways on all domains together than 
   );
 });
 
+test('a guaranteed call gets more extra ways from an observed curve than from the same measured one', async () => {
+  const policy = {
+    guaranteedWays: 2,
+    maxSlowdown: 1.1,
+    slowdowns: [1.5, 1.05, 1.015, 1.01, 1.008, 1.002, 1],
+  };
+  for (const [basis, ways] of [
+    [{}, 4],
+    [{ isCurveObserved: true }, 7],
+  ] as const) {
+    await using node = await setUp();
+    const { end } = await node.open('f', { ...policy, ...basis }).begin();
+    assert.equal((await end())?.ways, ways);
+  }
+});
+
 test('without resctrl, streaming calls crowd together rather than join a call with a slowdown target', async () => {
   for (const [limit, expected] of [
     [{ guaranteedWays: 4 }, [1, 1, 1]],

@@ -108,7 +108,11 @@ function blockWith(changes: Partial<RunSpec>) {
     const known = planner.callCurve(block.spec, { ways: 16, wayBytes: 1024 });
     return classOf(known && { slowdowns: known.slowdowns, ...known.yields });
   };
-  return { benchmark, observe, curve, need, interference, cacheClass };
+  const isCurveObserved = () => {
+    const order = dispatcher.buildDispatch(block.spec, block.assignment);
+    return order.ok && order.value.isCurveObserved;
+  };
+  return { benchmark, observe, isCurveObserved, curve, need, interference, cacheClass };
 }
 const NONE = [undefined, undefined];
 
@@ -170,4 +174,12 @@ test('a flat observed curve gives the streaming class if its traffic may well be
   const { observe, cacheClass } = blockWith({});
   observe();
   assert.equal(cacheClass(), 'streaming');
+});
+
+test('a dispatch marks its curve as observed until there is a benchmark', () => {
+  const { observe, benchmark, isCurveObserved } = blockWith({});
+  observe();
+  assert.equal(isCurveObserved(), true);
+  benchmark();
+  assert.equal(isCurveObserved(), undefined);
 });
