@@ -208,20 +208,17 @@ export class Dispatcher {
   }
 
   /** The cache settings of a dispatch. Measurement runs get no bandwidth limit. */
-  #cacheSettings(
-    spec: RunSpec,
-    assignment: Assignment,
-  ): Pick<Dispatch, 'bandwidthBytesPerSecond' | keyof CallCurve | 'exclusive'> {
+  #cacheSettings(spec: RunSpec, assignment: Assignment): Pick<Dispatch, keyof CallCurve | 'exclusive'> {
     const { stateStore, statusCache } = this.#deps;
     const { node, domain, ways } = assignment;
     const notice = statusCache.get(node)?.notice;
     const llc = notice?.domains.find(({ id }) => id === domain);
     if (stateStore.blocks.get(spec.id) !== undefined) {
-      // A call shares its cache, so its traffic is that with one way.
+      // A call shares its cache, so its traffic is that with one way. An observed curve brings its own estimate.
       const traffic = llc && this.#traffic(spec, llc, 1);
       return {
-        ...(llc && this.#deps.callCurve?.(this.#workOf(spec), llc)),
         ...(traffic && { bandwidthBytesPerSecond: traffic }),
+        ...(llc && this.#deps.callCurve?.(this.#workOf(spec), llc)),
       };
     }
     // A node refuses a request for more exclusive cache ways than are free, even if the node does not enforce

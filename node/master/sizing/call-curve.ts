@@ -24,6 +24,8 @@ export interface Expected {
   /** Present if the prediction comes from live work, with its memory traffic per second for 1..ways ways. */
   readonly observation?: Observation;
   readonly traffic?: readonly number[];
+  /** A high estimate with one way. Calls cannot be paused, so an overload that goes unnoticed builds a backlog. */
+  readonly callTraffic?: number;
 }
 
 /** The traffic of a CPU that does nothing but wait for misses: 64-byte lines at 2 GHz. */
@@ -45,18 +47,20 @@ export function countedWaiting(
   return waitingAt(neededBandwidth(counted, call, ways * wayBytes) ?? 0);
 }
 
-export type CallCurve = Required<Pick<Dispatch, 'slowdowns' | 'yields'>> & Pick<Dispatch, 'isCurveObserved'>;
+export type CallCurve = Required<Pick<Dispatch, 'slowdowns' | 'yields'>> &
+  Pick<Dispatch, 'isCurveObserved' | 'bandwidthBytesPerSecond'>;
 
 /**
  * Returns the slowdown curve by which a node chooses the function's cache class. A cache-insensitive function needs
  * only one cache way.
  */
-export function callCurveOf({ predictedCurve, waiting, observation }: Expected): CallCurve {
+export function callCurveOf({ predictedCurve, waiting, observation, callTraffic }: Expected): CallCurve {
   const wanted = gainsFromCache(predictedCurve) ? chooseWays(predictedCurve).needed : 1;
   return {
     slowdowns: predictedCurve.slowdown,
     yields: { wanted, waiting },
     ...(observation && { isCurveObserved: true }),
+    ...(callTraffic && { bandwidthBytesPerSecond: callTraffic }),
   };
 }
 

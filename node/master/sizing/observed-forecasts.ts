@@ -59,6 +59,7 @@ export class ObservedForecasts {
       prediction,
       predictedCurve: prediction.curve,
       traffic: prediction.traffic.median,
+      callTraffic: prediction.traffic.high[0] ?? 0,
       // Confining a function with a flat curve costs it little, but one that streams unconfined evicts all others.
       waiting: waitingAt(prediction.traffic.high.at(-1) ?? 0),
       interference: {

@@ -68,6 +68,7 @@ function blockWith(changes: Partial<RunSpec>) {
     slowdowns: () => null,
     memoryStallShare: () => 0,
     interference: (...run) => planner.interference(...run),
+    observedTraffic: (...work) => planner.expected(...work)?.traffic,
     callCurve: (...block) => planner.callCurve(...block),
   });
   apply({ type: 'task-create', task: handlerTask('f') });
@@ -108,11 +109,12 @@ function blockWith(changes: Partial<RunSpec>) {
     const known = planner.callCurve(block.spec, { ways: 16, wayBytes: 1024 });
     return classOf(known && { slowdowns: known.slowdowns, ...known.yields });
   };
-  const isCurveObserved = () => {
+  const dispatch = () => {
     const order = dispatcher.buildDispatch(block.spec, block.assignment);
-    return order.ok && order.value.isCurveObserved;
+    assert.ok(order.ok);
+    return order.value;
   };
-  return { benchmark, observe, isCurveObserved, curve, need, interference, cacheClass };
+  return { benchmark, observe, dispatch, curve, need, interference, cacheClass };
 }
 const NONE = [undefined, undefined];
 
@@ -177,9 +179,15 @@ test('a flat observed curve gives the streaming class if its traffic may well be
 });
 
 test('a dispatch marks its curve as observed until there is a benchmark', () => {
-  const { observe, benchmark, isCurveObserved } = blockWith({});
+  const { observe, benchmark, dispatch } = blockWith({});
   observe();
-  assert.equal(isCurveObserved(), true);
+  assert.equal(dispatch().isCurveObserved, true);
   benchmark();
-  assert.equal(isCurveObserved(), undefined);
+  assert.equal(dispatch().isCurveObserved, undefined);
+});
+
+test('observed calls are dispatched with the high estimate of their traffic', () => {
+  const { observe, dispatch } = blockWith({});
+  observe();
+  assert.equal(dispatch().bandwidthBytesPerSecond, 2e9);
 });
