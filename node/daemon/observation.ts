@@ -17,8 +17,10 @@ export function openObserver(
   { consensus, mesh, stateStore, host }: ClusterParts & SyncParts,
   { topology, counters }: ChosenPartitions,
 ): Observer {
+  const logger = log('worker');
   // A lost sample is not sent again, because others follow.
   const report = (sample: ReportedSample): void => {
+    logger.debug(sample, 'footprint sampled');
     const { leader } = consensus.status();
     if (leader !== null && supports(stateStore.featureLevel, 'observations'))
       void mesh.call(leader, { type: 'footprint-sample', ...sample });
@@ -27,7 +29,7 @@ export function openObserver(
     const cache = topology.domains.find(({ id }) => id === domain);
     return cache ? correctedPolicy(policy, footprint, host.predictObserved(footprint, cache)) : policy;
   };
-  const sampler = stack.use(new SamplerThread({ logger: log('worker') }));
+  const sampler = stack.use(new SamplerThread({ logger }));
   if (counters) void stack.use(counters).sweep();
   const countCacheUse = counters?.count.bind(counters);
   const observer = new Observer({

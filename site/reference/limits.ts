@@ -351,7 +351,11 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ],
     ['Background profiling', 'weight', 'One input size at a time'],
     ['Tasks that the model trains on', 'weight', count(MAX_TRAINING_TASKS)],
-    ['CPU time for footprint samples, per node', 'turns', `${100 * CPU_SHARE} % of one CPU`],
+    [
+      'CPU time for footprint samples, per node',
+      'turns',
+      `${(100 * CPU_SHARE).toFixed(2)} % of one CPU, after a burst`,
+    ],
     ['Series of footprint samples, per node', 'history', count(MAX_SERIES)],
     ['Series of run times', 'weight', count(KEPT_SERIES)],
     ['Changes to the run archive', 'turns', 'One at a time'],

@@ -47,7 +47,8 @@ async function callRate(observe: 'on' | 'off', seconds: number): Promise<number>
   return perSecond;
 }
 
-for (const period of ['first', 'second']) {
+// New functions may spend a burst first.
+for (const period of ['first', 'second', 'third', 'fourth']) {
   const before = samplerSeconds();
   const rate = await callRate('on', PERIOD_SECONDS);
   const percent = (100 * (samplerSeconds() - before)) / PERIOD_SECONDS;

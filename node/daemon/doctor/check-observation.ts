@@ -56,7 +56,7 @@ async function checkPageTables(config: ObservationConfig, tables: Tables): Promi
   if (ids.uid === undefined || tables.pages(process.pid) === null)
     return unobserved(
       cause,
-      'use a kernel with CONFIG_PROC_PAGE_MONITOR, and allow access to smaps_rollup and clear_refs in /proc',
+      'use a kernel with CONFIG_PROC_PAGE_MONITOR, and allow access to smaps and clear_refs in /proc',
     );
   const capability = isReadable ? 'DAC_OVERRIDE' : 'SYS_PTRACE';
   return unobserved(cause, `grant CAP_${capability} (in a container, --cap-add ${capability})`);

@@ -19,7 +19,7 @@ import { TenantLru } from '../../base/lib/tenant-shares.ts';
 import type { ManagedProcess } from '../isolation/priority/managed-process.ts';
 import type { PriorityPolicy } from '../isolation/priority/types.ts';
 import type { Workload } from '../workload.ts';
-import { SampleBudget } from './sample-budget.ts';
+import { BUDGETS, SampleBudget } from './sample-budget.ts';
 import { Series } from './series.ts';
 import { describesFunction, subjectOf } from './subject.ts';
 import type { CountCacheUse, ObservedProcess, PendingSample, Sampler } from './types.ts';
@@ -33,7 +33,7 @@ const WAKE_GROWTH = 1.5;
 /** A sample is paid for when it ends, but this much at its start, so that not all series start at once. */
 const ADVANCE_MS = 3;
 /** The share of the budget that a sample must leave for more urgent ones. */
-const RESERVE = { target: 0, first: 0.25, learning: 0.4, routine: 0.5 };
+const RESERVE = { routine: 0, target: 0.1, first: 0.3, learning: 0.5 };
 
 export interface Program {
   /** Returns the process whose descendants include all of the program. */
@@ -75,6 +75,8 @@ interface Group {
   hasTarget: boolean;
   /** The duration of its last process, within which the sample of the next one starts. */
   lifetimeMs: number;
+  /** The budget that pays for its latest sample. */
+  budget: SampleBudget;
   sampling: OpenSample | 'next-run' | null;
 }
 
@@ -96,9 +98,18 @@ const hasWork = ({ priority }: Member): boolean => priority.work !== null;
 const urgencyOf = ({ series: { samples }, latest }: Group): number =>
   samples.length < MIN_SAMPLES ? 2 * samples.length + Number(latest !== null && hasWork(latest)) : 0;
 
+function mostDeserving(due: readonly Group[], budget: SampleBudget): Group | undefined {
+  const firsts = [...Map.groupBy(due, ({ tenant }) => tenant).values()].map((own) =>
+    own.reduce((a, b) => ((reserveFor(a) - reserveFor(b) || urgencyOf(b) - urgencyOf(a)) <= 0 ? a : b)),
+  );
+  return firsts
+    .filter((group) => budget.allows(group.tenant, reserveFor(group)))
+    .sort((a, b) => budget.spentMs(a.tenant) - budget.spentMs(b.tenant))[0];
+}
+
 export class Observer {
   readonly #deps: ObserverDependencies;
-  readonly #budget: SampleBudget;
+  readonly #budgets: Readonly<Record<keyof typeof BUDGETS, SampleBudget>>;
   readonly #active = new Set<Group>();
   readonly #groups = new TenantLru<string, Group>(MAX_SERIES, (group) => this.#active.delete(group));
   #competitors = 1;
@@ -107,7 +118,11 @@ export class Observer {
 
   constructor(dependencies: ObserverDependencies) {
     this.#deps = dependencies;
-    this.#budget = new SampleBudget(dependencies.clock);
+    const { clock } = dependencies;
+    this.#budgets = {
+      learning: new SampleBudget(BUDGETS.learning, clock),
+      routine: new SampleBudget(BUDGETS.routine, clock),
+    };
   }
 
   watch(program: Program): WatchedProgram {
@@ -158,6 +173,7 @@ export class Observer {
       latest: null,
       hasTarget: false,
       lifetimeMs: 0,
+      budget: this.#budgets.learning,
       sampling: null,
     };
     this.#groups.set(tenant, key, group);
@@ -191,12 +207,18 @@ export class Observer {
   }
 
   #round(): void {
-    const { clock, random, isEnabled } = this.#deps;
+    const { clock, random } = this.#deps;
+    const { learning, routine } = this.#budgets;
     const nowMs = clock.monotonicMs();
     const due = [...this.#active].filter((group) => this.#review(group, nowMs));
     this.#competitors = Math.max(1, new Set(due.map(({ tenant }) => tenant)).size);
-    const next = isEnabled() ? this.#mostDeserving(due) : undefined;
+    const learner = mostDeserving(
+      due.filter(({ series }) => series.isLearning),
+      learning,
+    );
+    const next = learner ?? mostDeserving(due, routine);
     if (next !== undefined) {
+      next.budget = learner ? learning : routine;
       const working = [...next.members].filter(hasWork);
       const member = working[Math.floor(random.next() * working.length)] ?? next.latest;
       // Among equals, the series that has waited longest goes first.
@@ -219,15 +241,6 @@ export class Observer {
     return false;
   }
 
-  #mostDeserving(due: readonly Group[]): Group | undefined {
-    const firsts = [...Map.groupBy(due, ({ tenant }) => tenant).values()].map((own) =>
-      own.reduce((a, b) => ((reserveFor(a) - reserveFor(b) || urgencyOf(b) - urgencyOf(a)) <= 0 ? a : b)),
-    );
-    return firsts
-      .filter((group) => this.#budget.allows(group.tenant, reserveFor(group)))
-      .sort((a, b) => this.#budget.spentMs(a.tenant) - this.#budget.spentMs(b.tenant))[0];
-  }
-
   async #sample(member: Member, delayMs: number): Promise<void> {
     const { sampler, countCacheUse, clock, random } = this.#deps;
     const { group, life, priority } = member;
@@ -239,13 +252,13 @@ export class Observer {
     group.sampling = { member, pending, workedAtMs: isWorking ? clock.monotonicMs() : null, wakeAtMs: 0 };
     life.wasSampled = true;
     this.#active.add(group);
-    this.#budget.charge(group.tenant, ADVANCE_MS, this.#competitors);
+    group.budget.charge(group.tenant, ADVANCE_MS, this.#competitors);
 
     const { sample: taken, cpuMs, costMs } = await pending.result;
     const counted = await endCount?.(cpuMs);
     const sample = taken === null ? briefSample(member) : { ...taken, ...(counted && { counted }) };
     group.sampling = null;
-    this.#budget.charge(group.tenant, Math.max(0, costMs - ADVANCE_MS), this.#competitors);
+    group.budget.charge(group.tenant, Math.max(0, costMs - ADVANCE_MS), this.#competitors);
     group.series.add(sample, {
       nowMs: clock.monotonicMs(),
       busyCpus: priority.busyCpus,

@@ -1,14 +1,29 @@
 /** Bounds the CPU time that samples cost, and shares it among tenants. Deterministic, given a clock. */
 import type { Clock } from '../../base/lib/ports.ts';
 
-/** The share of one CPU that samples may cost in the long run. */
-export const CPU_SHARE = 0.003;
-/** What may be spent at once, so that new functions are learned quickly. */
-const BURST_MS = { node: 1000, tenant: 2000 };
+interface BudgetOptions {
+  /** The share of one CPU that samples may cost in the long run. */
+  readonly cpuShare: number;
+  /** What may be spent at once. */
+  readonly burstMs: number;
+}
+
+/**
+ * New series have a budget with a large burst, so that they are learned quickly. Settled ones have their own, so that
+ * no stream of deploys hides a change in their behaviour. Together they allow 0.5 % of a CPU in any hour.
+ */
+export const BUDGETS = {
+  learning: { cpuShare: 0.001, burstMs: 4500 },
+  routine: { cpuShare: 0.0025, burstMs: 900 },
+} as const;
+export const CPU_SHARE = BUDGETS.learning.cpuShare + BUDGETS.routine.cpuShare;
+/** A tenant's own account holds this many bursts, because it counts more of each sample. */
+const TENANT_BURSTS = 2;
 /** The rest of a sample's cost counts only for its tenant, so that a huge process delays no other tenant's samples. */
-const MAX_SHARED_MS = 50;
+const MAX_SHARED_MS = 100;
 
 export class SampleBudget {
+  readonly #options: BudgetOptions;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   /** When each debt will have been paid off. */
   readonly #tenants = new Map<string, number>();
@@ -16,7 +31,8 @@ export class SampleBudget {
   #latestMs = Number.NEGATIVE_INFINITY;
   #node = Number.NEGATIVE_INFINITY;
 
-  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+  constructor(options: BudgetOptions, clock: Pick<Clock, 'monotonicMs'>) {
+    this.#options = options;
     this.#clock = clock;
   }
 
@@ -33,8 +49,8 @@ export class SampleBudget {
     const spentMs = this.spentMs(tenant);
     const isBehind = 2 * spentMs < this.#debtMs(this.#latestMs);
     return (
-      this.#debtMs(this.#node) < (isBehind ? 1 : 1 - reserve) * BURST_MS.node &&
-      spentMs < (1 - reserve) * BURST_MS.tenant
+      this.#debtMs(this.#node) < (isBehind ? 1 : 1 - reserve) * this.#options.burstMs &&
+      spentMs < (1 - reserve) * TENANT_BURSTS * this.#options.burstMs
     );
   }
 
@@ -42,13 +58,13 @@ export class SampleBudget {
   charge(tenant: string, costMs: number, competitors: number): void {
     const nowMs = this.#clock.monotonicMs();
     for (const [name, paidAtMs] of this.#tenants) if (paidAtMs <= nowMs) this.#tenants.delete(name);
-    this.#node = Math.max(nowMs, this.#node) + Math.min(MAX_SHARED_MS, costMs) / CPU_SHARE;
-    const paidAtMs = (this.#tenants.get(tenant) ?? nowMs) + (competitors * costMs) / CPU_SHARE;
+    this.#node = Math.max(nowMs, this.#node) + Math.min(MAX_SHARED_MS, costMs) / this.#options.cpuShare;
+    const paidAtMs = (this.#tenants.get(tenant) ?? nowMs) + (competitors * costMs) / this.#options.cpuShare;
     this.#tenants.set(tenant, paidAtMs);
     this.#latestMs = Math.max(this.#latestMs, paidAtMs);
   }
 
   #debtMs(paidAtMs = Number.NEGATIVE_INFINITY): number {
-    return CPU_SHARE * Math.max(0, paidAtMs - this.#clock.monotonicMs());
+    return this.#options.cpuShare * Math.max(0, paidAtMs - this.#clock.monotonicMs());
   }
 }

@@ -168,14 +168,14 @@ test('a worker is a program of its own, and a one-off command is only corrected 
 test('samples stay within their budget, and many functions delay neither a target nor another tenant', async () => {
   const { state, launch, pass, count } = setUp(() => 10);
   for (let pid = 100; pid < 400; pid++) launch(pid).noteWork(ofTenant(`many.${pid}`));
-  await pass(40_000);
+  await pass(150_000);
   state.costMs = 0;
   await pass(100_000);
-  assert.ok(Math.abs(state.costMs - CPU_SHARE * 100_000) <= 10, `${state.costMs}`);
+  assert.ok(Math.abs(state.costMs - CPU_SHARE * 100_000) <= 20, `${state.costMs}`);
   assert.deepEqual([count(100), count(110), count(399)], [3, 3, 0]);
   launch(1).noteWork(site({ tenant: { name: 'many', weights: [1] }, maxSlowdown: 1.1 }));
   launch(2).noteWork(ofTenant('other'));
-  await pass(5000);
+  await pass(4250);
   assert.equal(count(1), 8);
   await pass(40_000);
   assert.ok(count(2) >= 3);
@@ -184,18 +184,18 @@ test('samples stay within their budget, and many functions delay neither a targe
 test("many targets of one tenant do not use up another tenant's samples", async () => {
   const { launch, pass, count } = setUp(() => 10);
   for (let pid = 100; pid < 400; pid++) launch(pid).noteWork(site({ taskId: `t${pid}`, maxSlowdown: 1.1 }));
-  await pass(60_000);
+  await pass(150_000);
   launch(2).noteWork(ofTenant('other'));
   await pass(60_000);
   assert.ok(count(2) >= 8, `${count(2)}`);
 });
 
 test('a huge process delays only the samples of its own tenant', async () => {
-  const { launch, pass, count } = setUp((pid) => (pid === 1 ? 5000 : 5));
+  const { launch, pass, count } = setUp((pid) => (pid === 1 ? 20_000 : 5));
   launch(1).noteWork(ofTenant('huge'));
   launch(2).noteWork(ofTenant('small'));
-  await pass(4000);
-  assert.deepEqual([count(1), count(2)], [1, 8]);
+  await pass(4250);
+  assert.deepEqual([count(1), count(2)], [2, 8]);
 });
 
 test("a run's pressure is filled in, or raised if its samples refute it", () => {
@@ -214,4 +214,15 @@ test('of two new functions, the busy one is sampled first', async () => {
   launch(2).noteWork(site({ taskId: 'g' }));
   await pass(ROUND_MS);
   assert.equal(requests[0]?.pid, 2);
+});
+
+test("a tenant's many new functions do not stop the samples of its settled one", async () => {
+  const { launch, pass, count } = setUp(() => 20);
+  launch(1).noteWork(site());
+  await pass(10_000);
+  for (let pid = 100; pid < 200; pid++) launch(pid).noteWork(site({ taskId: `t${pid}`, maxSlowdown: 1.1 }));
+  await pass(80_000);
+  const before = count(1);
+  await pass(60_000);
+  assert.ok(count(1) >= before + 6);
 });
