@@ -54,16 +54,19 @@ export class FootprintModel {
   }
 }
 
-/** Traffic is at least what resctrl counted with less cache than the program had, and at most that with more. */
+/**
+ * Traffic is at least what resctrl counted with less cache than the program had, and at most that with all of it. The
+ * occupancy covers only the lines that were loaded during the sample, so the program may have had more.
+ */
 function agreeing(
   predicted: number,
   ways: number,
   counted: Counted | undefined,
-  { wayBytes }: CacheGeometry,
+  cache: CacheGeometry,
 ): number {
   if (counted === undefined) return Math.round(predicted);
-  const hadWays = Math.max(1, Math.round(counted.occupancyBytes / wayBytes));
+  const hadWays = Math.max(1, Math.round(counted.occupancyBytes / cache.wayBytes));
   const least = ways <= hadWays ? counted.bytesPerSecond : 0;
-  const most = ways >= hadWays ? counted.bytesPerSecond : Number.POSITIVE_INFINITY;
+  const most = ways === cache.ways ? counted.bytesPerSecond : Number.POSITIVE_INFINITY;
   return Math.round(Math.min(most, Math.max(least, predicted)));
 }

@@ -1,6 +1,6 @@
 /**
  * Reads which pages a process tree has touched, from the accessed bits of its page tables (the kernel's
- * filesystems/proc.rst). A read or reset blocks for about 25 µs per resident MiB, so no event loop that serves calls
+ * filesystems/proc.rst). A read or reset blocks for up to 50 µs per resident MiB, so no event loop that serves calls
  * may use this file.
  */
 

@@ -8,6 +8,7 @@ import {
 } from '../../../predictor/choose-ways.ts';
 import { type Drift, describeDrift, type Evidence, evidenceOf } from '../../../predictor/evidence.ts';
 import type { PredictedInterference } from '../../../predictor/interference.ts';
+import { SETTLED_SAMPLES } from '../../../predictor/observed/summary.ts';
 import { gainsFromCache } from '../../../predictor/sensitivity.ts';
 import type { CacheGeometry, Prediction, PredictorInfo } from '../../../predictor/types.ts';
 import type { Observation } from '../../../protocols/schema/observation.ts';
@@ -229,7 +230,11 @@ export class WayPlanner {
   #neededWays(task: Task, call: Omit<PredictedWork, 'taskId'>, cache: CacheGeometry): number | null {
     if (task.settings?.maxSlowdown === undefined) return null;
     const expected = this.#forecasts.largest(task, { ...call, taskId: task.id }, cache);
-    return neededWays(expected?.predictedCurve ?? null, cache, task.settings.maxSlowdown);
+    const needed = neededWays(expected?.predictedCurve ?? null, cache, task.settings.maxSlowdown);
+    const footprint = expected?.observation?.footprint;
+    if (needed === null || footprint === undefined || footprint.samples >= SETTLED_SAMPLES) return needed;
+    // The first samples can understate the rate of reuse, so the whole footprint is covered until there are more.
+    return Math.max(needed, Math.min(cache.ways, Math.ceil(footprint.peakBytes / cache.wayBytes)));
   }
 
   /**

@@ -45,13 +45,12 @@ test('the inputs do not reveal by how much a program was scaled', () => {
   );
 });
 
-test('counted traffic bounds the predicted traffic on each side of the occupancy', () => {
+test('counted traffic is the least up to the occupancy, and the most with the whole cache', () => {
   const counted = (mib: number, bytesPerSecond: number) =>
-    model
-      .predict(footprintOf(mib, { counted: { occupancyBytes: 4 * MIB, bytesPerSecond } }), CACHE)
-      .traffic.median.slice(0, 3);
-  assert.deepEqual(counted(0.5, 5e9), [5e9, 5e9, predict(0.5).traffic.median[2]]);
-  assert.deepEqual(counted(400, 7), [predict(400).traffic.median[0], 7, 7]);
+    model.predict(footprintOf(mib, { counted: { occupancyBytes: 4 * MIB, bytesPerSecond } }), CACHE).traffic
+      .median;
+  assert.deepEqual(counted(0.5, 5e9).slice(0, 3), [5e9, 5e9, predict(0.5).traffic.median[2]]);
+  assert.deepEqual(counted(400, 7), predict(400).traffic.median.with(-1, 7));
 });
 
 test('only the low end of a prediction refutes other evidence', () => {

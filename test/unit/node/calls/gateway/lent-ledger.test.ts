@@ -325,7 +325,7 @@ test("a loan passes the gateway's reports to its site, and tells the gateway of 
     sample: { inputSize: 1, cpuMs: 1, cache },
   });
   world.watcher();
-  assert.deepEqual(taken(), ['activity', 'log', 'link', 'sample', 'cache', 'beginCall']);
+  assert.deepEqual(taken(), ['activity', 'log', 'link', 'sample false', 'cache', 'beginCall']);
   member.current = cache;
   world.watcher();
   loan.kill(A_FAULT);

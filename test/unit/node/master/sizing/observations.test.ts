@@ -183,3 +183,12 @@ test('a benchmark applies until live work is clearly heavier, or has grown since
   observe(400);
   assert.deepEqual(bases(), [true, 'observation']);
 });
+
+test('a guarantee covers the whole footprint until the observation has settled', () => {
+  const { planner, observe } = cluster();
+  const needs = [7, 8].map((samples) => {
+    observe(0, { footprint: footprintOf(19, { samples, readings: [{ cpuMs: 4000, bytes: 19 * MIB }] }) });
+    return planner.guaranteedWays(TASK, WORK, CACHE) ?? 0;
+  });
+  assert.deepEqual([needs[0], (needs[1] ?? 0) < 10], [10, true]);
+});
