@@ -5,6 +5,7 @@ import type { Observation } from '../../../../protocols/schema/observation.ts';
 import type { Task } from '../../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../../protocols/schema/tenant.ts';
 import type { CacheNeed, WorkerCacheNeed } from '../../../../protocols/schema/views.ts';
+import { WORKERS } from '../../../cluster/state/blocks.ts';
 import type { StateStore } from '../../../cluster/state/state-store.ts';
 import { predictedSize } from '../../../master/inputs/input-size.ts';
 import { neededWays, type PredictedWork } from '../../../master/sizing/call-curve.ts';
@@ -86,10 +87,11 @@ function workerNeed(
   deps: NeedDependencies,
 ): WorkerCacheNeed {
   const { stateStore, planner } = deps;
+  const workers = stateStore.blocks.ofTask(WORKERS).filter((each) => each.processType === processType);
   // A worker that a deploy does not affect keeps running, and is observed under the version that started it.
   const task =
     [version, ...stateStore.versionsOf(version.name, tenantOf(version))].find(({ id }) =>
-      stateStore.blocks.ofTask(id).some((block) => block.processType === processType),
+      workers.some(({ spec }) => spec.taskId === id),
     ) ?? version;
   const work = { taskId: task.id, command: task.command ?? '', inputSize: 0, processType, ...UNKNOWN_SIZE };
   const { predictedCurve: curve = null, observation = null } = planner.expected(work, geometry) ?? {};

@@ -6,10 +6,11 @@ import { programKey } from '../../../../../node/worker/observation/subject.ts';
 import type { Observation } from '../../../../../protocols/schema/observation.ts';
 import type { Task } from '../../../../../protocols/schema/task.ts';
 import { profileOf } from '../../../../support/builders/entities.ts';
+import { blockOn } from '../../../../support/builders/scheduling.ts';
 import { CurveFitHost } from '../../../../support/curve-fit-host.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { silentLogger } from '../../../../support/silent-logger.ts';
-import { stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
+import { spec, stateWithTask, TASK } from '../../cluster/state/fixtures.ts';
 
 const MIB = 2 ** 20;
 const CACHE = { ways: 8, wayBytes: MIB };
@@ -57,7 +58,7 @@ function setUp(settings: Task['settings'] = {}) {
       { inputSize, maxSlowdown: null },
       { stateStore, planner, isObserving },
     );
-  return { observe, benchmark, explain };
+  return { apply, observe, benchmark, explain };
 }
 
 test("without a size, recent work is explained under the function's target", () => {
@@ -67,6 +68,8 @@ test("without a size, recent work is explained under the function's target", () 
   assert.deepEqual([request.inputSize, plan.maxSlowdown, plan.mode], [100, 1.2, 'INOP']);
   assert.deepEqual([cacheNeed.source, cacheNeed.benchmarkOutdated], ['observation', false]);
   assert.deepEqual(cacheNeed.observed, { footprintBytes: MIB, samples: 5, inputSize: 100 });
+  const { sensitivity, pressure } = explain().interference;
+  assert.deepEqual([cacheNeed.sensitivity, cacheNeed.pressure], [sensitivity?.value, pressure?.value]);
   assert.equal(explain(100).plan.maxSlowdown, 1.05);
 });
 
@@ -84,6 +87,7 @@ test('a benchmark describes calls without a size until they outdate it', () => {
   benchmark();
   observe({ inputSize: 0 });
   assert.deepEqual([explain().request.inputSize, explain().cacheNeed.source], [200, 'benchmark']);
+  assert.equal(explain().cacheNeed.benchmarkOutdated, false);
   observe({ inputSize: 0, grewAtMs: 2 });
   assert.deepEqual([explain().request.inputSize, explain().cacheNeed.benchmarkOutdated], [0, true]);
 });
@@ -115,4 +119,13 @@ test('each type of worker has a need of its own', () => {
       ['clock', null],
     ],
   );
+});
+
+test('a worker that outlives a deploy is described by the version that started it', () => {
+  const { apply, observe, explain } = setUp({ scale: [{ type: 'mail', value: 1 }] });
+  apply({ type: 'task-create', task: { ...TASK, id: 'other' } });
+  const instance = blockOn('a', { spec: spec('w', { taskId: 'other' }), processType: 'mail' });
+  assert.ok(apply({ type: 'instance-put', instance, atMs: 1 }).ok);
+  observe({ taskId: 'other', program: programKey('', 'mail'), inputSize: 0 });
+  assert.equal(explain().workers[0]?.source, 'observation');
 });
