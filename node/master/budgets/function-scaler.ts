@@ -205,6 +205,13 @@ export class FunctionScaler {
     return isLimited && (demands.isOverQuota(spec) || demands.isOverLimit(spec, () => ledger.returning()));
   }
 
+  /** A typical call's choice is for the default target, so it does not show a new need for the function's own. */
+  #isMiscounted(block: BudgetBlock): boolean {
+    const { assignment } = block;
+    if (this.budget.guaranteedWays(assignment) === null) return false;
+    return this.budget.counted(assignment, block).ways !== assignment.ways;
+  }
+
   /**
    * Updates the cache ways of a block of processes, which change with the function's first benchmark and with its
    * observations. Calls are charged for the ways of their block.
@@ -218,7 +225,7 @@ export class FunctionScaler {
     const isNews = observations.length > 0 && this.#sizedFor.get(block) !== observations;
     if (measurements === 0 && block.spec.mode === 'INOP' && !isNews) return;
     const { mode, ways, choice } = this.budget.typicalCall();
-    const hasNewNeed = isNews && choice?.needed !== block.spec.choice?.needed;
+    const hasNewNeed = isNews && (choice?.needed !== block.spec.choice?.needed || this.#isMiscounted(block));
     if (!hasNewNeed) this.#sizedFor.set(block, observations);
     if ((block.spec.mode === 'INOP') === (mode === 'INOP') && !hasNewNeed) return;
     void this.#deps.ledger.update(block, {

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PEAK_MS, PeakSize } from '../../../../../node/base/lib/peak-size.ts';
+import { REST_MS } from '../../../../../node/master/budgets/review-turns.ts';
 import { fenceOf } from '../../../../../protocols/schema/budget.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { observationOf } from '../../../../support/builders/observation.ts';
 import { assignment, spec } from '../../cluster/state/fixtures.ts';
 import { masterRig } from './master-rig.ts';
 
@@ -112,4 +114,35 @@ test('the master removes the reservations of cache ways that release 0.2.0 made 
   assert.equal(rig.blocks().length, 1);
   await rig.pass(500);
   assert.deepEqual(rig.blocks(), []);
+});
+
+/** @param needed the ways for the default target, which need not be the function's */
+function observe({ apply, world }: ReturnType<typeof masterRig>, needed: number): void {
+  const bounds = { expectedSlowdown: 1, atMost: 1, maxSlowdown: 1.05 };
+  const choice = { ...bounds, needed, ways: needed, model: 'm', modelVersion: 1 };
+  world.prediction = { mode: 'INOP', ways: needed, choice };
+  apply({ type: 'observations-put', observations: [observationOf()] });
+}
+
+test('a block follows the observed need, with one log entry for each change', async () => {
+  for (const task of [handlerTask('f'), guaranteed('f')]) {
+    const rig = masterRig([task]);
+    await rig.report({ f: 1 });
+    const { generation } = rig.record('i1');
+    for (const ways of [10, 3, 3, 5]) {
+      rig.world.neededWays = ways;
+      observe(rig, task.settings?.maxSlowdown === undefined ? ways : 3);
+      await rig.pass(REST_MS + 1000);
+      assert.equal(rig.record('i1').assignment.ways, ways);
+    }
+    assert.equal(rig.record('i1').generation, generation + 3);
+  }
+});
+
+test('a node without partitions learns of a target as soon as there is an observed curve', async () => {
+  const rig = masterRig([guaranteed('f')]);
+  Object.assign(rig.world.offers[0] ?? {}, { isPartitioned: false });
+  await rig.report({ f: 1 });
+  observe(rig, 2);
+  assert.equal((await dispatchOf(rig, 'i1')).guaranteedWays, 4);
 });
