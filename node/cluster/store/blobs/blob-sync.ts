@@ -79,11 +79,7 @@ export class BlobSync {
    * @param tenant whose share the transfer takes if the state does not list the blob, as for an archived run
    */
   fetch(sha256: string, size?: number, tenant = NO_TENANT): Promise<FetchResult> {
-    const fetching =
-      this.#fetching.get(sha256) ??
-      this.#fetch(sha256, size, tenant).finally(() => this.#fetching.delete(sha256));
-    this.#fetching.set(sha256, fetching);
-    return fetching;
+    return this.#fetchOnce(sha256, size, () => ownerOfBlob(this.#deps.stateStore, sha256) ?? tenant);
   }
 
   async ensure(sha256: string, size?: number, tenant?: string): Promise<boolean> {
@@ -195,8 +191,9 @@ export class BlobSync {
       if (!this.#storesEverything) return false;
       // Check metadata only. After a restart, hashing would read every blob, and compete with the Raft log for the
       // disk.
-      if (!(await this.#deps.blobStore.looksWhole(sha256, size)) && !(await this.ensure(sha256, size)))
-        isComplete = false;
+      if (await this.#deps.blobStore.looksWhole(sha256, size)) continue;
+      // One transfer at a time needs no tenant's share, and finding each owner would take quadratic time.
+      if ((await this.#fetchOnce(sha256, size, () => NO_TENANT)) !== 'fetched') isComplete = false;
     }
     return isComplete;
   }
@@ -208,13 +205,21 @@ export class BlobSync {
     });
   }
 
-  async #fetch(sha256: string, size: number | undefined, tenant: string): Promise<FetchResult> {
-    const { blobStore, stateStore, buckets } = this.#deps;
+  #fetchOnce(sha256: string, size: number | undefined, owner: () => string): Promise<FetchResult> {
+    const fetching =
+      this.#fetching.get(sha256) ??
+      this.#fetch(sha256, size, owner).finally(() => this.#fetching.delete(sha256));
+    this.#fetching.set(sha256, fetching);
+    return fetching;
+  }
+
+  async #fetch(sha256: string, size: number | undefined, owner: () => string): Promise<FetchResult> {
+    const { blobStore, buckets } = this.#deps;
     if (await blobStore.has(sha256)) return 'fetched';
     const transfer = (): Promise<FetchResult> => this.#transfer(sha256, size);
     // The downloads that an outage interrupted may hold their slots for a minute.
     if (buckets.isDown) return transfer();
-    return this.#shares.take(() => ownerOfBlob(stateStore, sha256) ?? tenant, transfer);
+    return this.#shares.take(owner, transfer);
   }
 
   /**

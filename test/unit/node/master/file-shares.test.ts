@@ -355,3 +355,25 @@ test('tenants and the archiver take turns at the archive, which pushes one segme
   ]);
   assert.equal(order.join(' '), 'a b archiver a a');
 });
+
+test('a voter that catches up does not search the runs for the owner of each blob', async (t) => {
+  const cluster = aCluster(['a', 'b']);
+  for (const id of [1, 2, 3]) cluster.apply({ type: 'file-put', file: fileOf('a', id) });
+  const fetch = t.mock.fn(async () => 'fetched' as const);
+  const runs = t.mock.method(cluster.stateStore, 'runs');
+  const sync = new BlobSync({
+    ...cluster,
+    self: 'self',
+    blobStore: { has: async () => false, open: unexpected, looksWhole: async () => false },
+    quorum: { fetch, collect: unexpected },
+    buckets: { all: () => [], current: () => null, isDown: false },
+    caughtUp: unexpected,
+    held: unexpected,
+    configuration: () => ({ voters: ['self'], learners: [] }),
+    logger: silentLogger,
+  });
+  sync.start();
+  await sync.sweep();
+  sync.stop();
+  assert.deepEqual([fetch.mock.callCount(), runs.mock.callCount()], [4, 0]);
+});
