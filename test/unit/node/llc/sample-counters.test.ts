@@ -176,3 +176,8 @@ test("the groups of a tree's threads are read from procfs", async (t) => {
     7: { control: 'g', monitor: '' },
   });
 });
+
+test('a traffic counter that has fallen gives no count', async () => {
+  const { hardware, sample } = await setUp(CLASS);
+  assert.equal(await sample(async () => void Object.assign(hardware, { traffic: 0 })), null);
+});

@@ -112,3 +112,11 @@ test('waiting tenants take turns at a slot, which a failed task frees too', asyn
   }
   assert.deepEqual([running.map(({ tenant }) => tenant).join(' '), await flood('a')], ['a a a.x a a', 1]);
 });
+
+test('what a sub-tenant takes of the reserve does not shrink its own share', () => {
+  const pool = new TenantPool(100);
+  pool.add('acme.a', 100);
+  assert.equal(pool.remaining('acme.b'), 12);
+  pool.add('acme.b', 8);
+  assert.equal(pool.remaining('acme.b'), 4);
+});
