@@ -15,7 +15,10 @@ import { UnenforcedPartitions } from '../../../../node/llc/partitions/unenforced
 import { discoverTopology } from '../../../../node/llc/topology.ts';
 import type { LlcDomain } from '../../../../node/llc/types.ts';
 import { AttemptService } from '../../../../node/worker/attempt-service.ts';
-import { ProcessExecutor } from '../../../../node/worker/exec/process-executor.ts';
+import {
+  ProcessExecutor,
+  type ProcessExecutorDependencies,
+} from '../../../../node/worker/exec/process-executor.ts';
 import { type IsolationOptions, PLAIN } from '../../../../node/worker/isolation/types.ts';
 import { LauncherClient } from '../../../../node/worker/launcher/launcher-client.ts';
 import type { Instrument } from '../../../../node/worker/process/instrument.ts';
@@ -44,6 +47,7 @@ export interface LaunchBenchOptions {
   /** The instrument for profiling runs. @default none */
   readonly instrument?: Instrument;
   readonly functions?: () => FunctionServices;
+  readonly observe?: ProcessExecutorDependencies['observe'];
 }
 
 export class LaunchBench implements AsyncDisposable {
@@ -60,8 +64,17 @@ export class LaunchBench implements AsyncDisposable {
   private constructor(directory: string, domain: LlcDomain, options: LaunchBenchOptions) {
     this.directory = directory;
     this.domain = domain;
-    const { searchPath, isolation, hidden, partitions, instrument, disk, functions, ...workerOptions } =
-      options;
+    const {
+      searchPath,
+      isolation,
+      hidden,
+      partitions,
+      instrument,
+      disk,
+      functions,
+      observe,
+      ...workerOptions
+    } = options;
     const ports = { clock: systemClock, random: systemRandom, logger: silentLogger };
     const topology = { domains: [domain], source: 'sysfs', cpuModel: 'test' } as const;
     const launch = {
@@ -76,6 +89,7 @@ export class LaunchBench implements AsyncDisposable {
       ...ports,
       disk: disk ? watchOf(disk) : null,
       native: this.native,
+      observe,
       ...(functions && { functions }),
     });
     this.worker = new AttemptService(workerOptions, {

@@ -21,7 +21,7 @@ function setUp(options: WarmPoolOptions = {}) {
   const clock = new FakeClock();
   /** The live processes, by pid. */
   const living = new Map<number, { readonly taskId: string; readonly requests: string[] }>();
-  const world = { canWarm: true, started: 0 };
+  const world = { canWarm: true, started: 0, observed: [] as string[] };
   const pool = new WarmPool(options, {
     start: async ({ taskId }, end) => {
       world.started += 1;
@@ -37,7 +37,8 @@ function setUp(options: WarmPoolOptions = {}) {
         warmed: Promise.resolve(world.canWarm),
         resume: (text: string) => requests.push(text),
       };
-      return { pid, program, ended: ended.promise } as unknown as NativeProcess;
+      const observed = { noteWork: ({ name }: LaunchSpec) => world.observed.push(name) };
+      return { pid, program, observed, ended: ended.promise } as unknown as NativeProcess;
     },
     variablesOf: ({ name }) => ({ RUN: name }),
     readMemoryBytes: () => 10,
@@ -53,7 +54,7 @@ function setUp(options: WarmPoolOptions = {}) {
 }
 
 test("a run gets a pre-warmed process of its task, which receives the run's request", async () => {
-  const { pool, living, refill, tasks } = setUp();
+  const { pool, living, refill, tasks, world } = setUp();
   const kill = new AbortController();
   const order = orderOf('a', { runId: 'r7', inputSize: 5 });
   assert.equal(await pool.launch(order, kill.signal), null);
@@ -65,6 +66,7 @@ test("a run gets a pre-warmed process of its task, which receives the run's requ
   assert.ok(launched?.ok && launched.value.isWarm);
   const request = { environment: { RUN: 'r7' }, arguments: ['5'] };
   assert.deepEqual(living.get(launched.value.pid)?.requests, [JSON.stringify(request)]);
+  assert.deepEqual(world.observed, ['r7']);
   kill.abort();
   assert.deepEqual(tasks(), ['a'], 'killing the run kills its process');
   await pool.stop();

@@ -8,6 +8,7 @@ import { UnenforcedPartitions } from '../../../../../node/llc/partitions/unenfor
 import { CoRunnerTracker } from '../../../../../node/worker/co-runners.ts';
 import { ProcessPool } from '../../../../../node/worker/handlers/process-pool.ts';
 import type { Executor } from '../../../../../node/worker/process/executor.ts';
+import type { Workload } from '../../../../../node/worker/workload.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
 import { dispatchOf } from '../../../../support/builders/entities.ts';
@@ -25,12 +26,14 @@ export function createSite(domainIds: readonly number[] = [ORDER.domain]) {
   const topology = { domains: [0, 2].map((id) => ({ id, cpus: [id, id + 1], ways: 12, wayBytes: 1 })) };
   const seen = { shrunk: 0, closed: 0, recalled: 0 };
   const launched: FakeResident[] = [];
+  const observed: Workload[] = [];
   const logs: LogChunk[] = [];
   const finishers: (() => void)[] = [];
   const launchResident: Executor['launchResident'] = async (...request) => {
     const process = new FakeResident(...request);
     process.onCall = (id) => void finishers.push(() => process.write(id, 'value', '1'));
     process.write('-', 'ready');
+    Object.assign(process, { observed: { noteWork: (workload: Workload) => observed.push(workload) } });
     launched.push(process);
     return succeed(process);
   };
@@ -81,5 +84,17 @@ export function createSite(domainIds: readonly number[] = [ORDER.domain]) {
       onEnd: ignore,
       onRecall: () => void seen.recalled++,
     });
-  return { site, pool, clock, seen, launched, logs, after, call, lend, finish: () => finishers.shift()?.() };
+  return {
+    site,
+    pool,
+    clock,
+    seen,
+    launched,
+    observed,
+    logs,
+    after,
+    call,
+    lend,
+    finish: () => finishers.shift()?.(),
+  };
 }

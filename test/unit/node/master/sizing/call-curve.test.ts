@@ -46,7 +46,7 @@ class MeasuredPredictor extends CurveFitHost {
  * A block of processes that was placed before any benchmark. `curve` returns two values from the block's dispatch: the
  * wanted cache ways, and the slowdown with one way.
  */
-function blockWith(changes: Partial<RunSpec>) {
+function blockWith(changes: Partial<RunSpec>, worker: { processType?: string } = {}) {
   const { stateStore, apply, statusCache, clock, scheduler } = setUp();
   const planner = new WayPlanner({
     self: NODE_A,
@@ -78,17 +78,23 @@ function blockWith(changes: Partial<RunSpec>) {
   };
   apply({
     type: 'instance-put',
-    instance: { ...block, generation: 1, state: 'active', isAllocated: false },
+    instance: { ...block, ...worker, generation: 1, state: 'active', isAllocated: false },
     atMs: 1,
   });
   const benchmark = (profile: Partial<Profile> = {}) => {
     const points = Array.from({ length: 16 }, (_, at) => ({ ways: at + 1, seconds: [at < 4 ? 2 : 1] }));
     apply({ type: 'profile-put', profile: profileOf({ taskId: 'f', points, ...profile }) });
   };
-  const observe = () => {
+  const observe = (processType?: string) => {
     const readings = [{ cpuMs: 1, bytes: 1 }];
     const footprint = { samples: 8, readings, peakBytes: 1, grownShare: 0, freedBytesPerSecond: 0 };
-    const observation = { taskId: 'f', program: programKey('python3'), inputSize: 1, footprint, atMs: 1 };
+    const observation = {
+      taskId: 'f',
+      program: programKey('python3', processType),
+      inputSize: 1,
+      footprint,
+      atMs: 1,
+    };
     apply({ type: 'observations-put', observations: [observation] });
   };
   const curve = () => {
@@ -109,8 +115,8 @@ function blockWith(changes: Partial<RunSpec>) {
     const known = planner.callCurve(block.spec, { ways: 16, wayBytes: 1024 });
     return classOf(known && { slowdowns: known.slowdowns, ...known.yields });
   };
-  const dispatch = () => {
-    const order = dispatcher.buildDispatch(block.spec, block.assignment);
+  const dispatch = (run: Partial<RunSpec> = {}) => {
+    const order = dispatcher.buildDispatch({ ...block.spec, ...run }, block.assignment);
     assert.ok(order.ok);
     return order.value;
   };
@@ -190,4 +196,21 @@ test('observed calls are dispatched with the high estimate of their traffic', ()
   const { observe, dispatch } = blockWith({});
   observe();
   assert.equal(dispatch().bandwidthBytesPerSecond, 2e9);
+});
+
+test("a worker is dispatched with its own observations, and not with its server's", () => {
+  const { observe, benchmark, curve, dispatch } = blockWith({}, { processType: 'mail' });
+  benchmark();
+  observe();
+  assert.deepEqual([curve(), dispatch().pressure], [NONE, undefined]);
+  observe('mail');
+  assert.equal(dispatch().isCurveObserved, true);
+});
+
+test('an observed run is dispatched with its median traffic, even if its size was guessed', () => {
+  const { observe, dispatch } = blockWith({});
+  observe();
+  const bounds = { expectedSlowdown: 1, atMost: 1, maxSlowdown: 1.05 };
+  const choice = { ...bounds, needed: 1, ways: 1, model: 'm', modelVersion: 1 };
+  assert.equal(dispatch({ id: 'run', choice, sizeGuess: { field: null } }).bandwidthBytesPerSecond, 5e8);
 });

@@ -192,3 +192,18 @@ test('a guarantee covers the whole footprint until the observation has settled',
   });
   assert.deepEqual([needs[0], (needs[1] ?? 0) < 10], [10, true]);
 });
+
+test('observations are part of the fingerprint, and a snapshot replaces them in their order', () => {
+  const source = cluster();
+  const copy = cluster();
+  for (const inputSize of [100, 1, 10, 100]) {
+    source.observe(1, { inputSize, baseBytes: MIB, grewAtMs: 1 });
+    copy.observe(2, { inputSize: 1000 });
+  }
+  assert.notEqual(copy.stateStore.fingerprint(), source.stateStore.fingerprint());
+  const restoration = copy.stateStore.restore();
+  for (const chunk of source.stateStore.snapshot()) restoration.take(chunk);
+  restoration.finish();
+  assert.deepEqual(copy.stateStore.observations.of('f'), source.stateStore.observations.of('f'));
+  assert.equal(copy.stateStore.fingerprint(), source.stateStore.fingerprint());
+});

@@ -1,0 +1,61 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { instanceWorkload, type Workload, workerWorkload } from '../../../../../node/worker/workload.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { observationOf } from '../../../../support/builders/observation.ts';
+import { NODE_A } from '../../master/runs/scheduling-fixture.ts';
+import { cluster } from '../routing/fixture.ts';
+import { BUDGET, createSite, ORDER } from './site-fixture.ts';
+
+test('calls are observed at the largest recent input size', async () => {
+  const task = handlerTask('f');
+  const { state, call, within } = cluster([task], { ids: [NODE_A] });
+  const sizes: number[] = [];
+  const observed = { noteWork: (_: Workload, size: number) => sizes.push(size) };
+  state.onLaunch = (_node, _taskId, process) => void Object.assign(process, { observed });
+  for (const size of [20, 5, 5]) await within(100, call(task, size));
+  assert.deepEqual(sizes, [0, 20, 20]);
+});
+
+test('a node fetches its dispatch again as soon as its function has a new observation', async (t) => {
+  const task = handlerTask('f');
+  const { master, apply, call, within, pass } = cluster([task], { ids: [NODE_A] });
+  await within(100, call(task));
+  const { mock } = t.mock.method(master, 'handle');
+  apply({ type: 'observations-put', observations: [observationOf()] });
+  await pass(20);
+  assert.equal(mock.calls.filter((each) => each.arguments[1].type === 'instance-order').length, 1);
+});
+
+async function loaded(workload: Workload) {
+  const rig = createSite();
+  rig.site.setBudget({ ...BUDGET, processes: 1, busy: 1, loaded: 1 });
+  rig.site.setWorkload(workload);
+  await rig.clock.pass(50);
+  return rig;
+}
+
+test('a lent process is observed when its loan begins, and whenever it reports calls', async () => {
+  const { lend, observed } = await loaded(instanceWorkload(ORDER));
+  assert.equal(observed.length, 0);
+  const loan = (await lend()) ?? assert.fail();
+  const use = { periodMs: 50, failedCalls: 0, busyMs: 1, callMs: 1, logs: [], failures: [], sample: null };
+  const counts = [0, 3].map((calls) => {
+    loan.report({ ...use, calls });
+    return observed.length;
+  });
+  assert.deepEqual(counts, [1, 2]);
+});
+
+test('a process that is always on is observed without any call', async () => {
+  const { observed, clock } = await loaded(instanceWorkload({ ...ORDER, alwaysOn: true }));
+  // Its background work begins when another process would be frozen.
+  clock.advance(1000);
+  assert.equal(observed[0]?.taskId, ORDER.taskId);
+});
+
+test("a worker ignores predictions that may be its server's", () => {
+  const pressure = (isOwn: boolean) =>
+    workerWorkload({ ...ORDER, pressure: 0.5 }, {}, 'mail', isOwn).policy.pressure;
+  assert.deepEqual([pressure(false), pressure(true)], [undefined, 0.5]);
+});
