@@ -72,3 +72,9 @@ test('only the low end of a prediction refutes other evidence', () => {
     [true, false],
   );
 });
+
+test('a program that fills the cache before its first reading does so at its initial rate', () => {
+  const footprint = footprintOf(64, { readings: [{ cpuMs: 8, bytes: 64 * MIB }] });
+  const [initialRate, , , , rateAtFullCache] = footprintFeatures(footprint, CACHE).values;
+  assert.equal(rateAtFullCache, initialRate);
+});

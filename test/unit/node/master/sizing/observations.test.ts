@@ -11,6 +11,7 @@ import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { footprintOf, MIB, observationOf, sampleOf } from '../../../../support/builders/observation.ts';
 import { CurveFitHost } from '../../../../support/curve-fit-host.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
+import { TASK as PLAIN } from '../../cluster/state/fixtures.ts';
 import { NODE_A, setUp } from '../runs/scheduling-fixture.ts';
 
 const CACHE = { ways: 16, wayBytes: 2 * MIB };
@@ -206,4 +207,20 @@ test('observations are part of the fingerprint, and a snapshot replaces them in 
   restoration.finish();
   assert.deepEqual(copy.stateStore.observations.of('f'), source.stateStore.observations.of('f'));
   assert.equal(copy.stateStore.fingerprint(), source.stateStore.fingerprint());
+});
+
+test("the master forgets a deleted task's samples", () => {
+  const { newMaster, apply } = cluster();
+  const { report } = newMaster();
+  report(2, sampleOf(40));
+  apply({ type: 'task-delete', taskId: 'f' });
+  apply({ type: 'task-create', task: TASK });
+  assert.equal(report(3, sampleOf(1))?.footprint.peakBytes, MIB);
+});
+
+test('a task without a command is described by the program that was observed last', () => {
+  const { planner, observe } = cluster();
+  for (const command of ['pypy', 'python3']) observe(1, { taskId: PLAIN.id, program: programKey(command) });
+  const expected = planner.expected({ ...WORK, taskId: PLAIN.id, command: null }, CACHE);
+  assert.equal(expected?.observation?.program, programKey('python3'));
 });
