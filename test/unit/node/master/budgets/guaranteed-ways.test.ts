@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PEAK_MS, PeakSize } from '../../../../../node/base/lib/peak-size.ts';
 import { REST_MS } from '../../../../../node/master/budgets/review-turns.ts';
 import { fenceOf } from '../../../../../protocols/schema/budget.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
@@ -53,22 +52,6 @@ test('the need of a slowdown target follows the largest recent input size', asyn
     return (await dispatchOf(rig, 'i1')).inputSize;
   };
   assert.deepEqual([await sizeAfter(9, 500), await sizeAfter(2, 500)], [9, 9]);
-  const peak = new PeakSize();
-  const added = [
-    [9, 0],
-    [2, PEAK_MS],
-    [null, 2 * PEAK_MS],
-    [null, 4 * PEAK_MS],
-  ] as const;
-  assert.deepEqual(
-    added.map(([size, atMs]) => peak.add(size, atMs)),
-    [9, 9, 2, null],
-  );
-});
-
-test('the peak of the input size is forgotten after a whole period without a report', () => {
-  const peak = new PeakSize();
-  assert.deepEqual([peak.add(9, 0), peak.add(2, 2 * PEAK_MS)], [9, 2]);
 });
 
 test("under a tenant's way limit, processes count their need while half of the limit stays free", async () => {

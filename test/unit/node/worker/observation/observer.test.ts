@@ -5,7 +5,7 @@ import { correctedPolicy } from '../../../../../node/worker/observation/correcti
 import { Observer, ROUND_MS, SAMPLE_MS } from '../../../../../node/worker/observation/observer.ts';
 import { CPU_SHARE } from '../../../../../node/worker/observation/sample-budget.ts';
 import { Series } from '../../../../../node/worker/observation/series.ts';
-import { programKey } from '../../../../../node/worker/observation/subject.ts';
+import { programKey, subjectOf } from '../../../../../node/worker/observation/subject.ts';
 import type { SampleRequest, SampleResult } from '../../../../../node/worker/observation/types.ts';
 import { attemptWorkload, instanceWorkload, workerWorkload } from '../../../../../node/worker/workload.ts';
 import { NOTHING_KNOWN } from '../../../../../predictor/types.ts';
@@ -225,4 +225,25 @@ test("a tenant's many new functions do not stop the samples of its settled one",
   const before = count(1);
   await pass(60_000);
   assert.ok(count(1) >= before + 6);
+});
+
+test("a run shares its function's program, but a one-off command does not", () => {
+  const programOf = (changes: Partial<Dispatch>) =>
+    subjectOf(attemptWorkload(dispatchOf({ runId: 'r', command: 'python3', ...changes })), 0).program;
+  assert.deepEqual([programOf({}), programOf({ argv: ['migrate'] })], [programKey('python3'), 'r']);
+});
+
+test('a sample without a result is not reported', async () => {
+  const { state, launch, pass, reports } = setUp(null);
+  launch(1).noteWork(site());
+  await pass(2 * SAMPLE_MS.learning);
+  assert.deepEqual([state.finishes, reports], [1, []]);
+});
+
+test('the tenant that has spent less is sampled first', async () => {
+  const { launch, pass, requests } = setUp();
+  for (const pid of [1, 2]) launch(pid).noteWork(ofTenant('a', `t${pid}`));
+  launch(3).noteWork(ofTenant('b'));
+  await pass(2 * ROUND_MS);
+  assert.equal(requests[1]?.pid, 3);
 });
