@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ResourceReservations } from '../../../../../node/master/scheduler/capacity/resources.ts';
 import { bandwidth } from '../../../../../node/master/scheduler/scores/bandwidth.ts';
 import { interference } from '../../../../../node/master/scheduler/scores/interference.ts';
 import { NOTHING_KNOWN } from '../../../../../predictor/types.ts';
@@ -14,6 +15,7 @@ for (const score of [bandwidth, interference])
     const { prepare, reserver } =
       score.create({
         offers: unexpected,
+        resources: new ResourceReservations({}),
         clock: new FakeClock(),
         node: notice,
         profiles: () => [],
