@@ -12,7 +12,7 @@ export const MAX_READINGS = 10;
 /** The limit on observations in one log entry. */
 export const MAX_OBSERVED_BATCH = 64;
 /** The state holds this many observations of a task. The one that changed least recently is dropped. */
-export const KEPT_OBSERVATIONS = 8;
+export const KEPT_OBSERVATIONS = 32;
 
 const Reading = Type.Object({ cpuMs: amount({ minimum: 0.01, maximum: 1e9 }), bytes: whole() });
 export type Reading = Value<typeof Reading>;

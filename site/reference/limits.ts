@@ -47,7 +47,7 @@ import { MAX_RECORD_BYTES } from '../../node/master/runs/event-store.ts';
 import { MAX_TRAINING_TASKS } from '../../node/master/sizing/trainer.ts';
 import { LIMITS as TASK_ARCHIVE } from '../../node/worker/archive.ts';
 import { MAX_SERIES } from '../../node/worker/observation/observer.ts';
-import { CPU_SHARE } from '../../node/worker/observation/sample-budget.ts';
+import { BUDGETS } from '../../node/worker/observation/sample-budget.ts';
 import { MAX_PARAMETERS_VARIABLE_BYTES } from '../../node/worker/workspace/variables.ts';
 import { MAX_ALIASES_PER_FUNCTION } from '../../protocols/schema/alias.ts';
 import {
@@ -354,7 +354,7 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     [
       'CPU time for footprint samples, per node',
       'turns',
-      `${(100 * CPU_SHARE).toFixed(2)} % of one CPU, after a burst`,
+      `${(100 * (BUDGETS.learning.cpuShare + BUDGETS.routine.cpuShare)).toFixed(2)} % of one CPU, after a burst`,
     ],
     ['Series of footprint samples, per node', 'history', count(MAX_SERIES)],
     ['Series of run times', 'weight', count(KEPT_SERIES)],

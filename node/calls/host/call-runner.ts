@@ -31,12 +31,15 @@ export interface CallRunnerDependencies extends Pick<SiteListener, 'onLog' | 'si
   readonly clock: Clock;
 }
 
+/** With a longer memory, samples of small calls would replace those of the large calls before them. */
+const SIZE_PERIOD_MS = 4000;
+
 export class CallRunner {
   readonly #deps: CallRunnerDependencies;
   readonly #samples: CallSample[] = [];
   /** The calls that the daemon itself has in each process. */
   readonly #ownCalls = new WeakMap<HandlerProcess, number>();
-  readonly #peakSize = new PeakSize();
+  readonly #peakSize = new PeakSize(SIZE_PERIOD_MS);
   #inputSize = 0;
   #executing = 0;
   /** By domain: the site's calls there, which together count as one co-runner. */

@@ -101,7 +101,7 @@ export class ObservationService {
     const { stateStore, clock } = this.#deps;
     if (this.#unsubscribe === null || !supports(stateStore.featureLevel, 'observations')) return;
     if (stateStore.task(taskId) === undefined || sample.readings.length === 0) return;
-    const own = this.#byTask.get(taskId) ?? new LRUCache<string, Collected>({ max: 2 * KEPT_OBSERVATIONS });
+    const own = this.#byTask.get(taskId) ?? new LRUCache<string, Collected>({ max: KEPT_OBSERVATIONS });
     this.#byTask.set(taskId, own);
     const key = seriesKey({ program, inputSize });
     const earlier = own.get(key);

@@ -16,7 +16,6 @@ export const BUDGETS = {
   learning: { cpuShare: 0.001, burstMs: 4500 },
   routine: { cpuShare: 0.0025, burstMs: 900 },
 } as const;
-export const CPU_SHARE = BUDGETS.learning.cpuShare + BUDGETS.routine.cpuShare;
 /** A tenant's own account holds this many bursts, because it counts more of each sample. */
 const TENANT_BURSTS = 2;
 /** The rest of a sample's cost counts only for its tenant, so that a huge process delays no other tenant's samples. */

@@ -106,12 +106,13 @@ test('nothing is committed below level 7, for a deleted task or by a deposed mas
   assert.deepEqual(batches, [64, 6]);
 });
 
-test('the state holds eight observations of a task, and none of a deleted one', () => {
+test('the state holds 32 observations of a task, and none of a deleted one', () => {
   const { stateStore, observe, apply } = cluster();
-  for (const inputSize of [0, 1, 2, 4, 8, 16, 32, 64, 128, 7]) observe(1, { inputSize });
+  const larger = Array.from({ length: 29 }, (_, at) => 8 * 2 ** at);
+  for (const inputSize of [0, 1, 2, 4, ...larger, 7]) observe(1, { inputSize });
   assert.deepEqual(
     stateStore.observations.of('f').map(({ inputSize }) => inputSize),
-    [1, 2, 8, 16, 32, 64, 128, 7],
+    [1, 2, ...larger, 7],
   );
   apply({ type: 'task-delete', taskId: 'f' });
   observe(1);

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { PriorityPolicy, Work } from '../../../../../node/worker/isolation/priority/types.ts';
 import { correctedPolicy } from '../../../../../node/worker/observation/correction.ts';
 import { Observer, ROUND_MS, SAMPLE_MS } from '../../../../../node/worker/observation/observer.ts';
-import { CPU_SHARE } from '../../../../../node/worker/observation/sample-budget.ts';
+import { BUDGETS } from '../../../../../node/worker/observation/sample-budget.ts';
 import { Series } from '../../../../../node/worker/observation/series.ts';
 import { programKey, subjectOf } from '../../../../../node/worker/observation/subject.ts';
 import type { SampleRequest, SampleResult } from '../../../../../node/worker/observation/types.ts';
@@ -171,7 +171,10 @@ test('samples stay within their budget, and many functions delay neither a targe
   await pass(150_000);
   state.costMs = 0;
   await pass(100_000);
-  assert.ok(Math.abs(state.costMs - CPU_SHARE * 100_000) <= 20, `${state.costMs}`);
+  assert.ok(
+    Math.abs(state.costMs - (BUDGETS.learning.cpuShare + BUDGETS.routine.cpuShare) * 100_000) <= 20,
+    `${state.costMs}`,
+  );
   assert.deepEqual([count(100), count(110), count(399)], [3, 3, 0]);
   launch(1).noteWork(site({ tenant: { name: 'many', weights: [1] }, maxSlowdown: 1.1 }));
   launch(2).noteWork(ofTenant('other'));
