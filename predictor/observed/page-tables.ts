@@ -4,7 +4,7 @@
  * may use this file.
  */
 
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
 import { sumOf } from '../../protocols/schema/statistics.ts';
 
 /** USER_HZ is 100 on x86-64 and arm64. */
@@ -12,6 +12,8 @@ const TICK_MS = 10;
 /** With more threads, the process's total in ticks is read instead of each thread's exact time. */
 const MAX_TIMED_THREADS = 24;
 const MAX_LISTED_THREADS = 2048;
+/** A runtime opens its own files early, so they have low descriptors. */
+const MAX_CHECKED_FILES = 1024;
 
 /**
  * The part of the pages of executables and libraries that counts. Few of their lines are used, and other processes
@@ -45,7 +47,8 @@ export interface PageTables {
   /**
    * Marks all pages as untouched. A CPU marks a page only when it loads it into the TLB, so without `flushesTlb`, a
    * loop over a few MiB appears to touch nothing. Only the reset of soft-dirty bits flushes another process's TLB. On
-   * a kernel that tracks those bits, the next write to each page then takes a minor fault.
+   * a kernel that tracks those bits, the next write to each page then takes a minor fault. The flush is refused, with
+   * false, for a process that uses the bits itself.
    */
   reset(pid: number, flushesTlb: boolean): boolean;
 }
@@ -60,6 +63,15 @@ function attempt<T>(action: () => T): T | null {
 
 const read = (path: string): string => attempt(() => readFileSync(path, 'utf8')) ?? '';
 const threadsOf = (pid: number): string[] => attempt(() => readdirSync(`/proc/${pid}/task`)) ?? [];
+
+/**
+ * Boehm GC's incremental mode finds changed objects by their soft-dirty bits, and frees live ones if another process
+ * resets those. It keeps `clear_refs` open for as long as it relies on them.
+ */
+const usesSoftDirtyBits = (pid: number): boolean =>
+  (attempt(() => readdirSync(`/proc/${pid}/fd`)) ?? [])
+    .filter((fd) => Number(fd) < MAX_CHECKED_FILES)
+    .some((fd) => attempt(() => readlinkSync(`/proc/${pid}/fd/${fd}`))?.endsWith('/clear_refs'));
 
 export function parseSmaps(text: string): ProcessPages | null {
   const mappings = [...text.matchAll(MAPPING)];
@@ -107,6 +119,7 @@ export const procPageTables: PageTables = {
   pages: (pid) => parseSmaps(read(`/proc/${pid}/smaps`)),
 
   reset: (pid, flushesTlb) =>
+    !(flushesTlb && usesSoftDirtyBits(pid)) &&
     (flushesTlb ? ['1', '4'] : ['1']).every(
       (mode) => attempt(() => writeFileSync(`/proc/${pid}/clear_refs`, mode)) !== null,
     ),

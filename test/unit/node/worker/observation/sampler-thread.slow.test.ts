@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { SamplerThread } from '../../../../../node/worker/observation/sampler-thread.ts';
+import { procPageTables } from '../../../../../predictor/observed/page-tables.ts';
 import { bytesOf } from '../../../../../predictor/observed/summary.ts';
 import { MIB } from '../../../../support/builders/observation.ts';
 import { silentLogger as logger } from '../../../../support/silent-logger.ts';
@@ -37,4 +38,13 @@ test('a sample of a sleeping process ends on request, or with the thread, which 
   const pending = sampler.start(request);
   pending.finish();
   assert.equal((await pending.result).sample, null);
+});
+
+test('a process that keeps its clear_refs open, as Boehm GC does, keeps its soft-dirty bits', async () => {
+  using child = spawn('sh', ['-c', 'exec 7>/proc/self/clear_refs; echo; read a; exec 7>&-; echo; read a']);
+  await once(child.stdout, 'data');
+  assert.equal(procPageTables.reset(child.pid ?? 0, true), false);
+  child.stdin.write('\n');
+  await once(child.stdout, 'data');
+  assert.equal(procPageTables.reset(child.pid ?? 0, true), true);
 });
