@@ -23,6 +23,8 @@ const CODE = { share: 1 / 8, mostBytes: 48 * 2 ** 20 };
 /** Captures a mapping's right to execute, its inode, and its resident, referenced and huge KiB. */
 const MAPPING =
   /^[\da-f]+-[\da-f]+ ..(.). \S+ \S+ (\d+)[^\n]*.*?\nRss: *(\d+).*?\nReferenced: *(\d+).*?\nAnonHugePages: *(\d+)/gms;
+/** These pages count as neither resident nor referenced, so a program that streams over them would look light. */
+const HUGETLB = /\n(?:Shared|Private)_Hugetlb: *[1-9]/;
 
 export interface ProcessUse {
   /** Includes threads and children that have ended. */
@@ -38,7 +40,7 @@ export interface ProcessPages {
   readonly hugeBytes: number;
 }
 
-/** No method throws. Null or false means that the process has ended, or that access is denied. */
+/** No method throws. Null or false means that the process has ended, or cannot be observed. */
 export interface PageTables {
   /** Returns a process and its descendants, or null if they have too many threads to list. */
   members(root: number): readonly number[] | null;
@@ -75,7 +77,7 @@ const usesSoftDirtyBits = (pid: number): boolean =>
 
 export function parseSmaps(text: string): ProcessPages | null {
   const mappings = [...text.matchAll(MAPPING)];
-  if (mappings.length === 0) return null;
+  if (mappings.length === 0 || HUGETLB.test(text)) return null;
   const programs = new Set(mappings.flatMap(([, x, inode]) => (x === 'x' && inode !== '0' ? [inode] : [])));
   const code = mappings.filter(([, , inode]) => programs.has(inode));
   const bytesOf = (some: typeof mappings, group: number): number =>

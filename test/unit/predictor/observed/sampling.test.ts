@@ -169,3 +169,11 @@ test('executables and libraries count for an eighth, up to a limit, and a file n
   assert.equal(parseSmaps(mapping('r-xs', 5, 200 * 1024))?.touchedBytes, 158 * MIB);
   assert.equal(parseSmaps(''), null);
 });
+
+test('a process with hugetlb pages is unreadable, because the kernel does not report their use', () => {
+  const mapping = (sharedKib: number, privateKib: number) =>
+    `1a-2b rw-p 00000000 00:10 7  /anon_hugepage\nRss: 0 kB\nReferenced: 0 kB\nAnonHugePages: 0 kB\nShared_Hugetlb:  ${sharedKib} kB\nPrivate_Hugetlb:  ${privateKib} kB\n`;
+  assert.equal(parseSmaps(mapping(0, 0))?.touchedBytes, 0);
+  assert.equal(parseSmaps(mapping(2048, 0)), null);
+  assert.equal(parseSmaps(mapping(0, 2048)), null);
+});
