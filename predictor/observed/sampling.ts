@@ -5,7 +5,7 @@
 import { type FootprintSample, MAX_READINGS, type Reading } from '../../protocols/schema/observation.ts';
 import { sumOf } from '../../protocols/schema/statistics.ts';
 import type { PageTables, ProcessPages, ProcessUse } from './page-tables.ts';
-import { READING_STEP } from './summary.ts';
+import { hasUnseen, READING_STEP } from './summary.ts';
 
 export const PAGE_BYTES = 4096;
 const FIRST_READING_MS = 1;
@@ -21,6 +21,8 @@ const LEAST_CPU_MS = 0.2;
 const POLL = { growth: 4, longestMs: 1024, quick: 24 };
 /** A footprint that falls by this much more than freed memory explains was reset by something else. */
 const RESET = { share: 0.25, bytes: 2 ** 20 };
+/** Faults between samples count if they were this many times as frequent as in the sample, for this much CPU time. */
+const EARLIER_FAULTS = { factor: 16, cpuMs: 64 };
 /** A program that ends sooner than this can end before its first reading. */
 const BRIEF_MS = 10;
 
@@ -30,6 +32,8 @@ export interface SamplingOptions {
   readonly wasSampled: boolean;
   /** The footprint of the program's previous sample, or 0. */
   readonly expectedBytes: number;
+  /** The `start` of this process's previous sample. It is ignored without `wasSampled`. */
+  readonly previousStart?: ProcessUse | undefined;
 }
 
 interface SamplingDependencies {
@@ -121,7 +125,7 @@ export class Sampling {
       readings: this.#readings,
       grownBytes: Math.max(0, this.#read.residentBytes - this.#before.residentBytes),
       freedBytes: Math.max(0, this.#read.faults * PAGE_BYTES - last.bytes),
-      ...(this.#options.wasSampled && { earlierBytes: this.#before.touchedBytes }),
+      ...(this.#options.wasSampled && { earlierBytes: this.#earlierBytes(last) }),
       ...(this.#isPartial && { isPartial: true }),
     };
   }
@@ -129,6 +133,24 @@ export class Sampling {
   /** The page faults until the last reading. */
   get faults(): number {
     return this.#read.faults;
+  }
+
+  /** The program's totals when the sample began. */
+  get start(): ProcessUse {
+    return this.#start;
+  }
+
+  /** Memory that was freed before the sample has left no marked pages, but its faults were counted. */
+  #earlierBytes(last: Reading): number {
+    const { touchedBytes } = this.#before;
+    const { cpuMs, faults } = this.#options.previousStart ?? this.#start;
+    const faultsPerMs =
+      (this.#start.faults - faults) / Math.max(EARLIER_FAULTS.cpuMs, this.#start.cpuMs - cpuMs);
+    const earlierBytes = Math.round(faultsPerMs * EARLIER_FAULTS.cpuMs) * PAGE_BYTES;
+    const hasStopped = faultsPerMs * last.cpuMs > EARLIER_FAULTS.factor * this.faults;
+    return hasStopped && hasUnseen({ earlierBytes }, last.bytes)
+      ? Math.max(touchedBytes, earlierBytes)
+      : touchedBytes;
   }
 
   get #dueMs(): number {

@@ -28,8 +28,10 @@ const peakOf = (samples: readonly FootprintSample[]): number => Math.max(0, ...s
 export const isMuchLarger = (bytes: number, than: number): boolean =>
   bytes > CHANGE.factor * than + CHANGE.bytes;
 
-const hasUnseen = ({ earlierBytes = 0 }: FootprintSample, peakBytes: number): boolean =>
-  earlierBytes > UNSEEN.factor * peakBytes + UNSEEN.bytes;
+export const hasUnseen = (
+  { earlierBytes = 0 }: Pick<FootprintSample, 'earlierBytes'>,
+  peakBytes: number,
+): boolean => earlierBytes > UNSEEN.factor * peakBytes + UNSEEN.bytes;
 
 /** Whether a sample is unlike all the earlier ones, so that more samples should follow soon. */
 export function isSurprising(sample: FootprintSample, earlier: readonly FootprintSample[]): boolean {

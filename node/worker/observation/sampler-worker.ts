@@ -1,13 +1,15 @@
 /** The worker thread of `sampler-thread.ts`. It walks page tables, which takes too long for the daemon's event loop. */
 import process from 'node:process';
 import { type MessagePort, parentPort } from 'node:worker_threads';
-import { procPageTables } from '../../../predictor/observed/page-tables.ts';
+import { LRUCache } from 'lru-cache';
+import { type ProcessUse, procPageTables } from '../../../predictor/observed/page-tables.ts';
 import { PAGE_BYTES, Sampling } from '../../../predictor/observed/sampling.ts';
 import { bytesOf } from '../../../predictor/observed/summary.ts';
 import type { SamplerMessage, SamplerReply } from './sampler-thread.ts';
 
 /** What the program pays for a write fault after the reset. */
 const FAULT_MS = 0.001;
+const MAX_REMEMBERED_PROCESSES = 8192;
 
 interface Open {
   sampling?: Sampling;
@@ -18,6 +20,7 @@ interface Open {
 
 function serve(port: MessagePort): void {
   const all = new Map<number, Open>();
+  const starts = new LRUCache<number, ProcessUse>({ max: MAX_REMEMBERED_PROCESSES });
   let charged = process.threadCpuUsage();
   /** Charges all of the thread's time since the previous charge, so that wake-ups count too. */
   const charge = (open: Open): void => {
@@ -52,7 +55,11 @@ function serve(port: MessagePort): void {
       const open: Open = { dueAtMs: Number.POSITIVE_INFINITY, costMs: 0 };
       all.set(id, open);
       open.timer = setTimeout(() => {
-        open.sampling = new Sampling(message, { tables: procPageTables, nowMs: () => performance.now() });
+        open.sampling = new Sampling(
+          { ...message, previousStart: starts.get(message.pid) },
+          { tables: procPageTables, nowMs: () => performance.now() },
+        );
+        starts.set(message.pid, open.sampling.start);
         pollLater(id, open, open.sampling);
       }, message.delayMs);
       return;

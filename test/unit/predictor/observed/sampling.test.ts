@@ -177,3 +177,16 @@ test('a process with hugetlb pages is unreadable, because the kernel does not re
   assert.equal(parseSmaps(mapping(2048, 0)), null);
   assert.equal(parseSmaps(mapping(0, 2048)), null);
 });
+
+test('much memory that is allocated and freed only between samples counts as touched there', () => {
+  const earlierBytes = (betweenMib: number, duringMib: number, wasSampled = true) => {
+    const previousStart = { cpuMs: 150 - 128, faults: 7 - 256 * betweenMib, isRunnable: false };
+    const { state, complete } = setUp(() => MIB, { wasSampled, previousStart });
+    state.faults += 256 * duringMib;
+    return complete().earlierBytes;
+  };
+  assert.equal(earlierBytes(200, 0), 100 * MIB);
+  assert.equal(earlierBytes(200, 10), 77);
+  assert.equal(earlierBytes(40, 0), 77);
+  assert.equal(earlierBytes(200, 0, false), undefined);
+});
