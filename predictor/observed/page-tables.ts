@@ -64,13 +64,17 @@ function attempt<T>(action: () => T): T | null {
 }
 
 const read = (path: string): string => attempt(() => readFileSync(path, 'utf8')) ?? '';
+const clear = (pid: number, mode: '1' | '4'): boolean =>
+  attempt(() => writeFileSync(`/proc/${pid}/clear_refs`, mode)) !== null;
 const threadsOf = (pid: number): string[] => attempt(() => readdirSync(`/proc/${pid}/task`)) ?? [];
 
 /**
  * Boehm GC's incremental mode finds changed objects by their soft-dirty bits, and frees live ones if another process
- * resets those. It keeps `clear_refs` open for as long as it relies on them.
+ * resets those. It keeps `clear_refs` open for as long as it relies on them. Root without CAP_SYS_PTRACE may reset a
+ * process whose links it cannot read, so that counts as such a program too.
  */
-const usesSoftDirtyBits = (pid: number): boolean =>
+const mayUseSoftDirtyBits = (pid: number): boolean =>
+  attempt(() => readlinkSync(`/proc/${pid}/exe`)) === null ||
   (attempt(() => readdirSync(`/proc/${pid}/fd`)) ?? [])
     .filter((fd) => Number(fd) < MAX_CHECKED_FILES)
     .some((fd) => attempt(() => readlinkSync(`/proc/${pid}/fd/${fd}`))?.endsWith('/clear_refs'));
@@ -121,8 +125,5 @@ export const procPageTables: PageTables = {
   pages: (pid) => parseSmaps(read(`/proc/${pid}/smaps`)),
 
   reset: (pid, flushesTlb) =>
-    !(flushesTlb && usesSoftDirtyBits(pid)) &&
-    (flushesTlb ? ['1', '4'] : ['1']).every(
-      (mode) => attempt(() => writeFileSync(`/proc/${pid}/clear_refs`, mode)) !== null,
-    ),
+    clear(pid, '1') && (!flushesTlb || (!mayUseSoftDirtyBits(pid) && clear(pid, '4'))),
 };

@@ -58,8 +58,8 @@ async function checkPageTables(config: ObservationConfig, tables: Tables): Promi
       cause,
       'use a kernel with CONFIG_PROC_PAGE_MONITOR, and allow access to smaps and clear_refs in /proc',
     );
-  const capability = isReadable ? 'DAC_OVERRIDE' : 'SYS_PTRACE';
-  return unobserved(cause, `grant CAP_${capability} (in a container, --cap-add ${capability})`);
+  const remedy = 'grant CAP_SYS_PTRACE (in a container, --cap-add SYS_PTRACE)';
+  return unobserved(cause, isReadable ? `${remedy} and CAP_DAC_OVERRIDE` : remedy);
 }
 
 async function checkCounters({ llc, llcGeometry }: ObservationConfig): Promise<Finding> {

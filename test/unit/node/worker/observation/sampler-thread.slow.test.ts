@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { SamplerThread } from '../../../../../node/worker/observation/sampler-thread.ts';
@@ -47,4 +47,20 @@ test('a process that keeps its clear_refs open, as Boehm GC does, keeps its soft
   child.stdin.write('\n');
   await once(child.stdout, 'data');
   assert.equal(procPageTables.reset(child.pid ?? 0, true), true);
+});
+
+test('root does not reset the soft-dirty bits of a process whose files it cannot see', {
+  skip: process.getuid?.() !== 0 && 'needs root',
+}, () => {
+  using child = spawn('sleep', ['300'], { uid: 12345, gid: 12345 });
+  const module = import.meta.resolve('../../../../../predictor/observed/page-tables.ts');
+  const script = `import('${module}').then(({ procPageTables: { reset } }) => console.log([false, true].map((flush) => reset(${child.pid}, flush)).join()))`;
+  const printed = execFileSync('setpriv', [
+    '--bounding-set=-sys_ptrace',
+    '--inh-caps=-all',
+    process.execPath,
+    '-e',
+    script,
+  ]);
+  assert.equal(String(printed), 'true,false\n');
 });
