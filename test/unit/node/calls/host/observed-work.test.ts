@@ -9,12 +9,15 @@ import { BUDGET, createSite, ORDER } from './site-fixture.ts';
 
 test('calls are observed at the largest recent input size', async () => {
   const task = handlerTask('f');
-  const { state, call, within } = cluster([task], { ids: [NODE_A] });
+  const { state, call, within, pass } = cluster([task], { ids: [NODE_A] });
   const sizes: number[] = [];
   const observed = { noteWork: (_: Workload, size: number) => sizes.push(size) };
   state.onLaunch = (_node, _taskId, process) => void Object.assign(process, { observed });
   for (const size of [20, 5, 5]) await within(100, call(task, size));
   assert.deepEqual(sizes, [0, 20, 20]);
+  await pass(8000);
+  for (const size of [5, 5]) await within(100, call(task, size));
+  assert.equal(sizes.at(-1), 5);
 });
 
 test('a node fetches its dispatch again as soon as its function has a new observation', async (t) => {
