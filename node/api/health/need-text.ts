@@ -8,7 +8,8 @@ type Fact = readonly [label: string, text: string];
 const OBSTACLES: Record<NonNullable<Need['obstacle']>, string> = {
   'too-few-samples': 'too few samples of live work so far',
   'other-sizes': 'live work was not observed near this input size',
-  unreadable: 'its footprint is unreadable; benchmark it, or run "fsched doctor" if this affects all functions',
+  unreadable:
+    'its footprint is unreadable; benchmark it, or run "fsched doctor" if this affects all functions',
   'not-observing': 'the cluster does not observe live work (--observe off, or an older node)',
 };
 
