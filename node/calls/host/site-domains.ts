@@ -196,9 +196,7 @@ export class SiteDomains {
     if (guaranteedWays === undefined) return { span: domain.member.beginCall(), leave, weigh };
     const occupant = this.#occupants.get(process) ?? {
       mostWays: this.#allowed(guaranteedWays),
-      extraWays: this.#deps.loads.isSaturated(domain.id)
-        ? 0
-        : extraWaysFor(guaranteedWays, this.#workload.policy),
+      extraWays: extraWaysFor(guaranteedWays, this.#workload.policy, this.#deps.loads.isSaturated(domain.id)),
       calls: 0,
     };
     this.#occupants.set(process, occupant);

@@ -19,11 +19,17 @@ export const waysFor = (need: number, processes: number): number =>
  */
 const CAPACITY_SHARE = { measured: 0.2, observed: 0.05 };
 
+/**
+ * @param isSaturated whether memory is saturated, which squeezed neighbours make worse. The need of an observed curve
+ * includes a wide margin, so it gets no more then. A measured need has none, and would protect less than no curve.
+ */
 export function extraWaysFor(
   need: number,
   policy: Pick<Dispatch, 'slowdowns' | 'maxSlowdown' | 'isCurveObserved'>,
+  isSaturated: boolean,
 ): number {
   const { slowdowns = [], maxSlowdown = Number.POSITIVE_INFINITY, isCurveObserved } = policy;
+  if (isSaturated && isCurveObserved) return 0;
   const share = CAPACITY_SHARE[isCurveObserved ? 'observed' : 'measured'];
   const tooFew = slowdowns.findLastIndex((each) => each - 1 > share * (maxSlowdown - 1)) + 1;
   return Math.max(0, tooFew + 1 - need);

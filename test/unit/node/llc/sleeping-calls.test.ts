@@ -104,14 +104,15 @@ test('a sleeping call keeps ways that no call or run is short of', async () => {
   for (const _ of [1, 2]) assert.deepEqual(await modest.call(['sleep']), [6, 'enforced']);
 });
 
-test('a call gets more ways than it needs and leaves them for the next, unless memory is saturated', async () => {
+test('a call gets extra ways and leaves them for the next; with saturated memory, it returns them, and gets none if observed', async () => {
   const order = { guaranteedWays: 2, maxSlowdown: 1.65, slowdowns: SENSITIVE.slowdowns };
-  for (const [isSaturated, during, after] of [
-    [false, 4, 4],
-    [true, 9, RETURNED],
+  for (const [isSaturated, curve, during, after] of [
+    [false, {}, 4, 4],
+    [true, {}, 4, RETURNED],
+    [true, { isCurveObserved: true }, 9, RETURNED],
   ] as const) {
     await using rig = new Rig();
-    const { call } = await setUp(rig, order, () => isSaturated);
+    const { call } = await setUp(rig, { ...order, ...curve }, () => isSaturated);
     assert.deepEqual(await call(['compute']), [during, 'enforced']);
     assert.equal(popCount(await rig.fs.locked(() => rig.mask(''))), after);
   }
