@@ -46,7 +46,7 @@ def function(name: str, **config: float) -> str:
 
 
 def single() -> str:
-    """A guaranteed function with one process. It has no benchmark, so a call needs all allocatable ways."""
+    """A guaranteed function with one process. It has no curve, so a call needs all allocatable ways."""
     return function("single", max_slowdown=1.05, max_instances=1)
 
 
@@ -66,11 +66,14 @@ def milliseconds(action: Callable[[], object]) -> float:
 
 
 def setUpModule() -> None:
+    # These tests rely on a function without a curve needing all ways.
+    shell("systemctl set-environment FSCHED_OBSERVE=off")
     shell(f"systemctl stop fsched && mount -t resctrl resctrl {ROOT}")
     start_node()
 
 
 def tearDownModule() -> None:
+    shell("systemctl unset-environment FSCHED_OBSERVE")
     shell(f"systemctl stop fsched && umount {ROOT}")
     start_node()
 
