@@ -118,6 +118,8 @@ export const NOTHING_KNOWN: Prediction = {
 /** A prediction from the footprint of live work. */
 export interface ObservedPrediction {
   readonly curve: Prediction;
+  /** Whether the program uses too little memory to evict much, however often it misses. @default false */
+  readonly isSmall?: boolean;
   /** The 5, 50 and 75 % quantiles of the memory traffic for 1..ways ways, in bytes per second of CPU time. */
   readonly traffic: Readonly<Record<'low' | 'median' | 'high', readonly number[]>>;
 }

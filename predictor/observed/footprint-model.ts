@@ -1,4 +1,5 @@
 /** Predicts a program's slowdown curve and memory traffic from its footprint, with one network for each. */
+
 import type { Counted, Footprint } from '../../protocols/schema/observation.ts';
 import { quantileCurve } from '../choose-ways.ts';
 import { PlainNetworks } from '../model/plain-network.ts';
@@ -7,9 +8,17 @@ import { FOOTPRINT_FILES, readWeights } from '../model/shipped.ts';
 import type { ModelWeights } from '../model/weights-file.ts';
 import type { CacheGeometry, ObservedPrediction } from '../types.ts';
 import { footprintFeatures } from './features.ts';
+import { bytesOf } from './summary.ts';
 
 /** The unit of the thresholds of the network for traffic, in bytes per second. */
 export const TRAFFIC_UNIT = 1e6;
+
+/** An interpreter that only computes touches about 1 MiB. Freed memory and counted traffic reveal further data. */
+const SMALL = { bytes: 2 * 2 ** 20, bytesPerSecond: 2e8 };
+
+const isSmall = (footprint: Footprint): boolean =>
+  bytesOf(footprint) <= SMALL.bytes &&
+  Math.max(footprint.freedBytesPerSecond, footprint.counted?.bytesPerSecond ?? 0) < SMALL.bytesPerSecond;
 
 export type FootprintWeights = Readonly<Record<keyof typeof FOOTPRINT_FILES, ModelWeights>>;
 
@@ -49,6 +58,7 @@ export class FootprintModel {
         .map((units, at) => agreeing(TRAFFIC_UNIT * (units - 1), at + 1, footprint.counted, geometry));
     return {
       curve: { mode: 'ASSISTED', ...curve, fullCacheSeconds: null },
+      isSmall: isSmall(footprint),
       traffic: { low: trafficAt(0.05), median: trafficAt(0.5), high: trafficAt(0.75) },
     };
   }

@@ -20,7 +20,8 @@ export function observedSensitivity({ curve, traffic }: ObservedPrediction): num
   return withoutNoise(Math.max(byCache, 1 + STREAMING_LOSS * shareOfStreaming(traffic.high[0])));
 }
 
-export function observedPressure({ traffic }: ObservedPrediction): number {
+export function observedPressure({ traffic, isSmall }: ObservedPrediction): number {
+  if (isSmall) return 0;
   const pressure = shareOfStreaming(traffic.high[0]);
   return pressure < MIN_PRESSURE ? 0 : pressure;
 }

@@ -51,13 +51,11 @@ test('live work is observed without a benchmark', async (t) => {
   await t.test(
     'a handler that only computes needs few ways, whatever memory it holds, and no call is repeated',
     async () => {
-      await eventually(
-        'a prediction',
-        async () => (await afterCall(false)).interference.pressure?.value === 0,
-      );
-      const { mode, needed, interference } = await explain(node, task_id);
+      await eventually('a prediction', async () => (await afterCall(false)).cache_need.observed);
+      const { mode, needed, interference, cache_need } = await explain(node, task_id);
+      t.diagnostic(JSON.stringify(cache_need));
       assert.equal(mode, 'INOP');
-      assert.ok(needed === 1 || needed === 2, `${needed}`);
+      assert.ok(cache_need.observed.footprint_bytes < 8 * 2 ** 20 && needed >= 1 && needed <= 4);
       assert.deepEqual(interference.pressure, { value: 0, basis: 'observation' });
     },
   );

@@ -78,3 +78,17 @@ test('a program that fills the cache before its first reading does so at its ini
   const [initialRate, , , , rateAtFullCache] = footprintFeatures(footprint, CACHE).values;
   assert.equal(rateAtFullCache, initialRate);
 });
+
+test('a small footprint has no pressure, unless the program frees much or resctrl counts traffic', () => {
+  const counted = { occupancyBytes: MIB, bytesPerSecond: 2e9 };
+  const all = [
+    footprintOf(2),
+    footprintOf(3),
+    footprintOf(2, { freedBytesPerSecond: 2e9 }),
+    footprintOf(2, { counted }),
+  ];
+  assert.deepEqual(
+    all.map((each) => observedPressure(model.predict(each, CACHE)) > 0),
+    [false, true, true, true],
+  );
+});
