@@ -55,7 +55,7 @@ test('live work is observed without a benchmark', async (t) => {
       const { mode, needed, interference, cache_need } = await explain(node, task_id);
       t.diagnostic(JSON.stringify(cache_need));
       assert.equal(mode, 'INOP');
-      assert.ok(cache_need.observed.footprint_bytes < 8 * 2 ** 20 && needed >= 1 && needed <= 4);
+      assert.ok(cache_need.observed.footprint_bytes < 8 * 2 ** 20 && needed >= 1 && needed <= 2);
       assert.deepEqual(interference.pressure, { value: 0, basis: 'observation' });
     },
   );
