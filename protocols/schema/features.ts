@@ -71,6 +71,8 @@ export const FEATURES = {
   eventOutcomes: { level: 7, title: 'events that outlive their version, and ages that only expire events' },
   tenantShares: { level: 7, title: "tenants' shares of the cluster's limits" },
   observations: { level: 7, title: 'predictions from observations of live work' },
+  staticSites: { level: 7, title: 'static sites' },
+  volumes: { level: 7, title: 'volumes' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 
