@@ -46,6 +46,8 @@ export interface PageTables {
   members(root: number): readonly number[] | null;
   use(pid: number): ProcessUse | null;
   pages(pid: number): ProcessPages | null;
+  /** The bytes of all reads and writes so far. The kernel's side of these copies marks no page of the process. */
+  copiedBytes(pid: number): number;
   /**
    * Marks all pages as untouched. A CPU marks a page only when it loads it into the TLB, so without `flushesTlb`, a
    * loop over a few MiB appears to touch nothing. Only the reset of soft-dirty bits flushes another process's TLB. On
@@ -123,6 +125,9 @@ export const procPageTables: PageTables = {
   },
 
   pages: (pid) => parseSmaps(read(`/proc/${pid}/smaps`)),
+
+  copiedBytes: (pid) =>
+    sumOf([...read(`/proc/${pid}/io`).matchAll(/^[rw]char: (\d+)/gm)], ([, bytes]) => Number(bytes)),
 
   reset: (pid, flushesTlb) =>
     clear(pid, '1') && (!flushesTlb || (!mayUseSoftDirtyBits(pid) && clear(pid, '4'))),

@@ -5,7 +5,7 @@
 import { type FootprintSample, MAX_READINGS, type Reading } from '../../protocols/schema/observation.ts';
 import { sumOf } from '../../protocols/schema/statistics.ts';
 import type { PageTables, ProcessPages, ProcessUse } from './page-tables.ts';
-import { hasUnseen, READING_STEP } from './summary.ts';
+import { hasUnseen, isMuchLarger, READING_STEP } from './summary.ts';
 
 export const PAGE_BYTES = 4096;
 const FIRST_READING_MS = 1;
@@ -21,10 +21,18 @@ const LEAST_CPU_MS = 0.2;
 const POLL = { growth: 4, longestMs: 1024, quick: 24 };
 /** A footprint that falls by this much more than freed memory explains was reset by something else. */
 const RESET = { share: 0.25, bytes: 2 ** 20 };
-/** Faults between samples count if they were this many times as frequent as in the sample, for this much CPU time. */
-const EARLIER_FAULTS = { factor: 16, cpuMs: 64 };
+/** The most readings before a sample, which a program cannot tell from being left alone. */
+const SILENT_READINGS = 6;
+/** Work between samples counts for this much CPU time, and its faults only if they were this much more frequent. */
+const EARLIER = { cpuMs: 64, faultFactor: 16 };
 /** A program that ends sooner than this can end before its first reading. */
 const BRIEF_MS = 10;
+
+export interface Totals extends ProcessUse {
+  readonly copiedBytes: number;
+}
+
+type Pages = ProcessPages & { readonly faults: number };
 
 export interface SamplingOptions {
   readonly pid: number;
@@ -33,7 +41,7 @@ export interface SamplingOptions {
   /** The footprint of the program's previous sample, or 0. */
   readonly expectedBytes: number;
   /** The `start` of this process's previous sample. It is ignored without `wasSampled`. */
-  readonly previousStart?: ProcessUse | undefined;
+  readonly previousStart?: Totals | undefined;
 }
 
 interface SamplingDependencies {
@@ -42,6 +50,12 @@ interface SamplingDependencies {
 }
 
 const rounded = (ms: number): number => Number(ms.toPrecision(3));
+
+/** One fault can map a huge page, so a fall is only suspect without any. */
+function wasReset(earlier: Pages, later: Pages): boolean {
+  const lostBytes = earlier.touchedBytes - later.touchedBytes - (earlier.residentBytes - later.residentBytes);
+  return later.faults === earlier.faults && lostBytes > RESET.share * earlier.touchedBytes + RESET.bytes;
+}
 
 /** Returns the sample of a program that ended too soon to be read, or null if it ran for longer. */
 export const sampleOfBriefProgram = (cpuMs: number, faults: number): FootprintSample | null =>
@@ -58,14 +72,14 @@ export class Sampling {
   readonly #deps: SamplingDependencies;
   readonly #readings: Reading[] = [];
   readonly #before: ProcessPages;
-  readonly #start: ProcessUse;
+  readonly #start: Totals;
   /** The CPU time at which each unreadable member was first seen. Idle ones, such as a sandbox's init, hide nothing. */
   readonly #unreadable = new Map<number, number>();
   #members: readonly number[] = [];
   #isPartial = false;
   #cpuMs = 0;
   #polled: { readonly atMs: number; readonly isRunnable: boolean };
-  #read: ProcessPages & { readonly faults: number };
+  #read: Pages;
   #polls = 0;
   #idleMs = 0;
 
@@ -74,10 +88,12 @@ export class Sampling {
     this.#options = options;
     this.#deps = dependencies;
     this.#before = this.#readPages();
+    if (options.wasSampled && this.#resetsItself()) this.#isPartial = true;
     const flushesTlb = options.expectedBytes - this.#before.hugeBytes < TLB_REACH_BYTES;
     for (const pid of this.#members)
       if (!dependencies.tables.reset(pid, flushesTlb)) this.#noteUnreadable(pid);
-    this.#start = this.#use() ?? { cpuMs: 0, faults: 0, isRunnable: false };
+    const copiedBytes = sumOf(this.#members, (pid) => dependencies.tables.copiedBytes(pid));
+    this.#start = { cpuMs: 0, faults: 0, isRunnable: false, ...this.#use(), copiedBytes };
     this.#polled = { atMs: dependencies.nowMs(), isRunnable: this.#start.isRunnable };
     this.#read = { ...this.#before, touchedBytes: 0, faults: 0 };
   }
@@ -136,21 +152,37 @@ export class Sampling {
   }
 
   /** The program's totals when the sample began. */
-  get start(): ProcessUse {
+  get start(): Totals {
     return this.#start;
   }
 
-  /** Memory that was freed before the sample has left no marked pages, but its faults were counted. */
-  #earlierBytes(last: Reading): number {
+  /** A program that rests during samples can erase what it touches between them. Its footprint then rises and falls. */
+  #resetsItself(): boolean {
     const { touchedBytes } = this.#before;
-    const { cpuMs, faults } = this.#options.previousStart ?? this.#start;
-    const faultsPerMs =
-      (this.#start.faults - faults) / Math.max(EARLIER_FAULTS.cpuMs, this.#start.cpuMs - cpuMs);
-    const earlierBytes = Math.round(faultsPerMs * EARLIER_FAULTS.cpuMs) * PAGE_BYTES;
-    const hasStopped = faultsPerMs * last.cpuMs > EARLIER_FAULTS.factor * this.faults;
-    return hasStopped && hasUnseen({ earlierBytes }, last.bytes)
-      ? Math.max(touchedBytes, earlierBytes)
-      : touchedBytes;
+    const { expectedBytes } = this.#options;
+    const use = isMuchLarger(touchedBytes, expectedBytes) ? this.#use() : null;
+    if (use?.isRunnable !== true || hasUnseen({ earlierBytes: touchedBytes }, expectedBytes)) return false;
+    let peak: Pages = { ...this.#before, faults: use.faults };
+    for (let count = 0; count < SILENT_READINGS; count++) {
+      const pages = { ...this.#readPages(), faults: this.#use()?.faults ?? 0 };
+      if (wasReset(peak, pages)) return true;
+      if (pages.touchedBytes > peak.touchedBytes || pages.faults !== peak.faults) peak = pages;
+    }
+    return false;
+  }
+
+  /** Memory that was freed before the sample, or that the kernel copied, has left no marked pages, but was counted. */
+  #earlierBytes(last: Reading): number {
+    const previous = this.#options.previousStart ?? this.#start;
+    const cpuMs = Math.max(EARLIER.cpuMs, this.#start.cpuMs - previous.cpuMs);
+    const faultsPerMs = (this.#start.faults - previous.faults) / cpuMs;
+    const copiedPerMs = (this.#start.copiedBytes - previous.copiedBytes) / cpuMs;
+    const hasStopped = faultsPerMs * last.cpuMs > EARLIER.faultFactor * this.faults;
+    const unmarked = [
+      hasStopped ? Math.round(faultsPerMs * EARLIER.cpuMs) * PAGE_BYTES : 0,
+      Math.round(copiedPerMs * EARLIER.cpuMs),
+    ].filter((earlierBytes) => hasUnseen({ earlierBytes }, last.bytes));
+    return Math.max(this.#before.touchedBytes, ...unmarked);
   }
 
   get #dueMs(): number {
@@ -179,13 +211,8 @@ export class Sampling {
     const use = this.#advance();
     // A program with several threads is unreadable for a moment as it exits.
     if (use === null || (pages.residentBytes === 0 && this.#cpuMs < END.leastMs)) return;
-    const previous = this.#read;
-    const faults = Math.max(previous.faults, use.faults - this.#start.faults);
-    // One fault can map a huge page, so the fall is only suspect without any.
-    const lostBytes =
-      previous.touchedBytes - pages.touchedBytes - (previous.residentBytes - pages.residentBytes);
-    this.#isPartial ||=
-      faults === previous.faults && lostBytes > RESET.share * previous.touchedBytes + RESET.bytes;
+    const faults = Math.max(this.#read.faults, use.faults - this.#start.faults);
+    this.#isPartial ||= wasReset(this.#read, { ...pages, faults });
     this.#read = { ...pages, faults };
     this.#readings.push({
       cpuMs: rounded((fromMs + this.#cpuMs) / 2),

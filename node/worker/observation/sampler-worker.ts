@@ -2,8 +2,8 @@
 import process from 'node:process';
 import { type MessagePort, parentPort } from 'node:worker_threads';
 import { LRUCache } from 'lru-cache';
-import { type ProcessUse, procPageTables } from '../../../predictor/observed/page-tables.ts';
-import { PAGE_BYTES, Sampling } from '../../../predictor/observed/sampling.ts';
+import { procPageTables } from '../../../predictor/observed/page-tables.ts';
+import { PAGE_BYTES, Sampling, type Totals } from '../../../predictor/observed/sampling.ts';
 import { bytesOf } from '../../../predictor/observed/summary.ts';
 import type { SamplerMessage, SamplerReply } from './sampler-thread.ts';
 
@@ -20,7 +20,7 @@ interface Open {
 
 function serve(port: MessagePort): void {
   const all = new Map<number, Open>();
-  const starts = new LRUCache<number, ProcessUse>({ max: MAX_REMEMBERED_PROCESSES });
+  const starts = new LRUCache<number, Totals>({ max: MAX_REMEMBERED_PROCESSES });
   let charged = process.threadCpuUsage();
   /** Charges all of the thread's time since the previous charge, so that wake-ups count too. */
   const charge = (open: Open): void => {

@@ -40,6 +40,7 @@ function setUp(touched: (cpuMs: number) => number, options: Partial<SamplingOpti
             hugeBytes,
           }
         : null,
+    copiedBytes: () => 100 * MIB,
     reset: (pid, flushes) => pid === 2 && resets.push(flushes) > 0,
   };
   const sampling = new Sampling(
@@ -180,7 +181,7 @@ test('a process with hugetlb pages is unreadable, because the kernel does not re
 
 test('much memory that is allocated and freed only between samples counts as touched there', () => {
   const earlierBytes = (betweenMib: number, duringMib: number, wasSampled = true) => {
-    const previousStart = { cpuMs: 150 - 128, faults: 7 - 256 * betweenMib, isRunnable: false };
+    const previousStart = { cpuMs: 150 - 128, faults: 7 - 256 * betweenMib, isRunnable: false, copiedBytes: 200 * MIB };
     const { state, complete } = setUp(() => MIB, { wasSampled, previousStart });
     state.faults += 256 * duringMib;
     return complete().earlierBytes;
@@ -189,4 +190,38 @@ test('much memory that is allocated and freed only between samples counts as tou
   assert.equal(earlierBytes(200, 10), 77);
   assert.equal(earlierBytes(40, 0), 77);
   assert.equal(earlierBytes(200, 0, false), undefined);
+});
+
+test('data that the kernel copies at a high rate counts as touched between samples', () => {
+  const earlierBytes = (mib: number) => {
+    const previousStart = { cpuMs: 150 - 128, faults: 7, isRunnable: false, copiedBytes: (200 - mib) * MIB };
+    return setUp(() => MIB, { wasSampled: true, previousStart }).complete().earlierBytes;
+  };
+  assert.equal(earlierBytes(200), 100 * MIB);
+  assert.equal(earlierBytes(40), 77);
+});
+
+test('a program that rests during samples, and resets its own footprint between them, is unreadable', () => {
+  const sample = (between: number[], { wasSampled = true, share = 1, faults = 0 } = {}) => {
+    const { state, tables } = setUp(() => MIB);
+    const left = [...between];
+    let isReset = false;
+    state.share = share;
+    const pages = () => {
+      state.faults += faults;
+      return { touchedBytes: MIB * (isReset ? 1 : (left.shift() ?? 19)), residentBytes: 300 * MIB, hugeBytes: 0 };
+    };
+    const sampling = new Sampling(
+      { pid: 2, wasSampled, expectedBytes: MIB },
+      { tables: { ...tables, members: () => [2], pages }, nowMs: () => 0 },
+    );
+    isReset = true;
+    state.cpuMs += 8;
+    return [sampling.finish()?.isPartial === true, between.length - left.length];
+  };
+  assert.deepEqual(sample([6, 14, 11, 8, 9]), [true, 4]);
+  assert.deepEqual(sample([6, 7, 8, 9, 9, 9, 9, 1]), [false, 7]);
+  assert.deepEqual(sample([14, 1], { faults: 1 }), [false, 2]);
+  for (const needless of [sample([3, 0]), sample([99, 0]), sample([9, 0], { share: 0 }), sample([9, 0], { wasSampled: false })])
+    assert.deepEqual(needless, [false, 1]);
 });
