@@ -17,6 +17,11 @@ export const DEFAULT_CONFIDENCE = 0.9;
  * is certainly too slow is never chosen. `npm run research -- trade-off` plots other values.
  */
 export const DEFAULT_RISK = 2;
+/**
+ * The options for a guaranteed run whose curve was observed. That curve rests on simulated costs of misses, so it gets
+ * the margin of an uncalibrated benchmark.
+ */
+export const OBSERVED_GUARANTEE: ChoiceOptions = { aim: 0.5 };
 /** The additional cost per unit of slowdown beyond the limit, in units of the whole cache. */
 const EXCESS_RISK = 1.25;
 
@@ -39,6 +44,8 @@ export interface ChoiceOptions {
   readonly price?: number;
   /** The cost of exceeding the slowdown target, in units of the whole cache. Must be above 1. @default DEFAULT_RISK */
   readonly risk?: number;
+  /** The fraction of the allowed slowdown to aim for, before the prediction's own margin. @default 1 */
+  readonly aim?: number;
   /** The confidence level of `atMost`, in (0, 1). @default DEFAULT_CONFIDENCE */
   readonly confidence?: number;
   /** The most cache ways to choose. Used for functions of which only the run time is known. @default no limit */
@@ -91,7 +98,8 @@ export function chooseWays(prediction: PredictedCurve, options: ChoiceOptions = 
   const { slowdown } = prediction;
   const all = Math.max(1, slowdown.length);
   const reserve = reserveSlowdown(slowdown, options.reservedWays);
-  const aimed = aimedSlowdown(allocatableTarget(maxSlowdown, reserve), prediction);
+  const target = aimedSlowdown(allocatableTarget(maxSlowdown, reserve), prediction);
+  const aimed = 1 + (target - 1) * (options.aim ?? 1);
   const needed = leastCost(prediction, aimed, options.risk ?? DEFAULT_RISK);
   const ways = Math.min(addSpareWays(slowdown, needed, price), options.most ?? all);
   const expected = slowdown[ways - 1] ?? 1;

@@ -2,7 +2,12 @@
  * Chooses a demand's cache ways for each candidate cache. The choice made at submission fits only the cluster's most
  * common cache geometry.
  */
-import { chooseWays, DEFAULT_CONFIDENCE, quantileCurve } from '../../../predictor/choose-ways.ts';
+import {
+  chooseWays,
+  DEFAULT_CONFIDENCE,
+  OBSERVED_GUARANTEE,
+  quantileCurve,
+} from '../../../predictor/choose-ways.ts';
 import type { CacheBehaviour } from '../../../predictor/sharing/sharing-cost.ts';
 import { allocatableTarget, reserveSlowdown } from '../../../predictor/system-reserve.ts';
 import type { CacheGeometry } from '../../../predictor/types.ts';
@@ -17,7 +22,7 @@ type Inputs = Pick<ClusterView, 'expected' | 'tenantWays'>;
  * Memoizes the cache ways that a curve needs, by slowdown target. The curve object works as a key, because the same
  * object is returned until the measurements behind the curve change.
  */
-const neededByCurve = new WeakMap<CacheBehaviour, Map<number, number>>();
+const neededByCurve = new WeakMap<CacheBehaviour, Map<string, number>>();
 
 /**
  * Returns the slowdown caused by the cache ways that are reserved for the system. A run's slowdown target is relative
@@ -26,11 +31,15 @@ const neededByCurve = new WeakMap<CacheBehaviour, Map<number, number>>();
 const reserveFor = (demand: Demand, known: CacheBehaviour, cache: CacheGeometry): number =>
   isBestEffort(demand) ? 1 : reserveSlowdown(known.predictedCurve.slowdown, cache.reservedWays);
 
-function neededWays(known: CacheBehaviour, choice: RunChoice, reserve: number): number {
+function neededWays(demand: Demand, known: CacheBehaviour, choice: RunChoice, reserve: number): number {
   const maxSlowdown = allocatableTarget(choice.maxSlowdown, reserve);
-  const byTarget = neededByCurve.get(known) ?? new Map<number, number>();
-  const needed = byTarget.get(maxSlowdown) ?? chooseWays(known.predictedCurve, { maxSlowdown }).needed;
-  neededByCurve.set(known, byTarget.set(maxSlowdown, needed));
+  const hasMargin = 'observation' in known && !isBestEffort(demand);
+  const key = `${maxSlowdown} ${hasMargin}`;
+  const byTarget = neededByCurve.get(known) ?? new Map<string, number>();
+  const needed =
+    byTarget.get(key) ??
+    chooseWays(known.predictedCurve, { maxSlowdown, ...(hasMargin && OBSERVED_GUARANTEE) }).needed;
+  neededByCurve.set(known, byTarget.set(key, needed));
   return needed;
 }
 
@@ -53,7 +62,7 @@ export function sized(demand: Demand, { expected, tenantWays }: Inputs): Demand 
   const choose = (cache: CacheGeometry): WayRange => {
     const known = expected(demand, cache);
     const needed =
-      known === null ? choice.needed : neededWays(known, choice, reserveFor(demand, known, cache));
+      known === null ? choice.needed : neededWays(demand, known, choice, reserveFor(demand, known, cache));
     if (needed === choice.needed) return { wanted: demand.ways, least: minimumWays(demand) };
     const allowed = tenantWays?.(demand)?.[isBestEffort(demand) ? 'free' : 'limit'] ?? needed;
     const ways = Math.min(needed, allowed);
@@ -82,7 +91,7 @@ export function placedChoice(
   const known = choice && expected?.(demand, cache);
   if (!choice || !known) return null;
   const reserve = reserveFor(demand, known, cache);
-  const needed = neededWays(known, choice, reserve);
+  const needed = neededWays(demand, known, choice, reserve);
   const keepsWays = isBestEffort(demand) && needed === choice.needed;
   const resized = demand.yields === true ? needed : granted;
   const ways = keepsWays ? Math.min(choice.ways, cache.ways) : resized;

@@ -4,6 +4,7 @@ import {
   chooseWays,
   DEFAULT_MAX_SLOWDOWN,
   generosity,
+  OBSERVED_GUARANTEE,
   type WayChoice,
 } from '../../../predictor/choose-ways.ts';
 import { type Drift, describeDrift, type Evidence, evidenceOf } from '../../../predictor/evidence.ts';
@@ -111,6 +112,7 @@ export class WayPlanner {
       maxSlowdown,
       ...(!this.#getsSpareWays(prediction, cacheAware) && { price }),
       ...(request.maxSlowdown !== null && { reservedWays: domain?.reservedWays }),
+      ...(request.maxSlowdown !== null && expected?.observation && OBSERVED_GUARANTEE),
     };
     const choice = cacheAware === null ? null : chooseWays(cacheAware, options);
     const isGuaranteed = request.maxSlowdown !== null && choice !== null;

@@ -1,12 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { sized } from '../../../../../node/master/scheduler/sizing.ts';
 import { COMMIT_MS, ObservationService } from '../../../../../node/master/sizing/observation-service.ts';
 import { observedAt } from '../../../../../node/master/sizing/observed-size.ts';
-import { WayPlanner } from '../../../../../node/master/sizing/way-planner.ts';
+import { recordedChoice, WayPlanner } from '../../../../../node/master/sizing/way-planner.ts';
 import { programKey } from '../../../../../node/worker/observation/subject.ts';
+import { chooseWays } from '../../../../../predictor/choose-ways.ts';
 import type { FootprintSample, Observation } from '../../../../../protocols/schema/observation.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
-import { profileOf } from '../../../../support/builders/entities.ts';
+import { profileOf, specOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { footprintOf, MIB, observationOf, sampleOf } from '../../../../support/builders/observation.ts';
 import { CurveFitHost } from '../../../../support/curve-fit-host.ts';
@@ -224,4 +226,25 @@ test('a task without a command is described by the program that was observed las
   for (const command of ['pypy', 'python3']) observe(1, { taskId: PLAIN.id, program: programKey(command) });
   const expected = planner.expected({ ...WORK, taskId: PLAIN.id, command: null }, CACHE);
   assert.equal(expected?.observation?.program, programKey('python3'));
+});
+
+test('a guaranteed run aims at half of its allowed slowdown on an observed curve, also when it is placed', () => {
+  const { planner, observe } = cluster();
+  observe(6);
+  const { prediction, choice } = planner.plan(TASK, { ...WORK, maxSlowdown: 1.5 });
+  const neededFor = (maxSlowdown: number) => chooseWays(prediction, { maxSlowdown }).needed;
+  assert.equal(choice?.needed, neededFor(1.25));
+  assert.ok(neededFor(1.25) > neededFor(1.5));
+  for (const maxSlowdown of [1.5, null]) {
+    const plan = planner.plan(TASK, { ...WORK, maxSlowdown });
+    const demand = specOf({
+      ...WORK,
+      ways: plan.ways,
+      sensitive: true,
+      choice: recordedChoice(plan),
+      ...(plan.yields && { yields: true }),
+    });
+    const { waysFor } = sized(demand, { expected: (...work) => planner.expected(...work) });
+    assert.equal(waysFor?.(plan.geometry).wanted, plan.ways);
+  }
 });
