@@ -15,7 +15,7 @@ import { dirname, join } from 'node:path';
 import { USUAL_PATH } from '../../../node/base/os/search-path.ts';
 
 const SUITE = 'bookworm';
-const SYSTEM = ['systemd-sysv', 'udev', 'dbus', 'linux-image-amd64'];
+const SYSTEM = ['systemd-sysv', 'udev', 'dbus', 'linux-image-amd64', 'libgc1'];
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'fsched-vm');
 
 const FILES: Readonly<Record<string, string>> = {
