@@ -35,12 +35,14 @@ type RequestFor<M extends Method, P extends keyof Paths> =
 export type RequestArgs<M extends Method, P extends PathOf<M>> =
   object extends RequestFor<M, P> ? [asked?: RequestFor<M, P>] : [asked: RequestFor<M, P>];
 
+type Streamed = Pick<Blob, 'size' | 'stream'>;
+
 /** A body that is sent as it is. */
 export class Encoded {
   /** The bytes of the body. A Blob is streamed. */
-  readonly content: Blob | Buffer;
+  readonly content: Streamed | Buffer;
   readonly type: string;
-  constructor(content: Blob | Buffer, type: string) {
+  constructor(content: Streamed | Buffer, type: string) {
     this.content = content;
     this.type = type;
   }

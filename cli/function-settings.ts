@@ -27,7 +27,7 @@ export const FUNCTION_OPTION_GROUPS: OptionGroups = {
   'Plain programs': '--entry --command --args --accept-input --output',
   'Build and release': '--build --build-secret --upgrade --release --skip-release --no-verify',
   'Scaling and resources': `--min-instances --max-instances --concurrency --idle-timeout --max-running --cpus
-    --grace --network --no-network --max-slowdown --size-from`,
+    --volume --grace --network --no-network --max-slowdown --size-from`,
   'Function URL': '--url-alias --url-payload --url-cors',
   'Asynchronous events': '--event-retries --event-max-age --on-success --on-failure --dead-letter-queue',
   Projects: '--param --secret-param --stage --region',

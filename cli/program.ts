@@ -36,6 +36,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Regi
   },
   'Triggers and notifications': {
     routes: async () => (await import('./commands/routes.ts')).registerRoutes,
+    volume: async () => (await import('./commands/volume.ts')).registerVolume,
     domains: async () => (await import('./commands/domains.ts')).registerDomains,
     schedule: async () => (await import('./commands/schedule.ts')).registerSchedule,
     trigger: async () => (await import('./commands/trigger.ts')).registerTrigger,

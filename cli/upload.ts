@@ -1,5 +1,5 @@
 /** Sends local files to the cluster. */
-import { constants, openAsBlob } from 'node:fs';
+import { constants, createReadStream } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -10,18 +10,32 @@ import { CliError, EXIT } from './exit-codes.ts';
 import { formatBytes } from './format.ts';
 import { showProgress } from './output.ts';
 
-export async function uploadFile(client: ApiClient, path: string): Promise<UploadedFile> {
+/** Passes a file to `send` as a request body, and shows how much of it has been sent. */
+export async function sendFile<T>(path: string, send: (body: Encoded) => Promise<T>): Promise<T> {
   await checkReadable(path);
-  const body = new Encoded(await openAsBlob(path), 'application/octet-stream');
-  // Node reports the size of a file-backed Blob modulo 4 GiB, which would truncate the upload.
-  if (body.size !== (await stat(path)).size)
-    throw new CliError(
-      EXIT.USAGE,
-      `${path} is still changing, or has 4 GiB or more: upload larger files with POST /files`,
-    );
-  const done = showProgress(() => `uploading ${basename(path)} (${formatBytes(body.size)})`);
-  return throughElections(() => client.post('/files', { body })).finally(done);
+  const { size, mtimeMs } = await stat(path);
+  let sentBytes = 0;
+  // A file-backed Blob would report its size modulo 4 GiB.
+  async function* read(): AsyncGenerator<Buffer<ArrayBuffer>> {
+    const changed = new DOMException('the file has changed', 'NotReadableError');
+    sentBytes = 0;
+    for await (const chunk of createReadStream(path)) {
+      sentBytes += chunk.length;
+      if (sentBytes > size || (sentBytes === size && (await stat(path)).mtimeMs !== mtimeMs)) throw changed;
+      yield chunk;
+    }
+    if (sentBytes < size) throw changed;
+  }
+  const done = showProgress(
+    () => `uploading ${basename(path)} (${formatBytes(sentBytes)} of ${formatBytes(size)})`,
+  );
+  return send(
+    new Encoded({ size, stream: () => ReadableStream.from(read()) }, 'application/octet-stream'),
+  ).finally(done);
 }
+
+export const uploadFile = (client: ApiClient, path: string): Promise<UploadedFile> =>
+  sendFile(path, (body) => throughElections(() => client.post('/files', { body })));
 
 const ELECTION_MS = 15_000;
 const PAUSE_MS = 1_000;

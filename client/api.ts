@@ -607,6 +607,8 @@ export type DeployRequest = {
   processes?: { [key: string]: string } | undefined;
   /** The number of workers of each process type. Default: none. */
   scale?: { [key: string]: number } | undefined;
+  /** Directories that outlive instances and deploys, as NAME:PATH[:SIZE]. Default: those of the previous version. An empty list detaches them. */
+  volumes?: Array<string> | undefined;
   /** Runtime and version, such as python3.13, nodejs22.x or java21. Default: what the bundle's files require, or else each node's default. */
   runtime?: string | undefined;
   /** The revision of the runtime behaviour. Default: unchanged, or the latest for a new function. */
@@ -1619,6 +1621,7 @@ export type FunctionUpdate = {
   always_on?: boolean | null | undefined;
   processes?: { [key: string]: string } | null | undefined;
   scale?: { [key: string]: number } | null | undefined;
+  volumes?: Array<string> | null | undefined;
   runtime?: string | null | undefined;
   runtime_revision?: number | null | undefined;
   build?: string | null | undefined;
@@ -2190,6 +2193,8 @@ export type ProjectDeployment = {
       processes?: { [key: string]: string } | undefined;
       /** The number of workers of each process type. Default: none. */
       scale?: { [key: string]: number } | undefined;
+      /** Directories that outlive instances and deploys, as NAME:PATH[:SIZE]. Default: those of the previous version. An empty list detaches them. */
+      volumes?: Array<string> | undefined;
       /** Runtime and version, such as python3.13, nodejs22.x or java21. Default: what the bundle's files require, or else each node's default. */
       runtime?: string | undefined;
       /** The revision of the runtime behaviour. Default: unchanged, or the latest for a new function. */
@@ -2340,6 +2345,8 @@ export type ProjectRequest = {
     processes?: { [key: string]: string } | undefined;
     /** The number of workers of each process type. Default: none. */
     scale?: { [key: string]: number } | undefined;
+    /** Directories that outlive instances and deploys, as NAME:PATH[:SIZE]. Default: those of the previous version. An empty list detaches them. */
+    volumes?: Array<string> | undefined;
     /** Runtime and version, such as python3.13, nodejs22.x or java21. Default: what the bundle's files require, or else each node's default. */
     runtime?: string | undefined;
     /** The revision of the runtime behaviour. Default: unchanged, or the latest for a new function. */
@@ -3408,6 +3415,8 @@ export type Task = {
     processes?: { [key: string]: string } | undefined;
     /** The number of workers of each process type. Default: none. */
     scale?: { [key: string]: number } | undefined;
+    /** Directories that outlive instances and deploys, as NAME:PATH[:SIZE]. Default: those of the previous version. An empty list detaches them. */
+    volumes?: Array<string> | undefined;
     /** Runtime and version, such as python3.13, nodejs22.x or java21. Default: what the bundle's files require, or else each node's default. */
     runtime?: string | undefined;
     /** The revision of the runtime behaviour. Default: unchanged, or the latest for a new function. */
@@ -5156,6 +5165,109 @@ export type Paths = {
       };
       responses: {
         200: JsonBody<DomainWithdrawal>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/volumes": {
+    /** List volumes. */
+    get: {
+      parameters: {};
+      responses: {
+        200: JsonBody<{
+          /** Oldest first. */
+          volumes: Array<{
+            /** The name of a volume. */
+            name: string;
+            /** The tenant that owns it. */
+            tenant: string;
+            function_name: string | null;
+            /** The node that has its files. */
+            node_id: string;
+            /** The name of that node. */
+            node_name: string;
+            /** Its function runs only while this is ready or full. */
+            status: "ready" | "full" | "node-drained" | "node-away" | "node-removed" | "damaged";
+            problem: string | null;
+            /** The size limit in bytes. */
+            size_bytes: number;
+            used_bytes: number | null;
+            enforcement: "file-system" | "polling" | null;
+          }>;
+        }>;
+      } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/volumes/{name}/export": {
+    /** Download a volume. Its function stops, and calls wait, while the node writes the archive. The response begins after that. */
+    post: {
+      parameters: {
+        path: {
+          /** The name of a volume. */
+          name: string;
+        };
+      };
+      responses: {
+        200: {
+          content: {
+            "application/x-tar": string;
+          };
+        };
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/volumes/{name}": {
+    /** Delete a volume and its files. The request is refused while the newest version of a function mounts it. */
+    delete: {
+      parameters: {
+        path: {
+          /** The name of a volume. */
+          name: string;
+        };
+      };
+      responses: {
+        200: JsonBody<Message>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+    /** Create or replace a volume from an archive. The request body is a tar archive, which may be gzipped. After a failure, the volume is unchanged. */
+    put: {
+      parameters: {
+        path: {
+          /** The name of a volume. */
+          name: string;
+        };
+        query?: {
+          /** Name or id of the node. Default: the current one if it is up and not drained. */
+          node?: string | undefined;
+          /** The size limit. Default: unchanged, or 1 GiB. */
+          size_bytes?: number | undefined;
+          /** Replace all files of an existing volume. */
+          force?: boolean | undefined;
+        } | undefined;
+      };
+      requestBody: {
+        content: {
+          "application/octet-stream": Blob;
+        };
+      };
+      responses: {
+        200: JsonBody<{
+          /** The name of a volume. */
+          name: string;
+          /** The tenant that owns it. */
+          tenant: string;
+          function_name: string | null;
+          /** The node that has its files. */
+          node_id: string;
+          /** The name of that node. */
+          node_name: string;
+          /** Its function runs only while this is ready or full. */
+          status: "ready" | "full" | "node-drained" | "node-away" | "node-removed" | "damaged";
+          problem: string | null;
+          /** The size limit in bytes. */
+          size_bytes: number;
+          used_bytes: number | null;
+          enforcement: "file-system" | "polling" | null;
+        }>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };

@@ -11,6 +11,7 @@ export const ORDER: Readonly<Record<string, readonly string[]>> = {
     'projects',
     'lambda',
     'functions',
+    'volumes',
     'triggers',
     'arrays',
     'profiling',
@@ -29,6 +30,7 @@ export const ORDER: Readonly<Record<string, readonly string[]>> = {
   'node/calls/': ['sources', 'gateway', 'entries', 'http', 'logs', 'routing', 'host', 'queue'],
   'node/worker/': [
     'profilers',
+    'volumes',
     'handlers',
     'exec',
     'workspace',

@@ -1,17 +1,17 @@
-import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { createReadStream, createWriteStream } from 'node:fs';
-import { rm, stat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import type { Command } from 'commander';
-import { renameDurably } from '../../node/base/os/durable-file.ts';
 import type { BackupHead, BackupSummary } from '../../node/cluster/recovery/backup-file.ts';
+import type { ApiClient } from '../api-client.ts';
 import { type ApiFlags, makeClient, withApiOptions } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { formatBytes, plural } from '../format.ts';
 import { note, show, showProgress } from '../output.ts';
-import { onInterrupt } from '../signals.ts';
+import { checkOutput, saveCompletely } from '../save-file.ts';
+import { noteVolumes } from '../volume-notes.ts';
 
 const MORE = `
 The backup is a consistent snapshot of the cluster state and the files it refers
@@ -38,38 +38,32 @@ export function registerBackup(program: Command): void {
 
 async function backUp(file: string, flags: ApiFlags): Promise<void> {
   const client = makeClient(flags);
-  if (file === '-') {
-    checkOutput(flags);
-    return toOutput(await client.open('post', '/cluster/backup', { headers }));
-  }
-  await checkTarget(file);
-  const draft = `${file}.${randomUUID()}.part`;
-  const interrupted = new AbortController();
-  const { signal } = interrupted;
-  const forget = onInterrupt(() => interrupted.abort());
-  try {
+  if (file === '-') checkOutput(flags);
+  await (file === '-'
+    ? toOutput(await client.open('post', '/cluster/backup', { headers }))
+    : toFile(file, client, flags));
+  await noteVolumes(
+    client,
+    () => true,
+    (names) => `the files of volumes are not in the backup; save them with "fsched volume export": ${names}`,
+  );
+}
+
+async function toFile(file: string, client: ApiClient, flags: ApiFlags): Promise<void> {
+  const { head, summary, size } = await saveCompletely(file, async (draft, signal) => {
     await fetchTo(draft, await client.open('post', '/cluster/backup', { headers, signal }));
-    const { head, summary } = await verify(createReadStream(draft));
-    const { size } = await stat(draft);
-    signal.throwIfAborted();
-    await renameDurably(draft, file);
-    const wrote = `wrote ${file} (${formatBytes(size)})`;
-    show(flags, { file, size, ...(summary ?? head) }, () =>
-      summary === null
-        ? [`${wrote} and verified its checksums`, UNCHECKED]
-        : [
-            `${wrote}: ${plural(summary.tasks, 'task')} and ${plural(summary.runs, 'run')}`,
-            describeFiles(summary),
-            ...describeGaps(summary),
-          ],
-    );
-  } catch (cause) {
-    if (signal.aborted) throw new CliError(EXIT.INTERRUPTED, 'interrupted: no backup was saved', { cause });
-    throw explain(cause);
-  } finally {
-    forget();
-    await rm(draft, { force: true });
-  }
+    return { ...(await verify(createReadStream(draft))), size: (await stat(draft)).size };
+  }).catch((cause: unknown) => Promise.reject(explain(cause)));
+  const wrote = `wrote ${file} (${formatBytes(size)})`;
+  show(flags, { file, size, ...(summary ?? head) }, () =>
+    summary === null
+      ? [`${wrote} and verified its checksums`, UNCHECKED]
+      : [
+          `${wrote}: ${plural(summary.tasks, 'task')} and ${plural(summary.runs, 'run')}`,
+          describeFiles(summary),
+          ...describeGaps(summary),
+        ],
+  );
 }
 
 /** The summary is null for a backup of a later version, of which only the checksums can be verified. */
@@ -112,23 +106,10 @@ export const describeGaps = ({
     : []),
 ];
 
-/** Rejects a target that is not a regular file, such as a device, because writing the backup would replace it. */
-async function checkTarget(file: string): Promise<void> {
-  const found = await stat(file).catch(() => null);
-  if (found !== null && !found.isFile())
-    throw new CliError(EXIT.USAGE, `${file} is not a regular file: give a path, or - for standard output`);
-}
-
 async function fetchTo(draft: string, answer: IncomingMessage): Promise<void> {
   const target = createWriteStream(draft, { flags: 'wx', mode: 0o600, flush: true });
   const done = showProgress(() => `backing up, ${formatBytes(target.bytesWritten)}`);
   await pipeline(answer, target).finally(done);
-}
-
-function checkOutput({ json }: ApiFlags): void {
-  const refuse = (why: string) => new CliError(EXIT.USAGE, `the backup goes to standard output: ${why}`);
-  if (json) throw refuse('omit --json');
-  if (process.stdout.isTTY) throw refuse('give a file name, or redirect it with | or >');
 }
 
 async function toOutput(answer: IncomingMessage): Promise<void> {

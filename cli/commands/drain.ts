@@ -7,6 +7,7 @@ import { CliError, EXIT } from '../exit-codes.ts';
 import { plural } from '../format.ts';
 import { pickMember } from '../lookup.ts';
 import { note, show } from '../output.ts';
+import { noteVolumes } from '../volume-notes.ts';
 
 const POLL_MS = 200;
 
@@ -44,6 +45,12 @@ async function drain(wanted: string, flags: ApiFlags): Promise<void> {
   const before = await client.get('/cluster');
   const { id, name } = pickMember(before.members, wanted);
   await setDrained(client, id, true);
+  await noteVolumes(
+    client,
+    (each) => each.node_id === id,
+    (names) =>
+      `these volumes stay on ${name}, so their functions are down until you undrain it or move them (see "fsched volume import --help"): ${names}`,
+  );
   const obstacleNow = (cluster: Cluster): string | null => obstacleTo(cluster, id);
   const limitMs =
     flags.timeout === undefined ? Number.POSITIVE_INFINITY : durationMs('--timeout', flags.timeout);

@@ -1,4 +1,5 @@
 /** `fsched node`, and the three older commands that it covers. Scripts rely on the output of those. */
+
 import type { Command } from 'commander';
 import { type ApiFlags, makeClient, withApiOptions, withStaleOption } from '../api-command.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
@@ -6,6 +7,7 @@ import { pickMember } from '../lookup.ts';
 import { ALL_TITLES, nodeColumns, type Title } from '../node-columns.ts';
 import { show } from '../output.ts';
 import { formatPairs, formatTable } from '../table.ts';
+import { noteVolumes } from '../volume-notes.ts';
 import { pollCluster } from './drain.ts';
 
 export function registerNode(program: Command): void {
@@ -84,6 +86,12 @@ async function remove(wanted: string, flags: ApiFlags): Promise<void> {
   const client = makeClient(flags);
   const { id, name } = pickMember(Object.values(await client.get('/cluster/worker/list')), wanted);
   const answer = await client.delete('/cluster/workers/{id}', { path: { id } });
+  await noteVolumes(
+    client,
+    (each) => each.node_id === id,
+    (names) =>
+      `these volumes stay in the data directory of ${name}, and their functions are down until you import them: ${names}`,
+  );
   // Older nodes omit `revoked_tokens`.
   show(flags, answer, ({ revoked_tokens: revoked = [] }) => [
     `${name} (${id}) was removed from the cluster`,

@@ -11,6 +11,7 @@ import { LogStoreError } from '../cluster/consensus/log-store.ts';
 import { rebuild } from '../cluster/recovery/rebuild.ts';
 import type { StateStore } from '../cluster/state/state-store.ts';
 import type { ApplyResult } from '../cluster/state/types.ts';
+import type { AcquireVolume } from '../worker/process/volumes.ts';
 import { createApi } from './api.ts';
 import { openCluster } from './cluster.ts';
 import type { NodeConfig } from './config/config.ts';
@@ -118,7 +119,14 @@ async function buildParts(context: Context) {
   };
   const revisionOf = (taskId: string): number => cluster.stateStore.revisionOf(taskId);
 
-  const storage = await openStorage(context, { ensureBlob, onOutput, predatesProxy, revisionOf });
+  const acquireVolume: AcquireVolume = (order) => execution.volumes.acquire(order);
+  const storage = await openStorage(context, {
+    ensureBlob,
+    onOutput,
+    predatesProxy,
+    revisionOf,
+    acquireVolume,
+  });
   const cluster = await openCluster(context, storage, isMaster);
   const sync = await openSync(context, { ...storage, ...cluster });
   const base = { ...storage, ...cluster, ...sync };

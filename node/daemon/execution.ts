@@ -25,6 +25,7 @@ import { deliverGivenBack, deliverReport, deliverStarted } from './rpc-router.ts
 import { GracefulShutdown } from './shutdown.ts';
 import type { StorageParts } from './storage.ts';
 import type { SyncParts } from './sync.ts';
+import { openVolumes } from './volumes.ts';
 
 export type ExecutionParts = Awaited<ReturnType<typeof openExecution>>;
 
@@ -42,6 +43,7 @@ export async function openExecution(
   const { partitions, topology } = llc;
   parts.cache.isPartitioned = () => enforcementOf(llc) !== 'unenforced';
   parts.cache.observer = openObserver(context, parts, llc);
+  const volumes = openVolumes(context, parts, topology);
   const profilers = new ProfilerSet(
     [
       resctrlProfiler({ enforces: () => enforcementOf(llc) === 'enforced' }),
@@ -107,7 +109,7 @@ export async function openExecution(
   });
   health.add(() => attempts.healthWarning);
   health.addFirst(() => shutdown.healthWarning);
-  return { attempts, sites, topology, profilers, interpreters, enforcement, shutdown };
+  return { attempts, sites, volumes, topology, profilers, interpreters, enforcement, shutdown };
 }
 
 export async function startExecution(context: Context, parts: StorageParts & ExecutionParts): Promise<void> {
@@ -116,6 +118,7 @@ export async function startExecution(context: Context, parts: StorageParts & Exe
   const { attempts, profilers, interpreters } = parts;
 
   await attempts.start();
+  await parts.volumes.start();
   await stack.use(functions).start(executor.openRoot, executor.root ?? undefined);
   // The work directory may be on a different file system than the data directory.
   if (executor.root !== null) reserve.include(executor.root);

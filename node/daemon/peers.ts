@@ -97,6 +97,7 @@ export function createPeerServices(
     master,
     attempts,
     keys: keySync,
+    volumes: parts.volumes.jobs,
     log: options.logger,
     onDuplicateReport,
     invocations: {

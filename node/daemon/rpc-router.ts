@@ -17,6 +17,7 @@ import type { Master } from '../master/master.ts';
 import type { DispatchRefusal } from '../worker/attempt.ts';
 import type { AttemptService } from '../worker/attempt-service.ts';
 import type { Delivery } from '../worker/outbox.ts';
+import type { VolumeJobs } from '../worker/volumes/volume-jobs.ts';
 import type { DaemonLog } from './log.ts';
 
 export interface RpcRouterDependencies {
@@ -24,6 +25,7 @@ export interface RpcRouterDependencies {
   readonly consensus: Pick<Consensus<ApplyResult>, 'status' | 'onChange' | 'snapshotChunk'>;
   readonly attempts: Pick<AttemptService, 'dispatch' | 'cancel' | 'held' | 'output'>;
   readonly invocations: Pick<Invocations, 'report' | 'preload'>;
+  readonly volumes?: Pick<VolumeJobs, 'answer'>;
   readonly issueLinkPass?: (member: NodeId, kind: LinkKind) => LinkPass | null;
   /** See `RestServer.sync`. */
   readonly syncListeners?: () => Promise<void>;
@@ -106,6 +108,8 @@ export class RpcRouter {
         return (await this.#refusal(from)) ?? this.#deps.invocations.report(request);
       case 'version-load':
         return (await this.#refusal(from)) ?? this.#deps.invocations.preload(request);
+      case 'volume':
+        return (await this.#refusal(from)) ?? this.#deps.volumes?.answer(request) ?? NOT_MASTER;
       case 'await-applied':
         await awaitApplied(request.index, this.#deps);
         await this.#deps.syncListeners?.();

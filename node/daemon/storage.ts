@@ -13,6 +13,7 @@ import { chooseRunAs } from '../worker/isolation/run-user.ts';
 import { openWorkDirectory } from '../worker/isolation/work-directory.ts';
 import { openLauncher } from '../worker/launcher/open-launcher.ts';
 import type { Observer } from '../worker/observation/observer.ts';
+import type { AcquireVolume } from '../worker/process/volumes.ts';
 import { ClockKeeper, stepWarning } from './clock.ts';
 import type { NodeConfig } from './config/config.ts';
 import type { Context, StartOptions } from './context.ts';
@@ -22,6 +23,7 @@ import { FunctionSupport } from './function-support.ts';
 export type StorageParts = Awaited<ReturnType<typeof openStorage>>;
 
 interface LaterStages {
+  readonly acquireVolume: AcquireVolume;
   readonly ensureBlob: (sha256: string) => Promise<boolean>;
   readonly onOutput: (sha256: string) => void;
   readonly predatesProxy: () => boolean;
@@ -30,7 +32,7 @@ interface LaterStages {
 
 export async function openStorage(
   context: Context,
-  { ensureBlob, onOutput, predatesProxy, revisionOf }: LaterStages,
+  { ensureBlob, onOutput, predatesProxy, revisionOf, acquireVolume }: LaterStages,
 ) {
   const { config, options, stack, clock, log, health, onChange } = context;
 
@@ -49,6 +51,7 @@ export async function openStorage(
       clock,
       logger: log('worker'),
       disk: disk.watch,
+      acquireVolume,
       observe: (program) => cache.observer?.watch(program),
       shortage: () => reserve.shortage,
       functions: () => functions.services,

@@ -81,6 +81,9 @@ import { type TriggerDependencies, TriggerService } from './triggers/queue/servi
 import { ScheduleService } from './triggers/schedule-service.ts';
 import { WebhookSender, type WebhookSenderDependencies } from './triggers/webhook-sender.ts';
 import { WebhookService } from './triggers/webhook-service.ts';
+import { volumeAttacher } from './volumes/attach.ts';
+import { VolumeTransfers } from './volumes/transfers.ts';
+import { VolumeService } from './volumes/volume-service.ts';
 
 type Blobs = Pick<BlobService, 'start' | 'stop' | 'persist' | 'progress' | 'obstacle' | 'healthWarning'>;
 
@@ -141,6 +144,8 @@ export class Master {
   readonly lambda: LambdaService;
   readonly routes: RouteService;
   readonly domains: DomainService;
+  readonly volumes: VolumeService;
+  readonly volumeTransfers: VolumeTransfers;
   readonly logins: RegistryLoginService;
   readonly files: FileService;
   readonly blobs: Blobs;
@@ -254,7 +259,15 @@ export class Master {
     const forImages = { files: this.files, secretService, ...shares, propose };
     const imageKeeper = new ImageKeeper(options, { ...dependencies, ...forImages });
     this.sources = new SourceService({ ...dependencies, secretService, propose });
+    const nodes = () =>
+      [...new Set(this.scheduler.domains().map(({ node }) => node))].flatMap(
+        (node) => dependencies.statusCache.get(node)?.notice ?? [],
+      );
+    this.volumes = new VolumeService({ ...dependencies, nodes, call, propose });
+    const forVolumes = { ...dependencies, nodes, service: this.volumes };
+    this.volumeTransfers = new VolumeTransfers(forVolumes);
     this.functions = createFunctions(options, {
+      attachVolumes: volumeAttacher(forVolumes),
       ...forBenchmarks,
       sources: this.sources,
       imageKeeper: imageKeeper,
@@ -348,6 +361,7 @@ export class Master {
       pushes,
       this.files,
       imageKeeper,
+      this.volumes,
       this.functions,
       this.lambda,
       new ArrayController(forArrays),

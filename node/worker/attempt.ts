@@ -2,7 +2,7 @@
 
 import type { AttemptReport, CapturedOutput, OutputStream } from '../../protocols/schema/attempt.ts';
 import { DEFAULT_GRACE_MS } from '../../protocols/schema/function.ts';
-import { type Outcome, succeed } from '../../protocols/schema/outcome.ts';
+import { fail, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import type { CacheUse } from '../../protocols/schema/run.ts';
 import type { Measure } from '../../protocols/schema/task.ts';
 import { afterUnpaused } from '../base/lib/paused-time.ts';
@@ -18,6 +18,7 @@ import type { Turn } from './lanes.ts';
 import type { Executor } from './process/executor.ts';
 import type { Instrument } from './process/instrument.ts';
 import type { LaunchedProcess, LaunchSpec, ProcessEnd } from './process/launch.ts';
+import { KILLED } from './process/launch.ts';
 import { Trials } from './profilers/trials/trials.ts';
 import type { AttemptJob, Workload } from './workload.ts';
 
@@ -135,6 +136,7 @@ export class Attempt {
     const maxCalls = this.job.kind === 'benchmark' ? this.job.measure.trials : undefined;
     if (executor.launchResident === undefined || (maxCalls === undefined && !mayBorrow(this.workload)))
       return this.allocation.acquireUser();
+    if (this.#joinsInstance) return null;
     const { enter } = this.allocation;
     if (maxCalls !== undefined)
       this.#trials = await Trials.plan({ maxCalls, domain: this.domain, enter }, this.#deps);
@@ -213,7 +215,20 @@ export class Attempt {
     return withReading(report, (this.#trials ?? instrument.value).reading(this.#end.executionTimeNs));
   }
 
+  get #joinsInstance(): boolean {
+    return this.workload.process.volumes !== undefined && mayBorrow(this.workload);
+  }
+
+  async #join(launch: Omit<LaunchSpec<AttemptJob>, 'user'>): ReturnType<Executor['launch']> {
+    const { pool, clock } = this.#deps;
+    const slot = await pool.joinedRuns.join(this.workload, launch.cpus, this.#kill.signal);
+    if (slot === null) return fail(KILLED);
+    this.#borrowed = new BorrowedRun(this.workload, { cpus: launch.cpus, enter: null }, slot, clock);
+    return this.#borrowed.launch(launch, this.#kill.signal);
+  }
+
   #launch(launch: Omit<LaunchSpec<AttemptJob>, 'user'>): ReturnType<Executor['launch']> {
+    if (this.#joinsInstance) return this.#join(launch);
     if (this.#borrowed !== null)
       return this.#borrowed.launch(launch, this.#kill.signal, this.#trials?.repeat);
     const { user } = this.allocation;
@@ -222,8 +237,9 @@ export class Attempt {
   }
 
   #report(ending: AttemptEnding, cacheUse: CacheUse | null = null): AttemptReport {
-    const { lease } = this.allocation;
-    const standing = lease?.recorded ?? { enforcement: 'unenforced', reason: 'it held no ways' };
+    const lease = this.#joinsInstance ? null : this.allocation.lease;
+    const reason = this.#joinsInstance ? 'it ran in the instance that has its volume' : 'it held no ways';
+    const standing = lease?.recorded ?? { enforcement: 'unenforced', reason };
     const { ways, wayBytes } = this.domain;
     return attemptReport(this.workload, ending, {
       standing,

@@ -12,7 +12,16 @@ import type { Measure, Task } from '../../protocols/schema/task.ts';
 /** The part of a workload to which each field of a dispatch belongs. */
 const PARTS = {
   code: ['fileName', 'sha256', 'entry', 'deployment', 'function', 'command', 'args', 'inputs', 'outputs'],
-  surroundings: ['environment', 'secrets', 'network', 'graceMs', 'healthPath', 'memoryBytes', 'cpuLimit'],
+  surroundings: [
+    'environment',
+    'secrets',
+    'network',
+    'graceMs',
+    'healthPath',
+    'memoryBytes',
+    'cpuLimit',
+    'volumes',
+  ],
   limits: ['timeLimitMs', 'alwaysOn', 'warm', 'tenant', 'lowPriority', 'registryCredentials'],
   ways: ['ways', 'sensitive', 'exclusive'],
   target: ['maxSlowdown', 'guaranteedWays'],

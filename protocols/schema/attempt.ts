@@ -70,6 +70,7 @@ export const Dispatch = Type.Object({
   network: FunctionSettings.properties.network,
   graceMs: FunctionSettings.properties.graceMs,
   healthPath: FunctionSettings.properties.healthPath,
+  volumes: FunctionSettings.properties.volumes,
   alwaysOn: FunctionSettings.properties.alwaysOn,
   /** The function's scaling settings. If absent, DEFAULT_SCALING applies. */
   scaling: FunctionSettings.properties.scaling,

@@ -47,6 +47,7 @@ import { MaxRunning, Profile, Task } from './task.ts';
 import { Tenant, TenantName } from './tenant.ts';
 import { ApiToken, AuditEntry, JoinToken, TokenId } from './token.ts';
 import { TRIGGER_COMMANDS } from './trigger.ts';
+import { Volume, VolumeId } from './volume.ts';
 import { Webhook, WebhookId } from './webhook.ts';
 
 export const Command = Type.Union([
@@ -262,6 +263,16 @@ export const Command = Type.Union([
    */
   variant('call-usage', { usage: LoadReport.properties.usage, atMs: moment() }),
   variant('observations-put', { observations: listOf(Observation, MAX_OBSERVED_BATCH) }),
+  /**
+   * Applies only if the row is in the state `from`, which is null for a new row. A volume that becomes ready deletes
+   * its namesake, whose id must be `replaces`. This and the next command need the feature `volumes`.
+   */
+  variant('volume-put', {
+    volume: Volume,
+    from: nullable(Volume.properties.state),
+    replaces: Type.Optional(VolumeId),
+  }),
+  variant('volume-forget', { id: VolumeId }),
   variant('call-times', { series: listOf(CallTimes, MAX_CALL_SERIES) }),
   /**
    * Moves the schedules, usage accounts and blocks that have advanced beyond `afterMs` back to `atMs`. Needs the

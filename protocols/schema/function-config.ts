@@ -86,7 +86,7 @@ export const SCALING_SETTINGS = {
     flag: {
       usage: '--max-instances <n>',
       kind: 'integer',
-      help: 'limit on resident instances (default: 100)',
+      help: 'limit on resident instances (default: 100, or 1 with a volume)',
     },
     label: 'max instances',
     ...RESIDENT,
@@ -219,9 +219,10 @@ export const SettingsFields = Type.Object(
 );
 export type SettingsFields = Value<typeof SettingsFields>;
 
-function defaultScalingOf({ serve, port, imageMode, alwaysOn }: FunctionSettings): Scaling {
+function defaultScalingOf({ serve, port, imageMode, alwaysOn, volumes }: FunctionSettings): Scaling {
   const usual = (serve ?? port) === undefined && imageMode !== 'server' ? DEFAULT_SCALING : SERVER_SCALING;
-  return alwaysOn ? { ...usual, minInstances: 1 } : usual;
+  const limited = volumes?.length ? { ...usual, maxInstances: 1 } : usual;
+  return alwaysOn ? { ...limited, minInstances: 1 } : limited;
 }
 
 export function toSettings(config: FunctionConfig): FunctionSettings {

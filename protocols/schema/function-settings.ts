@@ -36,6 +36,14 @@ import { RuntimeRevision } from './runtime-revision.ts';
 import { RuntimeName } from './runtime-version.ts';
 import { secondsSetting, setting, storedFields } from './setting-kinds.ts';
 import { PLAIN_TEXT } from './text.ts';
+import {
+  checkMounts,
+  formatMount,
+  parseMount,
+  StoredMounts,
+  type VolumeMount,
+  WrittenMounts,
+} from './volume.ts';
 
 export const VERSION_SETTINGS = {
   image: setting(
@@ -145,6 +153,21 @@ export const VERSION_SETTINGS = {
     stored: { key: 'scale' as const, schema: StoredCounts },
     store: storeByType<number>,
     present: presentByType<number>,
+  },
+  volumes: {
+    ...setting('volumes', WrittenMounts, {
+      flag: {
+        usage: '--volume <name:path>',
+        kind: checkMounts,
+        help: 'mount a directory that outlives deploys, such as shop-data:/data, or shop-data:db:5G with a size; repeatable',
+      },
+      label: 'volumes',
+      show: (texts) => texts.join(', '),
+      feature: 'volumes',
+    }),
+    stored: { key: 'volumes' as const, schema: StoredMounts },
+    store: (texts: readonly string[]) => texts.map(parseMount),
+    present: (mounts: readonly VolumeMount[]) => mounts.map(formatMount),
   },
   runtime: setting('runtime', RuntimeName, {
     flag: { usage: '--runtime <name>', kind: 'text', help: 'such as python3.13, nodejs22.x or java21' },

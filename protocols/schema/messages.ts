@@ -44,6 +44,7 @@ import { PreloadRequest, PreloadStatus } from './preload.ts';
 import { ClusterKey, KeyId } from './secret.ts';
 import { TenantName } from './tenant.ts';
 import { TokenId } from './token.ts';
+import { VolumeRequest, VolumeResult } from './volume.ts';
 
 /** The most attempts on one node that can be running or waiting to be reported. */
 const MAX_HELD = 16_384;
@@ -143,6 +144,8 @@ export const ControlRequest = Type.Union([
   variant('instance-condition', { taskId: TaskId, ...SiteCondition.properties }),
   /** To the master, every second: the state of the sender's workers. Needs the feature `workHealth`. */
   variant('instance-workers', { workers: listOf(WorkerReport, MAX_REPORTED) }),
+  /** From the master. Needs the feature `volumes`. */
+  variant('volume', VolumeRequest.properties),
   /** Needs the feature `observations`. */
   variant('footprint-sample', ReportedSample.properties),
   /**
@@ -183,6 +186,8 @@ export type ControlRequest = Value<typeof ControlRequest>;
 
 export const ControlResponse = Type.Union([
   variant('ok', {}),
+  variant('volume', VolumeResult.properties),
+  variant('volume-busy', {}),
   variant('not-master', { master: nullable(NodeId) }),
   /** An expected refusal. The module that handles the request defines the possible codes. */
   Refused,

@@ -75,6 +75,7 @@ import { tenantRoutes } from './routes/tenants.ts';
 import { tlsCheckRoutes } from './routes/tls-check.ts';
 import { tokenRoutes } from './routes/tokens.ts';
 import { triggerRoutes } from './routes/triggers.ts';
+import { volumeRoutes } from './routes/volumes.ts';
 import { webhookRoutes } from './routes/webhooks.ts';
 import { mayServeStale } from './staleness.ts';
 import { confirmLease } from './token-lease.ts';
@@ -158,6 +159,7 @@ export function buildApp(context: AppContext): App {
       eventSourceRoutes,
       routeSetRoutes,
       domainRoutes,
+      volumeRoutes,
       tlsCheckRoutes,
       registryRoutes,
       failedDeployRoutes,

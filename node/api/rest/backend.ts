@@ -51,6 +51,7 @@ import type { FailedDeploy } from '../../master/functions/failed-deploys.ts';
 import type { FunctionResources } from '../../master/functions/function-resources.ts';
 import type { RouteService } from '../../master/functions/route-service.ts';
 import type { LambdaService } from '../../master/lambda/service.ts';
+import type { Master } from '../../master/master.ts';
 import type { Recommendation } from '../../master/profiling/recommendation.ts';
 import type { Functions } from '../../master/projects/deploy-services.ts';
 import type { ProjectView } from '../../master/projects/types.ts';
@@ -332,6 +333,9 @@ export interface FunctionsBackend {
   domains(): { readonly domains: readonly DomainView[]; readonly grants: readonly DomainGrant[] };
   /** Looks up a custom domain by its normalised name, in this node's own copy of the state. */
   domain(name: string): DomainView | undefined;
+  withVolumes<T>(
+    use: (services: Pick<Master, 'volumes' | 'volumeTransfers'>) => Promise<Answer<T>>,
+  ): Promise<Answer<T>>;
   /** Applies a change to domains or grants. On success, resolves once all reachable nodes have applied the change. */
   changeDomains<T>(change: (service: DomainService) => Promise<Answer<T>>): Promise<Answer<T>>;
   registryLogins(): readonly RegistryLogin[];

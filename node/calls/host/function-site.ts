@@ -259,6 +259,8 @@ export class FunctionSite {
     this.#state.budget = NO_BUDGET;
     this.#queue.cancelScaling();
     this.#queue.pump();
+    for (const process of this.#state.running?.processes.all ?? [])
+      if (process.volumeUser?.hasRun) process.disown();
     const all = this.#state.running?.processes.all ?? [];
     for (const process of all) process.stop(INSTANCE_STOPPED);
     await Promise.all(all.map(({ gone }) => gone));
@@ -297,6 +299,7 @@ export class FunctionSite {
       this.#queue.noteReady();
       this.#health.noteLoaded();
     } else if (event === 'crashed') this.#needsPreload ||= processes.restarts.isEager;
+    else if (event === 'lost') this.#needsPreload ||= this.workload?.process.volumes !== undefined;
     else if (typeof event === 'object' && !processes.all.some(({ takesWork }) => takesWork))
       void this.#queue.failStart(event);
     this.#queue.pump();

@@ -156,8 +156,10 @@ export class SiteProcesses implements Owner {
       domain.workload,
       (each) =>
         each.owner === null &&
-        each.isUnused &&
-        each.state === 'serving' &&
+        // A second process would have to stop one that has the volume.
+        (each.volumeUser
+          ? each.runs === 0 && each.workload.job.kind === 'instance'
+          : each.isUnused && each.state === 'serving') &&
         !each.resident?.priority?.isStuckLow,
     );
     if (process === null) return false;

@@ -251,7 +251,7 @@ export class Invocations implements DirectInvocations {
     const obstacle = this.#blocks.obstacle(task.id);
     const answer: Answer<ExecutedCall> =
       obstacle === null ? await this.#router.invoke(task, call, isAbandoned) : fail(obstacle);
-    if (!answer.ok && answer.error.code === 'NOT_FOUND') return answer;
+    if (!answer.ok && (answer.error.code === 'NOT_FOUND' || 'successor' in answer.error)) return answer;
     if (answer.ok && call.holder)
       void call.holder.latencyMs.then((latencyMs) => this.#record({ task, answer, latencyMs }));
     else this.#record({ task, answer, latencyMs: clock.monotonicMs() - startedMs });

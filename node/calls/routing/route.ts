@@ -16,6 +16,7 @@ import { Balancer, type BalancerDependencies, type Host } from './balancer.ts';
 import type { HostedWork } from './hosted-work.ts';
 import type { Destination } from './node-links.ts';
 import { type Policy, policyOf, TICK_MS } from './policy.ts';
+import { superseded } from './successor.ts';
 
 export const QUEUE_TIMEOUT_MS = 30_000;
 /** Calls wait this long when no node can run the function. A restarting node is back within this time. */
@@ -70,6 +71,7 @@ export class Route {
   #previous: Period = { peak: 0, lentMs: 0 };
   #shortage: Shortage | undefined;
   #lastRefusal: string | undefined;
+  #superseded: ApiFailure | null = null;
 
   constructor(task: Task, dependencies: RouteDependencies) {
     this.#task = task;
@@ -106,6 +108,7 @@ export class Route {
   }
 
   invoke(call: RoutedCall, isAbandoned?: () => boolean): Promise<Answer<ExecutedCall>> {
+    if (this.#superseded !== null) return Promise.resolve(fail(this.#superseded));
     const queued = this.#queue.submit(call, this.#policy.maxQueued, isAbandoned);
     this.#queue.dispatch();
     this.#noteArrival(call);
@@ -125,6 +128,9 @@ export class Route {
     const { id, name } = this.#task;
     if (stateStore.task(id) === undefined)
       this.refuse({ code: 'NOT_FOUND', message: `this version of ${name} was deleted` });
+    if (this.#task.settings?.volumes)
+      this.#superseded = superseded(this.#task, stateStore.taskNamed(name, tenantOf(this.#task)));
+    if (this.#superseded !== null) this.refuse(this.#superseded);
     this.#policy = policyOf(stateStore, this.#task);
     this.#balancer.update(this.#deps.blocksOf(id), this.#policy, hostedWork.warmSlots(id));
     this.#queue.dispatch();
@@ -191,9 +197,10 @@ export class Route {
       (this.#sent + this.#balancer.slots > 0
         ? 'its instances are busy'
         : 'the master has not started an instance');
+    const volumes = this.#deps.stateStore.volumes.describe(this.#task);
     return {
       code,
-      message: `function ${this.#task.name} ${problem}: ${reason}; the call did not start, so it is safe to retry`,
+      message: `function ${this.#task.name} ${problem}: ${volumes === null ? '' : `${volumes}, and `}${reason}; the call did not start, so it is safe to retry`,
     };
   }
 
@@ -219,6 +226,7 @@ export class Route {
 
       return result;
     }
+    if (this.#superseded !== null) return this.#superseded;
     if (result.waitedFor === 'start') this.#startingAtMs = nowMs;
     if (this.#waitedMs(queued) > QUEUE_TIMEOUT_MS)
       return this.#refusal('QUEUE_FULL', `had no free instance for ${QUEUE_TIMEOUT_MS / 1000} s`);

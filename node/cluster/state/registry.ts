@@ -32,6 +32,7 @@ import { TaskTable } from './tasks.ts';
 import { TenantTable } from './tenants.ts';
 import { TokenTable } from './tokens.ts';
 import { VersionTable } from './versions.ts';
+import { VolumeTable } from './volumes.ts';
 import { WebhookTable } from './webhooks.ts';
 
 type FileKey = Pick<StoredFile, 'tenant' | 'sha256'>;
@@ -179,6 +180,7 @@ export function createState(retention: RunRetention) {
     eventSources: new EventSourceTable(),
     deliveries: new DeliveryTable(),
     observations: new ObservationTable(),
+    volumes: new VolumeTable(),
   } satisfies Record<string, Table>;
 }
 

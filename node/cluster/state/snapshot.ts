@@ -44,6 +44,7 @@ import { Profile, Task } from '../../../protocols/schema/task.ts';
 import { Tenant, TenantAccount, TenantName } from '../../../protocols/schema/tenant.ts';
 import { ApiToken, AuditEntry, JoinToken, TokenId } from '../../../protocols/schema/token.ts';
 import { Trigger } from '../../../protocols/schema/trigger.ts';
+import { Volume } from '../../../protocols/schema/volume.ts';
 import { WebhookId, WebhookState } from '../../../protocols/schema/webhook.ts';
 import { decode, encode } from '../../../protocols/wire/codec.ts';
 import { bytesOf, specBytes } from './array-view.ts';
@@ -116,6 +117,7 @@ export const Row = Type.Union([
   /** Further pending events of a webhook. Absent at feature level 1. */
   variant('webhook-events', { id: WebhookId, pending: WebhookState.properties.pending }),
   variant('observation', { observation: Observation }),
+  variant('volume', { volume: Volume }),
   variant('deliveries', { outlet: Outlet, pending: PendingDeliveries }),
   variant('array', { header: ArrayHeader, states: ItemBytes, rounds: ItemBytes }),
   variant('array-chunk', { arrayId: ArrayId, chunk: ArrayChunk }),

@@ -277,6 +277,9 @@ export class StateStore implements StateMachine<ApplyResult> {
   get deliveries(): Pick<State['deliveries'], 'isEmpty' | 'all' | 'isPending' | 'pendingSinceMs'> {
     return this.#state.deliveries;
   }
+  get volumes(): Pick<State['volumes'], 'get' | 'all' | 'ready' | 'named' | 'areOn' | 'describe'> {
+    return this.#state.volumes;
+  }
   get observations(): Pick<State['observations'], 'of'> {
     return this.#state.observations;
   }
@@ -298,6 +301,7 @@ export class StateStore implements StateMachine<ApplyResult> {
       isUnused &&
       this.registryLogins.all().length === 0 &&
       this.#state.routeSets.isEmpty &&
+      this.#state.volumes.isEmpty &&
       this.eventSources.isEmpty &&
       this.domains.grants().length === 0 &&
       tokens.hasOnlyFounding &&

@@ -6,16 +6,17 @@ import { isWithin, lineageOf, tenantOf } from '../../../protocols/schema/tenant.
 import { dependencyBlobs, retainedFiles } from '../../cluster/state/blobs.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 
-export type StorageState = Pick<StateStore, 'tasks' | 'runs' | 'files' | 'tenants' | 'archive'>;
+export type StorageState = Pick<StateStore, 'tasks' | 'runs' | 'files' | 'tenants' | 'archive' | 'volumes'>;
 
 interface Addition {
   readonly task?: BlobRef;
   readonly files?: readonly BlobRef[];
+  readonly volumeBytes?: number;
 }
 
 /**
- * Returns the bytes that a tenant stores. Each task version counts in full. Environments, image layers, uploads and
- * outputs count once per distinct content, and archived outputs once per segment.
+ * Returns the bytes that a tenant stores. Each task version and each volume's size counts in full. Environments, image
+ * layers, uploads and outputs count once per distinct content, and archived outputs once per segment.
  */
 export function storedBytes(stateStore: StorageState, tenant: string, added: Addition = {}): number {
   const isOwn = (entity: { readonly tenant?: string }): boolean => isWithin(tenantOf(entity), tenant);
@@ -37,7 +38,11 @@ export function storedBytes(stateStore: StorageState, tenant: string, added: Add
   const archived = stateStore.archive.segments
     .filter(isOwn)
     .reduce((sum, { fileBytes }) => sum + fileBytes, 0);
-  return [...code, ...distinct.values()].reduce((sum, { size }) => sum + size, archived);
+  const volumes = stateStore.volumes
+    .ready()
+    .filter(isOwn)
+    .reduce((sum, { sizeBytes }) => sum + sizeBytes, added.volumeBytes ?? 0);
+  return [...code, ...distinct.values()].reduce((sum, { size }) => sum + size, archived + volumes);
 }
 
 /** Why the addition exceeds the quota of the tenant or of one of its parents; null if it fits. */

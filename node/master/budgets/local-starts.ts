@@ -54,6 +54,7 @@ export function createLocalStarts(
     const notice = statusCache.get(self)?.notice;
     if (notice === undefined) return fail('the node is still starting');
     if (stateStore.isDrained(self)) return fail('the node is drained');
+    if (!stateStore.volumes.areOn(task, self)) return fail(`${stateStore.volumes.describe(task)}`);
     if (!canRun(task, notice))
       return fail('the node lacks its runtime, a build of its dependencies, its image or network access');
     const { cpus = 0, memoryBytes = 0 } = task.needs ?? {};

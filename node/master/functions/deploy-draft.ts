@@ -28,6 +28,7 @@ import type { RevisionFor } from './deploy-code.ts';
 import { type FoundImage, findImage, imageFields } from './deploy-image.ts';
 import { impliedRevision, revisionWarnings, withRevision } from './deploy-revision.ts';
 import type { Code, DeployRequest, UpdateRequest, VersionRequest } from './deploy-types.ts';
+import { withVolumes } from './deploy-volumes.ts';
 import type { Draft, DraftDependencies, Sketch } from './draft-types.ts';
 import { checkSettings } from './read-config.ts';
 import { serverSettingsProblem } from './server-settings.ts';
@@ -44,10 +45,13 @@ export async function draftVersion(request: VersionRequest, deps: DraftDependenc
   if (!sketch.ok) return sketch;
   const { secrets, warnings } = sketch.value;
   const own = withoutShadowed(withRevision(sketch.value.task, request, deps.stateStore), secrets);
-  const task = request.amend?.(own) ?? own;
+  const amended = request.amend?.(own) ?? own;
+  const previous = newest ?? deps.stateStore.taskNamed(amended.name, request.tenant);
+  const mounted = withVolumes(amended, previous, 'changes' in request && request.changes.volumes === null);
+  if (!mounted.ok) return badRequest(mounted.error);
+  const { task } = mounted.value;
   const valid = validate(task, secrets, deps);
   if (!valid.ok) return valid;
-  const previous = newest ?? deps.stateStore.taskNamed(task.name, request.tenant);
   // An update drops only the settings that the request names, so an update needs no warning about dropped settings.
   const replaced = 'changes' in request && request.from === undefined ? undefined : previous;
   const dropped = droppedSince(replaced, task, secrets);
@@ -61,6 +65,7 @@ export async function draftVersion(request: VersionRequest, deps: DraftDependenc
     dropped,
     warnings: [
       ...warnings,
+      ...mounted.value.warnings,
       ...revisionWarnings(previous, task, offered),
       ...(dropped.length > 0 ? [warning] : []),
       ...stoppedWorkers(replaced, task),

@@ -17,6 +17,7 @@ import { unknownTenant, watchDeletion } from '../access/tenants.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { findProfileSource } from '../profiling/carry-over.ts';
 import { unavailable } from '../propose.ts';
+import type { AttachVolumes } from '../volumes/attach.ts';
 import { urlChanges } from './access-changes.ts';
 import { type BuildOptions, buildDependencies } from './deploy-build.ts';
 import { haveSameCode } from './deploy-code.ts';
@@ -47,7 +48,10 @@ const MAX_ROUNDS = 5;
 type Dependencies = CodeBuildDependencies &
   VerificationDependencies &
   CommitDependencies &
-  Pick<ReleaseServiceDependencies, 'finished'> & { readonly releases: Pick<ReleaseService, 'release'> };
+  Pick<ReleaseServiceDependencies, 'finished'> & {
+    readonly releases: Pick<ReleaseService, 'release'>;
+    readonly attachVolumes?: AttachVolumes;
+  };
 export type DeployServiceDependencies = Omit<Dependencies, 'stopped'>;
 
 export class DeployService {
@@ -150,6 +154,8 @@ export class DeployService {
     );
     const pending = { request, secrets, previous, profiles, sequence };
     cleanup.defer(async () => void (stateStore.task(built.id)?.staged && (await this.#discard(built.id))));
+    const attached = (await this.#deps.attachVolumes?.(task)) ?? succeed([]);
+    if (!attached.ok) return attached;
     const released = await this.#release(task, pending, report);
     if (!released.ok) return released;
     const verdict = await this.#verify(task, pending, report);
@@ -163,7 +169,7 @@ export class DeployService {
       commandRuns,
       dropped,
       verification: verdict.value.verification,
-      warnings: [...warnings, ...verdict.value.warnings],
+      warnings: [...warnings, ...attached.value, ...verdict.value.warnings],
       [Symbol.asyncDispose]: () => kept.disposeAsync(),
     });
   }

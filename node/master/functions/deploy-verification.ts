@@ -25,8 +25,9 @@ export async function verifyVersion(
   const result = await load(task.id, { replaces: replaced?.id, signal });
   if (result.type === 'loaded') return succeed({ verification: 'loaded', warnings: [] });
   // Load the previous version too, to see whether it still works. Loading can depend on something external, such as a
-  // database.
-  const other = replaced?.deployment?.handler ? await load(replaced.id, { signal }) : null;
+  // database. A volume stays with the new version until that is discarded.
+  const other =
+    replaced?.deployment?.handler && !task.settings?.volumes ? await load(replaced.id, { signal }) : null;
   if (signal.aborted) return DEPLOY_INTERRUPTED;
   // A command that starts no server is a mistake in the deployment, even if no working version would be replaced.
   if (isServer(task) && result.type === 'failed')

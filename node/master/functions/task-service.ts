@@ -59,6 +59,7 @@ export interface TaskServiceDependencies {
     | 'runs'
     | 'files'
     | 'archive'
+    | 'volumes'
     | 'featureLevel'
   >;
   readonly statusCache: Pick<NodeStatusCache, 'get'>;

@@ -149,6 +149,7 @@ type FunctionFields = Pick<
   | 'network'
   | 'graceMs'
   | 'healthPath'
+  | 'volumes'
   | 'alwaysOn'
   | 'scaling'
   | 'reuseProcess'
@@ -191,6 +192,7 @@ export function dispatchFields(
     ...(settings.network !== undefined && { network: settings.network }),
     ...(settings.graceMs !== undefined && { graceMs: settings.graceMs }),
     ...(settings.healthPath !== undefined && { healthPath: settings.healthPath }),
+    ...(settings.volumes !== undefined && { volumes: settings.volumes }),
     ...(settings.alwaysOn && { alwaysOn: true }),
     ...(settings.scaling !== undefined && { scaling: settings.scaling }),
     ...(deployment?.handler != null &&

@@ -110,6 +110,10 @@ export class SchedulingState {
       offers: () => this.offers.current(),
       node: (id) => statusCache.get(id)?.notice,
       profiles: (taskId) => stateStore.profiles(taskId),
+      hasVolumes: (taskId) => {
+        const task = stateStore.task(taskId);
+        return task?.settings?.volumes ? (node) => stateStore.volumes.areOn(task, node) : null;
+      },
       isObserved: (taskId) => stateStore.observations.of(taskId).length > 0,
       tenantWays: (demand) => this.shares.wayHeadroom(tenantOf(demand)),
       credit: (node) => this.#creditOf(node),

@@ -3,7 +3,7 @@
  * filter or score outweighs all later ones. Best fit by free ways breaks the remaining ties.
  */
 
-import { dispatchCredit, drain, freeWays, labels, pinned, starvation } from './filters/basic.ts';
+import { dispatchCredit, drain, freeWays, labels, pinned, starvation, volumes } from './filters/basic.ts';
 import { contention } from './filters/contention.ts';
 import { cpuCount, freeCpus, freeMemory, measuredMemory, memorySize } from './filters/cpu-memory.ts';
 import { earlierFailures, ejected } from './filters/failing-runs.ts';
@@ -20,6 +20,7 @@ import type { Filter, Score } from './types.ts';
 export const PLUGINS: readonly (Filter | Score)[] = [
   drain,
   pinned,
+  volumes,
   labels,
   cpuCount,
   memorySize,

@@ -34,6 +34,8 @@ export interface ClusterView {
   readonly node?: (id: NodeId) => Partial<CapacityNotice> | undefined;
   readonly nameOf?: (id: NodeId) => string;
   readonly profiles?: (taskId: string) => readonly Profile[];
+  /** Returns a test of whether a node has the task's volumes, or null if the task has none. */
+  readonly hasVolumes?: (taskId: string) => ((node: NodeId) => boolean) | null;
   /** Whether live work of the task has been observed. */
   readonly isObserved?: (taskId: string) => boolean;
   /** The predicted curve of a demand on a cache, with its memory traffic by ways if observed; null if unknown. */

@@ -69,6 +69,7 @@ export interface ProcessExecutorDependencies extends IsolationDependencies {
   readonly native?: LauncherClient | null;
   /** Enforces the disk limits of runs. @default null: disk use is not watched */
   readonly disk?: DiskWatch | null;
+  readonly acquireVolume?: WorkspaceServices['acquireVolume'];
   readonly observe?: SupervisorDependencies['observe'];
   /** Why the disk is too full for large writes, or null if it has space. @default always null */
   readonly shortage?: () => string | null;
@@ -233,6 +234,7 @@ export class ProcessExecutor implements Executor {
       unpacking: new TenantMutex(),
       shortage: this.#deps.shortage ?? (() => null),
       functions: this.#deps.functions ?? noFunctions,
+      acquireVolume: this.#deps.acquireVolume,
       findProgram: (name) =>
         this.#lookups.memo(name, { context: () => resolveProgram(name, searchPath, '/') }),
     };

@@ -1,5 +1,6 @@
 /** Supervises a program for either driver: sets its CPU priority, enforces memory and disk limits, and cleans up. */
 
+import { addAbortListener } from 'node:events';
 import type { ProgramUsage } from '../../../protocols/schema/run.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { Isolator } from '../isolation/isolator.ts';
@@ -86,6 +87,11 @@ export class ProcessSupervisor {
         },
       });
     }
+    const end = (why: string): void => {
+      this.#overDisk = why;
+      full.abort();
+    };
+    for (const each of program.overflows ?? []) addAbortListener(each, () => end(each.reason));
     this.#unwatch = disk?.watch({
       directory,
       pid,
@@ -98,10 +104,7 @@ export class ProcessSupervisor {
       isIdle: launch.resident?.isIdle ?? program.isIdle,
       woken: launch.resident?.woken,
       isResident: launch.resident !== undefined,
-      end: (why) => {
-        this.#overDisk = why;
-        full.abort();
-      },
+      end,
     });
   }
 

@@ -27,6 +27,7 @@ import type { AttemptJob, Workload } from '../workload.ts';
 import { callOf, EXITED_EARLY, STOPPED } from '../workspace/handler.ts';
 import { variablesOf } from '../workspace/variables.ts';
 import type { HandlerProcess, ProcessPlacement, Use } from './handler-process.ts';
+import type { Slot } from './joined-runs.ts';
 import type { ProcessPool } from './process-pool.ts';
 
 type RunLaunch = Omit<LaunchSpec<AttemptJob>, 'user'>;
@@ -62,7 +63,37 @@ export function mayBorrow({ process, policy, job }: Workload<AttemptJob>): boole
   return inputs.length + outputs.length + args.length === 0 && policy.scaling.idleTimeoutMs > 0;
 }
 
+function choose(
+  workload: Workload<AttemptJob>,
+  placement: ProcessPlacement,
+  pool: ProcessPool,
+): Omit<Slot, 'leave'> & { readonly use: Use } {
+  const { policy, job } = workload;
+  // A process can be in only one cache partition, so a cache-sensitive run with enforced cache ways needs its own
+  // process. So do a retried run and a benchmark.
+  const isExclusive =
+    job.attempt > 1 || job.kind === 'benchmark' || (policy.sensitive && placement.enter !== null);
+  const limit = isExclusive ? 1 : workload.process.concurrency;
+  const found = pool.find(workload, ({ cpus, uses, owner, startupMs, resident }) => {
+    if (cpus !== placement.cpus || (owner !== null && startupMs === null)) return false;
+    // If the CPU priority of a process cannot be raised after it was lowered, best-effort runs must not share
+    // processes with other work.
+    const priority = resident?.priority;
+    if (policy.lowPriority ? priority?.mayLower === false : priority?.isStuckLow) return false;
+    return uses.run < limit && uses.call + uses['exclusive-run'] === 0;
+  });
+  // A new process is started as an instance, because it outlives this run. A benchmark's process does not.
+  const own: Workload = job.kind === 'benchmark' ? workload : { ...workload, job: { kind: 'instance' } };
+  return {
+    process: found ?? pool.start(own, placement),
+    isNew: found === null,
+    use: isExclusive ? 'exclusive-run' : 'run',
+  };
+}
+
 export class BorrowedRun {
+  readonly #slot: Slot | null;
+  readonly #mayMeetCalls: boolean;
   readonly #process: HandlerProcess;
   readonly #placement: ProcessPlacement;
   readonly #clock: Clock;
@@ -75,32 +106,29 @@ export class BorrowedRun {
   #endWork: Cancel | undefined;
   #hasEnded = false;
 
-  /** Reserves a process, and starts one if none is free. The caller must call `release`. */
-  constructor(workload: Workload<AttemptJob>, placement: ProcessPlacement, pool: ProcessPool, clock: Clock) {
-    const { policy, job } = workload;
-    // A process can be in only one cache partition, so a cache-sensitive run with enforced cache ways needs its own
-    // process. So do a retried run and a benchmark.
-    const isExclusive =
-      job.attempt > 1 || job.kind === 'benchmark' || (policy.sensitive && placement.enter !== null);
-    const limit = isExclusive ? 1 : workload.process.concurrency;
-    const found = pool.find(workload, ({ cpus, uses, owner, startupMs, resident }) => {
-      if (cpus !== placement.cpus || (owner !== null && startupMs === null)) return false;
-      // If the CPU priority of a process cannot be raised after it was lowered, best-effort runs must not share
-      // processes with other work.
-      const priority = resident?.priority;
-      if (policy.lowPriority ? priority?.mayLower === false : priority?.isStuckLow) return false;
-      return uses.run < limit && uses.call + uses['exclusive-run'] === 0;
-    });
-    // A new process is started as an instance, because it outlives this run. A benchmark's process does not.
-    const own: Workload = job.kind === 'benchmark' ? workload : { ...workload, job: { kind: 'instance' } };
-    this.#process = found ?? pool.start(own, placement);
+  /**
+   * Reserves a process, and starts one if none is free. The caller must call `release`.
+   * @param from the pool, or a slot that the run has already
+   */
+  constructor(
+    workload: Workload<AttemptJob>,
+    placement: ProcessPlacement,
+    from: ProcessPool | Slot,
+    clock: Clock,
+  ) {
+    this.#slot = 'leave' in from ? from : null;
+    const { process, isNew, use } =
+      'leave' in from ? { ...from, use: 'call' as const } : choose(workload, placement, from);
+    this.#process = process;
     this.#placement = placement;
     this.#clock = clock;
-    this.#isNew = found === null;
-    this.#isWarm = this.#process.startupMs !== null;
-    this.#overlapsBefore = this.#process.overlaps;
-    this.#use = isExclusive ? 'exclusive-run' : 'run';
-    this.#process.acquire(this.#use);
+    this.#isNew = isNew;
+    this.#isWarm = process.startupMs !== null;
+    this.#overlapsBefore = process.overlaps;
+    // A retry in a slot is not alone either, but a crash must count against it at some point.
+    this.#mayMeetCalls = use === 'call' && workload.process.concurrency > 1 && workload.job.attempt === 1;
+    this.#use = use;
+    if (this.#slot === null) process.acquire(use);
   }
 
   /** Resolves with null once the process has a uid, or with the reason why it has none. */
@@ -115,9 +143,11 @@ export class BorrowedRun {
     if (this.#use === null) return;
     // A benchmark's process has only a part of the domain's CPUs, so nothing else may reuse it.
     if (this.#process.workload.job.kind === 'benchmark') this.#process.retire();
+    this.#slot?.leave();
     this.#process.release(this.#use);
     this.#use = null;
-    if (this.#process.isUnused && this.#process.startupMs === null) this.#process.kill();
+    const { isUnused, startupMs, owner } = this.#process;
+    if (isUnused && startupMs === null && owner === null) this.#process.kill();
   }
 
   async launch(
@@ -148,7 +178,7 @@ export class BorrowedRun {
     const started = await this.#process.started;
     if (!started.ok) return started.error.code === 'KILLED' && !kill.aborted ? fail(INTERRUPTED) : started;
     const process = started.value;
-    process.priority?.follow(workload.policy);
+    if (this.#slot === null) process.priority?.follow(workload.policy);
     this.#endWork = process.priority?.begin(workOf(workload.policy));
     process.observed?.noteWork(workload);
     const problem = this.#isNew ? null : await this.#process.place(this.#placement);
@@ -239,7 +269,7 @@ export class BorrowedRun {
   }
 
   get #wasShared(): boolean {
-    return this.#process.overlaps !== this.#overlapsBefore;
+    return this.#mayMeetCalls || this.#process.overlaps !== this.#overlapsBefore;
   }
 
   async #finish(

@@ -19,6 +19,7 @@ import { Session } from '../process/session.ts';
 import type { Workload } from '../workload.ts';
 import type { LoadGate } from './load-gate.ts';
 import { LOADING, type ProcessEvent, type ProcessState, transition } from './process-state.ts';
+import { ResidentVolumeUser } from './volume-user.ts';
 
 /**
  * How long a process must be unused before it is frozen. The delay avoids a freeze and a thaw between closely spaced
@@ -108,6 +109,8 @@ export class HandlerProcess {
   readonly cpus: readonly number[];
   readonly createdAtMs: number;
   readonly session: Session;
+  /** Absent if the function has no volume. */
+  readonly volumeUser: ResidentVolumeUser | undefined;
   readonly user: Promise<Outcome<UidLease, string>>;
   readonly started: Promise<Outcome<ResidentProcess, LaunchFailure>>;
   /** Resolves when the process has ended and its user id has been released. */
@@ -135,7 +138,7 @@ export class HandlerProcess {
   #endLoading: Cancel | undefined;
   #cancelFreeze: Cancel | null = null;
   #cancelGrace: Cancel | null = null;
-  #isHeldAwake = false;
+  readonly #awakeFor = new Set<'function' | 'volume'>();
   #endBackground: Cancel | undefined;
 
   constructor({ id, workload, placement }: ProcessOptions, dependencies: ProcessDependencies) {
@@ -164,6 +167,7 @@ export class HandlerProcess {
       onFault: (fault) => this.kill(fault),
       onOutput: (stream, bytes) => this.#owner?.onOutput(this, stream, bytes),
     });
+    this.volumeUser = workload.process.volumes && new ResidentVolumeUser(this, clock);
     this.user = dependencies.admit(nameOf(id), this.#kill.signal);
     this.#kill.signal.addEventListener('abort', () => gate.leave(this), { once: true });
     this.started = this.#start(placement, dependencies);
@@ -282,10 +286,14 @@ export class HandlerProcess {
     this.#uses[use]++;
     this.#onUse?.();
     this.#wake();
+    if (use !== 'call') this.disown();
+  }
+
+  /** Takes the process from its owner, for a durable run. */
+  disown(): void {
     const owner = this.#owner;
-    if (use === 'call' || owner === null) return;
     this.#owner = null;
-    owner.onTaken(this);
+    owner?.onTaken(this);
   }
 
   /** @param unusedMs how long ago the work ended */
@@ -296,9 +304,9 @@ export class HandlerProcess {
   }
 
   /** While this is set, the process is not frozen. */
-  holdAwake(isHeld: boolean): void {
-    if (isHeld === this.#isHeldAwake) return;
-    this.#isHeldAwake = isHeld;
+  holdAwake(isHeld: boolean, reason: 'function' | 'volume' = 'function'): void {
+    if (isHeld === this.#awakeFor.has(reason)) return;
+    if (!this.#awakeFor.delete(reason)) this.#awakeFor.add(reason);
     if (this.isStopped()) return;
     this.#wake();
     this.#settle();
@@ -398,9 +406,14 @@ export class HandlerProcess {
     this.#kill.abort();
   }
 
+  /** Asks the gateways to return the process. */
+  recall(): void {
+    for (const borrower of this.#borrowers) borrower.onRecall();
+  }
+
   #apply(event: ProcessEvent): void {
     this.#state = transition(this.#state, event);
-    for (const borrower of this.#borrowers) borrower.onRecall();
+    this.recall();
   }
 
   #countExecuting(change: 1 | -1): void {
@@ -437,7 +450,7 @@ export class HandlerProcess {
   #rest(resident: ResidentProcess): void {
     const { process, policy, job } = this.workload;
     const work = job.kind === 'worker' && process.cpuLimit !== undefined ? 'reserved' : 'best-effort';
-    if (policy.alwaysOn || this.#isHeldAwake) this.#endBackground ??= resident.priority?.begin(work);
+    if (policy.alwaysOn || this.#awakeFor.size > 0) this.#endBackground ??= resident.priority?.begin(work);
     else resident.freeze();
     // A process that has served calls is observed already, with their workload.
     if (policy.alwaysOn && this.session.served === 0) resident.observed?.noteWork(this.workload);
@@ -465,6 +478,7 @@ export class HandlerProcess {
       ...placement,
       forCalls,
       user: user.value,
+      volumeUser: this.volumeUser,
       filePath: null,
       outputLimitBytes: 0,
     };

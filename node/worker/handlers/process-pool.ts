@@ -13,6 +13,7 @@ import { Admission, type AdmissionDependencies, type Applicant } from './admissi
 import { pathOf } from './fair-share.ts';
 import { Families, type Family, type Where } from './families.ts';
 import { HandlerProcess, type ProcessPlacement } from './handler-process.ts';
+import { JoinedRuns } from './joined-runs.ts';
 import { LoadGate } from './load-gate.ts';
 import { UseMeter } from './use-meter.ts';
 
@@ -32,6 +33,7 @@ interface PoolDependencies {
 type Owned = Pick<Workload, 'taskId' | 'policy'>;
 
 export class ProcessPool {
+  readonly joinedRuns: JoinedRuns;
   readonly #deps: PoolDependencies;
   readonly #families = new Families();
   readonly #used = new Set<Family>();
@@ -44,6 +46,11 @@ export class ProcessPool {
     this.#deps = dependencies;
     this.#admission = new Admission({ ...dependencies, families: this.#families });
     this.#gate = new LoadGate(dependencies.clock);
+    this.joinedRuns = new JoinedRuns({
+      processesOf: (taskId) => this.#families.processes(taskId),
+      start: (workload, placement) => this.start(workload, placement),
+      clock: dependencies.clock,
+    });
   }
 
   /** Names the resources that have run short in the last minute, or is null. */

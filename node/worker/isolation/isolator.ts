@@ -357,7 +357,7 @@ export class Isolator implements AsyncDisposable {
       // With higher limits inherited from the daemon, a program could raise its own CPU priority.
       ['nice', 0],
       ['rtprio', 0],
-      ['fsize', fileBytes && Math.max(fileBytes, access.fileBytes ?? 0)],
+      ['fsize', access.fileBytes === 0 ? 0 : fileBytes && Math.max(fileBytes, access.fileBytes ?? 0)],
       ['nofile', openFiles && Math.min(Math.max(openFiles, access.openFiles ?? 0), this.#openFilesCeiling)],
     ];
     if (this.#parts.cgroups?.limits !== true) {

@@ -155,13 +155,14 @@ export class Sandbox {
         ...options,
         ...targets.flatMap((target) => ['--dir', target]),
         ...opt.flatMap(prepareOpt),
+        ...(access.volumes ?? []).flatMap(({ target }) => ['--dir', target]),
       ],
       network,
       Object.keys(access.replaced ?? {}),
     );
     const { own, mountParents } = this.#own(directory, access, shown);
-    // Layers are mounted among the node's paths, which a mount template no longer has.
-    return access.layers === undefined
+    // Layers and volumes are mounted among the node's paths, which a mount template no longer has.
+    return (access.layers ?? access.volumes) === undefined
       ? { shared, own, mountParents }
       : { shared: [], own: [...shared, ...own], mountParents };
   }
@@ -191,6 +192,11 @@ export class Sandbox {
         ...['--bind', directory, directory],
         ...hideLayers(access),
         ...Object.entries(access.codeMounts ?? {}).flatMap(([path, source]) => ['--ro-bind', source, path]),
+        ...(access.volumes ?? []).flatMap(({ source, target, isReadOnly }) => [
+          isReadOnly ? '--ro-volume' : '--volume',
+          source,
+          target,
+        ]),
         ...['--chdir', cwd],
       ],
       mountParents: scratch.mountParents,

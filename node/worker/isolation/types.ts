@@ -55,6 +55,13 @@ export interface IsolationOptions {
 export const MOUNT_POINTS = { code: '/var/task', environment: '/var/environment' } as const;
 export type BundleKind = keyof typeof MOUNT_POINTS;
 
+/** A directory or device of the node, in which the program owns every file. Only the launcher can mount it. */
+export interface MountedVolume {
+  readonly source: string;
+  readonly target: string;
+  readonly isReadOnly: boolean;
+}
+
 /** How the isolation of one run differs from the defaults of the node. */
 export interface RunAccess {
   /** The directory of the run's secrets. */
@@ -77,12 +84,13 @@ export interface RunAccess {
   codeMounts?: Readonly<Record<string, string>>;
   /** If set, the image or the bundles are writable, and this directory in the run directory holds the changes. */
   layers?: string;
+  volumes?: readonly MountedVolume[];
   /** If set, this port and all that the program binds are private although it is on the node's network. */
   privatePort?: number;
   /** Paths on the node that the run can read. A tenant never chooses them. */
   readOnly?: readonly string[];
   network?: boolean;
-  /** Raises the node's limit on the size of one file. */
+  /** Raises the node's limit on the size of one file. With 0, no file can be written. */
   fileBytes?: number;
   /** Raises the node's limit on open files. */
   openFiles?: number;

@@ -20,6 +20,7 @@ export const SOURCES = [
   'network.c',
   'layers.c',
   'private-ports.c',
+  'volumes.c',
 ];
 export const HEADERS = ['launcher.h', 'runs.h'];
 /** Static linking is tried first. Without a static C library, the program is linked dynamically. */

@@ -100,6 +100,14 @@ uint64_t keep_capabilities(uint64_t mask);
 void mount_layer(const char *source, const char *directory, const char *user);
 /* Makes /proc/1/fd/1 and 2 lead to the streams of the calling process, as they do for a container's first process. */
 void show_streams_of_init(void);
+int open_id_map(uid_t file_uid, gid_t file_gid, uid_t uid, gid_t gid);
+void create_files_as(uid_t uid, gid_t gid);
+
+/* volumes.c */
+/* Returns a detached mount in which `user` owns the files. `source` is a directory, or a device with ext4. */
+int open_volume(const char *source, int is_read_only, const char *user);
+/* Creates the directory `path` as `user`. It follows no link, because the path leads through a tenant's files. */
+void make_mount_point(const char *path, const char *user);
 
 /* private-ports.c. `group` is a descriptor of the cgroup.procs file to join, or -1. */
 void start_port_supervisor(const struct spec *spec, int group, int settings);
@@ -111,6 +119,7 @@ void detach_scratch(const struct spec *spec, int namespaces);
 void build_root(char *const *view, const char *user);
 /* Mounts `source` read-only on `path`, with the ids of the user namespace `id_map` unless that is -1. */
 void attach_mapped(const char *source, const char *path, int id_map);
+int clone_mapped(const char *source, int is_read_only, int id_map);
 void make_read_only(const char *path);
 uint64_t hash_sources(char *const *view, int words);
 extern int is_template;

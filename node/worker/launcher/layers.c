@@ -36,16 +36,16 @@ static void write_map(const char *name, unsigned from, unsigned to) {
 }
 
 /*
- * Opens a user namespace that maps the daemon's ids to the program's, for an idmapped mount (mount_setattr(2)). No
+ * Opens a user namespace that maps the ids of files to the program's, for an idmapped mount (mount_setattr(2)). No
  * process runs in it: its only member has exited, and is reaped once the maps are written.
  */
-static int open_id_map(uid_t uid, gid_t gid) {
+int open_id_map(uid_t file_uid, gid_t file_gid, uid_t uid, gid_t gid) {
   static char stack[16384] __attribute__((aligned(16)));
   int flags = CLONE_NEWUSER | CLONE_VM | CLONE_VFORK | CLONE_FILES | SIGCHLD;
   pid_t child = clone(open_own_directory, stack + sizeof stack, flags, NULL);
   MUST_AT("user namespace", child);
-  write_map("uid_map", geteuid(), uid);
-  write_map("gid_map", getegid(), gid);
+  write_map("uid_map", file_uid, uid);
+  write_map("gid_map", file_gid, gid);
   int map = openat(child_directory, "ns/user", O_RDONLY | O_CLOEXEC);
   MUST_AT("user namespace", map);
   close(child_directory);
@@ -54,7 +54,7 @@ static int open_id_map(uid_t uid, gid_t gid) {
 }
 
 /* Makes new files belong to these ids. The kernel drops the capabilities for files with that, so they are restored. */
-static void create_files_as(uid_t uid, gid_t gid) {
+void create_files_as(uid_t uid, gid_t gid) {
   syscall(SYS_setfsgid, gid);
   syscall(SYS_setfsuid, uid);
   keep_capabilities(~0ULL);
@@ -66,7 +66,7 @@ void mount_layer(const char *source, const char *directory, const char *user) {
   if (user != NULL) parse_user(user, &uid, &gid);
   /* The options name relative paths, because the directory's path may contain commas. */
   MUST_AT(directory, chdir(directory));
-  int map = uid == own_uid ? -1 : open_id_map(uid, gid);
+  int map = uid == own_uid ? -1 : open_id_map(own_uid, own_gid, uid, gid);
   /* The overlay keeps these credentials, so the run's user owns, and can remove, all that the kernel creates for it. */
   create_files_as(uid, gid);
   const char *const parts[] = {"lower", "upper", "work", "merged"};

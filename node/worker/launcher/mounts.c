@@ -3,6 +3,7 @@
  * defined in one place, whether the launcher or bubblewrap builds it. Only the launcher has these options:
  *
  *     --layer SOURCE DIRECTORY   mounts a writable layer (layers.c), which a later --bind shows
+ *     --volume SOURCE PATH       mounts a volume (volumes.c) after all else, and --ro-volume does so read-only
  *     --writable-root            completes the root like --remount-ro /, but leaves it writable
  */
 #include "launcher.h"
@@ -18,6 +19,7 @@
 #include <unistd.h>
 
 #define MAX_TREES 1024
+#define MAX_VOLUMES 16
 /* The maximum number of times that a mount source is reopened because the host has replaced it. */
 #define MAX_REOPENS 16
 
@@ -114,12 +116,16 @@ static int attach_tree(int tree, const char *path) {
   return result;
 }
 
-void attach_mapped(const char *source, const char *path, int id_map) {
-  int tree = clone_tree(AT_FDCWD, source, READ_ONLY | NO_SUID | NO_DEVICES);
+int clone_mapped(const char *source, int is_read_only, int id_map) {
+  int tree = clone_tree(AT_FDCWD, source, (is_read_only ? READ_ONLY : 0) | NO_SUID | NO_DEVICES);
   MUST_AT(source, tree);
   struct mount_attributes set = {.set = ID_MAPPED, .userns = (uint64_t)id_map};
   if (id_map >= 0) MUST_AT("idmapped mount", syscall(SYS_mount_setattr, tree, "", AT_EMPTY_PATH, &set, sizeof set));
-  MUST_AT(path, attach_tree(tree, path));
+  return tree;
+}
+
+void attach_mapped(const char *source, const char *path, int id_map) {
+  MUST_AT(path, attach_tree(clone_mapped(source, 1, id_map), path));
 }
 
 void make_read_only(const char *path) {
@@ -203,6 +209,8 @@ int has_word(char *const *words, const char *name) {
 static int is_bind(char *const *word) {
   return is_option(word, "--bind", 2) || is_option(word, "--ro-bind", 2) || is_option(word, "--ro-bind-try", 2);
 }
+
+static int is_volume(char *const *word) { return is_option(word, "--volume", 2) || is_option(word, "--ro-volume", 2); }
 
 static uint64_t attributes_of(char *const *bind) {
   return NO_SUID | NO_DEVICES | (is_option(bind, "--bind", 2) ? 0 : READ_ONLY);
@@ -308,7 +316,8 @@ static int starts_with_root(char *const *word) {
  * still reachable.
  */
 void build_root(char *const *view, const char *user) {
-  int devices[DEVICE_COUNT], trees[MAX_TREES];
+  int devices[DEVICE_COUNT], trees[MAX_TREES], volumes[MAX_VOLUMES], count = 0;
+  const char *targets[MAX_VOLUMES];
   MUST(mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL));
   for (int i = 0; i < DEVICE_COUNT; i++) {
     char name[32];
@@ -320,6 +329,12 @@ void build_root(char *const *view, const char *user) {
     if (is_option(word, "--layer", 2)) mount_layer(word[1], word[2], user);
   step = VIEW;
   clone_trees(view, trees);
+  for (char *const *word = view; *word != NULL; word++) {
+    if (!is_volume(word)) continue;
+    if (count == MAX_VOLUMES) MUST_AT(word[2], (errno = E2BIG, -1));
+    targets[count] = word[2];
+    volumes[count++] = open_volume(word[1], is_option(word, "--ro-volume", 2), user);
+  }
   MUST_AT("/", host_root = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC));
   is_image = starts_with_root(view);
   /* The new root is mounted on /tmp, which hides the host's /tmp only until pivot_root. */
@@ -331,6 +346,8 @@ void build_root(char *const *view, const char *user) {
   MUST(chdir("/"));
   build(view, trees, devices);
   close_host_root();
+  for (int i = 0; i < count; i++) make_mount_point(targets[i], user);
+  for (int i = 0; i < count; i++) MUST_AT(targets[i], attach_tree(volumes[i], targets[i]));
 }
 
 /* Enters a copy of the mount template and adds the mounts of this program. */

@@ -35,6 +35,8 @@ export interface ProcessSpec {
   /** Standard input. */
   readonly input: string | null;
   readonly access: RunAccess;
+  /** See `VolumeLease`. */
+  readonly overflows?: readonly AbortSignal[];
   /** A file for the driver to copy into the run directory. */
   readonly file: { readonly source: string; readonly name: string } | null;
   /** Bytes that the node put into the run directory. */

@@ -7,10 +7,11 @@ import type { Signal } from '../../base/lib/signal.ts';
 import type { ManagedOptions } from '../isolation/priority/managed-process.ts';
 import type { ProcessPriority } from '../isolation/priority/types.ts';
 import type { RunCgroup } from '../isolation/run-cgroup.ts';
-import type { UidLease } from '../isolation/types.ts';
+import type { RunAccess, UidLease } from '../isolation/types.ts';
 import type { ObservedProcess } from '../observation/types.ts';
 import type { Job, Workload } from '../workload.ts';
 import type { Instrument } from './instrument.ts';
+import type { VolumeUser } from './volumes.ts';
 
 /** A program to start. The task's file is copied into the working directory as `fileName`, or unpacked there. */
 export interface LaunchSpec<Own extends Job = Job>
@@ -36,6 +37,9 @@ export interface LaunchSpec<Own extends Job = Job>
   readonly enter?: ((pid: number) => Promise<void>) | null;
   /** Present for a resident process. */
   readonly resident?: ResidentHooks;
+  readonly volumeUser?: VolumeUser | undefined;
+  /** The access of a tool that the node itself runs on volumes. */
+  readonly access?: Pick<RunAccess, 'volumes' | 'fileBytes'>;
 }
 
 /** How a driver connects a resident process to the daemon. */

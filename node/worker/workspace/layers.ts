@@ -14,7 +14,10 @@ import { PREPARED, type StepFactory, type WorkspaceServices } from './step.ts';
 const ENTRIES_PER_LAYER = 10;
 
 export const isLayered = (run: LaunchSpec, { isolator }: Pick<WorkspaceServices, 'isolator'>): boolean =>
-  wantsLayer(run.process) && run.job.kind !== 'build' && isolator.lacks.writableLayer === undefined;
+  // A volume needs the layer for its mount point.
+  (wantsLayer(run.process) || run.process.volumes !== undefined) &&
+  run.job.kind !== 'build' &&
+  isolator.lacks.writableLayer === undefined;
 
 export const layersStep: StepFactory = (run, services) => {
   const { directory, owner } = run;

@@ -18,6 +18,7 @@ import type { RunAccess } from '../isolation/types.ts';
 import type { Owner } from '../isolation/work-directory.ts';
 import type { Argv, Capability, ProcessSpec } from '../process/driver.ts';
 import type { Collected, LaunchFailure, LaunchSpec } from '../process/launch.ts';
+import type { AcquireVolume } from '../process/volumes.ts';
 import type { CleanupRetry } from './cleanup-retry.ts';
 
 export type Variables = Readonly<Record<string, string>>;
@@ -58,6 +59,7 @@ export interface WorkspaceServices {
   /** Archives are unpacked one at a time, because the Raft log needs the same thread pool. */
   readonly unpacking: TenantMutex;
   readonly leftovers: CleanupRetry;
+  readonly acquireVolume?: AcquireVolume | undefined;
   readonly functions: () => FunctionServices;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -108,6 +110,8 @@ export interface LaunchPlan {
   /** The directory of a Python function's virtual environment, if it has one. */
   virtualEnvironment?: string;
   layers?: Layers;
+  /** See `VolumeLease`. */
+  overflows?: readonly AbortSignal[];
   /** The container image that is the run's root, or null if there is none. */
   image: ImagePlan | null;
   file: ProcessSpec['file'];

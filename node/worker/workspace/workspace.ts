@@ -38,6 +38,7 @@ import {
 import { taskFileStep } from './task-file.ts';
 import { variablesStep } from './variables.ts';
 import { virtualEnvironmentStep } from './virtual-environment.ts';
+import { volumesStep } from './volumes.ts';
 
 const instrumentStep: StepFactory = ({ instrument, directory, owner }, { capabilities }) => {
   if (instrument == null) return null;
@@ -91,6 +92,8 @@ const STEPS: readonly StepFactory[] = [
   instrumentStep,
   secretsStep,
   variablesStep,
+  // This comes last, because the previous version stops for it.
+  volumesStep,
 ];
 
 export class Workspace {
@@ -161,7 +164,7 @@ export class Workspace {
   }
 }
 
-const emptyPlan = ({ process, job, resident, cwd }: RunContext): LaunchPlan => ({
+const emptyPlan = ({ process, job, resident, cwd, access }: RunContext): LaunchPlan => ({
   program: [''],
   environment: {},
   runtimeVariables: {},
@@ -173,5 +176,5 @@ const emptyPlan = ({ process, job, resident, cwd }: RunContext): LaunchPlan => (
   file: null,
   bytes: 0,
   allowance: { bytes: 0, files: 0 },
-  access: { cwd },
+  access: { cwd, ...access },
 });

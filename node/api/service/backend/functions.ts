@@ -118,6 +118,7 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
       const domain = deps.stateStore.domains.named(name);
       return domain && viewDomain(deps.stateStore, domain);
     },
+    withVolumes: (use) => access.run(use),
     changeDomains: (change) => access.runAndPropagate((master) => change(master.domains)),
     registryLogins: () => deps.stateStore.registryLogins.all(),
     changeLogins: (change) => access.run((master) => change(master.logins)),

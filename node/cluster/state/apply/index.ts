@@ -24,10 +24,12 @@ import { ROUTE_HANDLERS } from './route-sets.ts';
 import { RUN_HANDLERS } from './runs.ts';
 import { TASK_HANDLERS } from './tasks.ts';
 import { TENANT_HANDLERS } from './tenants.ts';
+import { VOLUME_HANDLERS } from './volumes.ts';
 
 const HANDLERS: Handlers = {
   ...ALIAS_HANDLERS,
   ...ASYNC_EVENT_HANDLERS,
+  ...VOLUME_HANDLERS,
   ...DOMAIN_HANDLERS,
   ...EVENT_SOURCE_HANDLERS,
   ...HISTORY_HANDLERS,

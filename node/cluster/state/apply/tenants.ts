@@ -15,11 +15,16 @@ type IsOwned = (entity: { readonly tenant?: string }) => boolean;
 type ClusterWide = 'versions' | 'clusterKeys' | 'models' | 'members' | 'audit' | 'blobStorage';
 /** The tables whose rows end with their task. A name with tasks is in use. */
 type OfTasks = 'tasks' | 'profiles' | 'observations' | 'runTimes' | 'aliases' | 'lambdaResources' | 'blocks';
+/** A name with volumes is in use too, and nobody can read a deleted one. */
+type OfNodes = 'volumes';
 /** The tables that `TenantService` empties with their own commands, at the same two moments. */
 type OfService = 'tokens' | 'schedules' | 'webhooks';
 
-/** A new table does not compile until it has an entry here or in one of the three types above. */
-const EMPTIED: Record<Exclude<keyof State, ClusterWide | OfTasks | OfService>, 'always' | 'history'> = {
+/** A new table does not compile until it has an entry here or in one of the types above. */
+const EMPTIED: Record<
+  Exclude<keyof State, ClusterWide | OfTasks | OfNodes | OfService>,
+  'always' | 'history'
+> = {
   files: 'always',
   arrays: 'always',
   deliveries: 'always',
@@ -73,6 +78,7 @@ function isInUse(state: State, name: string, withHistory: boolean): boolean {
   return (
     tenants.all().some((other) => other.name !== name && isWithin(other.name, name)) ||
     tasks.all().some(isOwned) ||
+    state.volumes.all().some((volume) => volume.state !== 'deleted' && isOwned(volume)) ||
     [...active, ...needed].some(({ spec }) => isOwned(spec))
   );
 }

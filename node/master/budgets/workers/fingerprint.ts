@@ -54,6 +54,8 @@ const hashOf = memoized((task: Task): string => {
     image: deployment?.image?.sha256,
     handler: deployment?.handler?.language,
     revision: revisionOf(task),
+    // Two versions never share a volume.
+    id: settings.volumes && id,
     sha256,
     fileName,
     environment,

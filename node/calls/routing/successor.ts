@@ -1,0 +1,24 @@
+/** Only a function's newest version serves calls with its volume, so calls that waited for a deploy go to that one. Pure. */
+import { isServer } from '../../../protocols/schema/function.ts';
+import type { ApiFailure } from '../../../protocols/schema/outcome.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+
+export interface Superseded extends ApiFailure {
+  /** The version to call instead, unless the caller has chosen one. */
+  readonly successor?: Task;
+}
+
+/** A call was authorized and encoded for these. */
+const termsOf = (task: Task): string =>
+  JSON.stringify([isServer(task), task.settings?.url, task.settings?.urlPayload]);
+
+/** Returns null if the version may serve calls. */
+export function superseded(task: Task, newest: Task | undefined): Superseded | null {
+  const [volume] = task.settings?.volumes ?? [];
+  if (volume === undefined || newest === undefined || newest.id === task.id) return null;
+  return {
+    code: 'UNAVAILABLE',
+    message: `only the newest version of ${task.name} can use the volume ${volume.name}: call that one, or roll back; the call did not start`,
+    ...(termsOf(task) === termsOf(newest) && { successor: newest }),
+  };
+}

@@ -1,0 +1,61 @@
+/** The table of volumes, and what follows from it for the versions that mount them. */
+import type { Task } from '../../../protocols/schema/task.ts';
+import { tenantOf } from '../../../protocols/schema/tenant.ts';
+import type { Volume } from '../../../protocols/schema/volume.ts';
+import type { RowOf } from './snapshot.ts';
+import { type Name, RecordsByKey, type Table } from './table.ts';
+
+export class VolumeTable extends RecordsByKey<Pick<Volume, 'id'>, Volume> implements Table {
+  readonly rowTypes = ['volume'] as const;
+
+  protected keyOf({ id }: Pick<Volume, 'id'>): string {
+    return id;
+  }
+
+  ready(): Volume[] {
+    return this.all().filter(({ state }) => state === 'ready');
+  }
+
+  named({ tenant, name }: Name): Volume | undefined {
+    return this.byKey
+      .values()
+      .find((each) => each.name === name && each.tenant === tenant && each.state === 'ready');
+  }
+
+  /** Whether the node has all the volumes of a version. */
+  areOn(task: Task, node: string): boolean {
+    return (task.settings?.volumes ?? []).every(
+      ({ name }) => this.named({ tenant: tenantOf(task), name })?.node === node,
+    );
+  }
+
+  /** Says where a version's volumes are, as a clause. Null if it has none. */
+  describe(task: Task): string | null {
+    const places = task.settings?.volumes?.map(({ name }) => {
+      const volume = this.named({ tenant: tenantOf(task), name });
+      return `its volume ${name} ${volume ? `is on node ${volume.nodeName}` : 'was deleted'}`;
+    });
+    return places?.join(', and ') ?? null;
+  }
+
+  rows(): RowOf<'volume'>[] {
+    return this.all().map((volume) => ({ type: 'volume', volume }));
+  }
+
+  restore({ volume }: RowOf<'volume'>): void {
+    this.put(volume);
+  }
+}
+
+/** Returns the staged or newest version that mounts a volume. */
+export const userOf = (
+  { tenant, name }: Name,
+  tasks: readonly Task[],
+  newestOf: (task: Task) => Task | undefined,
+): Task | undefined =>
+  tasks.find(
+    (task) =>
+      task.settings?.volumes?.some((each) => each.name === name) &&
+      tenantOf(task) === tenant &&
+      (task.staged || newestOf(task)?.id === task.id),
+  );

@@ -1,0 +1,46 @@
+/** Decides which volumes a new version has. Unlike other settings, they stay until a request detaches them. Pure. */
+import { configOf, toSettings } from '../../../protocols/schema/function-config.ts';
+import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Task } from '../../../protocols/schema/task.ts';
+import { formatMount, VOLUME_BYTES, type VolumeMount } from '../../../protocols/schema/volume.ts';
+import { formatBytes } from '../../base/lib/format.ts';
+import { pathProblem } from '../../worker/isolation/volume-paths.ts';
+
+function problemOf({ name, deployment, settings }: Task, mounts: readonly VolumeMount[]): string | null {
+  const { least, most } = VOLUME_BYTES;
+  if (deployment === undefined) return `${name} was uploaded and not deployed, so it cannot have a volume`;
+  if (settings?.urlAlias !== undefined)
+    return 'only the newest version can use a volume, so remove --url-alias';
+  const odd = mounts.find(({ sizeBytes = least }) => sizeBytes < least || sizeBytes > most);
+  if (odd !== undefined)
+    return `the volume ${odd.name} must have from ${formatBytes(least)} to ${formatBytes(most)}`;
+  return pathProblem(mounts, { imageDirectory: deployment.image?.variants[0]?.workingDirectory ?? null });
+}
+
+/** @param detaches whether the request removes the setting */
+export function withVolumes(
+  task: Task,
+  previous: Task | undefined,
+  detaches: boolean,
+): Outcome<{ readonly task: Task; readonly warnings: readonly string[] }, string> {
+  const earlier = previous?.settings?.volumes ?? [];
+  const { volumes: given, ...others } = task.settings ?? {};
+  const mounts = given ?? (detaches ? [] : earlier);
+  const warnings = earlier
+    .filter(({ name }) => !mounts.some((each) => each.name === name))
+    .map(
+      (each) =>
+        `the volume ${each.name} is detached, and keeps its files; --volume ${formatMount(each)} attaches it again`,
+    );
+  if (mounts.length === 0) return succeed({ task: given ? { ...task, settings: others } : task, warnings });
+  const problem = problemOf(task, mounts);
+  if (problem !== null) return fail(problem);
+  if (given !== undefined) return succeed({ task, warnings });
+  const volumes = mounts.map(formatMount);
+  return succeed({
+    task: { ...task, settings: { ...others, ...toSettings({ ...configOf(task), volumes }) } },
+    warnings: [
+      `this version keeps the volume ${volumes.join(', ')}; "fsched update ${task.name} --unset volume" detaches it`,
+    ],
+  });
+}

@@ -1,0 +1,57 @@
+/** The master's side of a series of requests to a volume's node. See `VolumeRequest`. */
+import { type Answer, conflict, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import type { Volume, VolumeRequest, VolumeResult } from '../../../protocols/schema/volume.ts';
+import type { Random } from '../../base/lib/ports.ts';
+import type { Mesh } from '../../cluster/mesh/types.ts';
+
+export interface VolumeJobDependencies {
+  readonly call: Mesh['call'];
+  readonly random: Random;
+}
+
+export const nodeAway = ({ name, nodeName }: Volume): Answer<never> =>
+  fail({
+    code: 'UNAVAILABLE',
+    message: `the volume ${name} is on node ${nodeName}, which does not respond: start that node`,
+  });
+
+export class VolumeJob implements Disposable {
+  readonly #request: Omit<VolumeRequest, 'step'>;
+  readonly #signal: AbortSignal;
+  readonly #call: Mesh['call'];
+
+  constructor(
+    { volume, signal }: { readonly volume: Volume; readonly signal: AbortSignal },
+    { call, random }: VolumeJobDependencies,
+  ) {
+    this.#request = { job: random.id(), volume };
+    this.#signal = signal;
+    this.#call = call;
+  }
+
+  async ask(step: VolumeRequest['step']): Promise<Answer<VolumeResult>> {
+    const { volume } = this.#request;
+    while (!this.#signal.aborted) {
+      const answer = await this.#call(
+        volume.node,
+        { type: 'volume', ...this.#request, step },
+        { signal: this.#signal },
+      );
+      if (!answer.ok && !this.#signal.aborted) return nodeAway(volume);
+      const response = answer.ok ? answer.value : null;
+      if (response?.type === 'volume') return succeed(response);
+      if (response?.type === 'refused' && response.code === 'VOLUME')
+        return conflict(`volume ${volume.name} on node ${volume.nodeName}: ${response.message}`);
+      if (response?.type !== 'volume-busy') break;
+    }
+    return fail({
+      code: 'NO_MASTER',
+      message: `the work on the volume ${volume.name} was interrupted; try again`,
+      retryAfterSeconds: 1,
+    });
+  }
+
+  [Symbol.dispose](): void {
+    void this.#call(this.#request.volume.node, { type: 'volume', ...this.#request, step: { type: 'close' } });
+  }
+}

@@ -1,0 +1,89 @@
+/**
+ * A volume in an ext4 image, which needs root. Its space is allocated in advance, and the kernel enforces its size.
+ * The files are in `data/`, so that programs see no `lost+found`.
+ */
+import { execFile } from 'node:child_process';
+import { type FileHandle, mkdir, open, realpath, statfs, writeFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { BYTES_PER_FILE, type VolumeUsage } from '../../../protocols/schema/volume.ts';
+import { syncDirectory } from '../../base/os/durable-file.ts';
+import { USUAL_PATH } from '../../base/os/search-path.ts';
+import { makeDataDirectory, type VolumeStorage } from './storage.ts';
+
+const FULL_BYTES = 2 ** 20;
+
+async function run(program: string, ...words: string[]): Promise<string> {
+  const { stdout } = await promisify(execFile)(program, words, { env: { PATH: USUAL_PATH, LC_ALL: 'C' } });
+  return stdout.trim();
+}
+
+export class DiskImage implements VolumeStorage {
+  readonly source: string;
+  readonly #root: FileHandle;
+
+  private constructor(source: string, root: FileHandle) {
+    this.source = source;
+    this.#root = root;
+  }
+
+  /** @throws if the machine lacks e2fsprogs, loop devices or fallocate(2) */
+  static async create(path: string, sizeBytes: number): Promise<DiskImage> {
+    await writeFile(path, '', { mode: 0o600, flag: 'wx' });
+    const layout = [
+      '-m',
+      '0',
+      '-b',
+      '4096',
+      '-i',
+      `${BYTES_PER_FILE}`,
+      '-E',
+      'lazy_itable_init,lazy_journal_init',
+    ];
+    await run('mke2fs', '-q', '-t', 'ext4', ...layout, path, `${Math.floor(sizeBytes / 1024)}k`);
+    await run('fallocate', '--length', `${sizeBytes}`, path);
+    const image = await DiskImage.open(path);
+    await makeDataDirectory(join(image.#path, 'data'));
+    await syncDirectory(image.#path);
+    return image;
+  }
+
+  /**
+   * Only a descriptor keeps the image mounted, so nothing stays behind however the daemon ends. If processes of an
+   * earlier daemon still have it, mount(8) reuses their loop device.
+   */
+  static async open(path: string): Promise<DiskImage> {
+    const point = join(await realpath(dirname(path)), 'mount');
+    await mkdir(point, { recursive: true });
+    await run('umount', '--lazy', point).catch(() => null);
+    // Initializing the inode tables would punch holes into the image.
+    await run('mount', '-t', 'ext4', '-o', 'loop,nosuid,nodev,noinit_itable,errors=remount-ro', path, point);
+    try {
+      const device = await realpath(`/sys/dev/block/${await run('mountpoint', '--fs-devno', point)}`);
+      return new DiskImage(join('/dev', basename(device)), await open(point));
+    } finally {
+      await run('umount', '--lazy', point);
+    }
+  }
+
+  get #path(): string {
+    return `/proc/self/fd/${this.#root.fd}`;
+  }
+
+  async usage(): Promise<VolumeUsage> {
+    const { bsize, blocks, bfree, bavail, ffree } = await statfs(this.#path);
+    return {
+      usedBytes: bsize * (blocks - bfree),
+      isFull: bsize * bavail < FULL_BYTES || ffree === 0,
+      isExact: true,
+    };
+  }
+
+  async watch(): ReturnType<VolumeStorage['watch']> {
+    return { access: 'write', overflow: new AbortController().signal, release: () => undefined };
+  }
+
+  close(): Promise<void> {
+    return this.#root.close();
+  }
+}

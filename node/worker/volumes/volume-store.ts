@@ -1,0 +1,146 @@
+/**
+ * The volumes on this node's disk. Only `create` makes one, so a missing volume is never replaced by an empty one.
+ *
+ *     ID/volume.json    its tenant and name, for an operator
+ *     ID/disk.img       the files, or else
+ *     ID/data/
+ *     ID/unused         present until a process has mounted it
+ *     tmp/              archives and copies in progress
+ */
+import { existsSync } from 'node:fs';
+import { mkdir, readdir, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Volume } from '../../../protocols/schema/volume.ts';
+import type { Clock, Logger } from '../../base/lib/ports.ts';
+import { readSpace } from '../../base/os/disk-space.ts';
+import { renameDurably, syncDirectory, writeDurably } from '../../base/os/durable-file.ts';
+import { removeTree } from '../../base/os/remove-tree.ts';
+import { measureTree } from '../quota/disk-usage.ts';
+import { DiskImage } from './disk-image.ts';
+import { PolledDirectory } from './polled-directory.ts';
+import { isRoot, makeDataDirectory, type VolumeStorage } from './storage.ts';
+
+const IMAGE = 'disk.img';
+const COUNT_LIMIT_MS = 600_000;
+
+export interface VolumeStoreDependencies {
+  readonly onRoom: (volume: Volume) => void;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class VolumeStore {
+  readonly directory: string;
+  /** The ids of the volumes on disk. */
+  readonly ids = new Set<string>();
+  readonly #deps: VolumeStoreDependencies;
+  readonly #open = new Map<string, Promise<VolumeStorage>>();
+
+  constructor({ directory }: { readonly directory: string }, dependencies: VolumeStoreDependencies) {
+    this.directory = directory;
+    this.#deps = dependencies;
+  }
+
+  async start(): Promise<void> {
+    await removeTree(join(this.directory, 'tmp')).catch((err: unknown) =>
+      this.#deps.logger.warn({ err }, 'temporary files of volumes could not be removed'),
+    );
+    for (const name of await readdir(this.directory).catch(() => []))
+      if (existsSync(join(this.directory, name, 'volume.json'))) this.ids.add(name);
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([...this.#open.keys()].map((id) => this.#close(id)));
+  }
+
+  /** Returns a new directory, which the caller must remove. */
+  async makeTemporary(name: string): Promise<string> {
+    const parent = join(this.directory, 'tmp');
+    await mkdir(parent, { recursive: true, mode: 0o700 });
+    await makeDataDirectory(join(parent, name));
+    return join(parent, name);
+  }
+
+  isImage({ id }: Volume): boolean {
+    return existsSync(join(this.directory, id, IMAGE));
+  }
+
+  async create({ id, tenant, name, sizeBytes }: Volume): Promise<void> {
+    const home = join(this.directory, id);
+    await mkdir(this.directory, { recursive: true, mode: 0o700 });
+    await mkdir(home, { mode: 0o700 });
+    const image =
+      isRoot() &&
+      (await DiskImage.create(join(home, IMAGE), sizeBytes).catch((err: unknown) => {
+        this.#deps.logger.warn({ err, volume: name }, 'a volume gets no disk image, so its size is polled');
+        return rm(join(home, IMAGE), { force: true });
+      }));
+    if (image) this.#open.set(id, Promise.resolve(image));
+    else await makeDataDirectory(join(home, 'data'));
+    await writeDurably(join(home, 'unused'), '');
+    await writeDurably(join(home, 'volume.json'), JSON.stringify({ tenant, name }));
+    for (const parent of [this.directory, join(this.directory, '..')]) await syncDirectory(parent);
+    this.ids.add(id);
+  }
+
+  /** @throws if the volume is missing or cannot be mounted */
+  open(volume: Volume): Promise<VolumeStorage> {
+    const opened = this.#open.get(volume.id) ?? this.#openStorage(volume);
+    this.#open.set(volume.id, opened);
+    opened.catch(() => this.#open.delete(volume.id));
+    return opened;
+  }
+
+  wasUsed({ id }: Volume): boolean {
+    return this.ids.has(id) && !existsSync(join(this.directory, id, 'unused'));
+  }
+
+  /** Calls `fill` unless the volume was used before. After a crash in between, it is called again. */
+  async initialize({ id }: Volume, fill: () => Promise<void>): Promise<void> {
+    const marker = join(this.directory, id, 'unused');
+    if (!existsSync(marker)) return;
+    await fill();
+    await rm(marker);
+    await syncDirectory(join(this.directory, id));
+  }
+
+  /** Replaces an image by a larger copy, which unlike resize2fs is safe in a crash. Nobody may be using it. */
+  async grow(volume: Volume, copy: (from: string, to: string) => Promise<void>): Promise<void> {
+    const path = join(this.directory, volume.id, IMAGE);
+    const { source } = await this.open(volume);
+    if (!this.isImage(volume) || (await stat(path)).size >= volume.sizeBytes) return;
+    await using cleanup = new AsyncDisposableStack();
+    const draft = join(cleanup.adopt(await this.makeTemporary(volume.id), removeTree), IMAGE);
+    const larger = await DiskImage.create(draft, volume.sizeBytes);
+    await copy(source, larger.source).finally(() => larger.close());
+    await renameDurably(draft, path).finally(() => this.#close(volume.id));
+  }
+
+  async remove({ id }: Volume): Promise<void> {
+    await this.#close(id);
+    await removeTree(join(this.directory, id));
+    this.ids.delete(id);
+  }
+
+  async #openStorage(volume: Volume): Promise<VolumeStorage> {
+    const home = join(this.directory, volume.id);
+    if (this.isImage(volume)) return DiskImage.open(join(home, IMAGE));
+    const source = join(home, 'data');
+    if (!existsSync(source)) throw new Error(`its files are missing from the node's volumes/${volume.id}`);
+    return new PolledDirectory(
+      { name: volume.name, source },
+      {
+        count: () => measureTree(home, 'data', { files: null, ms: COUNT_LIMIT_MS }),
+        readSpace,
+        onRoom: () => this.#deps.onRoom(volume),
+        clock: this.#deps.clock,
+      },
+    );
+  }
+
+  async #close(id: string): Promise<void> {
+    const opened = this.#open.get(id);
+    this.#open.delete(id);
+    await (await opened?.catch(() => null))?.close();
+  }
+}
