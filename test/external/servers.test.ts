@@ -7,6 +7,7 @@ import { get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
+import { AFTER_RESPONSE_MS } from '../../node/worker/handlers/after-response.ts';
 import { TestCluster } from '../support/daemon-process.ts';
 import { EXAMPLES, FunctionUser } from '../support/function-user.ts';
 import { requestUrl } from '../support/lambda/url-request.ts';
@@ -112,7 +113,7 @@ test('Django runs under gunicorn', async (t) => {
     }
   });
   await t.test('a gunicorn worker survives being frozen beyond its default timeout', async () => {
-    await delay(33_000);
+    await delay(AFTER_RESPONSE_MS + 33_000);
     assert.equal((await invoke('shop', {})).pid, pid);
   });
   await t.test('an import error fails the deployment, although the port was open', async () => {

@@ -3,6 +3,7 @@
  * functions.
  */
 
+import type { CallUsage } from '../../../protocols/schema/budget.ts';
 import { type FunctionUse, MAX_REPORTED } from '../../../protocols/schema/budget.ts';
 import { MAX_INSTANCES } from '../../../protocols/schema/function.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
@@ -72,6 +73,11 @@ export class SiteSet {
   /** Keeps the processes of exactly these versions from being frozen, besides those that are always on. */
   holdAwake(taskIds: ReadonlySet<string>): void {
     this.#deps.pool.holdAwake(taskIds);
+  }
+
+  /** Returns the usage of web servers after their responses, since the previous call. */
+  takeCharges(): CallUsage[] {
+    return this.#deps.pool.takeCharges();
   }
 
   /** Returns each function's resource usage since the previous call, covering direct calls and durable runs. */

@@ -52,7 +52,7 @@ export interface InvocationsDependencies
     Pick<UsableBlocksDependencies, 'statusCache' | 'localStarts'> {
   readonly stateStore: StateStore;
   readonly mesh: Pick<Mesh, 'id' | 'call' | 'invoke'>;
-  readonly sites: Pick<SiteSet, 'open' | 'domainsLike' | 'takeUses' | 'holdAwake'>;
+  readonly sites: Pick<SiteSet, 'open' | 'domainsLike' | 'takeUses' | 'takeCharges' | 'holdAwake'>;
   readonly callGateway: HostDependencies['callGateway'];
   /** The number of CPUs on which this node runs handlers. */
   readonly cpus: number;
@@ -204,7 +204,7 @@ export class Invocations implements DirectInvocations {
         this.#host.review(stateStore.changes + Number(this.lease.wasCurrent));
         const uses = sites.takeUses();
         this.#work.tick(uses);
-        this.#router.tick(uses);
+        this.#router.tick(uses, sites.takeCharges());
       }),
     ];
   }

@@ -86,8 +86,12 @@ export class Router {
     for (const taskId of taskIds) this.#routes.get(taskId)?.follow();
   }
 
-  /** @param uses the functions' resource use on this node since the previous tick */
-  tick(uses: readonly FunctionUse[]): void {
+  /**
+   * @param uses the functions' resource use on this node since the previous tick
+   * @param charges the usage on this node in that time that belongs to no call
+   */
+  tick(uses: readonly FunctionUse[], charges: readonly CallUsage[] = []): void {
+    for (const each of charges) this.#usage.add(each);
     const isQuiet = this.#routes.size === 0 && this.#usage.isEmpty;
     for (const [taskId, route] of this.#routes) {
       route.tick();

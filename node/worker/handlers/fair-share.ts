@@ -18,6 +18,8 @@ export interface Holder {
   /** How long the process has been unused. Null while it works or loads. */
   readonly idleMs: number | null;
   readonly isLoading: boolean;
+  /** Whether it may still work after a response. Its tenant's other idle processes go first. @default false */
+  readonly isFinishing?: boolean;
 }
 
 export interface Claim {
@@ -96,6 +98,7 @@ export class Shares<H extends Holder> {
       return [
         Number(isStale(holder)),
         this.#shareOf(path, 0),
+        Number(!holder.isFinishing),
         (idleMs ?? 0) / (isOnly ? ONLY_PROCESS_FACTOR : 1),
       ];
     });

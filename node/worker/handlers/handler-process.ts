@@ -17,13 +17,14 @@ import { type LaunchFailure, notStarted, type ProcessEnd } from '../process/laun
 import type { PipeReference, ResidentProcess, ServerPort } from '../process/process-port.ts';
 import { Session } from '../process/session.ts';
 import type { Workload } from '../workload.ts';
+import { AFTER_RESPONSE_MS, watchAfterResponse } from './after-response.ts';
 import type { LoadGate } from './load-gate.ts';
 import { LOADING, type ProcessEvent, type ProcessState, transition } from './process-state.ts';
 import { ResidentVolumeUser } from './volume-user.ts';
 
 /**
  * How long a process must be unused before it is frozen. The delay avoids a freeze and a thaw between closely spaced
- * calls.
+ * calls. A web server then still has the rest of `AFTER_RESPONSE_MS`.
  */
 const FREEZE_AFTER_MS = { runs: 50, calls: 1000 };
 
@@ -100,6 +101,8 @@ interface ProcessDependencies {
   readonly onReady: (process: HandlerProcess) => void;
   /** Called when work begins or is reported. `activity` does not change while the process is unused otherwise. */
   readonly onUse?: () => void;
+  /** Called with the CPU time that a web server has used after its responses. */
+  readonly charge?: (cpuMs: number) => void;
   readonly clock: Clock;
 }
 
@@ -117,6 +120,7 @@ export class HandlerProcess {
   readonly gone: Promise<void>;
   readonly #clock: Clock;
   readonly #onUse: (() => void) | undefined;
+  readonly #charge: ProcessDependencies['charge'];
   readonly #kill = new AbortController();
   readonly #uses: Record<Use, number> = { call: 0, run: 0, 'exclusive-run': 0 };
   readonly #time = { busyMs: 0, callMs: 0, atMs: 0 };
@@ -140,6 +144,7 @@ export class HandlerProcess {
   #cancelGrace: Cancel | null = null;
   readonly #awakeFor = new Set<'function' | 'volume'>();
   #endBackground: Cancel | undefined;
+  #endFinishing: Cancel | undefined;
 
   constructor({ id, workload, placement }: ProcessOptions, dependencies: ProcessDependencies) {
     const { clock, gate, onReady } = dependencies;
@@ -150,6 +155,7 @@ export class HandlerProcess {
     this.createdAtMs = clock.nowMs();
     this.#clock = clock;
     this.#onUse = dependencies.onUse;
+    this.#charge = dependencies.charge;
     this.#usedAtMs = createdAtMs;
     this.session = new Session({
       onReady: () => {
@@ -222,6 +228,12 @@ export class HandlerProcess {
   /** Whether the process does nothing, so that stopping it costs only a cold start. */
   get isIdle(): boolean {
     return this.isUnused && !this.workload.policy.alwaysOn;
+  }
+
+  /** How much longer an unused web server may work after its last response. It is not positive for other processes. */
+  get finishingMs(): number {
+    if (!isServer(this.workload.process) || this.session.served === 0) return 0;
+    return this.#usedAtMs + AFTER_RESPONSE_MS - this.#clock.monotonicMs();
   }
 
   get usedAtMs(): number {
@@ -451,14 +463,36 @@ export class HandlerProcess {
     const { process, policy, job } = this.workload;
     const work = job.kind === 'worker' && process.cpuLimit !== undefined ? 'reserved' : 'best-effort';
     if (policy.alwaysOn || this.#awakeFor.size > 0) this.#endBackground ??= resident.priority?.begin(work);
-    else resident.freeze();
+    else if (this.finishingMs > 0) this.#endFinishing ??= this.#letFinish(resident);
+    else this.#freeze(resident);
     // A process that has served calls is observed already, with their workload.
     if (policy.alwaysOn && this.session.served === 0) resident.observed?.noteWork(this.workload);
   }
 
-  #wake(): void {
+  #letFinish(resident: ResidentProcess): Cancel {
+    return watchAfterResponse(this.finishingMs, {
+      priority: resident.priority,
+      charge: (cpuMs) => this.#charge?.(cpuMs),
+      onOver: () => this.#freeze(resident),
+      clock: this.#clock,
+    });
+  }
+
+  /** The work ends first, because the end of a pause would thaw the process. */
+  #freeze(resident: ResidentProcess): void {
+    this.#endRest();
+    resident.freeze();
+  }
+
+  #endRest(): void {
     this.#endBackground?.();
     this.#endBackground = undefined;
+    this.#endFinishing?.();
+    this.#endFinishing = undefined;
+  }
+
+  #wake(): void {
+    this.#endRest();
     this.#resident?.thaw();
   }
 
@@ -499,6 +533,7 @@ export class HandlerProcess {
       // Retire the process as soon as it exits, so that it gets no call during the cleanup.
       await (started.value.exited ?? started.value.ended);
       this.#apply({ type: 'retire' });
+      this.#endRest();
       this.#apply({ type: 'end', end: await started.value.ended, launchFailure: null });
     } else this.#apply({ type: 'end', end: null, launchFailure: started.error });
     gate.leave(this);

@@ -3,8 +3,10 @@
  * them, and stops the processes that durable runs have left idle.
  */
 
+import type { CallUsage } from '../../../protocols/schema/budget.ts';
 import { lastIdleTimeoutMs } from '../../../protocols/schema/function.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
+import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import type { Cancel, Clock, Random } from '../../base/lib/ports.ts';
 import type { UidLease } from '../isolation/types.ts';
 import type { Executor } from '../process/executor.ts';
@@ -37,6 +39,7 @@ export class ProcessPool {
   readonly #deps: PoolDependencies;
   readonly #families = new Families();
   readonly #used = new Set<Family>();
+  readonly #charges: CallUsage[] = [];
   readonly #admission: Admission;
   readonly #gate: LoadGate;
   #cancelSweep: Cancel | null = null;
@@ -64,6 +67,11 @@ export class ProcessPool {
     for (const family of used)
       if (family.processes.keys().every(({ isUnused }) => isUnused)) this.#used.delete(family);
     return used;
+  }
+
+  /** Returns the usage of web servers after their responses, since the previous call. */
+  takeCharges(): CallUsage[] {
+    return this.#charges.splice(0);
   }
 
   /**
@@ -130,6 +138,11 @@ export class ProcessPool {
         onUse: () => {
           if (!this.#used.has(family)) family.meter.expectWork();
           this.#used.add(family);
+        },
+        // Like a worker, the process counts as one cache way.
+        charge: (wayMs) => {
+          const tenant = workload.policy.tenant?.name ?? DEFAULT_TENANT;
+          this.#charges.push({ tenant, calls: 0, callMs: 0, wayMs });
         },
         // Workers are not metered, because the meter's estimates decide how many instances serve calls.
         onReady: (ready) => {

@@ -17,7 +17,10 @@ export interface Request extends Omit<Claim, 'size'> {
 /** `evicting`: idle processes are ending. `retiring`: busy processes will end after their calls. */
 export type Progress = 'evicting' | 'retiring' | 'none';
 
-type Stoppable = Pick<HandlerProcess, 'state' | 'takesWork' | 'isIdle' | 'usedAtMs' | 'stop' | 'retire'>;
+type Stoppable = Pick<
+  HandlerProcess,
+  'state' | 'takesWork' | 'isIdle' | 'usedAtMs' | 'finishingMs' | 'stop' | 'retire'
+>;
 type Held = Holder & { readonly process: Stoppable };
 
 export interface ScarceResourceDependencies {
@@ -131,7 +134,7 @@ export class ScarceResource {
         .map(({ process, path, size }) => {
           const isLoading = process.state === 'loading';
           const idleMs = process.isIdle && !isLoading ? nowMs - process.usedAtMs : null;
-          return { process, path, size, isLoading, idleMs };
+          return { process, path, size, isLoading, idleMs, isFinishing: process.finishingMs > 0 };
         }),
     );
   }

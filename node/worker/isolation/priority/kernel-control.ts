@@ -107,6 +107,10 @@ export class KernelControl implements PriorityControl {
     return sampleThreads(threads, this.#waits);
   }
 
+  async readCpuMs(): Promise<number> {
+    return this.#cgroup?.readCpuMs() ?? (await sampleThreads(await readThreads(this.#root), new Map())).cpuMs;
+  }
+
   isRunnable(wokenAtMs: number): boolean {
     return this.#activity.isRunnable(wokenAtMs);
   }

@@ -137,6 +137,10 @@ export class ManagedProcess extends PausedTime implements ProcessPriority, Load 
     };
   }
 
+  readCpuMs(): Promise<number> {
+    return this.#deps.control.readCpuMs();
+  }
+
   isComputing(): boolean {
     return this.#life !== 'ended' && (this.isPaused || this.#deps.control.isRunnable(this.#wokenAtMs));
   }

@@ -26,6 +26,8 @@ export interface ProcessPriority extends Pick<PausedTime, 'pausedMs' | 'watchPau
   follow(policy: PriorityPolicy): void;
   /** Registers work until the returned function is called. A process is paused only while it has work. */
   begin(work: Work): Cancel;
+  /** The CPU time of the process and its descendants since it started. */
+  readCpuMs(): Promise<number>;
   /** Whether the process has a runnable thread, or is paused. */
   isComputing(): boolean;
   /** The returned function tells whether heavy neighbours have been paused whenever the process computed since. */
@@ -68,6 +70,8 @@ export const isSamePriority = (one: KernelPriority, other: KernelPriority): bool
 /** Reads and sets the kernel's scheduling state of one process and its descendants. No method rejects or throws. */
 export interface PriorityControl {
   sample(waits: Waits): Promise<CpuSample>;
+  /** Reads only the CPU time, and does not affect the next sample. */
+  readCpuMs(): Promise<number>;
   /** @param wokenAtMs when the process last got work or was resumed */
   isRunnable(wokenAtMs: number): boolean;
   /** Resolves to true if nothing had to change. Otherwise a child may have been missed, so repeat the call. */

@@ -76,3 +76,11 @@ test('a tenant that gives up several processes in a row keeps its share', () => 
   const take = () => shares.take({ path: path('b/g'), size: 2, isEssential: false }, false) !== undefined;
   assert.deepEqual([take(), take(), take()], [true, true, false]);
 });
+
+test("a server that may still work after its response goes after its tenant's other idle processes", () => {
+  const common = { size: 1, isLoading: false };
+  const finishing = { ...common, path: path('a/f'), idleMs: 9000, isFinishing: true };
+  const frozen = { ...common, path: path('a/g'), idleMs: 2000 };
+  const shares = new Shares([finishing, frozen]);
+  assert.deepEqual([shares.takeIdle(), shares.takeIdle()], [frozen, finishing]);
+});

@@ -153,6 +153,7 @@ function siteOf(busy: number, concurrency: number) {
     pausesNeighbours: false,
     isStuckLow: false,
     mayLower: false,
+    readCpuMs: unexpected,
     isComputing: unexpected,
     watchTimeSharing: unexpected,
   });

@@ -5,6 +5,7 @@ import { REPORT_MS } from '../../../../../node/calls/gateway/call-groups.ts';
 import { DEMAND_MS } from '../../../../../node/calls/gateway/loans/borrowed.ts';
 import { EXIT_WAIT_MS } from '../../../../../node/calls/host/server-call.ts';
 import { HEADINGS, LATE_OUTPUT_MS } from '../../../../../node/calls/host/server-log.ts';
+import { AFTER_RESPONSE_MS } from '../../../../../node/worker/handlers/after-response.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { lendingSite, TIME_LIMIT_MS, until } from '../../../../support/lending-site.ts';
 
@@ -23,7 +24,9 @@ test("gateways and the daemon share a server's slots, and never exceed its concu
   assert.deepEqual(new Set(calls.map(({ stream }) => stream.body)), new Set(['hello']));
   await rig.clock.pass(1200);
   assert.deepEqual([rig.site.calls, rig.reported.length > 0], [0, true]);
-  assert.deepEqual([rig.resident.state, rig.cache.spans], ['frozen', 0]);
+  assert.deepEqual([rig.resident.state, rig.cache.spans], ['running', 0]);
+  await rig.clock.pass(AFTER_RESPONSE_MS - 1200);
+  assert.equal(rig.resident.state, 'frozen');
 });
 
 test('a long request in a gateway keeps only its own slot, and keeps the server thawed', async () => {

@@ -53,7 +53,13 @@ function entryNode(staleMs: number | null = 0) {
       cpus: 1,
       callGateway: unexpected,
       peerTimeoutMs: 1000,
-      sites: { takeUses: () => [], holdAwake: () => {}, open: unexpected, domainsLike: unexpected },
+      sites: {
+        takeUses: () => [],
+        takeCharges: () => [],
+        holdAwake: () => {},
+        open: unexpected,
+        domainsLike: unexpected,
+      },
       history: aHistory({ record: (call: FinishedCall) => world.stored.push(call), confirm: () => {} }),
     },
   );

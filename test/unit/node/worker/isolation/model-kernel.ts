@@ -85,6 +85,7 @@ export function modelNode({
           program.queuedMs = 0;
           return { cpuMs, queuedMs, runnable: program.isPaused ? 0 : Math.floor(program.demand) };
         },
+        readCpuMs: async () => program.cpuMs,
         isRunnable: () => ++program.polls > 0 && program.demand > 0 && !program.isPaused,
         async setPriority(priority) {
           const isLow = priority.policy === 'idle' || (program.isLow && !canRaise);
