@@ -54,6 +54,7 @@ export function registerDeploy(program: Command): void {
     .addOption(new Option(...REQUIRE_WORKERS).conflicts('watch'))
     .option('--dry-run', 'show the derived commands and what would be dropped, and deploy nothing')
     .addOption(new Option('--watch', 'deploy again on every save, and follow the logs').conflicts('dryRun'))
+    .option('--keep-settings', "keep the previous version's other settings, variables and secrets")
     .option('--yes', 'do not ask before dropping settings of the previous version')
     .option('--param <key=value>', 'a parameter, or a value that only AWS knows; repeatable', collect)
     .option('--secret-param <key=file>', 'a parameter from a file; variables that use it are sealed', collect)
@@ -70,6 +71,7 @@ interface DeployFlags extends ProjectFlags, SecretFlags {
   readonly upgrade?: true;
   readonly verify: boolean;
   readonly watch?: true;
+  readonly keepSettings?: true;
 }
 
 async function deploy(given: string | undefined, flags: DeployFlags): Promise<void> {
@@ -92,11 +94,14 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
     );
   if (project !== null && flags.watch)
     throw new CliError(EXIT.USAGE, `--watch deploys one function, but ${project} is a project`);
+  if (project !== null && flags.keepSettings)
+    throw new CliError(EXIT.USAGE, `--keep-settings is for one function, but ${project} is a project`);
   const fields: DeployFields = {
     name: flags.name,
     upgrade: flags.upgrade,
     // Send `verify` only when it is false, because a master of an earlier release rejects the field.
     ...(!flags.verify && { verify: false }),
+    keep_settings: flags.keepSettings,
     ...settings,
     ...(await readFunctionSecrets(flags)),
   };

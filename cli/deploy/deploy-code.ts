@@ -47,7 +47,10 @@ export async function deployCode(
 ): Promise<Deployment> {
   const plan = await tryPlan(client, body);
   for (const line of plan === null ? [] : describeDerived(plan)) report(line);
-  if (plan !== null) await confirmDrops([plan], { report, asks });
+  const remedy = body.keep_settings
+    ? 'they were derived from the old code, or do not fit the new code'
+    : 'to keep them, add --keep-settings';
+  if (plan !== null) await confirmDrops([plan], { report, asks }, remedy);
   onStart?.();
   const deployed = await awaitDeployment(
     (headers) => client.post('/functions', { body, headers }),
@@ -64,9 +67,9 @@ export async function deployCode(
 export async function confirmDrops(
   plans: readonly DeployPlan[],
   { report, asks }: DeployOptions,
+  remedy = '"fsched update" changes a setting and keeps the others',
 ): Promise<void> {
   const dropping = plans.filter(({ dropped }) => dropped.length > 0);
-  for (const plan of dropping)
-    report(`warning: ${describeDropped(plan)}; "fsched update" changes a setting and keeps the others`);
+  for (const plan of dropping) report(`warning: ${describeDropped(plan)}; ${remedy}`);
   if (dropping.length > 0 && asks) await confirm('deploy without them?', 'nothing was deployed');
 }

@@ -9,7 +9,7 @@ import {
   settingsIn,
 } from '../../../protocols/schema/function-config.ts';
 import { commandOfImage } from '../../../protocols/schema/oci-image.ts';
-import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import { type ApiFailure, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import {
   MAX_SECRET_VARIABLES,
   MAX_SECRETS,
@@ -149,6 +149,11 @@ export function keptSecrets<T extends Named[number]>(
   ]);
   return stored.filter(({ name }) => !replaced.has(name));
 }
+
+export const secretsForbidden = (name: string): ApiFailure => ({
+  code: 'FORBIDDEN',
+  message: `${name} has secrets, which a changed version could reveal: use a token with the scope operate, or give all secrets again`,
+});
 
 /**
  * Reports the variables and secrets that an update removes although the version does not have them. Their names are

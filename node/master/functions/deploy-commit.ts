@@ -110,12 +110,12 @@ export class VersionCommitter {
   #originOfSecrets(request: Pending['request'], previous: Task | undefined): string | undefined {
     const { stateStore } = this.#deps;
     if (
-      !('changes' in request) ||
+      !('changes' in request || request.keepsSettings) ||
       request.secrets?.length ||
       !supports(stateStore.featureLevel, 'workHealth')
     )
       return undefined;
-    const base = request.from === undefined ? previous : stateStore.task(request.from);
+    const base = 'from' in request && request.from !== undefined ? stateStore.task(request.from) : previous;
     return base?.secretsFrom ?? base?.id;
   }
 
@@ -160,7 +160,9 @@ export class VersionCommitter {
       const message = `a later deployment of ${task.name} finished first and stays live; deploy again to replace it`;
       return { code: 'CONFLICT', message };
     }
-    return hasChanged && (!isNew || verification === 'failed') ? OUTDATED : null;
+    return hasChanged && (!isNew || verification === 'failed' || 'keepsSettings' in request)
+      ? OUTDATED
+      : null;
   }
 
   async #create(tasks: readonly Task[]): Promise<Answer<void>> {

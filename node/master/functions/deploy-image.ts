@@ -134,6 +134,12 @@ async function inspectUpload(
   });
 }
 
+/** The default name of the function for an image in a registry. Null if the reference is invalid. */
+export function nameOfReference(setting: string): string | null {
+  const reference = parseImageReference(setting);
+  return reference.ok ? posix.basename(reference.value.repository) : null;
+}
+
 async function resolveReference(
   tenant: string,
   setting: string,

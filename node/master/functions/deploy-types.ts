@@ -27,7 +27,7 @@ interface CommonRequest {
   readonly jobId?: string | undefined;
 }
 
-/** New code with all its settings. The new version inherits only the function's concurrency limit and revision. */
+/** New code with all its settings. By default, it inherits only the function's concurrency limit and revision. */
 export interface DeployRequest extends CommonRequest {
   /** The hash of the uploaded code. Absent for an image in a registry. */
   readonly sha256?: string | undefined;
@@ -37,7 +37,9 @@ export interface DeployRequest extends CommonRequest {
   /** Resolve the dependencies again although their declaration is unchanged. */
   readonly upgrade: boolean;
   readonly ignoresConfigFile?: true;
-  /** Whether the caller could read stored secrets anyway. Only such a caller may reuse a build that had secrets. */
+  /** Also inherit the settings, variables and secrets that neither the request nor `fsched.json` gives. */
+  readonly keepsSettings?: true;
+  /** Whether the caller could read stored secrets anyway, and so may keep them, or reuse a build that had them. */
   readonly mayKeepSecrets?: boolean;
 }
 

@@ -62,7 +62,7 @@ async function ownStartOf(files: BundleFiles): Promise<OwnStart | null> {
 }
 
 export async function readConfigFile(
-  files: BundleFiles,
+  files: Pick<BundleFiles, 'read'>,
   overrides: FunctionConfig,
 ): Promise<Outcome<FunctionConfig, string>> {
   const bytes = await files.read(CONFIG_FILE, MAX_CONFIG_BYTES + 1);
@@ -82,7 +82,9 @@ export async function readConfigFile(
   // two kinds.
   const chosen = START_KEYS.find(([key]) => overrides[key] !== undefined);
   const discarded: readonly string[] = START_KEYS.filter((keys) => chosen && keys !== chosen).flat();
-  const base = Object.fromEntries(Object.entries(config).filter(([key]) => !discarded.includes(key)));
+  const base = Object.fromEntries(
+    Object.entries(config).filter(([key]) => known.includes(key) && !discarded.includes(key)),
+  );
   return succeed({ ...base, ...overrides, environment: { ...config.environment, ...overrides.environment } });
 }
 

@@ -1,4 +1,5 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { Static } from 'typebox';
 import { ApiError, unwrap } from '../../../calls/http/errors.ts';
 import { preferredWaitMs } from '../../../calls/http/http-headers.ts';
 import { includes } from '../../../calls/http/principal.ts';
@@ -27,6 +28,12 @@ import { routeGroup } from './declare.ts';
 
 const mayReadSecrets = ({ principal }: FastifyRequest): boolean =>
   principal !== null && includes(principal.scope, 'operate');
+
+function versionOf(request: FastifyRequest, body: Static<typeof DeployBody>): VersionRequest {
+  const version = toDeployRequest(tenantAccessOf(request).own, body);
+  const mayKeepSecrets = (version.secrets.length > 0 || version.keepsSettings) && mayReadSecrets(request);
+  return { ...version, ...(mayKeepSecrets && { mayKeepSecrets }) };
+}
 
 /** The responses of a deployment that has not succeeded, or not yet. */
 export const UNFINISHED = { 202: DeployProgress, 307: StillWaiting, ...masterErrors(404, 409, 422, 507) };
@@ -58,11 +65,7 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
     config,
     body: DeployBody,
     response,
-    handler: (request, reply) => {
-      const version = toDeployRequest(tenantAccessOf(request).own, request.body);
-      const mayKeepSecrets = version.secrets.length > 0 && mayReadSecrets(request);
-      return deploy({ ...version, ...(mayKeepSecrets && { mayKeepSecrets }) }, request, reply);
-    },
+    handler: (request, reply) => deploy(versionOf(request, request.body), request, reply),
   });
 
   route('POST', '/deployments/plan', {
@@ -74,9 +77,7 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
     body: DeployBody,
     response: { 200: PlanAnswer, ...masterErrors(404, 409, 422, 507) },
     handler: async (request) => {
-      const plan = unwrap(
-        await backend.planDeployment(toDeployRequest(tenantAccessOf(request).own, request.body)),
-      );
+      const plan = unwrap(await backend.planDeployment(versionOf(request, request.body)));
       return {
         ...plan,
         dropped: [...plan.dropped],

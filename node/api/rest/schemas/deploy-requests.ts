@@ -55,6 +55,11 @@ export const DeployBody = documented('DeployRequest', {
     secret_environment: Type.Optional(SecretVariables),
     verify,
     upgrade: Type.Optional(flag('Resolve the dependencies again, even if their declaration is unchanged.')),
+    keep_settings: Type.Optional(
+      flag(
+        "Keep the previous version's settings, variables and secrets, unless this request or fsched.json gives them. Keeping a secret needs the scope `operate`. Default: false.",
+      ),
+    ),
   },
   examples: [{ sha256: taskExample?.sha256, file_name: 'thumbnail.zip', size_from: 'width' }],
 });
@@ -113,6 +118,7 @@ export function toDeployRequest(tenant: string, body: Static<typeof DeployBody>)
     secrets,
     secret_environment: variables,
     upgrade = false,
+    keep_settings: keepsSettings,
     verify,
     ...config
   } = body;
@@ -123,6 +129,7 @@ export function toDeployRequest(tenant: string, body: Static<typeof DeployBody>)
     config,
     upgrade,
     verify,
+    ...(keepsSettings && { keepsSettings }),
     secrets: allSecrets(secrets, variables, config.environment),
   };
 }

@@ -21,7 +21,7 @@ import { documented, integer, named, Timestamp, text } from './fields.ts';
 import { RouteSetBody, toRouteSet } from './route-sets.ts';
 
 const { name, tenant } = Project.properties;
-const { upgrade, verify, ...functionFields } = DeployBody.properties;
+const { upgrade, verify, keep_settings: _keepSettings, ...functionFields } = DeployBody.properties;
 const url = nullable(
   text('Base URL of its routes. Null without routes, or if the node serves no function URLs.'),
 );

@@ -1,0 +1,118 @@
+/** Deploys that keep the settings of the previous version. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { OUTDATED } from '../../../../../node/master/functions/deploy-commit.ts';
+import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
+import { configOf } from '../../../../../protocols/schema/function-config.ts';
+import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { secretVariable } from '../../../../../protocols/schema/secret.ts';
+import { setUpStages } from './stages-fixture.ts';
+
+const KEEP = { keepsSettings: true, mayKeepSecrets: true };
+const CODE = 'def handler(event):\n    pass\n';
+const HANDLER = { 'app.py': CODE };
+const server = (word: string) => ({
+  'a.js': '',
+  Procfile: `web: node a.js ${word}\nrelease: echo ${word}\nworker: node a.js work ${word}`,
+});
+
+function setUp(t: TestContext) {
+  const world = setUpStages(t);
+  world.apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: [] });
+  return { ...world, config: () => configOf(world.live()) };
+}
+
+test('flags win over fsched.json, which names the function and wins over kept settings', async (t) => {
+  const { deploy, config } = setUp(t);
+  const first = { url: 'public', cpus: 1, concurrency: 3, time_limit_seconds: 5 } as const;
+  assert.deepEqual(await deploy(HANDLER, { ...first, environment: { A: '1', B: '1', C: '1' } }, KEEP), [1]);
+  const file = JSON.stringify({
+    name: 'f',
+    concurrency: 4,
+    time_limit_seconds: 5,
+    environment: { B: '2', C: '2' },
+  });
+  const flags = { time_limit_seconds: 6, environment: { C: '3' } };
+  await deploy({ ...HANDLER, 'fsched.json': file }, flags, { ...KEEP, fileName: 'other.zip' });
+  assert.deepEqual(config(), {
+    ...first,
+    concurrency: 4,
+    time_limit_seconds: 6,
+    environment: { A: '1', B: '2', C: '3' },
+  });
+});
+
+test('secrets stay, but only for a caller who could read them', async (t) => {
+  const { deploy, live, functions, said } = setUp(t);
+  const secrets = [secretVariable('A', '1'), secretVariable('B', '1')];
+  await deploy(HANDLER, {}, { secrets });
+  assert.deepEqual(await deploy(HANDLER, {}, { keepsSettings: true }), ['FORBIDDEN']);
+  assert.deepEqual(await deploy(HANDLER, {}, { keepsSettings: true, secrets }), [2]);
+  const { id } = live();
+  const before = functions.service.secretsOf(live());
+  await deploy(HANDLER, {}, KEEP);
+  assert.deepEqual([live().secretsFrom, functions.service.secretsOf(live())], [id, before]);
+  await deploy(HANDLER, { environment: { A: 'plain', B: 'plain' } }, KEEP);
+  assert.deepEqual(functions.service.secretsOf(live()), succeed([]));
+  assert.match(said(), /secret variable A is replaced/);
+});
+
+test('derived commands follow the new code, and given ones stay', async (t) => {
+  const { deploy, update, config } = setUp(t);
+  await deploy(server('1'), { scale: { worker: 1 }, processes: { own: 'true' } });
+  await deploy(server('2'), {}, KEEP);
+  const workers = (word: string) => ({
+    scale: { worker: 1 },
+    processes: { own: 'true', worker: `node a.js work ${word}` },
+  });
+  assert.deepEqual(config(), { serve: 'node a.js 2', release: 'echo 2', ...workers('2') });
+  await update({ release: 'mine' });
+  await deploy(server('3'), {}, KEEP);
+  assert.deepEqual(config(), { serve: 'node a.js 3', release: 'mine', ...workers('3') });
+  await update({ serve: 'node a.js mine', release: 'echo 3' });
+  await deploy(server('4'), {}, KEEP);
+  assert.deepEqual(config(), { serve: 'node a.js mine', release: 'echo 3', ...workers('4') });
+});
+
+test("a given command that equals the Procfile's does not turn on its release command", async (t) => {
+  const { deploy, config } = setUp(t);
+  await deploy(server('1'), { serve: 'node a.js 1' });
+  await deploy(server('2'), {}, KEEP);
+  assert.deepEqual(config(), { serve: 'node a.js 1' });
+});
+
+test('a derived build ends with its script', async (t) => {
+  const { deploy, config, script } = setUp(t);
+  const app = (more: object) => ({
+    'a.js': '',
+    'package.json': JSON.stringify({ scripts: { start: 'node a.js', ...more } }),
+  });
+  script.built = app({});
+  assert.deepEqual(await deploy(app({ build: 'tsc' }), {}), [1, 'build']);
+  assert.deepEqual([await deploy(app({}), {}, KEEP), config().build], [[2], undefined]);
+});
+
+test('a detected handler is detected again, and a chosen one stays', async (t) => {
+  const { deploy, live } = setUp(t);
+  await deploy(HANDLER, {});
+  await deploy({ 'main.py': CODE }, {}, KEEP);
+  assert.equal(live().entry, 'main.py');
+  await deploy({ ...HANDLER, 'b.py': CODE }, { handler: 'b.handler' });
+  assert.deepEqual([await deploy({ ...HANDLER, 'b.py': CODE }, {}, KEEP), live().entry], [[4], 'b.py']);
+});
+
+test('a deploy does not undo an update that was committed after it read the settings', async (t) => {
+  const { deploy, functions, requestFor } = setUp(t);
+  const { service } = functions;
+  await deploy(HANDLER, {});
+  const update = await service.prepare({
+    tenant: 'default',
+    name: 'f',
+    changes: { cpus: 1 },
+    mayKeepSecrets: true,
+  });
+  const next = await service.prepare(requestFor(HANDLER, {}, KEEP));
+  assert.ok(update.ok && next.ok);
+  await service.commit([update.value]);
+  assert.deepEqual(await service.commit([next.value]), fail(OUTDATED));
+});
