@@ -2,7 +2,6 @@ import { type Command, Option } from 'commander';
 import { collect, makeClient, withApiOptions } from '../api-command.ts';
 import { reportFor } from '../deploy/await-deployment.ts';
 import { awaitWorkers, REQUIRE_WORKERS } from '../deploy/await-workers.ts';
-import { uploadCode } from '../deploy/bundle.ts';
 import {
   type DeployFields,
   deployCode,
@@ -11,6 +10,7 @@ import {
   planDeployment,
 } from '../deploy/deploy-code.ts';
 import { uploadImage } from '../deploy/image.ts';
+import { uploadSource } from '../deploy/upload-source.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { FUNCTION_OPTION_GROUPS, settingsOf, withSettingsOptions } from '../function-settings.ts';
 import { withLongHelp } from '../long-help.ts';
@@ -37,7 +37,7 @@ that match .fschedignore are left out of a directory. Options override
 fsched.json. Dependencies come from requirements.txt, pyproject.toml, PEP 723
 metadata or package.json. A Procfile gives the default --serve and --release.
 If the build or the release fails, or the handler does not load, the previous
-version stays live.
+version stays live. If nothing else is detected, a Dockerfile is built.
 
 PATH may also be a project: a SAM or CloudFormation template, a serverless.yml,
 cdk.out, .serverless, or an fsched.json with "functions". All of its functions,
@@ -49,6 +49,11 @@ export function registerDeploy(program: Command): void {
     .command('deploy [path]')
     .description('deploy a handler, server, program or image; prints NAME@VERSION')
     .option('--name <name>', 'function name (default: the name of PATH or the image)')
+    .addOption(
+      new Option('--dockerfile <file>', 'build this file of PATH with docker, podman or buildah').conflicts(
+        'image',
+      ),
+    )
     .option('--upgrade', 'resolve the dependencies and build again, to get newer versions')
     .option('--no-verify', 'do not load the handler before the version goes live, or wait for workers')
     .addOption(new Option(...REQUIRE_WORKERS).conflicts('watch'))
@@ -71,6 +76,7 @@ interface DeployFlags extends ProjectFlags, SecretFlags {
   readonly upgrade?: true;
   readonly verify: boolean;
   readonly watch?: true;
+  readonly dockerfile?: string;
   readonly keepSettings?: true;
 }
 
@@ -96,6 +102,8 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
     throw new CliError(EXIT.USAGE, `--watch deploys one function, but ${project} is a project`);
   if (project !== null && flags.keepSettings)
     throw new CliError(EXIT.USAGE, `--keep-settings is for one function, but ${project} is a project`);
+  if (project !== null && flags.dockerfile !== undefined)
+    throw new CliError(EXIT.USAGE, `--dockerfile is for one function, but ${project} is a project`);
   const fields: DeployFields = {
     name: flags.name,
     upgrade: flags.upgrade,
@@ -120,7 +128,7 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
       return await deployProject(project, fields, flags, onStart);
     }
     const client = makeClient(flags);
-    const options = { report, asks: !(flags.yes ?? flags.json), onStart };
+    const options = { report, asks: !(flags.yes ?? flags.json), onStart, dockerfile: flags.dockerfile };
     if (flags.watch) {
       state = 'the last deployed version stays live';
       const { watchAndDeploy } = await import('../deploy/watch.ts');
@@ -130,20 +138,23 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
         json: flags.json === true,
       });
     }
-    const body = {
-      ...fields,
-      ...(await (image === undefined ? uploadCode(client, path, report) : uploadImage(client, image))),
-    };
-    if (flags.dryRun)
-      return show(flags, await planDeployment(client, body), (plan) => [
+    const { body, warnings: own } =
+      image === undefined
+        ? await uploadSource(client, path, fields, options)
+        : { body: { ...fields, ...(await uploadImage(client, image)) }, warnings: [] };
+    if (flags.dryRun) {
+      const planned = await planDeployment(client, body);
+      return show(flags, { ...planned, warnings: [...own, ...planned.warnings] }, (plan) => [
         plan.replaces === null ? `would create ${plan.name}` : `would replace ${plan.name}@${plan.replaces}`,
         ...describeDerived(plan),
         ...(plan.dropped.length === 0 ? [] : [describeDropped(plan)]),
         ...plan.warnings.map((warning) => `warning: ${warning}`),
       ]);
+    }
+    for (const warning of own) report(`warning: ${warning}`);
     const deployed = await deployCode(client, body, options);
     state = `${deployed.name}@${deployed.version} is live, and the cluster continues to replace its workers`;
-    const warnings = [...deployed.warnings, ...(await awaitWorkers(client, [deployed], flags))];
+    const warnings = [...own, ...deployed.warnings, ...(await awaitWorkers(client, [deployed], flags))];
     show(flags, { ...deployed, warnings }, (task) => [`${task.name}@${task.version}`]);
   } finally {
     forget();

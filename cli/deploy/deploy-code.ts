@@ -23,7 +23,7 @@ export const describeDerived = ({ derived = [] }: DeployPlan): string[] =>
  * Requests a deployment plan. Returns null if the contacted node or the master is too old to make plans, or if a proxy
  * timed out. If the same error code had a different cause, the deployment request that follows reports that cause.
  */
-const tryPlan = (client: ApiClient, body: DeployRequest): Promise<DeployPlan | null> =>
+export const tryPlan = (client: ApiClient, body: DeployRequest): Promise<DeployPlan | null> =>
   planDeployment(client, body)
     .catch((error: unknown) => {
       const { code, exitCode } = error as { readonly code?: unknown; readonly exitCode?: unknown };

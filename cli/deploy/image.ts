@@ -30,7 +30,7 @@ export async function uploadImage(
   if (statSync(image, { throwIfNoEntry: false })?.isDirectory())
     throw new CliError(
       EXIT.USAGE,
-      `${image} is a directory; give an image archive, or build and push its Dockerfile`,
+      `${image} is a directory; give an image archive, or build it with "fsched deploy ${image} --dockerfile Dockerfile"`,
     );
   await checkReadable(image);
   const fileName = basename(image).replace(/\.(?:tgz|tar\.gz|tar\.zst)$/, '.tar');

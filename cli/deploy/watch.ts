@@ -7,9 +7,9 @@ import type { ApiClient } from '../api-client.ts';
 import { CliError, EXIT, type ExitCode } from '../exit-codes.ts';
 import { printLogEntry } from '../function-logs.ts';
 import { note, noteLines, print } from '../output.ts';
-import { uploadCode } from './bundle.ts';
 import { type DeployFields, type DeployOptions, deployCode } from './deploy-code.ts';
 import { isScratch, SourceWatcher } from './source-watcher.ts';
+import { discardUpload, type SourceOptions, uploadSource } from './upload-source.ts';
 
 /** Keep the live version and two earlier ones, which may still have calls in progress or be needed for a rollback. */
 const KEPT_VERSIONS = 3;
@@ -32,7 +32,7 @@ export async function watchAndDeploy(
   client: ApiClient,
   path: string,
   fields: DeployFields,
-  options: DeployOptions & { readonly json: boolean },
+  options: DeployOptions & SourceOptions & { readonly json: boolean },
 ): Promise<never> {
   await stat(path).catch((cause: unknown) => {
     throw CliError.because(EXIT.USAGE, `cannot watch ${path}`, cause);
@@ -41,14 +41,24 @@ export async function watchAndDeploy(
   const versions = new OwnVersions(client);
   const logs = new LogFollower(client, options.json);
   let hasDeployed = false;
+  let mayFallBack = true;
   for (let isFirst = true; ; isFirst = false) {
     let sha256: string | undefined;
     try {
-      const code = await uploadCode(client, path, hasDeployed ? () => {} : options.report, isScratch);
-      sha256 = code.sha256;
-      const body = { ...fields, ...code, ...(hasDeployed && { upgrade: undefined }) };
+      const report = hasDeployed ? () => {} : options.report;
+      const current: DeployFields = { ...fields, ...(hasDeployed && { upgrade: undefined }) };
+      const { body, warnings } = await uploadSource(client, path, current, {
+        dockerfile: options.dockerfile,
+        mayFallBack,
+        report,
+        alsoExcludes: isScratch,
+      });
+      sha256 = body.sha256;
+      for (const warning of warnings) report(`warning: ${warning}`);
       const deployed = await deployCode(client, body, { ...options, asks: options.asks && !hasDeployed });
       hasDeployed = true;
+      // A half-finished edit that hides the handler must not turn the function into an image.
+      mayFallBack = body.image !== undefined;
       if (options.json) process.stdout.write(`${printableJson(JSON.stringify(deployed))}\n`);
       else print([`${deployed.name}@${deployed.version}`]);
       logs.follow(deployed);
@@ -60,9 +70,7 @@ export async function watchAndDeploy(
         await delay(RETRY_MS);
         continue;
       }
-      // Delete the unused upload, which would otherwise count against the tenant's quota for a day.
-      if (sha256 !== undefined)
-        await client.delete('/files/{sha256}', { path: { sha256 } }).catch(() => null);
+      await discardUpload(client, sha256);
     }
     if (isFirst) options.report(`watching ${path}; Ctrl-C stops, and leaves the last version live`);
     await source.changed();

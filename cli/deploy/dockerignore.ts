@@ -1,0 +1,80 @@
+/** Finds the files that a deploy of the source uploads, but that a build of its Dockerfile would leave out. */
+
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { basename, join, posix } from 'node:path';
+import picomatch from 'picomatch';
+import { ignoreRules } from '../../node/code/bundle/pack.ts';
+import { decodeText } from '../../node/code/bundle/text.ts';
+import { messageOf } from '../exit-codes.ts';
+import { isScratch } from './source-watcher.ts';
+
+const MAX_NAMED = 30;
+/** These are named last, because they rarely change how an application behaves. */
+const HARMLESS = /^\.|\.(?:md|rst)$|^(?:docker|containerfile|licen[cs]e)/i;
+const GO_SYNTAX = { dot: true, nobrace: true, noextglob: true, nonegate: true, strictSlashes: true };
+
+function matcherOf(pattern: string): (path: string) => boolean {
+  const glob = posix
+    .normalize(pattern)
+    .replace(/^\/|\/$/g, '')
+    .replace(/\\.|[()|"+]/g, (found) => (found.length === 1 ? `\\${found}` : found))
+    .replace(/(^|\/)\*\*(?=[^/])/g, '$1**/*');
+  return glob === '' ? () => false : picomatch(glob, { ...GO_SYNTAX, literalBrackets: false });
+}
+
+/** Unlike in Git, patterns start at the root, and an exception also applies inside an excluded directory. */
+export function dockerignoreRules(text: string): (path: string) => boolean {
+  const rules = text
+    .split('\n')
+    .filter((line) => !line.startsWith('#') && line.trim() !== '')
+    .map((line) => line.trim())
+    .map((line) => ({ excludes: !line.startsWith('!'), matches: matcherOf(line.replace(/^!\s*/, '')) }));
+  return (path) => {
+    const lineage = path.split('/').map((_, index, names) => names.slice(0, index + 1).join('/'));
+    return rules.findLast(({ matches }) => lineage.some((each) => matches(each)))?.excludes ?? false;
+  };
+}
+
+/** Lists the uploaded files that match. A directory in which all of them match is one entry. */
+function listUploaded(root: string, matches: (path: string) => boolean): string[] {
+  const isIgnored = ignoreRules(root);
+  let others = 0;
+  const walk = (parent: string): string[] =>
+    readdirSync(join(root, parent), { withFileTypes: true }).flatMap((entry) => {
+      const path = parent + entry.name;
+      if (isScratch(path) || isIgnored(path, entry.isDirectory())) return [];
+      if (entry.isDirectory()) {
+        const before = others;
+        const inside = walk(`${path}/`);
+        return others === before && inside.length > 1 ? [`${path}/`] : inside;
+      }
+      if (matches(path)) return [path];
+      others++;
+      return [];
+    });
+  return walk('').sort();
+}
+
+export function dockerignoreWarnings(root: string, dockerfile: string): string[] {
+  const candidates = [
+    `${dockerfile}.dockerignore`,
+    join(root, '.dockerignore'),
+    join(root, '.containerignore'),
+  ];
+  try {
+    const file = candidates.find((each) => statSync(each, { throwIfNoEntry: false })?.isFile());
+    if (file === undefined) return [];
+    const paths = listUploaded(root, dockerignoreRules(decodeText(readFileSync(file))))
+      .filter((path) => path !== basename(file) && path !== basename(dockerfile))
+      .sort((a, b) => Number(HARMLESS.test(a)) - Number(HARMLESS.test(b)));
+    if (paths.length === 0) return [];
+    const more = paths.length > MAX_NAMED ? ` and ${paths.length - MAX_NAMED} more` : '';
+    return [
+      `${basename(file)} does not apply, so these are deployed: ${paths.slice(0, MAX_NAMED).join(', ')}${more}; to leave them out, list them in .fschedignore`,
+    ];
+  } catch (error) {
+    return [
+      `.dockerignore does not apply, and the files that it excludes cannot be listed: ${messageOf(error)}`,
+    ];
+  }
+}

@@ -1,0 +1,89 @@
+/** Dockerfiles and kept settings on a real daemon. buildah has storage of its own, and downloads nothing. */
+import assert from 'node:assert/strict';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { chmodSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
+import { eventually } from '../../support/eventually.ts';
+import { FunctionUser } from '../../support/function-user.ts';
+
+const skip =
+  (process.getuid?.() !== 0 || spawnSync('which', ['buildah', 'cc']).status !== 0) &&
+  'it needs root, buildah and cc';
+
+const SERVER = String.raw`#include <arpa/inet.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+int main(void) {
+  struct sockaddr_in address = {AF_INET, htons(8080), {htonl(INADDR_LOOPBACK)}};
+  int server = socket(AF_INET, SOCK_STREAM, 0);
+  char bytes[4096];
+  if (bind(server, (void *)&address, sizeof address) || listen(server, 9)) return 1;
+  for (int client; (client = accept(server, 0, 0)) >= 0; close(client)) {
+    if (read(client, bytes, sizeof bytes) <= 0) continue;
+    dprintf(client, "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n[%s,%s,%s]", getenv("A"), getenv("B"), getenv("C"));
+    shutdown(client, SHUT_WR);
+    while (read(client, bytes, sizeof bytes) > 0) {}
+  }
+}`;
+const dockerfile = (value: number) =>
+  `FROM scratch\nCOPY server /\nENV A=${value}\nEXPOSE 8080\nCMD ["/server"]\n`;
+
+test('a directory with a Dockerfile', { skip }, async (t) => {
+  await using cluster = await TestCluster.of(1, []);
+  using user = new FunctionUser(cluster.first);
+  const at = (name: string) => join(user.directory, name);
+  user.write({
+    'bin/docker': '#!/bin/sh\nexit 1',
+    'bin/podman': '#!/bin/sh\nexit 1',
+    'storage.conf': `[storage]\ndriver = "vfs"\ngraphroot = "${at('images')}"\nrunroot = "${at('run')}"\n`,
+    'app/Dockerfile': dockerfile(1),
+    'app/fsched.json': '{"environment": {"B": "2"}}',
+    secret: '3',
+  });
+  for (const tool of ['bin/docker', 'bin/podman']) chmodSync(at(tool), 0o755);
+  execFileSync('cc', ['-static', '-o', at('app/server'), '-xc', '-'], { input: SERVER });
+  const env = {
+    ...cluster.first.environment,
+    PATH: `${at('bin')}:${process.env.PATH}`,
+    CONTAINERS_STORAGE_CONF: at('storage.conf'),
+  };
+  Object.defineProperty(cluster.first, 'environment', { value: env });
+  const invoke = () => user.ok('invoke', 'app', '{}');
+
+  await t.test('is built if nothing else is detected', async () => {
+    assert.equal(await user.ok('deploy', 'app', '--secret-env', 'C=secret', '--port', '8080'), 'app@1');
+    assert.equal(await invoke(), '[1,2,3]');
+  });
+
+  await t.test('is built on every save, and keeps its settings through a failed build', async () => {
+    using watch = spawn(process.execPath, [BUNDLE, 'deploy', at('app'), '--watch', '--keep-settings'], {
+      env,
+    });
+    let output = '';
+    for (const stream of [watch.stdout, watch.stderr])
+      stream.on('data', (bytes) => {
+        output += bytes;
+      });
+    await eventually('the first deploy', () => output.includes('watching'));
+    user.write({ 'app/Dockerfile': 'FROM scratch\nCOPY missing /' });
+    await eventually('the failure', () => output.includes('nothing was deployed'));
+    user.write({ 'app/Dockerfile': dockerfile(4) });
+    await eventually('the new image', async () => (await invoke()) === '[4,2,3]');
+    assert.equal((await user.json('task', 'show', 'app')).settings.port, 8080);
+  });
+
+  await t.test('is built beside several handlers, but not beside one', async () => {
+    const code = 'def handler(event):\n    return 5\n';
+    user.write({ 'app/a.py': code, 'app/b.py': code });
+    assert.match((await user.run('deploy', 'app', '--dry-run')).stderr, /with buildah/);
+    user.write({ 'app/b.py': 'DEBUG = True', 'app/.dockerignore': 'b.py' });
+    assert.match(
+      (await user.run('deploy', 'app')).stderr,
+      /--dockerfile Dockerfile.*deployed: b\.py;.*--keep-settings/s,
+    );
+    assert.equal(await invoke(), '5');
+  });
+});

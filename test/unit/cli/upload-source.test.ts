@@ -1,0 +1,87 @@
+/** The choice between source code and a Dockerfile, with a fake node and fake builders. */
+import assert from 'node:assert/strict';
+import { chmodSync, readFileSync } from 'node:fs';
+import { type TestContext, test } from 'node:test';
+import { registerDeploy } from '../../../cli/commands/deploy.ts';
+import { scratch } from '../../support/builders/directories.ts';
+import { runCommand } from './run-command.ts';
+
+const WORKS = 'echo image > "$OUT"';
+const PLAN = { name: 'app', replaces: null, dropped: ['image'], warnings: [] };
+const NOTHING = 'the code has no handler, and no server';
+
+/** @param failures the messages with which the first plans fail */
+async function deploy(t: TestContext, tools: Record<string, string>, flags: string, failures: string[] = []) {
+  const script = (name: string) =>
+    `#!/bin/sh\necho ${name} "$@" >> "$LOG"\ncase $1 in save | push) OUT=image.tar ;; *) OUT=/dev/null ;; esac\n${tools[name]}`;
+  using root = scratch({
+    ...Object.fromEntries(Object.keys(tools).map((name) => [`bin/${name}`, script(name)])),
+    'app/Dockerfile': '',
+    'app/fsched.json': '{"$schema": "x", "url": "public", "environment": {"A": "1", "B": "1"}}',
+    log: '',
+  });
+  for (const name of Object.keys(tools)) chmodSync(root.at('bin', name), 0o755);
+  const result = await runCommand(
+    t,
+    (program) => {
+      Object.assign(process.env, { PATH: root.at('bin'), LOG: root.at('log') });
+      registerDeploy(program);
+    },
+    `deploy ${root.at('app')} --dry-run ${flags}`.trim(),
+    {
+      'POST /files': [200, { sha256: 'a'.repeat(64) }],
+      'POST /deployments/plan': () =>
+        failures.length > 0 ? [400, { code: 'BAD_REQUEST', message: failures.shift() }] : [200, PLAN],
+    },
+  );
+  const log = readFileSync(root.at('log'), 'utf8');
+  const body = JSON.parse(result.sent.at(-1)?.replace(/^\S+ \S+/, '') ?? '');
+  return { ...result, log, body, steps: log.match(/^\w+ \w+/gm)?.join() };
+}
+
+test('where nothing is detected, the first tool that works builds, and fsched.json applies', async (t) => {
+  const { steps, body } = await deploy(t, { docker: 'exit 1', podman: WORKS, buildah: WORKS }, '--env B=2', [
+    NOTHING,
+  ]);
+  assert.equal(steps, 'docker info,podman info,podman build,podman save');
+  assert.deepEqual(body, {
+    url: 'public',
+    environment: { A: '1', B: '2' },
+    image: './app.tar',
+    file_name: 'app.tar',
+    sha256: 'a'.repeat(64),
+  });
+});
+
+test('detection wins with a warning, unless the kept settings are those of an image', async (t) => {
+  const { steps, stdout } = await deploy(t, { docker: WORKS }, '');
+  assert.deepEqual([steps, stdout.includes('--dockerfile Dockerfile')], [undefined, true]);
+  assert.equal(
+    (await deploy(t, { docker: WORKS }, '--keep-settings')).steps,
+    'docker info,docker build,docker save',
+  );
+});
+
+test("an image of another architecture is built again for the nodes'", async (t) => {
+  const failure = 'the image is built for linux/arm64; build it with --platform linux/amd64';
+  const { log } = await deploy(t, { docker: WORKS }, '--dockerfile Dockerfile --upgrade', [failure]);
+  assert.match(log, /save .*\ndocker build --no-cache .*--platform linux\/amd64/);
+});
+
+test('each failure names its cause', async (t) => {
+  const docker = '[ $1 = info ]';
+  await assert.rejects(
+    deploy(t, { docker: 'echo no engine >&2; exit 1' }, '', [NOTHING]),
+    /apt install buildah.*docker: no engine/s,
+  );
+  await assert.rejects(deploy(t, { docker, podman: WORKS }, '', [NOTHING]), {
+    code: 'BUILD_FAILED',
+    exitCode: 1,
+  });
+  await assert.rejects(deploy(t, { docker }, '', ['bad lock file']), /bad lock file.*--dockerfile/s);
+  await assert.rejects(deploy(t, { docker }, '--dockerfile none'), /no file none/);
+  await assert.rejects(
+    deploy(t, { docker }, '--dockerfile Dockerfile --build make'),
+    /"build" does not apply/,
+  );
+});
