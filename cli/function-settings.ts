@@ -20,8 +20,8 @@ export const UPLOAD_SETTINGS: Entries = SETTINGS.filter(([, { uploads }]) => upl
 /** The headings in the help of `deploy` and `update`. */
 export const FUNCTION_OPTION_GROUPS: OptionGroups = {
   'Common options': `--name --url --env --secret-env --secret --memory --time-limit --dry-run --watch --yes
-    --unset --unset-env --unset-secret`,
-  'What to run': '--handler --runtime --runtime-revision --image --image-mode',
+    --keep-settings --unset --unset-env --unset-secret`,
+  'What to run': '--handler --runtime --runtime-revision --image --image-mode --dockerfile',
   'Web servers and background workers': `--serve --port --health-path --event-path --always-on --no-always-on
     --process --scale --require-workers`,
   'Plain programs': '--entry --command --args --accept-input --output',

@@ -21,11 +21,13 @@ import {
   keptSecrets,
   needlessRemovals,
   patchConfig,
+  secretsForbidden,
   stoppedWorkers,
   withoutShadowed,
 } from './deploy-changes.ts';
 import type { RevisionFor } from './deploy-code.ts';
 import { type FoundImage, findImage, imageFields } from './deploy-image.ts';
+import { draftWithKept } from './deploy-kept.ts';
 import { impliedRevision, revisionWarnings, withRevision } from './deploy-revision.ts';
 import type { Code, DeployRequest, UpdateRequest, VersionRequest } from './deploy-types.ts';
 import { withVolumes } from './deploy-volumes.ts';
@@ -37,6 +39,7 @@ import { sketchCode } from './sketch-code.ts';
 export async function draftVersion(request: VersionRequest, deps: DraftDependencies): Promise<Answer<Draft>> {
   const supported = requireFeature('functions', deps);
   if (!supported.ok) return supported;
+  if ('keepsSettings' in request) return draftWithKept(request, deps, { draftVersion, openSecrets });
   const newest = 'changes' in request ? deps.stateStore.taskNamed(request.name, request.tenant) : undefined;
   const revisionFor: RevisionFor = (target) => impliedRevision(request, target, deps.stateStore);
   const sketch = await ('changes' in request
@@ -155,10 +158,7 @@ async function fromStored(
     return notFound(message);
   }
   const kept = keptSecrets(base.secrets, request);
-  if (kept.length > 0 && !request.mayKeepSecrets) {
-    const message = `${name} has secrets, which a changed version could reveal: use a token with the scope operate, or give all secrets again`;
-    return fail({ code: 'FORBIDDEN', message });
-  }
+  if (kept.length > 0 && !request.mayKeepSecrets) return fail(secretsForbidden(name));
   const opened = openSecrets({ id: base.id, secrets: kept }, deps);
   if (!opened.ok) return opened;
   const secrets = [...opened.value, ...(request.secrets ?? [])].sort((a, b) => (a.name < b.name ? -1 : 1));
