@@ -2,18 +2,22 @@
 import { normalize } from 'node:path';
 import { type Table, tableAt } from '../manifests/inputs.ts';
 import { type Choice, type Finding, NO_TARGET, type Project } from './project.ts';
+import { packagesOf, scriptOf } from './scripts.ts';
 
 const FILE = 'package.json';
 const FUNCTIONS = '@google-cloud/functions-framework';
-const BUILD_SCRIPTS = ['heroku-postbuild', 'gcp-build', 'build'];
+/** These replace the script `build`, even if they are empty. */
+const PLATFORM_BUILDS = ['heroku-postbuild', 'gcp-build'];
 /** How a framework's result is started, if there is no start script. */
-const FRAMEWORKS = {
+export const FRAMEWORKS = {
   next: 'next start',
   nuxt: 'node .output/server/index.mjs',
   '@sveltejs/adapter-node': 'node build',
   '@astrojs/node': 'node dist/server/entry.mjs',
 };
+/** These start scripts are never run. Other development servers run with a warning, because deployments rely on them. */
 const DEVELOPMENT_SERVER = /^(?:ng serve|react-scripts start|vite(?: dev)?$|gatsby develop|astro dev)/;
+export const ONLY_DEVELOPMENT = `scripts.start in ${FILE} is a development server`;
 const RESULTS = ['dist', 'build', '.next', '.output', 'node_modules'];
 const OWN_INSTALL = 'give a --build that installs the packages, or add a package-lock.json';
 
@@ -22,18 +26,29 @@ export function managerOf(project: Pick<Project, 'has'>, json: Table): 'npm' | '
   return named || (project.has('pnpm-lock.yaml') && !project.has('package-lock.json')) ? 'pnpm' : 'npm';
 }
 
+export const emptyBuildScriptOf = (json: Table): string | undefined =>
+  PLATFORM_BUILDS.find((name) => typeof tableAt(json, 'scripts')[name] === 'string' && !scriptOf(json, name));
+
+export const frameworkOf = (json: Table): readonly [name: string, command: string] | undefined =>
+  Object.entries(FRAMEWORKS).find(([name]) => packagesOf(json).includes(name));
+
+export const installProblem = async (project: Project): Promise<string | undefined> =>
+  /^__metadata:/m.test(await project.text('yarn.lock')) && !project.has('package-lock.json')
+    ? `yarn.lock is from Yarn 2 or newer: ${OWN_INSTALL}`
+    : undefined;
+
 export const buildScriptOf = (json: Table): string | undefined =>
-  BUILD_SCRIPTS.find((name) => tableAt(json, 'scripts')[name]);
+  [...PLATFORM_BUILDS, ...(emptyBuildScriptOf(json) ? [] : ['build'])].find((name) => scriptOf(json, name));
 
 /** Whether the bundle seems to hold what its build script makes. A directory with the script's program is no result. */
 export async function isNodeBuilt(project: Project): Promise<boolean> {
   const json = await project.table(FILE);
-  const script = String(tableAt(json, 'scripts')[buildScriptOf(json) ?? ''] ?? '');
+  const script = scriptOf(json, buildScriptOf(json) ?? '');
   const [, program = ''] = /^(?:node|sh|bash|tsx) (?:\.\/)?(\w{1,64})\//.exec(script) ?? [];
   return RESULTS.some((each) => each !== program && project.hasDirectory(each));
 }
 
-function buildOf(project: Project, json: Table): Choice | undefined {
+export function buildOf(project: Project, json: Table): Choice | undefined {
   const script = buildScriptOf(json);
   const steps = script === undefined ? [] : [`${managerOf(project, json)} run ${script}`];
   const lock = ['bun.lock', 'bun.lockb'].find((name) => project.has(name));
@@ -47,15 +62,14 @@ function buildOf(project: Project, json: Table): Choice | undefined {
 
 async function startOf(project: Project, json: Table): Promise<Pick<Finding, 'serve' | 'problem'>> {
   const { start } = tableAt(json, 'scripts');
-  const packages = { ...tableAt(json, 'dependencies'), ...tableAt(json, 'devDependencies') };
   const isDevelopment = DEVELOPMENT_SERVER.test(String(start));
   if (start && !isDevelopment)
     return { serve: { command: `${managerOf(project, json)} start`, source: `scripts.start in ${FILE}` } };
-  const framework = Object.entries(FRAMEWORKS).find(([name]) => Object.hasOwn(packages, name));
-  if (framework && buildScriptOf(json) === undefined)
+  const framework = frameworkOf(json);
+  if (framework && (buildScriptOf(json) ?? emptyBuildScriptOf(json)) === undefined)
     return { problem: `${FILE} has ${framework[0]}, but neither a build nor a start script` };
   if (framework) return { serve: { command: framework[1], source: `${framework[0]} in ${FILE}` } };
-  if (isDevelopment) return { problem: `scripts.start in ${FILE} is a development server` };
+  if (isDevelopment) return { problem: ONLY_DEVELOPMENT };
   for (const file of [json.main, 'server.js', 'index.js', 'app.js'].map((each) => normalize(String(each))))
     if (project.paths.includes(file) && (await project.text(file)).includes('.listen('))
       return { serve: { command: `node ${file}`, source: file } };
@@ -86,12 +100,8 @@ export async function node(project: Project): Promise<readonly Finding[]> {
     return [{ serve, notes, ...(build && { build }) }];
   }
   const start = await startOf(project, json);
-  if (
-    start.serve &&
-    /^__metadata:/m.test(await project.text('yarn.lock')) &&
-    !project.has('package-lock.json')
-  )
-    return [{ problem: `yarn.lock is from Yarn 2 or newer: ${OWN_INSTALL}` }];
+  const uninstallable = start.serve && (await installProblem(project));
+  if (uninstallable) return [{ problem: uninstallable }];
   const problem = isDeclared && start.serve === undefined && { problem: `${FILE} ${NO_TARGET}` };
   return [{ ...start, ...problem, notes, ...(own && { build: own }) }];
 }

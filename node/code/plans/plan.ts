@@ -3,7 +3,8 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import { singleQuoted } from '../../base/lib/shell-quote.ts';
 import { wordsOf } from '../runtimes/http/start-file.ts';
 import { compiledBuilds, go, java, rust } from './compiled.ts';
-import { isNodeBuilt, node } from './node.ts';
+import { isNodeBuilt, managerOf, node } from './node.ts';
+import { developmentNotes, hookNotes } from './node-notes.ts';
 import type { Choice, Finding, Project } from './project.ts';
 import { django, djangoBuild, pythonApplication } from './python.ts';
 
@@ -39,6 +40,17 @@ function unreadFiles(project: Project): string[] {
   return found.length === 0 ? [] : [`not read: ${found.join(', ')}; give their settings in fsched.json`];
 }
 
+/** Returns the warnings about the scripts and files that a plan leaves unused, or should not use. */
+export async function planNotes(project: Project, builds: readonly Choice[], serve = ''): Promise<string[]> {
+  const json = await project.table('package.json');
+  const commands = builds.map(({ command }) => command);
+  return [
+    ...developmentNotes(json, serve, commands.join(' && ')),
+    ...hookNotes(json, managerOf(project, json), commands),
+    ...unreadFiles(project),
+  ];
+}
+
 const describe = ({ serve, build }: Finding): string =>
   `${build ? `--build ${singleQuoted(build.command)} ` : ''}--serve ${singleQuoted(serve?.command ?? '')} (${serve?.source})`;
 
@@ -57,11 +69,16 @@ export async function planProject(project: Project): Promise<Outcome<BuildPlan |
     );
   if (chosen?.serve === undefined) {
     const problem = findings.find((each) => each.problem !== undefined)?.problem;
-    return problem === undefined ? succeed(null) : fail(problem);
+    if (problem === undefined) return succeed(null);
+    const build = findings.flatMap((each) => each.build?.command ?? []).join(' && ');
+    return fail(
+      [problem, ...developmentNotes(await project.table('package.json'), 'npm start', build)].join('\n'),
+    );
   }
   // A build script without a server makes the assets of another language's server.
   const builds = [...findings.filter((each) => each !== chosen), chosen].flatMap(({ build }) => build ?? []);
-  return succeed({ serve: chosen.serve, builds, notes: [...(chosen.notes ?? []), ...unreadFiles(project)] });
+  const notes = [...(chosen.notes ?? []), ...(await planNotes(project, builds, chosen.serve.command))];
+  return succeed({ serve: chosen.serve, builds, notes });
 }
 
 /** Plans the build for a Procfile's commands. A bundle that already holds a build's result is not built again. */
@@ -75,5 +92,5 @@ export async function planBuild(project: Project, commands: readonly string[]): 
     (await djangoBuild(project)) ?? [],
     startsOwnFile ? [] : compiledBuilds(project),
   ].flat();
-  return { builds, notes: [...(ofNode?.notes ?? []), ...unreadFiles(project)] };
+  return { builds, notes: [...(ofNode?.notes ?? []), ...(await planNotes(project, builds, commands[0]))] };
 }
