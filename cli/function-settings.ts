@@ -24,6 +24,7 @@ export const FUNCTION_OPTION_GROUPS: OptionGroups = {
   'What to run': '--handler --runtime --runtime-revision --image --image-mode --dockerfile',
   'Web servers and background workers': `--serve --port --health-path --event-path --always-on --no-always-on
     --process --scale --require-workers`,
+  'Static sites': '--static --static-fallback',
   'Plain programs': '--entry --command --args --accept-input --output',
   'Build and release': '--build --build-secret --upgrade --release --skip-release --no-verify',
   'Scaling and resources': `--min-instances --max-instances --concurrency --idle-timeout --max-running --cpus

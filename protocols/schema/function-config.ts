@@ -219,8 +219,16 @@ export const SettingsFields = Type.Object(
 );
 export type SettingsFields = Value<typeof SettingsFields>;
 
-function defaultScalingOf({ serve, port, imageMode, alwaysOn, volumes }: FunctionSettings): Scaling {
-  const usual = (serve ?? port) === undefined && imageMode !== 'server' ? DEFAULT_SCALING : SERVER_SCALING;
+function defaultScalingOf({
+  serve,
+  port,
+  static: site,
+  imageMode,
+  alwaysOn,
+  volumes,
+}: FunctionSettings): Scaling {
+  const usual =
+    (serve ?? port ?? site) === undefined && imageMode !== 'server' ? DEFAULT_SCALING : SERVER_SCALING;
   const limited = volumes?.length ? { ...usual, maxInstances: 1 } : usual;
   return alwaysOn ? { ...limited, minInstances: 1 } : limited;
 }

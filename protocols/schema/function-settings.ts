@@ -18,7 +18,15 @@ import {
   type Value,
 } from './fields.ts';
 import { OutputPaths, RunPath } from './files.ts';
-import { EventPath, HealthPath, MAX_GRACE_MS, Scaling, ServerPortNumber } from './function.ts';
+import {
+  EventPath,
+  HealthPath,
+  MAX_GRACE_MS,
+  Scaling,
+  ServerPortNumber,
+  SiteDirectory,
+  SiteFallback,
+} from './function.ts';
 import { PayloadFormat } from './function-url.ts';
 import { ImageMode } from './oci-image.ts';
 import {
@@ -106,6 +114,24 @@ export const VERSION_SETTINGS = {
     },
     label: 'health path',
     feature: 'backgroundWork',
+  }),
+  static: setting('static', SiteDirectory, {
+    flag: {
+      usage: '--static <directory>',
+      kind: 'text',
+      help: 'serve the files of this directory, such as dist or .',
+    },
+    label: 'static site',
+    feature: 'staticSites',
+  }),
+  static_fallback: setting('staticFallback', SiteFallback, {
+    flag: {
+      usage: '--static-fallback <file>',
+      kind: 'path',
+      help: 'serve this page for unknown paths, such as index.html',
+    },
+    label: 'fallback page',
+    feature: 'staticSites',
   }),
   always_on: setting(
     'alwaysOn',

@@ -17,7 +17,7 @@ import { BlobRef } from './files.ts';
 import { Image } from './oci-image.ts';
 import { hasBehaviour, RuntimeRevision } from './runtime-revision.ts';
 import { InterpreterRequirement, LANGUAGE_IDS, Platform, Runtime } from './runtime-version.ts';
-import { PLAIN_PATH } from './text.ts';
+import { CONTROL, PLAIN_PATH } from './text.ts';
 
 /** The largest return value of a handler, as JSON. */
 export const MAX_VALUE_BYTES = 6 * 1024 ** 2;
@@ -47,6 +47,20 @@ export const HealthPath = Type.String({
   'x-expected': 'a path such as /health, without spaces',
 });
 
+export const SiteDirectory = Type.String({
+  maxLength: 512,
+  pattern: `^(?!/|(?:[^/]*/)*\\.\\.(?:/|$))[^\\\\${CONTROL}]+$`,
+  description: "The directory to serve as a static site. Of a build's result, only this directory is stored.",
+  examples: ['dist'],
+  'x-expected': 'a directory in the project, such as dist or .',
+});
+export const SiteFallback = Type.String({
+  maxLength: 512,
+  pattern: PLAIN_PATH,
+  description: "The page that a static site serves for unknown paths, relative to the site's directory.",
+  'x-expected': "a file in the site's directory, such as index.html",
+});
+
 export const Handler = Type.Object({
   runtime: oneOf([...LANGUAGE_IDS, 'provided', 'http'], {
     description: 'Language runtime. provided: `file` is a Lambda bootstrap. http: a web server.',
@@ -59,6 +73,8 @@ export const Handler = Type.Object({
   language: Type.Optional(Runtime),
   port: Type.Optional(ServerPortNumber),
   eventPath: Type.Optional(EventPath),
+  /** A static site has this in place of a command. It needs the feature `staticSites`. */
+  site: Type.Optional(Type.Object({ directory: SiteDirectory, fallback: Type.Optional(SiteFallback) })),
 });
 export type Handler = Value<typeof Handler>;
 
@@ -133,7 +149,8 @@ export const isServer = ({ deployment }: { readonly deployment?: Deployment | un
 
 /** Whether a server has only workers, and no command that takes requests. */
 export const lacksWebProcess = ({ deployment }: { readonly deployment?: Deployment | undefined }): boolean =>
-  isServer({ deployment }) && (deployment?.image ?? deployment?.handler?.command) === undefined;
+  isServer({ deployment }) &&
+  (deployment?.image ?? deployment?.handler?.command ?? deployment?.handler?.site) === undefined;
 
 /** Whether a task or a dispatch may change its own files. A Lambda handler may not, also in an image. */
 export const wantsLayer = (of: { readonly deployment?: Deployment | undefined }): boolean =>
@@ -157,6 +174,8 @@ export const BuildStep = Type.Object({
   runtime: Runtime,
   /** The platform to build for. A node with another platform refuses the step. */
   platform: Platform,
+  /** The only directory that the stage `build` stores. It needs the feature `staticSites`. */
+  site: Type.Optional(SiteDirectory),
 });
 export type BuildStep = Value<typeof BuildStep>;
 

@@ -1,7 +1,7 @@
 /** Patterns for valid text, and functions that make untrusted text safe to print. */
 
 /** The C0 and C1 control characters, as the content of a character class. */
-const CONTROL = '\\u0000-\\u001f\\u007f-\\u009f';
+export const CONTROL = '\\u0000-\\u001f\\u007f-\\u009f';
 const control = new RegExp(`[${CONTROL}]`);
 
 /**

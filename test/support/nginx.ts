@@ -22,7 +22,7 @@ interface NginxOptions {
 }
 
 /**
- * Starts nginx as a proxy for `upstream`.
+ * Starts nginx as a proxy for `upstream`, or as a file server if that is an absolute path.
  * @param directives added to the `location` block, such as a shorter timeout
  */
 export async function startNginx(
@@ -45,7 +45,7 @@ export async function startNginx(
       server {
         listen ${address};
         location = /nginx-ready { return 204; }
-        location / { proxy_pass ${upstream}; ${directives} }
+        location / { ${upstream.startsWith('/') ? 'root' : 'proxy_pass'} ${upstream}; ${directives} }
       }
     }`,
   );

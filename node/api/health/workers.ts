@@ -14,7 +14,9 @@ export const describeWorkers = ({ wanted, running, outdated, failing }: Omit<Wor
 
 /** This is `lacksWebProcess` for a version as the API reports it. An image has a command of its own. */
 export const hasOnlyWorkers = ({ deployment, settings }: Version): boolean =>
-  deployment?.handler?.runtime === 'http' && deployment.image === undefined && settings?.serve === undefined;
+  deployment?.handler?.runtime === 'http' &&
+  deployment.image === undefined &&
+  (settings?.serve ?? settings?.static) === undefined;
 
 /** Counts the processes of each type. The master's counts take precedence, because only it knows of crash loops. */
 export function workerGroups(

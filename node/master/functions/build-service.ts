@@ -146,10 +146,11 @@ export class BuildService {
     const id = `${tenantOf(task)}\n${key}`;
     let step = this.#running.get(id);
     if (step === undefined) {
+      const site = stage === 'build' ? task.settings?.static : undefined;
       const admitted = this.#deps.admit({
         ...stageSpec(task, 'build', this.#options.buildTimeLimitMs, this.#deps),
         command: `${runtime}-build ${stage}`,
-        build: { stage, runtime, platform },
+        build: { stage, runtime, platform, ...(site !== undefined && { site }) },
         ...fields,
       });
       const product = admitted

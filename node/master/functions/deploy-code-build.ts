@@ -46,6 +46,7 @@ export async function buildCode(
     source.settings?.buildSecrets?.some((name) => isNamed(each, name)),
   );
   const inputs = [digest, command, source.environment, dependencies?.lock, source.deployment.revision];
+  if (source.settings?.static !== undefined) inputs.push(source.settings.static);
   const ofSecrets = digestSecrets(secrets, secretKey);
   const candidates = platformsFor(source, runtime, deps.nodes())
     .filter((platform) => dependencies?.environments.some((each) => each.platform === platform) ?? true)

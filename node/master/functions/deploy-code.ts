@@ -11,12 +11,14 @@ import { digestDirectory } from '../../code/bundle/digest.ts';
 import { openBundleFiles } from '../../code/bundle/files.ts';
 import type { Bundles } from '../../code/bundle/types.ts';
 import { SETTINGS_FILES } from '../../code/environments/job.ts';
+import { isDevelopmentNote } from '../../code/plans/node-notes.ts';
 import { shadowWarnings } from '../../code/runtimes/python/shadowed.ts';
+import { siteWarnings } from '../../code/runtimes/static/detect.ts';
 import { functionNameOf } from '../inputs/submission.ts';
 import { DEPLOY_INTERRUPTED } from './deploy-interrupted.ts';
 import type { Target } from './deploy-revision.ts';
 import type { Code, Derived } from './deploy-types.ts';
-import { withDerivedServer } from './derive-config.ts';
+import { detectionAdvice, needsServer, withDerivedServer } from './derive-config.ts';
 import { configure, type Inspection, inspectBundle, lacksStart, SOURCE_BYTES } from './inspect-bundle.ts';
 import { inspectSource } from './inspect-source.ts';
 import { readConfigFile } from './read-config.ts';
@@ -114,10 +116,13 @@ async function inspectDirectory(
   if (!read.ok) return read;
   // Only the result of a given build command shows whether there is a handler.
   const isFinal = ignoresConfigFile ? isBuilt === true : read.value.config.build === undefined;
-  const mayDerive = isFinal && (await lacksStart(files, read.value.config, options.revision));
+  const isEarly = !ignoresConfigFile && needsServer(read.value.config);
+  const mayDerive = (isFinal || isEarly) && (await lacksStart(files, read.value.config, options.revision));
   const planned = mayDerive ? await withDerivedServer(files, read.value, options.revision) : succeed(null);
-  if (!planned.ok) return fail(`the code has no handler, and ${planned.error}`);
-  const { config, warnings, derived } = planned.value ?? read.value;
+  if (!planned.ok && isFinal) return fail(`the code has no handler, and ${planned.error}`);
+  const plan = planned.ok ? planned.value : null;
+  const { config, warnings: notes, derived } = plan ?? read.value;
+  const warnings = [...notes, ...siteWarnings(files.paths, config.static)];
   if (config.build !== undefined && !isBuilt) {
     const source = await inspectSource(files, fileName, config, options);
     if (!source.ok) return source;
@@ -125,18 +130,15 @@ async function inspectDirectory(
     const digest = await digestDirectory(directory, SETTINGS_FILES);
     const pendingBuild = { command: config.build, config, runtime, digest };
     const advice = derived.some(({ setting }) => setting === 'build') ? [DERIVED_BUILD] : [];
+    advice.push(...warnings.filter(isDevelopmentNote));
     return succeed({ ...inspection, hints: warnings, advice, derived, pendingBuild });
   }
-  const inspected = await inspectBundle(
-    files,
-    fileName,
-    { ...overrides, ...(planned.value && config) },
-    options,
-  );
+  const inspected = await inspectBundle(files, fileName, { ...overrides, ...(plan && config) }, options);
   const used =
     inspected.ok && inspected.value.handler?.runtime === 'java' ? inspected.value.handler.file : undefined;
   const advice = config.build === undefined ? await unusedBuilds(files, used) : [];
-  if (!inspected.ok) return fail(withAdvice(inspected.error, [...warnings, ...advice]));
+  const remedies = [...advice, ...(await detectionAdvice(files, config))];
+  if (!inspected.ok) return fail(withAdvice(inspected.error, [...warnings, ...remedies]));
   const { handler, fields } = inspected.value;
   const file = handler?.runtime === 'python' || handler?.runtime === 'node' ? handler.file : null;
   const hints = await payloadWarnings(fields.settings, async () =>
@@ -149,7 +151,7 @@ async function inspectDirectory(
   return succeed({
     ...inspected.value,
     hints: [...warnings, ...advice, ...hints, ...shadowed, ...foreignWorkers(files, config, inspected.value)],
-    advice,
+    advice: [...remedies, ...warnings.filter(isDevelopmentNote)],
     derived,
     hasLayers,
   });

@@ -128,7 +128,7 @@ export interface Deployed extends Findings {
 
 /** A setting that no flag and no fsched.json gave, and the file that it follows from. */
 export interface Derived {
-  readonly setting: 'build' | 'serve' | 'release';
+  readonly setting: 'build' | 'serve' | 'release' | 'static' | 'static_fallback';
   readonly value: string;
   readonly source: string;
 }

@@ -17,6 +17,7 @@ import { detectBootstrap } from '../../code/runtimes/provided/detect.ts';
 import { KEPT_VERSION_FILE } from '../../code/runtimes/python/kept-packages.ts';
 import { LANGUAGES, RUNTIMES } from '../../code/runtimes/registry.ts';
 import { usualNameOf } from '../../code/runtimes/shebang.ts';
+import { siteHandler } from '../../code/runtimes/static/detect.ts';
 import { splitCommand } from '../../worker/command.ts';
 import { commandFor, encodingProblem, functionNameOf } from '../inputs/submission.ts';
 import type { Configured } from './procfile.ts';
@@ -89,6 +90,7 @@ export async function inspectBundle(
   const read = await configure(files, fileName, overrides, options);
   if (!read.ok) return read;
   const { config } = read.value;
+  if (config.static !== undefined) return inspectSite(files, fileName, config, config.static);
   const revision = config.runtime_revision ?? options.revision ?? LATEST_REVISION;
   const start = await findStart(files, config, revision);
   if (!start.ok) return start;
@@ -153,6 +155,21 @@ export async function inspectBundle(
   });
 }
 
+function inspectSite(
+  { paths }: BundleFiles,
+  fileName: string,
+  config: FunctionConfig,
+  directory: string,
+): Outcome<Inspection, string> {
+  const parts = checkSettings(config, null);
+  if (!parts.ok) return parts;
+  const handler = siteHandler(paths, directory, config.static_fallback);
+  if (!handler.ok) return handler;
+  const name = config.name ?? functionNameOf(fileName);
+  const fields = { name, command: RUNTIMES.http.command, entry: handler.value.file, ...parts.value };
+  return succeed({ handler: handler.value, runtimeChoice: null, declared: null, fields });
+}
+
 /** Whether the search for something to start fails, although the settings name nothing that could be wrong. */
 export async function lacksStart(
   files: BundleFiles,
@@ -160,7 +177,7 @@ export async function lacksStart(
   revision: number,
 ): Promise<boolean> {
   const { serve, handler, entry, command, args } = config;
-  if ((serve ?? handler ?? entry ?? command ?? args) !== undefined) return false;
+  if ((serve ?? handler ?? entry ?? command ?? args ?? config.static) !== undefined) return false;
   const { port: _port, event_path: _path, scale: _scale, ...rest } = config;
   return !(await findStart(files, rest, revision)).ok;
 }

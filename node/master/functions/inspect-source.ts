@@ -27,7 +27,8 @@ export async function inspectSource(
   if (!parts.ok) return parts;
   const named = LANGUAGE_IDS.find((id) => config.runtime && id === parseRuntimeName(config.runtime).runtime);
   const early = await inspectBundle(files, fileName, config, { ...options, ignoresConfigFile: true });
-  const found = early.ok ? early.value : null;
+  // A static site has no dependencies, but its generator may.
+  const found = early.ok && config.static === undefined ? early.value : null;
   const entry = found?.fields.entry ?? server.value?.handler.file ?? fileName;
   const python = await findPythonDependencies(files, entry, found, named);
   if (!python.ok) return python;

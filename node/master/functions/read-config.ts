@@ -19,6 +19,7 @@ import type { BundleFiles } from '../../code/bundle/types.ts';
 import { detectHandler } from '../../code/runtimes/detect.ts';
 import { exportsWebApplication } from '../../code/runtimes/javascript/web-application.ts';
 import { detectBootstrap } from '../../code/runtimes/provided/detect.ts';
+import { siteSettingsProblem } from '../../code/runtimes/static/detect.ts';
 import { withDerivedBuild } from './derive-config.ts';
 import { type Configured, MAX_PROCFILE_BYTES, type OwnStart, withProcfile } from './procfile.ts';
 
@@ -29,6 +30,7 @@ const START_KEYS = [
   ['handler'],
   ['entry', 'command', 'args'],
   ['serve', 'port', 'event_path', 'health_path', 'processes', 'scale'],
+  ['static', 'static_fallback', 'health_path'],
 ] as const;
 
 /** @param revision the version's runtime revision, unless the settings select one */
@@ -41,6 +43,10 @@ export async function readConfig(
   if (!config.ok) return config;
   const bytes = await files.read(PROCFILE, MAX_PROCFILE_BYTES + 1);
   if (bytes === null) return succeed({ config: config.value, warnings: [], derived: [] });
+  if (config.value.static !== undefined) {
+    const warnings = [`${PROCFILE} is not used, because "static" only serves files`];
+    return succeed({ config: config.value, warnings, derived: [] });
+  }
   const own = await ownStartOf(files);
   const read = withProcfile(config.value, bytes, {
     own,
@@ -78,10 +84,9 @@ export async function readConfigFile(
     return fail(
       `${CONFIG_FILE} has the unknown key ${JSON.stringify(unknown.slice(0, 64))}; the keys are ${known.join(', ')}`,
     );
-  // A request that chooses between handler, plain program and web server discards the file's settings for the other
-  // two kinds.
-  const chosen = START_KEYS.find(([key]) => overrides[key] !== undefined);
-  const discarded: readonly string[] = START_KEYS.filter((keys) => chosen && keys !== chosen).flat();
+  // A request that chooses a kind of function discards the file's settings for the other kinds.
+  const chosen: readonly string[] | undefined = START_KEYS.find(([key]) => overrides[key] !== undefined);
+  const discarded: readonly string[] = START_KEYS.flat().filter((key) => chosen && !chosen.includes(key));
   const base = Object.fromEntries(
     Object.entries(config).filter(([key]) => known.includes(key) && !discarded.includes(key)),
   );
@@ -96,6 +101,8 @@ export function checkSettings(
   config: FunctionConfig,
   program: string | null,
 ): Outcome<ReturnType<typeof toTaskParts>, string> {
+  const ofSite = siteSettingsProblem(config);
+  if (ofSite !== null) return fail(ofSite);
   const parts = toTaskParts(config);
   if (
     !isValid(Variables, parts.environment ?? []) ||

@@ -20,7 +20,9 @@ export function serverSettingsProblem(task: Task): string | null {
   }
   // Before a build, the handler is not known.
   const isUnbuilt = build !== undefined && task.deployment?.built === undefined;
-  const hasWeb = isUnbuilt ? serve !== undefined : isServer(task) && !lacksWebProcess(task);
+  const hasWeb = isUnbuilt
+    ? (serve ?? task.settings?.static) !== undefined
+    : isServer(task) && !lacksWebProcess(task);
   if (hasWeb) return null;
   if (healthPath !== undefined) return 'health_path needs a web server: add --serve, or remove it';
   const hasOnlyWorkers = isUnbuilt ? scale.length > 0 : isServer(task);

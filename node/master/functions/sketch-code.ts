@@ -44,7 +44,8 @@ export async function withBuiltCode(
     ...(deployment && { deployment: { ...deployment, ...(revision !== undefined && { revision }) } }),
   };
   const found = derived.map(
-    ({ value, source: file }) => `the build left no handler, so the server is '${value}' (${file})`,
+    ({ setting, value, source: file }) =>
+      `the build left no handler, so ${setting === 'serve' ? 'the server' : `"${setting}"`} is '${value}' (${file})`,
   );
   const warnings = [...new Set([...draft.warnings, ...sketch.value.warnings, ...found])];
   return succeed({

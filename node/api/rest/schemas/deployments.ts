@@ -101,7 +101,7 @@ export const PlanAnswer = documented('DeployPlan', {
     derived: Type.Optional(
       Type.Array(
         Type.Object({
-          setting: Type.Enum(['build', 'serve', 'release']),
+          setting: Type.Enum(['build', 'serve', 'release', 'static', 'static_fallback']),
           value: Type.String(),
           source: text('The file that it follows from.'),
         }),

@@ -15,6 +15,7 @@ import { CODE_FILE } from '../../../../protocols/schema/function.ts';
 import { formatBytes, plural } from '../../../base/lib/format.ts';
 import { writeTar } from '../../bundle/write-tar.ts';
 import { DependencyError } from '../../manifests/inputs.ts';
+import { belongsToSite, prefixOf } from '../../runtimes/static/public-paths.ts';
 import { type BuildJob, type CommandRequest, type InstallerSettings, SETTINGS_FILES } from '../job.ts';
 import { Workspace } from '../workspace.ts';
 import { installNodePackages } from './node-packages.ts';
@@ -39,15 +40,20 @@ export async function runBuildCommand(
   const prune = await installNodePackages(command, shell, workspace);
   console.error(`Running ${command.text}`);
   shell.run('the command', ['/bin/sh', '-c', command.text]);
-  keep();
-  prune();
+  const { site } = job.step;
+  if (site === undefined) keep();
+  if (site === undefined || prefixOf(site) === '') prune();
   const { files, bytes } = await writeTar(tree, join(job.workDirectory, CODE_FILE), {
     gzipLevel: 1,
     excludes: (path) =>
+      (site !== undefined && !belongsToSite(site, path)) ||
       CACHES.test(path) ||
       (CARGO_DIRECTORIES.includes(basename(path)) && existsSync(join(tree, dirname(path), '.cargo-lock'))),
   });
-  if (files === 0) throw new DependencyError('the command left no files');
+  if (files === 0)
+    throw new DependencyError(
+      `the command left no files${site === undefined ? '' : ` in ${site}: correct --static`}`,
+    );
   console.error(`Packed ${plural(files, 'file')}, ${formatBytes(bytes)}`);
 }
 

@@ -2,11 +2,11 @@
 
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { DEFAULT_GRACE_MS } from '../../../../protocols/schema/function.ts';
+import { DEFAULT_GRACE_MS, type Handler } from '../../../../protocols/schema/function.ts';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
 import { LATEST_REVISION, revisionHas } from '../../../../protocols/schema/runtime-revision.ts';
 import { NODE_HEADER_LIMIT, protocolArguments } from '../command.ts';
-import { LAUNCHER, PROGRAM_DIRECTORY } from '../programs.ts';
+import { LAUNCHER, PROGRAM_DIRECTORY, programPath } from '../programs.ts';
 import type { Code, HandlerOptions, HandlerRuntime, Interpreter, SandboxCommand } from '../types.ts';
 
 const BRIDGE = join(PROGRAM_DIRECTORY, `server-bridge-${process.arch}`);
@@ -14,6 +14,8 @@ const BRIDGE = join(PROGRAM_DIRECTORY, `server-bridge-${process.arch}`);
 export const SOCKET_NAME = 'server.sock';
 /** The default PORT with network access. It hides the node's port of that number, so it is not a common one. */
 export const PRIVATE_PORT_ON_NODE = 20_000;
+/** V8 would size the young generation for the machine, and not for the function's memory limit. */
+const SMALL_HEAP = '--max-semi-space-size=4';
 
 const hasConventions = ({ revision = LATEST_REVISION }: Pick<Code, 'revision'>): boolean =>
   revisionHas(revision, 'platformConventions');
@@ -108,8 +110,24 @@ export function serverShell(
   };
 }
 
+/** Starts no shell and no loader, so nothing in a static site is executed. */
+function siteCommand(
+  options: HandlerOptions,
+  { directory, fallback }: NonNullable<Handler['site']>,
+): Outcome<SandboxCommand, string> {
+  const site = [join(options.codeDirectory, directory), fallback ?? []].flat();
+  const bridge = serverCommand(options, [
+    process.execPath,
+    SMALL_HEAP,
+    programPath('site-program.cjs'),
+    ...site,
+  ]);
+  return bridge.ok ? succeed({ ...bridge.value, readOnly: [PROGRAM_DIRECTORY, process.execPath] }) : bridge;
+}
+
 function shellCommand(options: HandlerOptions): Outcome<SandboxCommand, string> {
   const { handler, interpreter } = options;
+  if (handler.site !== undefined) return siteCommand(options, handler.site);
   if (handler.command === undefined) return fail('the web server has no command; deploy it with --serve');
   const { prefix, ...shell } = serverShell(interpreter, options, options.function.memoryBytes);
   const bridge = serverCommand(options, [...prefix, '/bin/sh', '-c', handler.command]);

@@ -204,3 +204,9 @@ test("Heroku's runtime.txt selects a Python from revision 4, after .python-versi
   assert.equal(await versionsOf({ 'runtime.txt': 'about 3 s' }), undefined);
   assert.equal(await versionsOf({ '.fsched-python/version': '3.12' }), '==3.12.*');
 });
+
+test("a detected server stays beside a given build and a server's settings", async (t) => {
+  const processes = { w: 'node a.js work' };
+  for (const config of [{ processes, scale: { w: 1 } }, { processes }, { health_path: '/' }, { port: 80 }])
+    assert.match(await planOf(t, APP, { ...config, build: 'make', url: 'public' }), /^serve: npm start/);
+});

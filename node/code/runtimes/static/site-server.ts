@@ -1,0 +1,138 @@
+/**
+ * The web server of a static site. `send` handles ranges, preconditions and large files. Other responses come from
+ * memory, because `send` makes four trips to the thread pool for each.
+ */
+import {
+  createServer,
+  type IncomingMessage,
+  type Server,
+  type ServerResponse,
+  STATUS_CODES,
+} from 'node:http';
+import { basename, extname } from 'node:path';
+import fresh from 'fresh';
+import { LRUCache } from 'lru-cache';
+import Negotiator from 'negotiator';
+import send from 'send';
+import { orNull } from '../../../base/lib/or-null.ts';
+import { type Encoding, type SiteFile, SiteFiles } from './site-files.ts';
+
+const MAX_BUFFERED_BYTES = 256 * 1024;
+const ENCODINGS: Encoding[] = ['br', 'gzip', 'identity'];
+const SEND_OPTIONS = { dotfiles: 'allow', index: false, lastModified: false } as const;
+
+function sendStatus(response: ServerResponse, status: number, headers: object = {}): void {
+  if (response.headersSent) {
+    response.destroy();
+    return;
+  }
+  for (const name of response.getHeaderNames()) response.removeHeader(name);
+  const body = `${STATUS_CODES[status]}\n`;
+  const own = { 'content-type': 'text/plain', 'content-length': body.length, 'cache-control': 'no-cache' };
+  response.writeHead(status, { ...own, ...headers }).end(body);
+}
+
+/** A missing script or image must not get the fallback page, but a route such as /users/j.doe must. */
+const wantsPage = ({ headers }: IncomingMessage, path: string): boolean =>
+  extname(path) === '' || headers.accept?.includes('text/html') === true;
+
+/** Rewrites the headers that `send` would not treat as the given sections of RFC 9110 require. */
+function adaptForSend({ headers }: IncomingMessage, { etag, size }: SiteFile): void {
+  // 13.1.4: a date is ignored without Last-Modified.
+  delete headers['if-unmodified-since'];
+  // 13.1.5: after a weak match, a compressed download would be resumed with uncompressed bytes.
+  if ((headers['if-range'] ?? etag) !== etag) delete headers.range;
+  // 14.1.2: a suffix may be longer than the file.
+  if (Number(/^bytes=-(\d+)$/.exec(headers.range ?? '')?.[1]) > size) headers.range = 'bytes=0-';
+}
+
+class Site {
+  readonly #files: SiteFiles;
+  readonly #fallback: string | undefined;
+  readonly #encodings = new LRUCache<string, Encoding>({
+    max: 64,
+    memoMethod: (header) => {
+      const negotiator = new Negotiator({ headers: { 'accept-encoding': header } });
+      const accepted = negotiator.encodings(ENCODINGS);
+      return ENCODINGS.find((each) => accepted.includes(each)) ?? 'identity';
+    },
+  });
+
+  constructor(directory: string, fallback: string | undefined) {
+    this.#files = new SiteFiles(directory);
+    this.#fallback = fallback;
+  }
+
+  async respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { method, url = '' } = request;
+    if (method !== 'GET' && method !== 'HEAD') return sendStatus(response, 405, { allow: 'GET, HEAD' });
+    const [encoded = ''] = url.split('?', 1);
+    const path = orNull(() => decodeURIComponent(encoded));
+    if (!path?.startsWith('/') || path.includes('\0')) return sendStatus(response, 400);
+    const isDirectory = path.endsWith('/');
+    const exact = await this.#files.find(isDirectory ? `${path}index.html` : path);
+    if (exact) return this.#sendFile(request, response, exact, 200);
+    // A relative location is also right behind a proxy that removes a prefix, and cannot name another host.
+    if (!isDirectory && (await this.#files.find(`${path}/index.html`)))
+      return sendStatus(response, 301, { location: `./${basename(encoded)}/${url.slice(encoded.length)}` });
+    const page =
+      (await this.#files.find(`${path}.html`)) ||
+      (this.#fallback !== undefined && wantsPage(request, path) && (await this.#files.find(this.#fallback)));
+    if (page) return this.#sendFile(request, response, page, 200);
+    const missing = await this.#files.find('404.html');
+    if (!missing) return sendStatus(response, 404);
+    for (const name of ['range', 'if-match', 'if-none-match']) delete request.headers[name];
+    return this.#sendFile(request, response, missing, 404);
+  }
+
+  async #sendFile(
+    request: IncomingMessage,
+    response: ServerResponse,
+    file: SiteFile,
+    status: number,
+  ): Promise<void> {
+    const {
+      range,
+      'if-match': required,
+      'if-none-match': known,
+      'accept-encoding': accepted,
+    } = request.headers;
+    const isPlain = range === undefined && required === undefined;
+    const encoding = isPlain && file.isCompressible && accepted ? this.#encodings.memo(accepted) : 'identity';
+    // The compressed bytes may differ between versions of Node, so their ETag is weak.
+    const etag = encoding === 'identity' ? file.etag : `W/${file.etag}`;
+    const headers: Record<string, string | number> = { etag, 'cache-control': 'no-cache' };
+    if (file.isCompressible) headers.vary = 'Accept-Encoding';
+    if (known !== undefined && required === undefined && fresh({ 'if-none-match': known }, { etag })) {
+      response.writeHead(304, headers).end();
+      return;
+    }
+    headers['content-type'] = file.type;
+    if (encoding === 'identity') headers['accept-ranges'] = 'bytes';
+    else headers['content-encoding'] = encoding;
+    if (isPlain && (encoding !== 'identity' || file.size <= MAX_BUFFERED_BYTES)) {
+      const body = await this.#files.body(file, encoding);
+      headers['content-length'] = body.length;
+      response.writeHead(status, headers).end(body);
+      return;
+    }
+    adaptForSend(request, file);
+    response.setHeaders(new Map(Object.entries(headers))).statusCode = status;
+    send(request, encodeURIComponent(file.path), SEND_OPTIONS)
+      .on('error', (error) => sendStatus(response, error.status ?? 500, error.headers))
+      .pipe(response);
+  }
+}
+
+/** @param fallback the page for paths without a file, relative to `directory` */
+export function createSiteServer(directory: string, fallback?: string): Server {
+  const site = new Site(directory, fallback);
+  // The node limits requests. These timers would expire while the instance is frozen.
+  const timeouts = { keepAliveTimeout: 0, headersTimeout: 0, requestTimeout: 0 };
+  return createServer(timeouts, (request, response) =>
+    site.respond(request, response).catch((error) => {
+      console.error(error);
+      sendStatus(response, 500);
+    }),
+  );
+}

@@ -1,0 +1,100 @@
+/** Static sites on a real node, beside nginx on the same files. */
+import assert from 'node:assert/strict';
+import { chmodSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { TestCluster } from '../../support/daemon-process.ts';
+import { FunctionUser } from '../../support/function-user.ts';
+import { getPath } from '../../support/get-path.ts';
+import { startNginx, WITHOUT_NGINX } from '../../support/nginx.ts';
+import { urlAt } from '../../support/streaming/client.ts';
+
+const TEXT = '0123456789'.repeat(100);
+const NAMES = ['index.html', 'a/index.html', 'b/ä b+.css', 'page.html', '.hidden', '.well-known/a.txt'];
+const FUTURE = 'Fri, 01 Jan 2100 00:00:00 GMT';
+
+type Request = readonly [path: string, headers?: Record<string, string>, method?: string];
+const SAME: readonly Request[] = [
+  ...'/ /?a=b /a /a/ //a// /b/%C3%A4%20b+.css /.well-known/a.txt /empty.txt /large.png /link.html /none /A/ /page.html/ /%00 /%zz'
+    .split(' ')
+    .map((path): Request => [path]),
+  ...['0-0', '5-', '-3', '990-2000', '1000-', '-2000', '5-2'].map(
+    (range): Request => ['/', { range: `bytes=${range}` }],
+  ),
+  ['/large.png', { range: 'bytes=700000-700005' }],
+  ['/', { range: 'bytes=0-1', 'if-range': '"old"' }],
+  ['/', { 'if-none-match': '*' }],
+  ['/', { 'if-match': '"old"' }],
+  ['/', { 'if-modified-since': FUTURE }],
+  ['/', { 'accept-encoding': 'gzip' }],
+  ['/', { 'accept-encoding': 'gzip;q=0' }],
+  ...['HEAD', 'POST', 'DELETE', 'OPTIONS'].map((method): Request => ['/', {}, method]),
+];
+const DIFFERENT: readonly (readonly [Request, fsched: number, nginx: number])[] = [
+  [['/.hidden'], 404, 200],
+  [['/fsched.json'], 404, 200],
+  [['/b/'], 404, 403],
+  [['/page'], 200, 404],
+  [['/a/../page.html'], 404, 200],
+  [['/', { range: 'bytes=0-1,5-6' }], 200, 206],
+  [['/', { 'if-unmodified-since': new Date(0).toUTCString() }], 200, 412],
+];
+
+async function observe(url: string, request: Request) {
+  const { status = 0, headers, text } = await getPath(url, ...request);
+  const content = status < 300 && [text, headers['content-type']?.split(';')[0], headers['content-encoding']];
+  const location = headers.location && new URL(headers.location, url + request[0]).pathname;
+  return { status, content, location, range: headers['content-range'] };
+}
+
+test('static sites', async (t) => {
+  await using cluster = await TestCluster.of(1, ['--function-urls', '127.0.0.1:0']);
+  using user = new FunctionUser(cluster.first);
+
+  await t.test(
+    'a directory is served as nginx serves it, but for known differences',
+    { skip: WITHOUT_NGINX },
+    async (t) => {
+      user.write(Object.fromEntries(NAMES.map((name) => [`site/${name}`, TEXT])));
+      user.write({
+        'site/fsched.json': '{"url": "public"}',
+        'site/empty.txt': '',
+        'site/large.png': TEXT.repeat(8000),
+      });
+      symlinkSync('page.html', join(user.directory, 'site/link.html'));
+      chmodSync(user.directory, 0o755);
+      await user.ok('deploy', 'site');
+      const types = 'types { text/html html; text/css css; image/png png; }';
+      await using nginx = await startNginx(join(user.directory, 'site'), types);
+      const urls = [new URL(urlAt(cluster.first, 'site')).origin, nginx.url];
+      const both = (request: Request) => Promise.all(urls.map((url) => observe(url, request)));
+      for (const request of SAME)
+        await t.test(JSON.stringify(request), async () => {
+          const [own, other] = await both(request);
+          assert.deepEqual(own, other);
+        });
+      for (const [request, ...expected] of DIFFERENT)
+        assert.deepEqual(
+          (await both(request)).map(({ status }) => status),
+          expected,
+          JSON.stringify(request),
+        );
+    },
+  );
+
+  await t.test('a build stores only its output', async () => {
+    user.write({ 'app/source': 'home' });
+    const deploy = [
+      'deploy',
+      'app',
+      '--url',
+      'public',
+      '--build',
+      'mkdir "my out" && cp source "my out/index.html"',
+    ];
+    assert.match((await user.run(...deploy, '--static', 'dist')).stderr, /no files in dist/);
+    await user.ok(...deploy, '--static', './my out/', '--static-fallback', 'index.html');
+    assert.equal((await getPath(urlAt(cluster.first, 'app'), '/a/route')).text, 'home');
+    assert.equal(await user.ok('exec', 'app', '--', 'ls'), 'my out');
+  });
+});

@@ -1,0 +1,99 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { detectionAdvice, withDerivedServer } from '../../../../../node/master/functions/derive-config.ts';
+import { configure, inspectBundle } from '../../../../../node/master/functions/inspect-bundle.ts';
+import { isValid } from '../../../../../protocols/schema/check.ts';
+import { FunctionConfig } from '../../../../../protocols/schema/function-config.ts';
+import { memoryFiles } from '../../../../support/memory-files.ts';
+import { setUpStages } from './stages-fixture.ts';
+
+type Files = Record<string, string>;
+
+const PAGE = { 'index.html': '' };
+const built = (build: string, scripts = {}, dependencies = {}): Files => ({
+  ...PAGE,
+  'package.json': JSON.stringify({ scripts: { build, ...scripts }, dependencies }),
+});
+const VITE = built('tsc -b && vite build');
+
+async function siteOf(files: Files, config: FunctionConfig = {}): Promise<string | undefined> {
+  const plan = await withDerivedServer(memoryFiles(files), { config, warnings: [], derived: [] }, 4);
+  return plan.ok ? plan.value?.config.static : undefined;
+}
+
+test('web files, and the output of a known generator, are a site', async () => {
+  for (const [files, directory] of [
+    [{ ...PAGE, 'a b.JPG': '', 'app.js': 'history.listen(f)', LICENSE: '', '.github/a.yml': '' }, '.'],
+    [VITE, 'dist'],
+    [built('run-p check "only {@}" --', { only: 'vite build --outDir=www', start: 'vite' }), 'www'],
+    [{ ...VITE, 'vite.config.ts': `// outDir: 'old',\n{ a: 'http://a/*', outDir: "./out/" }` }, 'out'],
+    [built('astro build', { start: 'astro dev' }), 'dist'],
+    [built('docusaurus build'), 'build'],
+  ] as const)
+    assert.equal(await siteOf(files), directory);
+});
+
+test('nothing is published by detection beside a sign of a back end', async () => {
+  const signs = [
+    'Dockerfile',
+    'docker/web.Dockerfile',
+    'a b.php',
+    'main.py',
+    'Gemfile',
+    'server.js',
+    'api/a.js',
+  ];
+  for (const files of [
+    ...signs.flatMap((name) => [PAGE, VITE].map((site) => ({ ...site, [name]: '' }))),
+    ...['a.sqlite', 'key.pem', 'credentials.json', 'a.ts'].map((name) => ({ ...PAGE, [name]: '' })),
+    ...['require("http")', 'exports.lambdaHandler = f', 'process.env.KEY'].map((text) => ({
+      ...PAGE,
+      'a.js': text,
+    })),
+    { ...VITE, 'vite.config.js': '{ outDir: "a" + b }' },
+    { ...built('astro build'), 'astro.config.mjs': '{ adapter: deno() }' },
+    ...['--outDir .', '--outDir ../a', '--ssr a.js', 'web'].map((option) => built(`vite build ${option}`)),
+    built('vite build', {}, { express: '5' }),
+    built('webpack'),
+    { 'public/index.html': '' },
+  ]) {
+    assert.equal(await siteOf(files), undefined, JSON.stringify(files));
+    assert.match(String(await detectionAdvice(memoryFiles(files), {})), /--static /);
+  }
+  assert.equal(await siteOf(PAGE, { build: 'make' }), undefined);
+  assert.equal(await siteOf(built('vite build', { start: 'vite --host' })), undefined);
+  assert.match(String(await detectionAdvice(memoryFiles({ 'package.json': '{' }), {})), /^package\.json /);
+});
+
+test("a site's settings are honoured or refused by name", async () => {
+  for (const [config, expected] of [
+    [{ static: 'dist' }, /no directory dist/],
+    [{ static: '.', static_fallback: '.a' }, /--static-fallback/],
+    [{ static: '.', serve: 'x' }, /"serve"/],
+    [{ static: '.', runtime: 'python' }, /"runtime"/],
+    [{ serve: 'x', static_fallback: 'index.html' }, /add --static/],
+  ] as const) {
+    const found = await inspectBundle(memoryFiles({ ...PAGE, '.a': '' }), 'f', config);
+    assert.match(found.ok ? '' : found.error, expected);
+  }
+  for (const path of ['', '/a', '..', 'a/../..', '\u2028/../..', 'a\nb'])
+    assert.equal(isValid(FunctionConfig, { static: path }), false, path);
+  const files = memoryFiles({ Procfile: 'web: x', 'fsched.json': '{"serve": "y", "health_path": "/"}' });
+  const read = await configure(files, 'f', { static: '.' }, {});
+  assert.deepEqual(read.ok && read.value.config, { static: '.', health_path: '/', environment: {} });
+});
+
+test('a site needs its feature, is built for its directory, and never replaces a handler', async (t) => {
+  const { deploy, apply, script, runs, live, said } = setUpStages(t);
+  assert.deepEqual(await deploy(VITE, {}), ['CONFLICT']);
+  apply({ type: 'feature-level', level: 7, members: [] });
+  script.built = { 'dist/index.html': '', 'dist/_redirects': '', 'out/index.html': '' };
+  const unverified = { verify: false };
+  assert.deepEqual(await deploy(VITE, {}, unverified), [1, 'build']);
+  assert.deepEqual(live().deployment?.handler?.site, { directory: 'dist', fallback: 'index.html' });
+  assert.deepEqual([runs[0]?.build?.site, live().settings?.scaling?.concurrency], ['dist', 80]);
+  assert.match(said(), /_redirects/);
+  assert.deepEqual(await deploy(VITE, { build: 'npm run build', static: 'out' }, unverified), [2, 'build']);
+  await deploy({ ...PAGE, 'index.js': 'export default (event) => 1;' }, {}, unverified);
+  assert.equal(live().deployment?.handler?.runtime, 'node');
+});
