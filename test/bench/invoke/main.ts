@@ -5,8 +5,9 @@
  *     npm run bench -- invoke [warm] [many] [hop] [cold] [large] [durable] [soak] [--calls 1000000] [--baseline CHECKOUT]
  *     npm run bench -- invoke --rows python-url,python      # only these rows of `warm`
  *     npm run bench -- invoke many --rows uniform-30        # or zipf-300
+ *     npm run bench -- invoke static                        # a small file of a static site
  *
- * `warm` and `many` measure each rate for `--seconds 2` in each of `--rounds 3`.
+ * `warm`, `many` and `static` measure each rate for `--seconds 2` in each of `--rounds 3`.
  */
 
 import assert from 'node:assert/strict';
@@ -18,6 +19,7 @@ import { cold, hop, soak } from './direct.ts';
 import { benchDurable } from './durable.ts';
 import { large } from './large.ts';
 import { many } from './many.ts';
+import { staticFiles } from './static.ts';
 import { warm } from './warm.ts';
 
 const { values, positionals } = parseArgs({
@@ -41,6 +43,7 @@ const durations = { rounds: countOf('rounds'), seconds: countOf('seconds') };
 const parts: Record<string, () => Promise<unknown>> = {
   warm: () => warm(values.rows?.split(','), values.baseline, durations),
   many: () => many(values.rows?.split(','), values.baseline, durations),
+  static: () => staticFiles(durations),
   hop,
   cold,
   large,

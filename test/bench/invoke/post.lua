@@ -10,7 +10,9 @@ local function spread(hosts)
 end
 
 -- The arguments are the body and, for calls that each need an invocation id, the prefix of those ids.
+-- Without a body, the requests are GETs.
 function init(args)
+  if args[1] == nil then return end
   wrk.method = "POST"
   wrk.body = args[1]
   if os.getenv("HOSTS") then return spread(os.getenv("HOSTS")) end

@@ -9,6 +9,8 @@ export const EVENT = '{"n":21}';
 
 export interface Endpoint {
   readonly url: string;
+  /** Sends GET requests in place of events. */
+  readonly isGet?: boolean;
   /** The bearer token. */
   readonly token?: string;
   /** The Host header, if it differs from the host in `url`. */
@@ -45,7 +47,13 @@ export async function wrk(endpoint: Endpoint, connections: number, seconds: numb
     '-H',
     `${name.replace(/^host$/, 'Host')}: ${value}`,
   ]);
-  const script = ['-s', join(import.meta.dirname, 'post.lua'), endpoint.url, '--', EVENT];
+  const script = [
+    '-s',
+    join(import.meta.dirname, 'post.lua'),
+    endpoint.url,
+    '--',
+    ...(endpoint.isGet ? [] : [EVENT]),
+  ];
   const idPrefix = endpoint.signer ? [randomUUID()] : [];
   const env = { ...process.env, HOSTS: endpoint.hosts?.flat().join(' ') };
   const { stdout } = await promisify(execFile)('wrk', [...load, ...headers, ...script, ...idPrefix], { env });
