@@ -120,6 +120,7 @@ function describeHandler(
   { runtime, name, file }: Record<'runtime' | 'name' | 'file', string>,
   serve?: string,
 ): string {
+  if (runtime === 'http' && name === 'site') return 'static site';
   if (runtime === 'http') return serve === undefined ? 'workers only' : 'web server';
   return runtime === 'provided' ? `Lambda bootstrap with _HANDLER=${name}` : `handler ${name} in ${file}`;
 }

@@ -45,9 +45,13 @@ export const changesStart = (
     event_path: eventPath,
     image_mode: mode,
     runtime_revision: revision,
+    static: site,
+    static_fallback: fallback,
   }: SettingsPatch,
 ): boolean =>
-  [handler, entry, command, runtime, serve, port, eventPath, mode].some((value) => value !== undefined) ||
+  [handler, entry, command, runtime, serve, port, eventPath, mode, site, fallback].some(
+    (value) => value !== undefined,
+  ) ||
   // From revision 3, a shell script gets the dependencies beside it.
   (revision !== undefined && base.deployment?.handler === null && base.deployment.dependencies === null) ||
   (typeof args === 'string' && Boolean(base.deployment?.handler));
@@ -55,6 +59,8 @@ export const changesStart = (
 /** Whether an update requires running the build command again, or returning to the unbuilt source. */
 export function changesBuild(base: Task, changes: SettingsPatch): boolean {
   const stored = configOf(base);
+  // The build of a static site has stored only that directory.
+  if (stored.build !== undefined && patchConfig(base, changes).static !== stored.static) return true;
   return (
     (changes.build ?? stored.build) !== undefined &&
     (['build', 'build_secrets', 'runtime'] as const).some(
@@ -75,7 +81,8 @@ const NO_SERVER = {
   processes: null,
   scale: null,
 };
-const NO_START = { ...NO_SERVER, args: null, runtime: null, image_mode: null };
+const NO_SITE = { static: null, static_fallback: null };
+const NO_START = { ...NO_SERVER, ...NO_SITE, args: null, runtime: null, image_mode: null };
 
 /**
  * Returns the stored settings that select what to start, for a version that is or becomes an image. Changing the image
@@ -93,10 +100,13 @@ function startOf(base: Task, changes: SettingsPatch): SettingsPatch {
   const { deployment, entry, command } = base;
   if (changes.image || deployment?.image) return imageStartOf(base, changes);
   const handler = deployment?.handler;
-  if (changes.serve) return { args: null };
+  if (changes.serve) return { ...NO_SITE, args: null };
+  if (changes.static && !handler?.site) return base.settings?.build ? { ...NO_SERVER, args: null } : NO_START;
   if (handler?.runtime === 'http') {
-    const isReplaced = changes.serve === null || (changes.handler ?? changes.entry ?? changes.command);
-    return isReplaced ? NO_SERVER : {};
+    const isReplaced =
+      (handler.site ? changes.static : changes.serve) === null ||
+      (changes.handler ?? changes.entry ?? changes.command);
+    return isReplaced ? { ...NO_SERVER, ...NO_SITE } : {};
   }
   if (changes.handler) return { args: null };
   if (handler) {
