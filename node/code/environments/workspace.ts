@@ -8,9 +8,12 @@ import {
   readdirSync,
   statSync,
   symlinkSync,
+  unlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { orNull } from '../../base/lib/or-null.ts';
+import { fitsSockets, shortPathTo } from '../../base/os/short-path.ts';
 import { type BuildInputs, DependencyError, type Table } from '../manifests/inputs.ts';
 import { type BuildJob, homeOf, type InstallerSettings, scratchOf } from './job.ts';
 
@@ -82,7 +85,7 @@ export class Workspace {
       ...settings.variables,
       ...FIXED_VARIABLES,
       HOME: home,
-      TMPDIR: temporary,
+      TMPDIR: shortened(temporary),
       PATH: `${bin}:${job.searchPath}`,
     };
   }
@@ -155,6 +158,15 @@ export function warnAboutChanges(file: string, locked: readonly string[], resolv
   if (added.length === 0) return;
   const more = added.length > MAX_NAMED ? ` and ${added.length - MAX_NAMED} more` : '';
   warn(`${file} does not lock ${added.slice(0, MAX_NAMED).join(', ')}${more}, which the build chose`);
+}
+
+/** Returns a short path of the directory, valid until this process exits, or its own if /tmp is not writable. */
+function shortened(directory: string): string {
+  if (fitsSockets(directory)) return directory;
+  const { link, target, path } = shortPathTo(directory);
+  if (orNull(() => symlinkSync(target, link)) === null) return directory;
+  process.once('exit', () => orNull(() => unlinkSync(link)));
+  return path;
 }
 
 function withParent(path: string): string {

@@ -1,18 +1,21 @@
 /** Builds the complete set of environment variables for a run. Nothing else is inherited. */
 
+import { lutimes, unlink } from 'node:fs/promises';
 import { delimiter } from 'node:path';
 import { variableOf } from '../../../protocols/schema/secret.ts';
+import { fitsSockets, shortPathTo } from '../../base/os/short-path.ts';
 import { withLayerPaths } from '../../code/runtimes/layers.ts';
 import { loginName } from '../isolation/accounts.ts';
 import { type LaunchSpec, notStarted } from '../process/launch.ts';
 import type { AttemptJob, Workload } from '../workload.ts';
+import { makeLink } from './directories.ts';
 import { homeOf, temporaryDirectoryOf } from './layout.ts';
-import { PREPARED, type StepFactory, type Variables } from './step.ts';
+import { PREPARED, type RunContext, type StepFactory, type Variables } from './step.ts';
 
 /** Linux takes no environment variable above 128 KiB (MAX_ARG_STRLEN, execve(2)). */
 export const MAX_PARAMETERS_VARIABLE_BYTES = 100 * 1024;
-/** A Unix socket path has at most 107 bytes, and Python's multiprocessing appends 32 to TMPDIR. */
-const MAX_TMPDIR_BYTES = 75;
+/** Cleaners of /tmp remove entries that have not been touched for days. */
+const TOUCH_INTERVAL_MS = 3_600_000;
 
 /** Variables that are lists, with their separators. A task adds to the runtime's value and does not replace it. */
 const LISTS = new Map([
@@ -26,49 +29,73 @@ const LISTS = new Map([
 export const variablesStep: StepFactory = (
   run,
   { searchPath, lang, capabilities, findProgram, isolator },
-) => ({
-  async prepare(plan) {
-    const user = loginName(run.user.user);
-    // Prefer the full path over /tmp: it shares a mount with the working directory, so renames between them work.
-    const temporary = temporaryDirectoryOf(run);
-    const isTooLong = isolator.sandboxed && Buffer.byteLength(temporary) > MAX_TMPDIR_BYTES;
-    const usesPath = !isTooLong && plan.access.scratch?.['/tmp'] === temporary;
-    const secret = run.process.secrets.flatMap((each) => {
-      const name = variableOf(each.name);
-      return name === null ? [] : [{ name, value: Buffer.from(each.value).toString() }];
-    });
-    const declared = run.job.kind !== 'build' ? [...(run.process.environment ?? []), ...secret] : [];
-    const ofTask = Object.fromEntries(declared.map(({ name, value }) => [name, value]));
-    const ofRuntime = withLayerPaths(plan.runtimeVariables, plan.layers);
-    const untrusted = plan.image
-      ? { ...ofRuntime, ...plan.image.variables, ...ofTask }
-      : merge(ofRuntime, { ...('PATH' in ofRuntime && { PATH: searchPath }), ...ofTask });
-    const isDirect = capabilities.has('direct-exec');
-    plan.environment = {
-      PATH: searchPath,
-      HOME: homeOf(run, plan),
-      TMPDIR: usesPath ? temporary : '/tmp',
-      LANG: lang,
-      USER: user,
-      LOGNAME: user,
-      ...(isDirect && untrusted),
-      ...plan.environment,
-      ...(run.resident || !('runId' in run.job)
-        ? residentVariables(run)
-        : variablesOf({ ...run, job: run.job })),
-    };
-    const assignments = Object.entries(untrusted).map(([name, value]) => `${name}=${value}`);
-    if (isDirect || assignments.length === 0) return PREPARED;
-    // Without the launcher, variables are passed on a command line, which every user of the machine can read.
-    if (secret.length > 0)
-      return notStarted('secret variables need the native launcher, which this node lacks');
-    // Privileged helpers start the program. Variables such as LD_PRELOAD must not reach them.
-    const env = await findProgram('env');
-    if (!env.ok) return notStarted(env.error.message);
-    plan.program = [env.value, ...assignments, ...plan.program];
-    return PREPARED;
-  },
-});
+) => {
+  const links = new AsyncDisposableStack();
+  return {
+    cleanup: () => links.disposeAsync(),
+    async prepare(plan) {
+      const user = loginName(run.user.user);
+      // Prefer the full path over /tmp: it shares a mount with the working directory, so renames between them work.
+      const temporary = temporaryDirectoryOf(run);
+      const isShort = fitsSockets(temporary);
+      const usesPath = (isShort || !isolator.sandboxed) && plan.access.scratch?.['/tmp'] === temporary;
+      const path = usesPath && !isShort ? await linkTo(temporary, run, links) : temporary;
+      const secret = run.process.secrets.flatMap((each) => {
+        const name = variableOf(each.name);
+        return name === null ? [] : [{ name, value: Buffer.from(each.value).toString() }];
+      });
+      const declared = run.job.kind !== 'build' ? [...(run.process.environment ?? []), ...secret] : [];
+      const ofTask = Object.fromEntries(declared.map(({ name, value }) => [name, value]));
+      const ofRuntime = withLayerPaths(plan.runtimeVariables, plan.layers);
+      const untrusted = plan.image
+        ? { ...ofRuntime, ...plan.image.variables, ...ofTask }
+        : merge(ofRuntime, { ...('PATH' in ofRuntime && { PATH: searchPath }), ...ofTask });
+      const isDirect = capabilities.has('direct-exec');
+      plan.environment = {
+        PATH: searchPath,
+        HOME: homeOf(run, plan),
+        TMPDIR: usesPath ? path : '/tmp',
+        LANG: lang,
+        USER: user,
+        LOGNAME: user,
+        ...(isDirect && untrusted),
+        ...plan.environment,
+        ...(run.resident || !('runId' in run.job)
+          ? residentVariables(run)
+          : variablesOf({ ...run, job: run.job })),
+      };
+      const assignments = Object.entries(untrusted).map(([name, value]) => `${name}=${value}`);
+      if (isDirect || assignments.length === 0) return PREPARED;
+      // Without the launcher, variables are passed on a command line, which every user of the machine can read.
+      if (secret.length > 0)
+        return notStarted('secret variables need the native launcher, which this node lacks');
+      // Privileged helpers start the program. Variables such as LD_PRELOAD must not reach them.
+      const env = await findProgram('env');
+      if (!env.ok) return notStarted(env.error.message);
+      plan.program = [env.value, ...assignments, ...plan.program];
+      return PREPARED;
+    },
+  };
+};
+
+/** Returns a short path of the directory, or its own if /tmp is not writable. */
+async function linkTo(
+  directory: string,
+  { owner }: RunContext,
+  links: AsyncDisposableStack,
+): Promise<string> {
+  const { link, target, path } = shortPathTo(directory);
+  try {
+    await makeLink(target, link, owner);
+  } catch {
+    return directory;
+  }
+  // The run may have removed or replaced the link. Neither call follows one.
+  const touch = () => lutimes(link, new Date(), new Date()).catch(() => undefined);
+  links.use(setInterval(touch, TOUCH_INTERVAL_MS).unref());
+  links.defer(() => unlink(link).catch(() => undefined));
+  return path;
+}
 
 function merge(ofRuntime: Variables, ofTask: Variables): Variables {
   const merged = { ...ofRuntime, ...ofTask };
