@@ -1,9 +1,12 @@
 /** The build and start commands of Go, Rust and Maven projects. */
-import { dirname } from 'node:path';
+import { dirname, normalize } from 'node:path';
+import { directRequirements } from '../manifests/go-mod.ts';
 import { listOf, tableAt } from '../manifests/inputs.ts';
+import { parsePom } from '../manifests/pom.ts';
 import type { Choice, Finding, Project } from './project.ts';
 
 const MAX_GO_FILES = 1000;
+const MAX_POM_BYTES = 1024 ** 2;
 const INVOKER = 'java-function-invoker';
 const INVOKER_VERSION = '1.3.1';
 const CARGO_BUILD = { command: 'cargo build --release', source: 'Cargo.toml' };
@@ -23,8 +26,10 @@ const goBuild = (project: Project, target: string): Choice => ({
 
 export async function go(project: Project): Promise<readonly Finding[]> {
   if (!project.has('go.mod')) return [];
-  const isLambda = /aws-lambda-go v\S+$/m.test(await project.text('go.mod'));
-  if (isLambda) return asLambda('go.mod', 'go build -o bootstrap');
+  const hasLambda = directRequirements(await project.text('go.mod')).some((path) =>
+    path.endsWith('/aws-lambda-go'),
+  );
+  let listens = false;
   const sources = project.paths.filter(
     (path) => path.endsWith('.go') && !/_test\.go$|(?:^|\/)(?:vendor|testdata|examples?)\//.test(path),
   );
@@ -33,9 +38,12 @@ export async function go(project: Project): Promise<readonly Finding[]> {
   for (const path of sources.sort((a, b) => depthOf(a) - depthOf(b)).slice(0, MAX_GO_FILES)) {
     if (mains.has('.')) break;
     const text = await project.text(path);
+    listens ||= /\.Listen(?:AndServe)?\(|"PORT"/.test(text);
     if (/^func main\(/m.test(text) && !/^\/\/go:build ignore/m.test(text)) mains.set(dirname(path), path);
   }
+  if (hasLambda && !listens) return asLambda('go.mod', 'go build -o bootstrap');
   return Array.from(mains, ([directory, source]) => ({
+    ...(hasLambda && { isSecondary: true }),
     build: goBuild(project, `bin/server ${directory === '.' ? '.' : `./${directory}`}`),
     serve: { command: 'bin/server', source },
   }));
@@ -43,16 +51,21 @@ export async function go(project: Project): Promise<readonly Finding[]> {
 
 export async function rust(project: Project): Promise<readonly Finding[]> {
   if (!project.has('Cargo.toml')) return [];
+  const problem = await project.syntaxProblem('Cargo.toml');
+  if (problem !== undefined) return [{ problem }];
   const manifest = await project.table('Cargo.toml');
   const own = tableAt(manifest, 'package');
   const dependencies = tableAt(manifest, 'dependencies');
   if (dependencies.lambda_runtime ?? dependencies.lambda_http)
     return asLambda('Cargo.toml', 'cargo build --release && cp target/release/NAME bootstrap');
   const listed = listOf(manifest.bin).map((each) => tableAt(each));
-  const hasMain =
-    project.has('src/main.rs') && !listed.some(({ path }) => String(path).endsWith('src/main.rs'));
-  const others = project.paths.flatMap((path) => /^src\/bin\/([\w-]+)(?:\/main)?\.rs$/.exec(path)?.[1] ?? []);
-  const all = [...(hasMain ? [own.name] : []), ...listed.map(({ name }) => name), ...others];
+  const paths = new Set(listed.map(({ path }) => normalize(String(path))));
+  const discovered = project.paths
+    .filter((path) => own.autobins !== false && !paths.has(path))
+    .flatMap((path) =>
+      path === 'src/main.rs' ? [own.name] : (/^src\/bin\/([\w-]+)(?:\/main)?\.rs$/.exec(path)?.[1] ?? []),
+    );
+  const all = [...discovered, ...listed.map(({ name }) => name)].filter((name) => name !== undefined);
   const names = new Set(own['default-run'] ? [own['default-run']] : all);
   const programs = [...names].map(String).filter((name) => /^[\w-]{1,64}$/.test(name));
   if (programs.length === 0) return [{ problem: 'Cargo.toml has no program of its own' }];
@@ -69,10 +82,14 @@ export async function java(project: Project): Promise<readonly Finding[]> {
     return gradle === undefined
       ? []
       : [{ problem: `${gradle} needs a --build, such as './gradlew bootJar'` }];
-  const pom = await project.text('pom.xml');
-  const named = /<functionTarget>([\w.]{1,255})</.exec(pom)?.[1];
+  const text = await project.text('pom.xml', MAX_POM_BYTES);
+  if (text === '') return [];
+  const pom = parsePom(text);
+  if (!pom.ok) return [{ problem: pom.error }];
+  const { artifacts, packaging, functionTarget = '' } = pom.value;
+  const named = /^[\w.]{1,255}$/.exec(functionTarget)?.[0];
   const target = (await project.functionTarget()) ?? (named && { name: named, source: 'pom.xml' });
-  if (target && pom.includes('functions-framework-api')) {
+  if (target && artifacts.includes('functions-framework-api')) {
     const artifact = `com.google.cloud.functions.invoker:${INVOKER}:${INVOKER_VERSION}`;
     const copy = `dependency:copy-dependencies dependency:copy -Dartifact=${artifact} -DoutputDirectory=target/lib`;
     const command = `java -jar target/lib/${INVOKER}-${INVOKER_VERSION}.jar --classpath 'target/classes:target/lib/*' --target ${target.name}`;
@@ -83,8 +100,14 @@ export async function java(project: Project): Promise<readonly Finding[]> {
       },
     ];
   }
-  if (!pom.includes('spring-boot-maven-plugin')) return [];
-  const jar = `"$(ls -S target/*.${pom.includes('<packaging>war<') ? 'war' : 'jar'} | head -n 1)"`;
+  if (!artifacts.includes('spring-boot-maven-plugin')) return [];
+  if (packaging === 'pom')
+    return [
+      {
+        problem: `pom.xml only lists modules: add --build '${MAVEN_BUILD.command}', and a --serve that starts one`,
+      },
+    ];
+  const jar = `"$(ls -S target/*.${packaging === 'war' ? 'war' : 'jar'} | head -n 1)"`;
   return [
     { build: MAVEN_BUILD, serve: { command: `java -Dserver.port=$PORT -jar ${jar}`, source: 'pom.xml' } },
   ];

@@ -1,5 +1,5 @@
 /** What the rules read of a project. The text is untrusted, so their regular expressions must take linear time. */
-import { parse } from 'smol-toml';
+import { parse, TomlError } from 'smol-toml';
 import { orNull } from '../../base/lib/or-null.ts';
 import { decodeText } from '../bundle/text.ts';
 import type { BundleFiles } from '../bundle/types.ts';
@@ -21,18 +21,20 @@ export interface Finding {
   readonly build?: Choice;
   readonly problem?: string;
   readonly notes?: readonly string[];
+  /** Counts only if no other finding has a server, because it may be a tool beside the application. */
+  readonly isSecondary?: true;
 }
 
 export class Project {
   readonly paths: readonly string[];
   readonly variables: Readonly<Record<string, string>>;
-  readonly #files: BundleFiles;
+  readonly files: BundleFiles;
   readonly #all: ReadonlySet<string>;
 
   constructor(files: BundleFiles, variables: Readonly<Record<string, string>> = {}) {
     this.paths = files.paths.filter((path) => PLAIN.test(path));
     this.variables = variables;
-    this.#files = files;
+    this.files = files;
     this.#all = new Set(files.paths);
   }
 
@@ -41,17 +43,28 @@ export class Project {
   }
 
   hasDirectory(path: string): boolean {
-    return this.#files.paths.some((each) => each.startsWith(`${path}/`));
+    return this.files.paths.some((each) => each.startsWith(`${path}/`));
   }
 
   /** A missing file is empty, like one that cannot be parsed: its installer reports that. */
-  async text(path: string): Promise<string> {
-    return decodeText((await this.#files.read(path, MAX_BYTES)) ?? new Uint8Array());
+  async text(path: string, maxBytes = MAX_BYTES): Promise<string> {
+    return decodeText((await this.files.read(path, maxBytes)) ?? new Uint8Array());
   }
 
   async table(path: string): Promise<Table> {
     const text = await this.text(path);
     return tableAt(orNull(() => (path.endsWith('.json') ? JSON.parse(text) : parse(text))));
+  }
+
+  /** Says why a TOML file is invalid, for those that no installer reads. */
+  async syntaxProblem(path: string): Promise<string | undefined> {
+    try {
+      parse(await this.text(path));
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof TomlError)) throw error;
+      return `${path} cannot be parsed: ${error.message.split('\n', 1)[0]} (line ${error.line})`;
+    }
   }
 
   /** The function that Google's Functions Framework serves, if a variable or project.toml names it. */

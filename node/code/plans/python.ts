@@ -1,39 +1,40 @@
 /** The build and start commands of a Python project. */
-import { basename, dirname, join } from 'node:path';
+import { basename } from 'node:path';
 import { type Choice, type Finding, NO_TARGET, type Project } from './project.ts';
+import { installOf, type Packages, readPackages } from './python-packages.ts';
+import {
+  type Application,
+  applicationsIn,
+  callableIn,
+  factoriesIn,
+  isFactory,
+  type Protocol,
+  productsIn,
+  protocolOf,
+} from './python-source.ts';
 
-type Protocol = 'wsgi' | 'asgi';
-
-interface Application {
-  readonly object: string;
-  /** The class or function that made it. */
-  readonly maker: string;
-}
-
-const DECLARATIONS = ['requirements.txt', 'pyproject.toml', 'Pipfile'];
-const MAX_DECLARATIONS = 16;
 const MAX_MODULES = 200;
-const MAX_OBJECTS = 8;
-const FACTORY = 'create_app()';
-/** The servers of each protocol, in order of preference. The first is installed if the project declares none. */
+const MAX_CANDIDATES = 8;
+/**
+ * The servers of each protocol, in order of preference. The first is installed if the project declares none, and is the
+ * one that calls factories.
+ */
 const SERVERS: Readonly<Record<Protocol, Readonly<Record<string, (app: string) => string>>>> = {
   wsgi: {
-    gunicorn: (app) => `gunicorn --bind 127.0.0.1:$PORT --threads 8 ${app}`,
+    gunicorn: (app) => `gunicorn --bind 127.0.0.1:$PORT --threads 8 ${isFactory(app) ? `'${app}'` : app}`,
     waitress: (app) => `waitress-serve --listen 127.0.0.1:$PORT ${app}`,
   },
   asgi: {
-    uvicorn: (app) => `uvicorn ${app} --port $PORT`,
+    uvicorn: (app) => `uvicorn ${app.replace('()', ' --factory')} --port $PORT`,
     daphne: (app) => `daphne --port $PORT ${app}`,
     hypercorn: (app) => `hypercorn --bind 127.0.0.1:$PORT ${app}`,
   },
 };
-/** The packages that bring uvicorn with them. */
-const WITH_UVICORN = /fastapi\[(?:standard|all)|python-fasthtml/i;
-const ASGI = /^(?:FastAPI|Starlette|Quart|Litestar|FastHTML|fast_app)$/;
-const APPLICATION =
-  /^(\w{1,64})(?:, ?\w{1,64}){0,4}(?: ?: ?[\w.]{1,64})? ?= ?(?:\w{1,32}\.)?(Flask|Bottle|FastAPI|Starlette|Quart|Litestar|FastHTML|fast_app|create_app|get_wsgi_application)\(/gm;
-/** A call whose result has a conventional name. It may wrap an application, as middleware does. */
-const WRAPPER = /^(app|application) ?= ?[\w.]{1,64}\(([^)]{0,256})/gm;
+const ASGI_PACKAGES = ['fastapi', 'starlette', 'quart', 'litestar'];
+const STREAMLIT_FLAGS =
+  '--server.address 127.0.0.1 --server.port $PORT --server.headless true --server.fileWatcherType none';
+/** The usual names of Streamlit's main script, in order of preference. */
+const STREAMLIT_SCRIPTS = [/^streamlit_app\.py$/, /^(?:app|main|home|hello)\.py$/i];
 const USUAL_MODULE = /^(?:main|app|application|wsgi|asgi|server|__init__)\.py$/;
 const SKIPPED = /(?:^|\/)(?:tests?|docs?|examples?|scripts|venv|migrations)\/|(?:^|\/)(?:test_|conftest)/;
 
@@ -43,39 +44,17 @@ const moduleOf = (path: string): string =>
     .replace(/^src\//, '')
     .replaceAll('/', '.');
 
-async function declarationsOf(project: Project): Promise<string> {
-  const paths = new Set(DECLARATIONS);
-  const texts: string[] = [];
-  for (const path of paths) {
-    const text = await project.text(path);
-    texts.push(text);
-    for (const [, included = ''] of text.matchAll(/^(?:-r|--requirement)[ =]{0,4}(\S{1,255})/gm)) {
-      const next = join(dirname(path), included);
-      if (paths.size < MAX_DECLARATIONS && project.has(next)) paths.add(next);
-    }
-  }
-  return texts.join('\n').replace(/#.*/g, '');
-}
-
-const declares = (declarations: string, name: string): boolean =>
-  new RegExp(`(?<![\\w-])${name.replaceAll('-', '[-_]')}(?![\\w-])`, 'i').test(declarations);
-
-const serverIn = (declarations: string, protocol: Protocol): string | undefined =>
-  Object.keys(SERVERS[protocol]).find(
-    (name) => declares(declarations, name) || (name === 'uvicorn' && WITH_UVICORN.test(declarations)),
-  );
+const serverIn = (names: Pick<ReadonlySet<string>, 'has'>, protocol: Protocol): string | undefined =>
+  Object.keys(SERVERS[protocol]).find((name) => names.has(name));
 
 /** @param object the application in the module: a name, or the call of a factory */
-function serving(declarations: string, protocol: Protocol, file: string, object: string): Finding {
-  const isFactory = object.endsWith(')');
-  const declared = serverIn(declarations, protocol);
-  const usable = isFactory && declared !== 'gunicorn' ? undefined : declared;
+function serving(packages: Packages, protocol: Protocol, file: string, object: string): Finding {
+  const declared = serverIn(packages.installed, protocol) ?? serverIn(packages.optional, protocol);
+  const usable = isFactory(object) ? undefined : declared;
   const [name = '', commandFor = String] =
     Object.entries(SERVERS[protocol]).find(([each]) => each === (usable ?? each)) ?? [];
-  const app = `${moduleOf(file)}:${object}`;
-  const command = `${file.startsWith('src/') ? 'PYTHONPATH=src:$PYTHONPATH ' : ''}${commandFor(isFactory ? `'${app}'` : app)}`;
-  const build = { command: `pip install ${name}`, source: `${file}, for which no server is declared` };
-  return { serve: { command, source: file }, ...(usable === undefined && { build }) };
+  const command = `${file.startsWith('src/') ? 'PYTHONPATH=src:$PYTHONPATH ' : ''}${commandFor(`${moduleOf(file)}:${object}`)}`;
+  return { serve: { command, source: file }, ...installOf(packages, name, file) };
 }
 
 async function collectstaticOf(project: Project): Promise<Choice | undefined> {
@@ -93,15 +72,17 @@ async function collectstaticOf(project: Project): Promise<Choice | undefined> {
 
 export async function django(project: Project): Promise<readonly Finding[]> {
   if (!project.has('manage.py')) return [];
-  const declarations = await declarationsOf(project);
+  const packages = await readPackages(project, 'manage.py');
   const collectstatic = await collectstaticOf(project);
   const filesOf = (protocol: Protocol): string[] =>
     project.paths.filter((path) => basename(path) === `${protocol}.py` && path.split('/').length <= 3);
-  const prefersAsgi = serverIn(declarations, 'asgi') !== undefined && filesOf('asgi').length > 0;
+  const { installed, optional } = packages;
+  const hasAsgi = serverIn(installed, 'asgi') || (!serverIn(installed, 'wsgi') && serverIn(optional, 'asgi'));
+  const prefersAsgi = hasAsgi && filesOf('asgi').length > 0;
   const protocol = prefersAsgi ? 'asgi' : 'wsgi';
   const notes = ["migrations are not run: add --release 'python manage.py migrate'"];
   return filesOf(protocol).map((file) => {
-    const { serve, build: install } = serving(declarations, protocol, file, 'application');
+    const { serve, build: install } = serving(packages, protocol, file, 'application');
     const command = [install, collectstatic].flatMap((each) => each?.command ?? []).join(' && ');
     const source = (collectstatic ?? install)?.source;
     return { ...(serve && { serve }), notes, ...(source !== undefined && { build: { command, source } }) };
@@ -112,8 +93,8 @@ export async function django(project: Project): Promise<readonly Finding[]> {
 export const djangoBuild = async (project: Project): Promise<Choice | undefined> =>
   project.has('manage.py') ? collectstaticOf(project) : undefined;
 
-async function functionsFramework(project: Project, declarations: string): Promise<readonly Finding[]> {
-  const isDeclared = declares(declarations, 'functions-framework');
+async function functionsFramework(project: Project): Promise<readonly Finding[]> {
+  const packages = await readPackages(project, 'main.py');
   const decorated = [
     ...(await project.text('main.py')).matchAll(
       /^@functions_framework\.\w+\s{1,4}(?:async )?def (\w{1,255})/gm,
@@ -121,57 +102,78 @@ async function functionsFramework(project: Project, declarations: string): Promi
   ];
   const given = await project.functionTarget();
   const targets = given ? [given] : decorated.map(([, name]) => ({ name, source: 'main.py' }));
-  if (targets.length === 0) return isDeclared ? [{ problem: `main.py ${NO_TARGET}` }] : [];
+  if (targets.length === 0)
+    return packages.installed.has('functions-framework')
+      ? [{ problem: (await project.syntaxProblem('project.toml')) ?? `main.py ${NO_TARGET}` }]
+      : [];
   return targets.map(({ name, source }) => ({
     serve: { command: `functions-framework --target ${name}`, source },
-    ...(!isDeclared && { build: { command: 'pip install functions-framework', source } }),
+    ...installOf(packages, 'functions-framework', source),
   }));
 }
 
-/** Returns the objects of a module that could be served. One with a conventional name hides those mounted in it. */
-function applicationsIn(text: string): Application[] {
-  const makers = new Map(
-    Array.from(text.matchAll(APPLICATION), ([, object = '', maker = '']) => [object, maker]),
-  );
-  if (makers.size === 0)
-    return /^def create_app\(/m.test(text) && text.includes('Flask(') ? [{ object: FACTORY, maker: '' }] : [];
-  const usual = ['app', 'application'].filter((name) => makers.has(name));
-  const objects = new Set(usual.length > 0 ? usual : [...makers.keys()].slice(0, MAX_OBJECTS));
-  for (const [, object = '', words = ''] of text.matchAll(WRAPPER)) {
-    const inner = words.split(/\W/).find((word) => objects.has(word));
-    if (inner === undefined) continue;
-    makers.set(object, makers.get(inner) ?? '');
-    objects.add(object);
-  }
-  return Array.from(objects, (object) => ({ object, maker: makers.get(object) ?? '' }));
-}
+const rankOf = (path: string): number => path.split('/').length + (USUAL_MODULE.test(basename(path)) ? 0 : 4);
 
-/** Finds a WSGI or ASGI application. Those in conventional modules nearest to the top hide all others. */
-export async function pythonApplication(project: Project): Promise<readonly Finding[]> {
-  if (project.has('manage.py')) return [];
-  const declarations = await declarationsOf(project);
-  const functions = project.has('main.py') ? await functionsFramework(project, declarations) : [];
-  if (functions.length > 0) return functions;
-  const rankOf = (path: string): number =>
-    path.split('/').length + (USUAL_MODULE.test(basename(path)) ? 0 : 4);
-  const modules = project.paths
-    .filter((path) => /^(?:\w+\/){0,3}\w+\.py$/.test(path) && !SKIPPED.test(path))
+const modulesOf = (project: Project, pattern = /^(?:\w+\/){0,3}\w+\.py$/): string[] =>
+  project.paths
+    .filter((path) => pattern.test(path) && !SKIPPED.test(path))
     .sort((a, b) => rankOf(a) - rankOf(b))
     .slice(0, MAX_MODULES);
+
+async function factoriesOf(project: Project): Promise<ReadonlyMap<string, string>> {
+  const factories: [string, string][] = [];
+  for (const file of modulesOf(project)) factories.unshift(...factoriesIn(await project.text(file)));
+  return new Map(factories);
+}
+
+/** The protocol of the result of `create_app`. A project with Flask may wrap an ASGI application in a WSGI one. */
+async function createdProtocol(project: Project, { installed }: Packages): Promise<Protocol> {
+  if (ASGI_PACKAGES.some((name) => installed.has(name))) return 'asgi';
+  return installed.has('flask') ? 'wsgi' : protocolOf((await factoriesOf(project)).get('create_app') ?? '');
+}
+
+/** Serves what `find` returns. Applications in conventional modules nearest to the top hide all others. */
+async function nearest(project: Project, find: (text: string) => Application[]): Promise<Finding[]> {
   const found: (Application & { readonly file: string })[] = [];
-  for (const file of modules) {
+  for (const file of modulesOf(project)) {
     if (found[0] && rankOf(file) > rankOf(found[0].file)) break;
-    found.push(...applicationsIn(await project.text(file)).map((each) => ({ ...each, file })));
+    found.push(...find(await project.text(file)).map((each) => ({ ...each, file })));
   }
   // A module that calls the factory knows its arguments.
-  const made = found.filter(({ object }) => object !== FACTORY);
-  const hasAsgi = ['fastapi', 'starlette', 'quart', 'litestar'].some((each) => declares(declarations, each));
-  return (made.length > 0 ? made : found).map(({ file, object, maker }) =>
-    serving(
-      declarations,
-      ASGI.test(maker) || (maker === 'create_app' && hasAsgi) ? 'asgi' : 'wsgi',
-      file,
-      object,
-    ),
-  );
+  const made = found.filter(({ object }) => !isFactory(object));
+  const findings: Finding[] = [];
+  for (const { file, object, maker } of (made.length > 0 ? made : found).slice(0, MAX_CANDIDATES)) {
+    const packages = await readPackages(project, file);
+    const protocol = maker === 'create_app' ? await createdProtocol(project, packages) : protocolOf(maker);
+    findings.push(serving(packages, protocol, file, object));
+  }
+  return findings;
+}
+
+async function streamlit(project: Project): Promise<Finding[]> {
+  const scripts: string[] = [];
+  for (const file of modulesOf(project, /^(?:(?!pages\/)[\w-]+\/){0,3}[\w-]+\.py$/))
+    if (/^(?:import|from) streamlit\b/m.test(await project.text(file))) scripts.push(file);
+  const usual = STREAMLIT_SCRIPTS.map((name) => scripts.filter((file) => name.test(basename(file))));
+  const named = usual.find((files) => files.length > 0) ?? scripts;
+  const depth = Math.min(...named.map((file) => file.split('/').length));
+  const findings: Finding[] = [];
+  for (const file of named.filter((each) => each.split('/').length === depth).slice(0, MAX_CANDIDATES))
+    findings.push({
+      serve: { command: `streamlit run ${file} ${STREAMLIT_FLAGS}`, source: file },
+      ...installOf(await readPackages(project, file), 'streamlit', file),
+    });
+  return findings;
+}
+
+/** Finds a function of Google's framework, a WSGI or ASGI application, or a Streamlit script. */
+export async function pythonApplication(project: Project): Promise<readonly Finding[]> {
+  if (project.has('manage.py')) return [];
+  const functions = project.has('main.py') ? await functionsFramework(project) : [];
+  const plain = functions.length > 0 ? functions : await nearest(project, applicationsIn);
+  if (plain.length > 0) return plain;
+  const factories = await factoriesOf(project);
+  const products = await nearest(project, (text) => productsIn(text, factories));
+  const made = products.length > 0 ? products : await nearest(project, callableIn);
+  return [...made, ...(await streamlit(project))].map((each) => ({ ...each, isSecondary: true }));
 }

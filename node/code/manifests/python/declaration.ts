@@ -33,7 +33,7 @@ export async function readPythonDeclaration(
   inputs: BuildInputs,
   entry: string,
 ): Promise<PythonDeclaration | null> {
-  const project = (await readInlineMetadata(inputs, entry)) ?? (await findProject(inputs, entry));
+  const project = await readProject(inputs, entry);
   const packages = project === null ? [] : packagesOf(project);
   const isNeeded =
     project !== null && packages.length > 0 && !(await isVendored(project, inputs.files, entry));
@@ -84,7 +84,7 @@ async function findUndeclaredSdk(
   return { file: sdk.file, fields: { sdk: sdk.name, ...(ofLayers.length > 0 && { ofLayers }) } };
 }
 
-const packagesOf = ({ variants, uv }: PythonProject): string[] =>
+export const packagesOf = ({ variants, uv }: PythonProject): string[] =>
   Object.values(variants)
     .flatMap(({ packages }) => packages)
     .concat(uv?.dependencies ?? []);
@@ -92,6 +92,9 @@ const packagesOf = ({ variants, uv }: PythonProject): string[] =>
 /** The normalized names of the packages that a project lists. */
 export const declaredNames = (project: PythonProject): string[] =>
   packagesOf(project).flatMap((line) => parseRequirement(line)?.name ?? []);
+
+export const readProject = async (inputs: BuildInputs, entry: string): Promise<PythonProject | null> =>
+  (await readInlineMetadata(inputs, entry)) ?? (await findProject(inputs, entry));
 
 async function findProject(inputs: BuildInputs, entry: string): Promise<PythonProject | null> {
   for (const directory of ancestorsOf(entry)) {

@@ -39,6 +39,7 @@ const DJANGO = {
   'shop/asgi.py': '',
   'requirements.txt': 'Django\ngunicorn==23',
 };
+const BOOT = '<plugin><artifactId>spring-boot-maven-plugin</artifactId></plugin>';
 const MAIN = 'package main\nfunc main() {}';
 
 table('a Node project starts with its script, its framework or its main file', [
@@ -98,7 +99,10 @@ table("a function of Google's framework gets its target", [
   ],
   [{ 'main.py': '', 'requirements.txt': 'functions-framework' }, /FUNCTION_TARGET=NAME/],
   [
-    { 'pom.xml': 'functions-framework-api <functionTarget>a.B</functionTarget>' },
+    {
+      'pom.xml':
+        '<project><dependency><artifactId>functions-framework-api</artifactId></dependency><functionTarget>a.B</functionTarget></project>',
+    },
     /dependency:copy .* ; java -jar target\/lib\/java-function-invoker-\S+ .*--target a\.B$/,
   ],
 ]);
@@ -110,15 +114,18 @@ table('a Python application runs on the server that the project declares', [
     `pip install gunicorn ; ${GUNICORN} app:app`,
   ],
   [
-    { 'app.py': 'site = flask.Flask("a")', Pipfile: 'waitress = "*"' },
+    { 'app.py': 'site = flask.Flask("a")', Pipfile: '[packages]\nwaitress = "*"' },
     'waitress-serve --listen 127.0.0.1:$PORT app:site',
   ],
   [
-    { 'blog/__init__.py': 'def create_app():\n    app = Flask("a")', Pipfile: 'waitress = "*"' },
+    { 'blog/__init__.py': 'def create_app():\n    app = Flask("a")', Pipfile: '[packages]\nwaitress = "*"' },
     `pip install gunicorn ; ${GUNICORN} 'blog:create_app()'`,
   ],
   [
-    { 'app/main.py': 'api: FastAPI = FastAPI()', 'pyproject.toml': '"fastapi[standard]"' },
+    {
+      'app/main.py': 'api: FastAPI = FastAPI()',
+      'pyproject.toml': '[project]\ndependencies = ["fastapi[standard]"]',
+    },
     'uvicorn app.main:api --port $PORT',
   ],
   [
@@ -188,10 +195,10 @@ table('a compiled project is built, and its only program is started', [
   [{ 'Cargo.toml': '[workspace]' }, /no program of its own/],
   [{ 'Cargo.toml': '[dependencies]\nlambda_http = "1"' }, /Lambda function/],
   [
-    { 'pom.xml': 'spring-boot-maven-plugin' },
+    { 'pom.xml': `<project>${BOOT}</project>` },
     'mvn -B -DskipTests package ; java -Dserver.port=$PORT -jar "$(ls -S target/*.jar | head -n 1)"',
   ],
-  [{ 'pom.xml': '<packaging>war</packaging> spring-boot-maven-plugin' }, /\*\.war/],
+  [{ 'pom.xml': `<project><packaging>war</packaging>${BOOT}</project>` }, /\*\.war/],
   [{ 'pom.xml': '' }, null],
   [{ 'build.gradle.kts': '' }, /build\.gradle\.kts needs a --build/],
 ]);
