@@ -8,6 +8,11 @@ import type { VersionRequest } from './deploy-types.ts';
 
 type Versions = Pick<StateStore, 'featureLevel' | 'task' | 'taskNamed'>;
 
+export type RevisedRequest = VersionRequest & {
+  /** The revision of a new function whose settings select none. @default the latest */
+  readonly initialRevision?: number;
+};
+
 /** The settings on which a deploy's revision depends. They can come from the bundle's fsched.json. */
 export interface Target {
   readonly name: string;
@@ -51,11 +56,13 @@ function sourceOf(request: VersionRequest, target: Target, stateStore: Versions)
 }
 
 /** The revision of the requested version, unless its settings select one. */
-export const impliedRevision = (request: VersionRequest, target: Target, stateStore: Versions): number =>
-  sourceOf(request, target, stateStore)?.deployment?.revision ?? defaultRevision(stateStore.featureLevel);
+export const impliedRevision = (request: RevisedRequest, target: Target, stateStore: Versions): number =>
+  sourceOf(request, target, stateStore)?.deployment?.revision ??
+  request.initialRevision ??
+  defaultRevision(stateStore.featureLevel);
 
 /** Records the revision in a deployed version, if the feature level allows that. */
-export function withRevision(task: Task, request: VersionRequest, stateStore: Versions): Task {
+export function withRevision(task: Task, request: RevisedRequest, stateStore: Versions): Task {
   if (task.deployment === undefined || !supports(stateStore.featureLevel, 'runtimeRevisions')) return task;
   const target = { ...task.settings, name: task.name };
   const selected =

@@ -1,7 +1,7 @@
 /**
  * Turns code and settings into a function version. `prepare` inspects, builds, releases and loads it as a staged task, which no
  * name resolves to. `commit` makes it live, so a failed or interrupted deployment leaves the previous version in
- * place.
+ * place. The file is long because it shows the order of all steps.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -19,6 +19,7 @@ import { findProfileSource } from '../profiling/carry-over.ts';
 import { unavailable } from '../propose.ts';
 import type { AttachVolumes } from '../volumes/attach.ts';
 import { urlChanges } from './access-changes.ts';
+import { type Attempt, draftFallback, prepareWithFallback, withHeadline } from './deploy-attempts.ts';
 import { type BuildOptions, buildDependencies } from './deploy-build.ts';
 import { haveSameCode } from './deploy-code.ts';
 import { buildCode, type CodeBuildDependencies } from './deploy-code-build.ts';
@@ -39,6 +40,7 @@ import type {
 } from './deploy-types.ts';
 import { type Verdict, type VerificationDependencies, verifyVersion } from './deploy-verification.ts';
 import type { Draft } from './draft-types.ts';
+import { hookWarnings, profileWarnings, readHerokuFiles } from './heroku-files.ts';
 import type { ReleaseService, ReleaseServiceDependencies } from './release-service.ts';
 import { withAdvice } from './unused-builds.ts';
 
@@ -103,8 +105,12 @@ export class DeployService {
 
   /** Validates a request, and reports what it would replace. */
   async plan(request: VersionRequest): Promise<Answer<DeployPlan>> {
-    const draft = await draftVersion(request, this.#deps);
-    if (!draft.ok) return draft;
+    let draft = await draftVersion(request, this.#deps);
+    if (!draft.ok) {
+      const earlier = await draftFallback(request, 'inspect', draft.error, this.#deps);
+      if (earlier === null) return draft;
+      draft = { ok: true, value: earlier };
+    }
     const { task, dropped, warnings, derived = [] } = draft.value;
     return succeed({ name: task.name, replaces: this.#newestVersion(task), dropped, warnings, derived });
   }
@@ -123,28 +129,37 @@ export class DeployService {
   }
 
   async prepare(request: VersionRequest, onProgress?: OnProgress): Promise<Answer<Prepared>> {
-    const { stateStore } = this.#deps;
     const sequence = ++this.#sequence;
     const commandRuns: CommandRun[] = [];
-    const report: OnProgress = (progress) => {
-      const { stage, runId } = progress;
-      if (runId !== null && (stage === 'build' || stage === 'release')) commandRuns.push({ stage, runId });
-      onProgress?.(progress);
+    const isDeleted = watchDeletion(this.#deps.stateStore, request.tenant);
+    const attempt: Attempt = async (each, draft, report) => {
+      if (isDeleted()) return unknownTenant(request.tenant);
+      if (!draft.ok) return draft;
+      return this.#prepare(each, draft.value, { sequence, commandRuns }, (progress) => {
+        const { stage, runId } = progress;
+        if (runId !== null && (stage === 'build' || stage === 'release')) commandRuns.push({ stage, runId });
+        report(progress);
+      });
     };
-    const isDeleted = watchDeletion(stateStore, request.tenant);
-    let draft = await draftVersion(request, this.#deps);
-    if (isDeleted()) return unknownTenant(request.tenant);
-    if (!draft.ok) return draft;
-    const { secrets, previous, dropped, newImage, advice = [] } = draft.value;
+    return prepareWithFallback(request, { attempt, onProgress }, this.#deps);
+  }
+
+  async #prepare(
+    request: VersionRequest,
+    draft: Draft,
+    { sequence, commandRuns }: Pick<Pending, 'sequence'> & Pick<Prepared, 'commandRuns'>,
+    report: OnProgress,
+  ): Promise<Answer<Prepared>> {
+    const { stateStore } = this.#deps;
+    const { secrets, previous, dropped, newImage, advice = [] } = draft;
     await using cleanup = new AsyncDisposableStack();
-    this.#drafts.add(cleanup.adopt(draft.value.task, (task) => void this.#drafts.delete(task)));
-    if (newImage !== undefined) {
-      report({ stage: 'pull', runId: null });
-      const admitted = await admitImage(draft.value.task, newImage, request.verify !== false, this.#deps);
-      if (!admitted.ok) return admitted;
-      draft = { ok: true, value: { ...draft.value, task: admitted.value } };
-    }
-    const result = await this.#build(draft.value, request, report);
+    this.#drafts.add(cleanup.adopt(draft.task, (task) => void this.#drafts.delete(task)));
+    if (newImage !== undefined) report({ stage: 'pull', runId: null });
+    const admitted = newImage
+      ? await admitImage(draft.task, newImage, request.verify !== false, this.#deps)
+      : succeed(draft.task);
+    if (!admitted.ok) return admitted;
+    const result = await this.#build({ ...draft, task: admitted.value }, request, report);
     if (!result.ok) return result;
     const { task: built, build, warnings } = result.value;
     const same = isUnchanged(previous, built, { request, secrets }, this.#deps) ? previous : undefined;
@@ -156,10 +171,16 @@ export class DeployService {
     cleanup.defer(async () => void (stateStore.task(built.id)?.staged && (await this.#discard(built.id))));
     const attached = (await this.#deps.attachVolumes?.(task)) ?? succeed([]);
     if (!attached.ok) return attached;
+    const files = await readHerokuFiles(task, this.#deps);
+    const hints = [
+      ...profileWarnings(files, task, secrets),
+      ...('changes' in request ? [] : hookWarnings(files, task)),
+    ];
     const released = await this.#release(task, pending, report);
-    if (!released.ok) return released;
+    if (!released.ok) return withHeadline(released.error, hints);
     const verdict = await this.#verify(task, pending, report);
-    if (!verdict.ok) return fail({ ...verdict.error, message: withAdvice(verdict.error.message, advice) });
+    if (!verdict.ok)
+      return fail({ ...verdict.error, message: withAdvice(verdict.error.message, [...advice, ...hints]) });
     const kept = cleanup.move();
     return succeed({
       task,
@@ -169,7 +190,7 @@ export class DeployService {
       commandRuns,
       dropped,
       verification: verdict.value.verification,
-      warnings: [...warnings, ...attached.value, ...verdict.value.warnings],
+      warnings: [...warnings, ...attached.value, ...hints, ...verdict.value.warnings],
       [Symbol.asyncDispose]: () => kept.disposeAsync(),
     });
   }
@@ -216,15 +237,7 @@ export class DeployService {
     };
     const secretKey = request.mayKeepSecrets ? this.#secretKey : null;
     const code = await buildCode(draft, { ...options, secretKey }, this.#deps);
-    // Only the first line stays in view, because the command's output follows it.
-    if (!code.ok)
-      return fail({
-        ...code.error,
-        message: code.error.message.replace(
-          /:?$/m,
-          (colon) => ['', ...(draft.advice ?? [])].join('; ') + colon,
-        ),
-      });
+    if (!code.ok) return withHeadline(code.error, draft.advice ?? []);
     const { task, declared } = code.value;
     const isUpgraded = draft.pendingBuild !== undefined && declared?.manifest === draft.declared?.manifest;
     const found = await buildDependencies(

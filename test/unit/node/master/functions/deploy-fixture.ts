@@ -68,7 +68,7 @@ export function setUp(t: TestContext) {
     },
     blobStore: { open: async () => null, path: () => null, ingest: () => assert.fail() },
   };
-  /** The result of loading a version, selected by the function's environment variable LOAD. */
+  /** The result of loading a version, selected by the function's variable LOAD, or LOAD_4 at revision 4. */
   const loads: Record<string, LoadResult> = {
     failed: {
       type: 'failed',
@@ -96,8 +96,15 @@ export function setUp(t: TestContext) {
           { ...common, replicate: () => assert.fail(), secretService },
         ),
         secretService,
-        load: async (id) =>
-          loads[configOf(stateStore.task(id) ?? assert.fail()).environment?.LOAD ?? ''] ?? { type: 'loaded' },
+        load: async (id) => {
+          const task = stateStore.task(id) ?? assert.fail();
+          const { environment = {} } = configOf(task);
+          return (
+            loads[environment[`LOAD_${task.deployment?.revision}`] ?? environment.LOAD ?? ''] ?? {
+              type: 'loaded',
+            }
+          );
+        },
         domains: () => Object.keys(platforms).map((node) => offerOf(node)),
         images: NO_IMAGES,
         imageKeeper: { pullOf: () => assert.fail(), store: () => assert.fail() },

@@ -1,0 +1,86 @@
+/** Prepares a version, and does so again at the earlier runtime revision where `deploy-fallback.ts` allows it. */
+import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/schema/outcome.ts';
+import { draftVersion } from './deploy-draft.ts';
+import {
+  differBy,
+  fallbackRequest,
+  fallbackWarnings,
+  isBetter,
+  mayFallBack,
+  RELEASE_NOT_REPEATED,
+  RELEASED_IN_VAIN,
+} from './deploy-fallback.ts';
+import type { DeployProgress, OnProgress, Prepared, VersionRequest } from './deploy-types.ts';
+import type { Draft, DraftDependencies } from './draft-types.ts';
+import { readHerokuFiles } from './heroku-files.ts';
+
+/** Builds, releases and loads a draft. */
+export type Attempt = (
+  request: VersionRequest,
+  draft: Answer<Draft>,
+  onProgress: OnProgress,
+) => Promise<Answer<Prepared>>;
+
+/** Adds advice to the first line of a failure. Only that line stays in view if a command's output follows it. */
+export const withHeadline = (error: ApiFailure, advice: readonly string[]): Answer<never> =>
+  fail({ ...error, message: error.message.replace(/:?$/m, (colon) => ['', ...advice].join('; ') + colon) });
+
+/** Returns the draft at the earlier revision, with its warnings, or null if the failure stands. */
+export async function draftFallback(
+  request: VersionRequest,
+  stage: DeployProgress['stage'],
+  failure: ApiFailure,
+  deps: DraftDependencies,
+): Promise<Draft | null> {
+  const earlier = fallbackRequest(request, failure, deps.stateStore.featureLevel);
+  const draft = earlier && (await draftVersion(earlier, deps));
+  if (!draft?.ok || !mayFallBack(draft.value)) return null;
+  return {
+    ...draft.value,
+    warnings: [...fallbackWarnings(draft.value, stage, failure), ...draft.value.warnings],
+  };
+}
+
+/** A new handler that fails to load is still prepared. Its last warning has the reason. */
+function failureOf(prepared: Answer<Prepared>): ApiFailure | null {
+  if (!prepared.ok) return prepared.error;
+  const { verification, warnings } = prepared.value;
+  return verification === 'failed' ? { code: 'UNPROCESSABLE', message: warnings.at(-1) ?? '' } : null;
+}
+
+/** The release command starts at most once. If both attempts fail, the result is that of the first. */
+export async function prepareWithFallback(
+  request: VersionRequest,
+  { attempt, onProgress }: { readonly attempt: Attempt; readonly onProgress: OnProgress | undefined },
+  deps: DraftDependencies,
+): Promise<Answer<Prepared>> {
+  const steps: DeployProgress[] = [];
+  const report: OnProgress = (progress) => {
+    steps.push(progress);
+    onProgress?.(progress);
+  };
+  const hasReleased = (): boolean => steps.some(({ stage, runId }) => stage === 'release' && runId !== null);
+  const latest = await draftVersion(request, deps);
+  const first = await attempt(request, latest, report);
+  const failure = failureOf(first);
+  if (failure === null || (latest.ok && latest.value.previous !== undefined)) return first;
+  const { stage, runId } = steps.at(-1) ?? { stage: 'inspect', runId: null };
+  const state = deps.stateStore.run(runId ?? '')?.state;
+  if (state === 'cancelled' || state === 'lost') return first;
+  const earlier = await draftFallback(request, stage, failure, deps);
+  if (earlier === null) return first;
+  if (latest.ok && !differBy(stage, latest.value, earlier, await readHerokuFiles(earlier.task, deps)))
+    return first;
+  if (stage === 'release') return withHeadline(failure, [RELEASE_NOT_REPEATED]);
+
+  const skipsRelease = request.skipsRelease || hasReleased();
+  const second = await attempt({ ...request, skipsRelease }, succeed(earlier), report);
+  // After a failover, the client must repeat the request.
+  const counts = second.ok ? isBetter(stage, earlier, second.value) : deps.stopped.aborted;
+  const unused = counts ? first : second;
+  if (unused.ok) await unused.value[Symbol.asyncDispose]();
+  if (counts) return second;
+  // A failed deployment is recorded with the last stage that it reported.
+  onProgress?.({ stage, runId });
+  return !skipsRelease && hasReleased() ? withHeadline(failure, [RELEASED_IN_VAIN]) : first;
+}

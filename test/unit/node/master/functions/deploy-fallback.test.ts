@@ -1,0 +1,141 @@
+/** When a new function gets runtime revision 3, and the warnings about Heroku's files. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
+import { eventually } from '../../../../support/eventually.ts';
+import { finish } from '../../cluster/state/fixtures.ts';
+import { setUpStages } from './stages-fixture.ts';
+
+const SERVER = { 'a.js': '', Procfile: 'web: node a.js' };
+const PACKAGE = { 'a.js': '', 'package.json': '{"scripts": {"build": "tsc", "start": "node a.js"}}' };
+const BUILT = { ...SERVER, ...PACKAGE };
+const STALE = { 'app.py': 'def handler(event): pass', 'runtime.txt': 'python-3.6.9' };
+const FAILS_AT_4 = { environment: { LOAD_4: 'failed' } };
+const FAILS = { environment: { LOAD: 'failed' } };
+
+function setUp(t: TestContext, fails = '') {
+  const stages = setUpStages(t);
+  stages.apply({ type: 'feature-level', level: SUPPORTED_LEVEL, members: [] });
+  stages.script.fails = fails;
+  return stages;
+}
+
+test('a new function that works only at revision 3 gets it, and shows the failure', async (t) => {
+  for (const [files, config, more, failure] of [
+    [BUILT, {}, {}, /build command/],
+    [BUILT, {}, { verify: false }, /build command/],
+    [STALE, {}, {}, /3\.6 \(runtime\.txt/],
+    [SERVER, FAILS_AT_4, {}, /ImportError/],
+    [{ 'a.py': '', '.profile': 'exit' }, { ...FAILS_AT_4, serve: 'python a.py' }, {}, /ImportError/],
+  ] as const) {
+    const { deploy, live, said, stateStore } = setUp(t, 'build');
+    await deploy(files, config, more);
+    assert.deepEqual([live().deployment?.revision, live().settings?.runtimeRevision], [3, undefined]);
+    assert.match(said(), failure);
+    assert.doesNotMatch(said(), /unchanged|nothing was deployed/);
+    assert.ok(!stateStore.tasks().some(({ staged }) => staged));
+  }
+});
+
+test('a handler that fails to load moves only if it then loads', async (t) => {
+  for (const [config, revision] of [
+    [FAILS_AT_4, 3],
+    [FAILS, 4],
+  ] as const) {
+    const { deploy, live, script, stateStore } = setUp(t);
+    script.built = { 'index.js': 'exports.handler = async () => 1;' };
+    await deploy(script.built, { ...config, build: 'yarn build' });
+    assert.equal(live().deployment?.revision, revision);
+    assert.ok(!stateStore.tasks().some(({ staged }) => staged));
+  }
+});
+
+test('a plan falls back as its deploy will', async (t) => {
+  const { functions, requestFor } = setUp(t);
+  assert.ok((await functions.service.plan(requestFor(STALE, {}))).ok);
+});
+
+test('a failure stands if the revision is selected, is not its cause, or the deploy is newer than 0.3.0', async (t) => {
+  for (const [files, config] of [
+    [BUILT, { runtime_revision: 4 }],
+    [{ ...BUILT, 'fsched.json': '{"runtime_revision": 4}' }, {}],
+    [BUILT, { health_path: '/' }],
+    [BUILT, { build: 'make' }],
+    [PACKAGE, {}],
+  ] as const)
+    assert.deepEqual(await setUp(t, 'build').deploy(files, config), ['UNPROCESSABLE', 'build']);
+  for (const files of [
+    { 'a.py': '', Procfile: 'web: python a.py' },
+    { 'a.js': '', 'package.json': '{"scripts": {"start": "node a.js"}}' },
+  ])
+    assert.deepEqual(await setUp(t).deploy(files, FAILS_AT_4), ['UNPROCESSABLE']);
+});
+
+test('an existing function keeps its revision', async (t) => {
+  const { deploy, live } = setUp(t, 'build');
+  await deploy(SERVER, {});
+  for (const files of [BUILT, STALE, SERVER])
+    assert.equal((await deploy(files, FAILS_AT_4))[0], 'UNPROCESSABLE');
+  assert.equal(live().deployment?.revision, 4);
+});
+
+test('a cancelled build ends the deploy', async (t) => {
+  const { deploy, script, runs, apply } = setUp(t);
+  script.isManual = true;
+  const deployed = deploy(BUILT, {});
+  const { id } = await eventually('the build', () => runs[0]);
+  apply({ ...finish(id, 1, 1), state: 'cancelled' });
+  assert.deepEqual(await deployed, ['UNPROCESSABLE', 'build']);
+});
+
+test('code that works at neither revision shows and records its first failure', async (t) => {
+  const { deploy, said, functions } = setUp(t, 'build');
+  await deploy(BUILT, { ...FAILS, release: 'migrate' });
+  assert.match(said(), /^the build command.*started the release command/);
+  assert.deepEqual(
+    functions.service.failures.list().map(({ stage }) => stage),
+    ['build'],
+  );
+  assert.deepEqual(await deploy(STALE, FAILS), ['UNPROCESSABLE']);
+  assert.match(said(), /runtime\.txt/);
+  assert.deepEqual(await deploy(SERVER, { environment: { LOAD_4: 'failed', LOAD: 'unknown' } }), [
+    'UNPROCESSABLE',
+  ]);
+});
+
+test('a release command runs once', async (t) => {
+  const config = { ...FAILS_AT_4, release: 'migrate' };
+  assert.deepEqual(await setUp(t).deploy(SERVER, config), [1, 'release']);
+  assert.deepEqual(await setUp(t, 'build').deploy(BUILT, config), [1, 'build', 'release']);
+  const { deploy, said } = setUp(t, 'release');
+  assert.deepEqual(await deploy(SERVER, config), ['UNPROCESSABLE', 'release']);
+  assert.match(said(), /--runtime-revision 3/);
+});
+
+test('a deploy or an update names the variables that a profile script overrides', async (t) => {
+  const { deploy, update, said } = setUp(t);
+  const files = {
+    ...SERVER,
+    '.profile': 'export A=1 B="$B:b" # C=1\r\nif [ -z "$D" ]; then\n  D=1\nfi\nexport OTHER=1; . ./vars',
+    '.profile.d/a.sh': 'unset E',
+    vars: 'F=1',
+  };
+  const named = () =>
+    Array.from(said().matchAll(/^(\S+) overrides .* of (.*?):/gm), ([, file, names]) => `${file} ${names}`);
+  await deploy(files, { environment: { A: '', B: '', C: '', D: '', E: '' } });
+  assert.deepEqual(named(), ['.profile A', '.profile.d/a.sh E']);
+  await update({ environment: { F: '' } });
+  assert.equal(named().at(-1), 'vars F');
+  await update({ runtime_revision: 3 });
+  assert.deepEqual(named(), []);
+});
+
+test('build hooks are named with a flag that retains the derived build', async (t) => {
+  const { deploy, said, script } = setUp(t);
+  script.built = { ...BUILT, 'bin/pre_compile': '', 'bin/post_compile': '' };
+  await deploy(script.built, {});
+  const [, build = ''] = /--build '(.*)'/.exec(said()) ?? [];
+  assert.match(build, /bin\/pre_compile && npm run build && .*bin\/post_compile$/);
+  await deploy(script.built, { build });
+  assert.doesNotMatch(said(), /_compile/);
+});
