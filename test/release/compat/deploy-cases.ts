@@ -5,12 +5,15 @@ import { REVISION_CASES } from '../../support/revision-cases.ts';
 export const RELEASES = ['b2ef38a6', '0.2.0', '0.3.0', '0.4.0'] as const;
 export type Release = (typeof RELEASES)[number];
 
+/** The answer of a command that fails for a new function, as it has since 0.3.0. */
+export const REFUSED = 'refused';
+
 export interface DeployCase {
   readonly files: Readonly<Record<string, string | Uint8Array>>;
   /** The project file to deploy. @default the directory */
   readonly project?: string;
   readonly flags?: readonly string[];
-  /** The answer on each release that the case is deployed on, and for a new function on this version. */
+  /** The answer on each release that the case is deployed on, and for a new function if it differs from the last. */
   readonly answers: Readonly<Partial<Record<Release | 'new', string>>>;
 }
 
@@ -57,7 +60,7 @@ provider: {name: aws, runtime: python3, timeout: 60}
 functions: {f: {name: ${name}-f, handler: app.handler, ${settings}}}
 resources: {${UNDECIDED.join(', ')}, Resources: {${resources}}}`,
   },
-  answers: { '0.2.0': '7' },
+  answers: { '0.2.0': '7', new: REFUSED },
 });
 
 const undecidedTemplate = (properties: string, resource: string): DeployCase => ({
@@ -65,14 +68,26 @@ const undecidedTemplate = (properties: string, resource: string): DeployCase => 
     { 'src/app.py': SEVEN, 'layer/python/util.py': '' },
     { properties, resource: [resource, ...UNDECIDED].join('\n') },
   ),
-  answers: { '0.2.0': '7' },
+  answers: { '0.2.0': '7', new: REFUSED },
+});
+
+/** A Procfile's server that fails at runtime revision 4, and answers with its NODE_ENV. */
+const fromRevision3 = (files: DeployCase['files'], head = ''): DeployCase => ({
+  files: {
+    Procfile: 'web: node server.js',
+    'server.js': `${head}
+      require('http').createServer((_, response) => response.end(String(process.env.NODE_ENV ?? null)))
+        .listen(process.env.PORT, '127.0.0.1');`,
+    ...files,
+  },
+  answers: { '0.3.0': 'null' },
 });
 
 export const DEPLOY_CASES: Readonly<Record<string, DeployCase>> = {
   ...Object.fromEntries(
-    Object.entries(REVISION_CASES).map(([name, { files, first }]) => [
+    Object.entries(REVISION_CASES).map(([name, { files, first, second }]) => [
       name,
-      { files, answers: { b2ef38a6: first } },
+      { files, answers: { b2ef38a6: first, new: second } },
     ]),
   ),
   'system-interpreter': {
@@ -106,15 +121,19 @@ export const DEPLOY_CASES: Readonly<Record<string, DeployCase>> = {
       'index.mjs': 'const express = () => () => 7;\nexport default express();',
       Procfile: 'web: exit 1',
     },
-    answers: { '0.2.0': '7' },
+    answers: { '0.2.0': '7', new: REFUSED },
   },
+  'failing-build': fromRevision3({ 'package.json': '{"scripts": {"build": "exit 1"}}' }),
+  'failing-profile': fromRevision3({ '.profile': 'exit 1' }),
+  'not-for-production': fromRevision3({}, "if (process.env.NODE_ENV === 'production') process.exit(1);"),
+  'stale-runtime': { files: { 'app.py': SEVEN, 'runtime.txt': 'python-3.6.9' }, answers: { '0.3.0': '7' } },
   'server-directory': {
     files: {
       'server.js': `require('http').createServer((_, response) => response.end(String(process.cwd() === __dirname)))
         .listen(process.env.PORT, '127.0.0.1');`,
     },
     flags: ['--serve', 'node server.js'],
-    answers: { '0.2.0': 'false' },
+    answers: { '0.2.0': 'false', new: 'true' },
   },
   'layer-file': {
     ...layered({
@@ -154,7 +173,7 @@ export const DEPLOY_CASES: Readonly<Record<string, DeployCase>> = {
       },
       { metadata: 'BuildMethod: python3.11' },
     ),
-    answers: { '0.2.0': '7' },
+    answers: { '0.2.0': '7', new: 'Runtime.ImportModuleError' },
   },
   'layer-imports-package': {
     ...layered(
@@ -204,7 +223,7 @@ functions: {f: {name: esbuild-define-f, handler: app.handler}}`,
       },
       { metadata: 'BuildMethod: makefile' },
     ),
-    answers: { '0.2.0': '7' },
+    answers: { '0.2.0': '7', new: REFUSED },
   },
   'makefile-computed': {
     ...sam(
@@ -215,7 +234,7 @@ functions: {f: {name: esbuild-define-f, handler: app.handler}}`,
       },
       { metadata: 'BuildMethod: makefile' },
     ),
-    answers: { '0.2.0': '7' },
+    answers: { '0.2.0': '7', new: REFUSED },
   },
   'makefile-layer-script': {
     ...layered(
@@ -228,7 +247,7 @@ functions: {f: {name: esbuild-define-f, handler: app.handler}}`,
       },
       { metadata: 'BuildMethod: makefile' },
     ),
-    answers: { '0.2.0': '7' },
+    answers: { '0.2.0': '7', new: REFUSED },
   },
   'makefile-result': {
     ...sam(
@@ -243,10 +262,13 @@ functions: {f: {name: esbuild-define-f, handler: app.handler}}`,
     'FEventsRuleSchedule1: {Condition: C}',
   ),
   'condition-url': undecidedService('condition-url', 'url: true', 'FLambdaFunctionUrl: {Condition: C}'),
-  'condition-layer-arn': undecidedService(
-    'condition-layer-arn',
-    'layers: [!If [C, "arn:aws:lambda:us-east-1:1:layer:a:1", !Ref AWS::NoValue]]',
-  ),
+  'condition-layer-arn': {
+    ...undecidedService(
+      'condition-layer-arn',
+      'layers: [!If [C, "arn:aws:lambda:us-east-1:1:layer:a:1", !Ref AWS::NoValue]]',
+    ),
+    answers: { '0.2.0': '7' },
+  },
   'condition-api': undecidedTemplate(
     'Events: {Get: {Type: HttpApi, Properties: {ApiId: !Ref A, Path: "/a/{id}", Method: get}}}',
     'A: {Type: AWS::Serverless::HttpApi, Condition: C}',

@@ -1,4 +1,4 @@
-/** Repeats each release's deploy commands after the upgrade, with its CLI and with this one, and compares the answers. */
+/** Repeats each release's deploy commands after the upgrade and on an empty cluster, and compares the answers. */
 import assert from 'node:assert/strict';
 import { chmodSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { type TestContext, test } from 'node:test';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
 import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
 import { FunctionUser } from '../../support/function-user.ts';
-import { DEPLOY_CASES, RELEASES, type Release } from './deploy-cases.ts';
+import { DEPLOY_CASES, REFUSED, RELEASES, type Release } from './deploy-cases.ts';
 import { FROM_EARLY, release, restart, resultOf } from './releases.ts';
 
 const PROGRAMS = {
@@ -18,20 +18,23 @@ const PROGRAMS = {
 
 /** Deploys the cases that have an answer in `column`, and compares it. */
 async function deployAll(t: TestContext, user: FunctionUser, column: Release | 'new', phase: string) {
-  for (const [title, { files, project, flags = [], answers }] of Object.entries(DEPLOY_CASES)) {
-    if (answers[column] === undefined) continue;
-    await t.test(`${title} ${phase}`, async () => {
-      const name = column === 'new' ? `new-${title}` : title;
+  for (const [name, { files, project, flags = [], answers }] of Object.entries(DEPLOY_CASES)) {
+    const expected =
+      column === 'new' && answers.new === undefined ? Object.values(answers).at(-1) : answers[column];
+    if (expected === undefined) continue;
+    await t.test(`${name} ${phase}`, async () => {
       // The extra file makes each deploy create a version, as an edit would.
       for (const [path, content] of Object.entries({ ...files, 'src/phase.txt': phase })) {
         user.write({ [join(name, path)]: content });
         if (String(content).startsWith('#!')) chmodSync(join(user.directory, name, path), 0o755);
       }
-      await user.ok('deploy', join(name, project ?? ''), ...flags);
+      const command = ['deploy', join(name, project ?? ''), ...flags];
+      if (expected === REFUSED) return assert.notEqual((await user.run(...command)).exitCode, 0);
+      await user.ok(...command);
       const answer = flags.includes('--entry')
         ? (await user.node.post('/submit?wait=120', { function_name: name })).json.result?.stdout
         : await resultOf(user.node, project === undefined ? name : `${name}-f`);
-      assert.equal(answer, answers[column]);
+      assert.equal(answer, expected);
     });
   }
 }
@@ -49,6 +52,12 @@ for (const name of RELEASES)
       await deployAll(t, user, name, 'with the released CLI');
       user.program = BUNDLE;
       await deployAll(t, user, name, 'with this CLI');
-      if (name === RELEASES.at(-1)) await deployAll(t, user, 'new', 'as a new function');
     },
   );
+
+// The releases share most commands, so one cluster runs each command once.
+test('the deploy commands of all releases work on an empty cluster', async (t) => {
+  await using cluster = await TestCluster.of(1);
+  using user = new FunctionUser(cluster.first);
+  await deployAll(t, user, 'new', 'as a new function');
+});
