@@ -71,6 +71,19 @@ test('a failure stands if the revision is selected, is not its cause, or the dep
     assert.deepEqual(await setUp(t).deploy(files, FAILS_AT_4), ['UNPROCESSABLE']);
 });
 
+test('a server with a selected revision is built once', async (t) => {
+  const { deploy } = setUp(t, 'build');
+  assert.deepEqual(await deploy(SERVER, { build: 'yarn', runtime_revision: 4 }), ['UNPROCESSABLE', 'build']);
+});
+
+test('a manifest that detection cannot parse is refused by name', async (t) => {
+  const { deploy, said } = setUp(t);
+  for (const name of ['Pipfile', 'pyproject.toml']) {
+    assert.deepEqual(await deploy({ 'app.py': 'app = Flask(1)', [name]: '[' }, {}), ['BAD_REQUEST']);
+    assert.ok(said().includes(`cannot parse ${name}`), said());
+  }
+});
+
 test('an existing function keeps its revision', async (t) => {
   const { deploy, live } = setUp(t, 'build');
   await deploy(SERVER, {});
