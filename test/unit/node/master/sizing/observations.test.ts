@@ -231,11 +231,11 @@ test('a task without a command is described by the program that was observed las
 test('a guaranteed run aims at half of its allowed slowdown on an observed curve, also when it is placed', () => {
   const { planner, observe } = cluster();
   observe(6);
-  const { prediction, choice } = planner.plan(TASK, { ...WORK, maxSlowdown: 1.5 });
+  const { prediction, choice } = planner.plan(TASK, { ...WORK, maxSlowdown: 1.1 });
   const neededFor = (maxSlowdown: number) => chooseWays(prediction, { maxSlowdown }).needed;
-  assert.equal(choice?.needed, neededFor(1.25));
-  assert.ok(neededFor(1.25) > neededFor(1.5));
-  for (const maxSlowdown of [1.5, null]) {
+  assert.equal(choice?.needed, neededFor(1.05));
+  assert.ok(neededFor(1.05) > neededFor(1.1));
+  for (const maxSlowdown of [1.1, null]) {
     const plan = planner.plan(TASK, { ...WORK, maxSlowdown });
     const demand = specOf({
       ...WORK,
