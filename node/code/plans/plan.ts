@@ -6,7 +6,7 @@ import { compiledBuilds, go, java, rust } from './compiled.ts';
 import { isNodeBuilt, managerOf, node } from './node.ts';
 import { developmentNotes, hookNotes } from './node-notes.ts';
 import type { Choice, Finding, Project } from './project.ts';
-import { django, djangoBuild, pythonApplication } from './python.ts';
+import { django, djangoBuild, optionalServers, pythonApplication } from './python.ts';
 
 /** No rule takes precedence: a project that several rules can start is ambiguous. docs/deploy/detection.md lists them. */
 const RULES: readonly ((project: Project) => Promise<readonly Finding[]>)[] = [
@@ -56,8 +56,12 @@ const describe = ({ serve, build }: Finding): string =>
 
 /** The value is null if no rule recognizes the project. A failure lists the candidates, or says what is missing. */
 export async function planProject(project: Project): Promise<Outcome<BuildPlan | null, string>> {
-  const findings: Finding[] = [];
-  for (const rule of RULES) findings.push(...(await rule(project)));
+  const all: Finding[] = [];
+  for (const rule of RULES) all.push(...(await rule(project)));
+  const unparsed = await project.syntaxProblem('project.toml');
+  if (unparsed !== undefined) all.unshift({ problem: unparsed });
+  const primary = all.filter(({ isSecondary }) => !isSecondary);
+  const findings = primary.some(({ serve }) => serve !== undefined) ? primary : all;
   const servers = findings.filter(({ serve }) => serve !== undefined);
   const [chosen] = servers;
   if (servers.length > 1)
@@ -89,6 +93,7 @@ export async function planBuild(project: Project, commands: readonly string[]): 
   );
   const builds = [
     ((await isNodeBuilt(project)) ? undefined : ofNode?.build) ?? [],
+    await optionalServers(project, commands.flatMap(wordsOf)),
     (await djangoBuild(project)) ?? [],
     startsOwnFile ? [] : compiledBuilds(project),
   ].flat();

@@ -93,6 +93,18 @@ export async function django(project: Project): Promise<readonly Finding[]> {
 export const djangoBuild = async (project: Project): Promise<Choice | undefined> =>
   project.has('manage.py') ? collectstaticOf(project) : undefined;
 
+/** Installs the servers that a Procfile's words start, if the project has them only in an extra or a group. */
+export async function optionalServers(project: Project, words: readonly string[]): Promise<Choice[]> {
+  const names = Object.keys({ ...SERVERS.wsgi, ...SERVERS.asgi }).filter((name) =>
+    words.some((word) => word.split(/[.-]/, 1)[0] === name),
+  );
+  if (names.length === 0) return [];
+  const packages = await readPackages(project, 'Procfile');
+  return names
+    .filter((name) => packages.optional.has(name))
+    .flatMap((name) => installOf(packages, name, 'Procfile').build ?? []);
+}
+
 async function functionsFramework(project: Project): Promise<readonly Finding[]> {
   const packages = await readPackages(project, 'main.py');
   const decorated = [
@@ -103,9 +115,7 @@ async function functionsFramework(project: Project): Promise<readonly Finding[]>
   const given = await project.functionTarget();
   const targets = given ? [given] : decorated.map(([, name]) => ({ name, source: 'main.py' }));
   if (targets.length === 0)
-    return packages.installed.has('functions-framework')
-      ? [{ problem: (await project.syntaxProblem('project.toml')) ?? `main.py ${NO_TARGET}` }]
-      : [];
+    return packages.installed.has('functions-framework') ? [{ problem: `main.py ${NO_TARGET}` }] : [];
   return targets.map(({ name, source }) => ({
     serve: { command: `functions-framework --target ${name}`, source },
     ...installOf(packages, 'functions-framework', source),

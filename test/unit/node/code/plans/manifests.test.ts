@@ -83,7 +83,7 @@ table(
 const BOOT = '<plugin><artifactId> spring-boot-maven-plugin </artifactId></plugin>';
 const pom = (body: string) => ({ 'pom.xml': `<?xml version="1.0"?><project>${body}</project>` });
 
-table('pom.xml, Cargo.toml and project.toml are parsed', {}, [
+table('pom.xml and Cargo.toml are parsed', {}, [
   [pom(`<!-- ${BOOT} -->`), /^$/],
   [pom(`<name>&oslash;</name><!-- <packaging>war</packaging> -->${BOOT}`), /\*\.jar/],
   [pom(`<properties><p>war</p></properties><packaging>\${p}</packaging>${BOOT}`), /\*\.war/],
@@ -96,8 +96,4 @@ table('pom.xml, Cargo.toml and project.toml are parsed', {}, [
     /^[^;]*; target\/release\/b$/,
   ],
   [{ 'Cargo.toml': '[package]\nautobins = false', 'src/bin/a.rs': '' }, /no program/],
-  [
-    { 'main.py': '', 'requirements.txt': 'functions-framework', 'project.toml': '[' },
-    /^project\.toml cannot/,
-  ],
 ]);

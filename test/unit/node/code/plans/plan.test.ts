@@ -73,6 +73,9 @@ table('a Node project starts with its script, its framework or its main file', [
   [pkg({}, { 'server.js': '', 'app.js': 'app.listen(1)' }), 'node app.js'],
   [pkg({ main: 'a;b.js' }, { 'a;b.js': 'app.listen(1)' }), null],
   [pkg(BUILD), null],
+  [{ 'index.js': '', 'project.toml': '[' }, /^project\.toml cannot be parsed/],
+  [pkg({ scripts: { start: 'x' } }, { 'report.py': 'import streamlit' }), 'npm start'],
+  [pkg(BUILD, { 'report.py': 'import streamlit' }), /streamlit run report\.py/],
   [{ 'package.json': '{', 'README.md': '' }, null],
 ]);
 
@@ -273,6 +276,7 @@ test("a Procfile's commands get a build, unless the bundle has its result", asyn
     [pkg(BUILD, { 'a.js': '' }), 'node a.js', 'npm run build'],
     [pkg(BUILD, { 'dist/a.js': '' }), 'npm start', ''],
     [pkg({ scripts: { build: 'node build/b.js' } }, { 'build/b.js': '' }), 'npm start', 'npm run build'],
+    [{ Pipfile: '[dev-packages]\ngunicorn = "*"' }, 'gunicorn a:b', 'pip install gunicorn'],
     [{ 'settings.py': 'STATIC_ROOT = 1' }, 'gunicorn', ''],
     [
       { ...DJANGO, 'settings.py': 'STATIC_ROOT = 1' },
