@@ -543,7 +543,7 @@ export type DeployPlan = {
   warnings: Array<string>;
   /** The commands that the project's own files give, in place of settings. */
   derived?: Array<{
-    setting: "build" | "serve" | "release";
+    setting: "build" | "serve" | "release" | "static" | "static_fallback";
     value: string;
     /** The file that it follows from. */
     source: string;
@@ -601,6 +601,10 @@ export type DeployRequest = {
   event_path?: string | undefined;
   /** A web server gets traffic only while a GET of this path has a status below 400. */
   health_path?: string | undefined;
+  /** The directory to serve as a static site. Of a build's result, only this directory is stored. */
+  static?: string | undefined;
+  /** The page that a static site serves for unknown paths, relative to the site's directory. */
+  static_fallback?: string | undefined;
   /** Whether idle instances keep running. It makes min_instances default to 1. */
   always_on?: boolean | undefined;
   /** The shell command of each process type other than web. Default: those of the Procfile. */
@@ -674,6 +678,8 @@ export type DeployRequest = {
   verify?: boolean | undefined;
   /** Resolve the dependencies again, even if their declaration is unchanged. */
   upgrade?: boolean | undefined;
+  /** Keep the previous version's settings, variables and secrets, unless this request or fsched.json gives them. Keeping a secret needs the scope `operate`. Default: false. */
+  keep_settings?: boolean | undefined;
 };
 
 export type Deployment = Task & {
@@ -1618,6 +1624,8 @@ export type FunctionUpdate = {
   port?: number | null | undefined;
   event_path?: string | null | undefined;
   health_path?: string | null | undefined;
+  static?: string | null | undefined;
+  static_fallback?: string | null | undefined;
   always_on?: boolean | null | undefined;
   processes?: { [key: string]: string } | null | undefined;
   scale?: { [key: string]: number } | null | undefined;
@@ -2187,6 +2195,10 @@ export type ProjectDeployment = {
       event_path?: string | undefined;
       /** A web server gets traffic only while a GET of this path has a status below 400. */
       health_path?: string | undefined;
+      /** The directory to serve as a static site. Of a build's result, only this directory is stored. */
+      static?: string | undefined;
+      /** The page that a static site serves for unknown paths, relative to the site's directory. */
+      static_fallback?: string | undefined;
       /** Whether idle instances keep running. It makes min_instances default to 1. */
       always_on?: boolean | undefined;
       /** The shell command of each process type other than web. Default: those of the Procfile. */
@@ -2339,6 +2351,10 @@ export type ProjectRequest = {
     event_path?: string | undefined;
     /** A web server gets traffic only while a GET of this path has a status below 400. */
     health_path?: string | undefined;
+    /** The directory to serve as a static site. Of a build's result, only this directory is stored. */
+    static?: string | undefined;
+    /** The page that a static site serves for unknown paths, relative to the site's directory. */
+    static_fallback?: string | undefined;
     /** Whether idle instances keep running. It makes min_instances default to 1. */
     always_on?: boolean | undefined;
     /** The shell command of each process type other than web. Default: those of the Procfile. */
@@ -3409,6 +3425,10 @@ export type Task = {
     event_path?: string | undefined;
     /** A web server gets traffic only while a GET of this path has a status below 400. */
     health_path?: string | undefined;
+    /** The directory to serve as a static site. Of a build's result, only this directory is stored. */
+    static?: string | undefined;
+    /** The page that a static site serves for unknown paths, relative to the site's directory. */
+    static_fallback?: string | undefined;
     /** Whether idle instances keep running. It makes min_instances default to 1. */
     always_on?: boolean | undefined;
     /** The shell command of each process type other than web. Default: those of the Procfile. */
