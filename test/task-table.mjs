@@ -23,7 +23,7 @@ export const TASKS = {
       resctrl: ['test/external/resctrl/main.ts', 'conformance of a real resctrl mount, as root'],
       gauntlet: [
         'test/system/gauntlet/main.ts',
-        'durable runs under faults; add `calls` or `work` for other work',
+        'durable runs under faults; add `calls`, `work` or `volumes` for other work',
       ],
       mutation: ['test/mutation/main.ts', 'mutation testing'],
     },

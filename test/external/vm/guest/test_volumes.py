@@ -1,0 +1,57 @@
+"""Tests volumes under the systemd unit, whose restrictions apply to mounts, loop devices and tar."""
+
+import unittest
+import urllib.request
+
+from support import API, PATIENCE_SECONDS, deploy, is_healthy, main_pid, request, shell, wait_until
+
+HANDLER = """import errno, os, sqlite3
+db = sqlite3.connect("data/app.db", isolation_level=None)
+db.executescript("pragma journal_mode=wal; create table if not exists rows (note)")
+
+def handler(event):
+    if "fill" in event:
+        try:
+            with open("data/big", "wb") as file:
+                file.write(bytes(event["fill"] << 20))
+            return "written"
+        except OSError as error:
+            return errno.errorcode[error.errno]
+        finally:
+            os.remove("data/big")
+    db.execute("insert into rows values (?)", [event["note"]])
+    return "".join(note for (note,) in db.execute("select note from rows"))
+"""
+
+
+def call(**event: object) -> str:
+    return request("/functions/notes/invoke", event)
+
+
+class Volumes(unittest.TestCase):
+    def test_rows_survive_deploys_crashes_and_an_import(self) -> None:
+        deploy("notes", {"handler.py": HANDLER}, volumes=["notes:data:16M"])
+        self.assertEqual(request("/volumes")["volumes"][0]["enforcement"], "file-system")
+        self.assertEqual(call(note="a"), "a")
+        self.assertEqual(call(fill=15), "ENOSPC")
+
+        deploy("notes", {"handler.py": HANDLER}, volumes=["notes:data:64M"])
+        self.assertEqual([call(note="b"), call(fill=15)], ["ab", "written"])
+
+        killed = main_pid()
+        shell(f"kill -9 {killed}")
+        wait_until("the restart", lambda: main_pid() not in (killed, "0") and is_healthy())
+        self.assertEqual(call(note="c"), "abc")
+
+        export = urllib.request.Request(f"{API}/volumes/notes/export", method="POST")
+        with urllib.request.urlopen(export, timeout=PATIENCE_SECONDS) as response:
+            archive = response.read()
+        self.assertEqual(call(note="d"), "abcd")
+        request("/volumes/notes?force=true", archive, method="PUT")
+        self.assertEqual(call(note="e"), "abce")
+
+        shell("systemctl stop fsched")
+        wait_until("the loop devices to be released", lambda: shell("losetup --all") == "", seconds=60)
+        shell("systemctl start fsched")
+        wait_until("the node", is_healthy)
+        self.assertEqual(call(note="f"), "abcef")
