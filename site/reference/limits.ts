@@ -45,6 +45,7 @@ import { FAILURE_LIMITS } from '../../node/master/functions/failed-deploys.ts';
 import { MAX_PENDING_DELIVERIES, STALLED_MS } from '../../node/master/runs/event-backlog.ts';
 import { MAX_RECORD_BYTES } from '../../node/master/runs/event-store.ts';
 import { MAX_TRAINING_TASKS } from '../../node/master/sizing/trainer.ts';
+import { MAX_TRANSFERS_PER_TENANT } from '../../node/master/volumes/transfers.ts';
 import { LIMITS as TASK_ARCHIVE } from '../../node/worker/archive.ts';
 import { MAX_SERIES } from '../../node/worker/observation/observer.ts';
 import { BUDGETS } from '../../node/worker/observation/sample-budget.ts';
@@ -90,6 +91,12 @@ import {
   MAX_SECRETS_BYTES,
 } from '../../protocols/schema/secret.ts';
 import { MAX_VARIABLES_BYTES, Variable } from '../../protocols/schema/task.ts';
+import {
+  BYTES_PER_FILE,
+  MAX_MOUNTS,
+  MAX_VOLUMES_PER_TENANT,
+  VOLUME_BYTES,
+} from '../../protocols/schema/volume.ts';
 import { code, tableOf } from '../markdown.ts';
 
 const count = (value: number): string => value.toLocaleString('en-US');
@@ -342,6 +349,14 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ['Projects of a tenant', 'tenant', count(MAX_PROJECTS_PER_TENANT)],
     ['Route sets of a tenant', 'tenant', count(MAX_ROUTE_SETS_PER_TENANT)],
     ['Custom domains of a tenant', 'tenant', count(MAX_DOMAINS_PER_TENANT)],
+    ['Volumes of a tenant', 'tenant', `${MAX_VOLUMES_PER_TENANT}, and ${MAX_MOUNTS} per function`],
+    [
+      'Volume',
+      'object',
+      `${VOLUME_BYTES.least / 2 ** 20} MiB to ${VOLUME_BYTES.most / 2 ** 40} TiB, with one file per ${BYTES_PER_FILE / 1024} KiB`,
+    ],
+    ["Volumes on a node's disk", 'pool', 'Its free space above the reserve'],
+    ['Exports and imports in progress', 'tenant', count(MAX_TRANSFERS_PER_TENANT)],
     ['Audit entries', 'history', count(KEPT_AUDIT_ENTRIES)],
     ['Event streams, per node', 'pool', `${restDefaults.maxEventStreams}, and a quarter of that per caller`],
     [

@@ -64,8 +64,12 @@ const lacksAll = (cause: string): SandboxLacks => ({ writableLayer: cause, priva
 
 const describeLacks = ({ writableLayer, privatePort }: SandboxLacks): Finding[] => [
   writableLayer === undefined
-    ? finding('layers', 'ok', 'servers and images get a writable layer')
-    : finding('layers', 'missing', `the files of servers and images are read-only: ${writableLayer}`),
+    ? finding('layers', 'ok', 'servers and images get a writable layer, and volumes work')
+    : finding(
+        'layers',
+        'missing',
+        `the files of servers and images are read-only, and volumes do not work: ${writableLayer}`,
+      ),
   privatePort === undefined
     ? finding('ports', 'ok', 'the ports of servers with network access are private')
     : finding('ports', 'missing', `other programs can reach servers with network access: ${privatePort}`),
