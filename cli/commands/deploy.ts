@@ -10,7 +10,7 @@ import {
   planDeployment,
 } from '../deploy/deploy-code.ts';
 import { uploadImage } from '../deploy/image.ts';
-import { uploadSource } from '../deploy/upload-source.ts';
+import { uploadSource, withoutRepeats } from '../deploy/upload-source.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { FUNCTION_OPTION_GROUPS, settingsOf, withSettingsOptions } from '../function-settings.ts';
 import { withLongHelp } from '../long-help.ts';
@@ -113,7 +113,9 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
     ...settings,
     ...(await readFunctionSecrets(flags)),
   };
-  const report = reportFor(flags);
+  const report = (line: string): void => {
+    for (const each of withoutRepeats(path, [line])) reportFor(flags)(each);
+  };
   let state = 'nothing was deployed';
   const forget = onInterrupt(() => {
     note(`interrupted; ${state}`);
@@ -144,17 +146,27 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
         : { body: { ...fields, ...(await uploadImage(client, image)) }, warnings: [] };
     if (flags.dryRun) {
       const planned = await planDeployment(client, body);
-      return show(flags, { ...planned, warnings: [...own, ...planned.warnings] }, (plan) => [
-        plan.replaces === null ? `would create ${plan.name}` : `would replace ${plan.name}@${plan.replaces}`,
-        ...describeDerived(plan),
-        ...(plan.dropped.length === 0 ? [] : [describeDropped(plan)]),
-        ...plan.warnings.map((warning) => `warning: ${warning}`),
-      ]);
+      return show(
+        flags,
+        { ...planned, warnings: [...own, ...withoutRepeats(path, planned.warnings)] },
+        (plan) => [
+          plan.replaces === null
+            ? `would create ${plan.name}`
+            : `would replace ${plan.name}@${plan.replaces}`,
+          ...describeDerived(plan),
+          ...(plan.dropped.length === 0 ? [] : [describeDropped(plan)]),
+          ...plan.warnings.map((warning) => `warning: ${warning}`),
+        ],
+      );
     }
     for (const warning of own) report(`warning: ${warning}`);
     const deployed = await deployCode(client, body, options);
     state = `${deployed.name}@${deployed.version} is live, and the cluster continues to replace its workers`;
-    const warnings = [...own, ...deployed.warnings, ...(await awaitWorkers(client, [deployed], flags))];
+    const warnings = [
+      ...own,
+      ...withoutRepeats(path, deployed.warnings),
+      ...(await awaitWorkers(client, [deployed], flags)),
+    ];
     show(flags, { ...deployed, warnings }, (task) => [`${task.name}@${task.version}`]);
   } finally {
     forget();

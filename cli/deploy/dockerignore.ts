@@ -8,12 +8,14 @@ import { decodeText } from '../../node/code/bundle/text.ts';
 import { messageOf } from '../exit-codes.ts';
 import { isScratch } from './source-watcher.ts';
 
+type PathTest = (path: string) => boolean;
+
 const MAX_NAMED = 30;
 /** These are named last, because they rarely change how an application behaves. */
 const HARMLESS = /^\.|\.(?:md|rst)$|^(?:docker|containerfile|licen[cs]e)/i;
 const GO_SYNTAX = { dot: true, nobrace: true, noextglob: true, nonegate: true, strictSlashes: true };
 
-function matcherOf(pattern: string): (path: string) => boolean {
+function matcherOf(pattern: string): PathTest {
   const glob = posix
     .normalize(pattern)
     .replace(/^\/|\/$/g, '')
@@ -23,7 +25,7 @@ function matcherOf(pattern: string): (path: string) => boolean {
 }
 
 /** Unlike in Git, patterns start at the root, and an exception also applies inside an excluded directory. */
-export function dockerignoreRules(text: string): (path: string) => boolean {
+export function dockerignoreRules(text: string): PathTest {
   const rules = text
     .split('\n')
     .filter((line) => !line.startsWith('#') && line.trim() !== '')
@@ -36,13 +38,13 @@ export function dockerignoreRules(text: string): (path: string) => boolean {
 }
 
 /** Lists the uploaded files that match. A directory in which all of them match is one entry. */
-function listUploaded(root: string, matches: (path: string) => boolean): string[] {
+function listUploaded(root: string, matches: PathTest, excludes?: PathTest): string[] {
   const isIgnored = ignoreRules(root);
   let others = 0;
   const walk = (parent: string): string[] =>
     readdirSync(join(root, parent), { withFileTypes: true }).flatMap((entry) => {
       const path = parent + entry.name;
-      if (isScratch(path) || isIgnored(path, entry.isDirectory())) return [];
+      if (isScratch(path) || excludes?.(path) || isIgnored(path, entry.isDirectory())) return [];
       if (entry.isDirectory()) {
         const before = others;
         const inside = walk(`${path}/`);
@@ -55,7 +57,8 @@ function listUploaded(root: string, matches: (path: string) => boolean): string[
   return walk('').sort();
 }
 
-export function dockerignoreWarnings(root: string, dockerfile: string): string[] {
+/** @param excludes what the upload leaves out besides the ignored files */
+export function dockerignoreWarnings(root: string, dockerfile: string, excludes?: PathTest): string[] {
   const candidates = [
     `${dockerfile}.dockerignore`,
     join(root, '.dockerignore'),
@@ -64,7 +67,7 @@ export function dockerignoreWarnings(root: string, dockerfile: string): string[]
   try {
     const file = candidates.find((each) => statSync(each, { throwIfNoEntry: false })?.isFile());
     if (file === undefined) return [];
-    const paths = listUploaded(root, dockerignoreRules(decodeText(readFileSync(file))))
+    const paths = listUploaded(root, dockerignoreRules(decodeText(readFileSync(file))), excludes)
       .filter((path) => path !== basename(file) && path !== basename(dockerfile))
       .sort((a, b) => Number(HARMLESS.test(a)) - Number(HARMLESS.test(b)));
     if (paths.length === 0) return [];

@@ -4,7 +4,8 @@ import { realpathSync, statSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import type { DeployRequest } from '../../client/index.ts';
 import { orNull } from '../../node/base/lib/or-null.ts';
-import type { FunctionConfig } from '../../protocols/schema/function-config.ts';
+import { CONFIG_FILE, type FunctionConfig } from '../../protocols/schema/function-config.ts';
+import { type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { type ApiClient, ApiFailure } from '../api-client.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
 import { uploadFile } from '../upload.ts';
@@ -13,9 +14,18 @@ import { uploadCode } from './bundle.ts';
 import { type DeployFields, tryPlan } from './deploy-code.ts';
 import { buildImage, findBuilder } from './image-builder.ts';
 import { scratchDirectory } from './scratch.ts';
+import { outsideSite } from './site-upload.ts';
 
 const DOCKERFILES = ['Dockerfile', 'Containerfile'];
-const SOURCE_SETTINGS = ['build', 'build_secrets', 'runtime', 'entry', 'image'] as const;
+const SOURCE_SETTINGS = [
+  'build',
+  'build_secrets',
+  'runtime',
+  'entry',
+  'image',
+  'static',
+  'static_fallback',
+] as const;
 /** No release has separate error codes for these failures of a plan. */
 const NOTHING_DETECTED = [
   /^the code has no handler/,
@@ -24,7 +34,7 @@ const NOTHING_DETECTED = [
   /^"image_mode" needs an image/,
   /^there are several handlers|to search for handlers/,
 ];
-const OTHER_PLATFORM = /build it with --platform (linux\/\w+)$/;
+const OTHER_PLATFORM = /build it with --platform (linux\/\w+)$/m;
 
 export interface SourceOptions {
   /** The Dockerfile that the user chose, relative to the path. */
@@ -42,6 +52,20 @@ interface Uploaded {
 
 const isFile = (path: string): boolean => orNull(() => statSync(path).isFile()) ?? false;
 
+const sourceSettingOf = (settings: FunctionConfig): string | undefined =>
+  SOURCE_SETTINGS.find((key) => settings[key] !== undefined);
+
+/**
+ * Removes the Dockerfile from the master's list of unread files, where `uploadSource` warns of it. The master lists it
+ * for archives, projects and other clients.
+ */
+export function withoutRepeats(path: string, lines: readonly string[]): readonly string[] {
+  if (!isFile(join(path, 'Dockerfile'))) return lines;
+  return lines
+    .filter((line) => !/^(?:warning: )?not read: Dockerfile;/.test(line))
+    .map((line) => line.replace(/^((?:warning: )?not read: [^;]*), Dockerfile/, '$1'));
+}
+
 /** Deletes an unused upload, which would otherwise count against the tenant's quota for a day. */
 export async function discardUpload(client: ApiClient, sha256: string | undefined): Promise<void> {
   if (sha256 !== undefined) await client.delete('/files/{sha256}', { path: { sha256 } }).catch(() => null);
@@ -53,7 +77,12 @@ export async function uploadSource(
   fields: DeployFields,
   { dockerfile, mayFallBack = true, report, alsoExcludes }: SourceOptions,
 ): Promise<Uploaded> {
-  const asCode = async () => ({ ...fields, ...(await uploadCode(client, path, report, alsoExcludes)) });
+  // The master judges an invalid file, because it may know more settings.
+  const read = await readSettings(path, fields);
+  const settings = read.ok ? read.value : {};
+  const isOutside = outsideSite(path, settings as DeployFields);
+  const excludes = (each: string): boolean => Boolean(alsoExcludes?.(each) || isOutside?.(each));
+  const asCode = async () => ({ ...fields, ...(await uploadCode(client, path, report, excludes)) });
   const name = dockerfile ?? DOCKERFILES.find((each) => mayFallBack && isFile(join(path, each)));
   if (name === undefined) return { body: await asCode(), warnings: [] };
   const file = resolve(path, name);
@@ -69,10 +98,11 @@ export async function uploadSource(
   try {
     body = await asCode();
     const plan = await tryPlan(client, body);
-    if (!(fields.keep_settings && plan?.dropped.includes('image'))) {
+    const followsImage = fields.keep_settings && plan?.dropped.includes('image');
+    if (!followsImage || sourceSettingOf(settings) !== undefined) {
       const { dockerignoreWarnings } = await import('./dockerignore.ts');
       const unused = `${name} is not used, because the code runs without it; ${remedy}`;
-      return { body, warnings: [unused, ...dockerignoreWarnings(path, file)] };
+      return { body, warnings: [unused, ...dockerignoreWarnings(path, file, excludes)] };
     }
     report(`using ${name}, because the previous version is an image`);
   } catch (error) {
@@ -93,13 +123,19 @@ const blamesSource = (error: unknown): error is CliError =>
     ? ['BAD_REQUEST', 'UNPROCESSABLE', 'TOO_LARGE'].includes(String(error.code))
     : error instanceof CliError && error.exitCode === EXIT.USAGE;
 
-/** The master reads no `fsched.json` from an image, so its settings go into the request. */
-async function withConfigFile(path: string, fields: DeployFields): Promise<DeployFields> {
+/** Returns the settings of the request, over those of the directory's `fsched.json`. */
+async function readSettings(path: string, fields: DeployFields): Promise<Outcome<FunctionConfig, string>> {
+  if (!isFile(join(path, CONFIG_FILE))) return succeed(fields as FunctionConfig);
   const { readerOf } = await import('../../node/code/bundle/files.ts');
   const { readConfigFile } = await import('../../node/master/functions/read-config.ts');
-  const read = await readConfigFile(readerOf(realpathSync(path)), fields as FunctionConfig);
+  return readConfigFile(readerOf(realpathSync(path)), fields as FunctionConfig);
+}
+
+/** The master reads no `fsched.json` from an image, so its settings go into the request. */
+async function withConfigFile(path: string, fields: DeployFields): Promise<DeployFields> {
+  const read = await readSettings(path, fields);
   if (!read.ok) throw new CliError(EXIT.USAGE, read.error);
-  const refused = SOURCE_SETTINGS.find((key) => read.value[key] !== undefined);
+  const refused = sourceSettingOf(read.value);
   if (refused !== undefined)
     throw new CliError(
       EXIT.USAGE,

@@ -7,7 +7,8 @@ import { scratch } from '../../support/builders/directories.ts';
 import { runCommand } from './run-command.ts';
 
 const WORKS = 'echo image > "$OUT"';
-const PLAN = { name: 'app', replaces: null, dropped: ['image'], warnings: [] };
+const UNREAD = ['not read: Dockerfile; a', 'not read: fly.toml, Dockerfile; b'];
+const PLAN = { name: 'app', replaces: null, dropped: ['image'], warnings: UNREAD };
 const NOTHING = 'the code has no handler, and no server';
 
 /** @param failures the messages with which the first plans fail */
@@ -18,6 +19,9 @@ async function deploy(t: TestContext, tools: Record<string, string>, flags: stri
     ...Object.fromEntries(Object.keys(tools).map((name) => [`bin/${name}`, script(name)])),
     'app/Dockerfile': '',
     'app/fsched.json': '{"$schema": "x", "url": "public", "environment": {"A": "1", "B": "1"}}',
+    'app/.dockerignore': 'notes',
+    'app/notes': '',
+    'app/dist/index.html': '',
     log: '',
   });
   for (const name of Object.keys(tools)) chmodSync(root.at('bin', name), 0o755);
@@ -63,7 +67,7 @@ test('detection wins with a warning, unless the kept settings are those of an im
 });
 
 test("an image of another architecture is built again for the nodes'", async (t) => {
-  const failure = 'the image is built for linux/arm64; build it with --platform linux/amd64';
+  const failure = 'the image is built for linux/arm64; build it with --platform linux/amd64\nadvice';
   const { log } = await deploy(t, { docker: WORKS }, '--dockerfile Dockerfile --upgrade', [failure]);
   assert.match(log, /save .*\ndocker build --no-cache .*--platform linux\/amd64/);
 });
@@ -84,4 +88,22 @@ test('each failure names its cause', async (t) => {
     deploy(t, { docker }, '--dockerfile Dockerfile --build make'),
     /"build" does not apply/,
   );
+});
+
+test('an unused Dockerfile gets one warning', async (t) => {
+  const { stdout } = await deploy(t, {}, '');
+  assert.deepEqual(stdout.match(/not read.*/g), ['not read: fly.toml; b']);
+});
+
+test('a setting for source code ends an image, and is refused before a requested build', async (t) => {
+  for (const flag of ['--static dist', '--build make']) {
+    assert.equal((await deploy(t, {}, `--keep-settings ${flag}`)).body.image, undefined);
+    await assert.rejects(deploy(t, {}, `--dockerfile Dockerfile ${flag}`), /does not apply/);
+  }
+});
+
+test('a site that is already built is uploaded without the files around it', async (t) => {
+  const { stdout, stderr } = await deploy(t, {}, '--static dist');
+  assert.match(stderr, /packed 2 files/);
+  assert.doesNotMatch(stdout, /notes/);
 });

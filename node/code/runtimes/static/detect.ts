@@ -19,7 +19,14 @@ const OF_PROGRAMS = [
   'scale',
 ] as const;
 /** The files in which other hosts look for redirects, headers and passwords. */
-const FOREIGN_RULES = ['_redirects', '_headers', '.htaccess', 'netlify.toml', 'vercel.json', 'Staticfile'];
+export const FOREIGN_RULES = [
+  '_redirects',
+  '_headers',
+  '.htaccess',
+  'netlify.toml',
+  'vercel.json',
+  'Staticfile',
+];
 
 export const siteConflictOf = (config: FunctionConfig): string | undefined =>
   OF_PROGRAMS.find((key) => config[key] !== undefined);

@@ -1,0 +1,27 @@
+import assert from 'node:assert/strict';
+import { symlinkSync } from 'node:fs';
+import { test } from 'node:test';
+import { outsideSite } from '../../../cli/deploy/site-upload.ts';
+import { scratch } from '../../support/builders/directories.ts';
+
+test('a site needs its directory, those above it, and the files that the master inspects', () => {
+  using root = scratch({ 'web/out/index.html': '' });
+  const isOutside = outsideSite(root.at('.'), { static: './web/out/' }) ?? assert.fail();
+  const outside = ['node_modules', 'we', 'web/out2', 'web/src'];
+  const needed = ['web', 'web/out', 'web/out/.htaccess', 'fsched.json', 'netlify.toml'];
+  assert.deepEqual([...needed, ...outside].filter(isOutside), outside);
+});
+
+test('everything is uploaded for a command, a link or a missing directory', () => {
+  using root = scratch({ 'out/index.html': '' });
+  symlinkSync('out', root.at('link'));
+  for (const more of [
+    { build: 'x' },
+    { release: 'x' },
+    { keep_settings: true },
+    { static: 'link' },
+    { static: 'none' },
+    { static: '.' },
+  ])
+    assert.equal(outsideSite(root.at('.'), { static: 'out', ...more }), null, JSON.stringify(more));
+});
