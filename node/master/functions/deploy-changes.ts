@@ -22,7 +22,7 @@ import { flagNameOf } from '../../../protocols/schema/setting-kinds.ts';
 import { MAX_VARIABLES_BYTES, type Task } from '../../../protocols/schema/task.ts';
 import { modeImpliedBy } from '../../code/images/start.ts';
 import { LANGUAGES } from '../../code/runtimes/registry.ts';
-import type { UpdateRequest } from './deploy-types.ts';
+import type { Derived, UpdateRequest } from './deploy-types.ts';
 
 type Named = readonly { readonly name: string }[];
 
@@ -216,10 +216,20 @@ function partsOf(task: Task, secrets: Named): string[] {
   ];
 }
 
-export function droppedSince(previous: Task | undefined, task: Task, secrets: Named): readonly string[] {
+/** @param expected the settings that the task will only get after its build */
+export function droppedSince(
+  previous: Task | undefined,
+  task: Task,
+  secrets: Named,
+  expected: readonly Derived[] = [],
+): readonly string[] {
   const current = new Set(partsOf(task, secrets));
+  for (const { setting } of expected) current.add(setting.replaceAll('_', '-'));
   return previous ? partsOf(previous, previous.secrets).filter((part) => !current.has(part)) : [];
 }
+
+export const droppedWarnings = (dropped: readonly string[]): string[] =>
+  dropped.length > 0 ? [`the previous version had settings that this one lacks: ${dropped.join(', ')}`] : [];
 
 /** Returns a warning for each process type that has fewer workers in the new version. */
 export const stoppedWorkers = (previous: Task | undefined, { settings }: Task): string[] =>

@@ -48,6 +48,8 @@ export interface PendingBuild {
   readonly runtime: Runtime;
   /** A hash of the source. */
   readonly digest: string;
+  /** The settings that detection will add after the build, to judge by the source. */
+  readonly expected: readonly Derived[];
 }
 
 const DERIVED_BUILD =
@@ -128,7 +130,10 @@ async function inspectDirectory(
     if (!source.ok) return source;
     const { runtime, ...inspection } = source.value;
     const digest = await digestDirectory(directory, SETTINGS_FILES);
-    const pendingBuild = { command: config.build, config, runtime, digest };
+    const isOpen = !mayDerive && (await lacksStart(files, config, options.revision));
+    const later = isOpen ? await withDerivedServer(files, read.value, options.revision) : null;
+    const expected = (later?.ok && later.value?.derived) || [];
+    const pendingBuild = { command: config.build, config, runtime, digest, expected };
     const advice = derived.some(({ setting }) => setting === 'build') ? [DERIVED_BUILD] : [];
     advice.push(...warnings.filter(isDevelopmentNote));
     return succeed({ ...inspection, hints: warnings, advice, derived, pendingBuild });

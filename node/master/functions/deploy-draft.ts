@@ -16,6 +16,7 @@ import {
   changesStart,
   checkSecrets,
   droppedSince,
+  droppedWarnings,
   inheritedLambdaMetadata,
   isNamed,
   keptSecrets,
@@ -57,8 +58,7 @@ export async function draftVersion(request: VersionRequest, deps: DraftDependenc
   if (!valid.ok) return valid;
   // An update drops only the settings that the request names, so an update needs no warning about dropped settings.
   const replaced = 'changes' in request && request.from === undefined ? undefined : previous;
-  const dropped = droppedSince(replaced, task, secrets);
-  const warning = `the previous version had settings that this one lacks: ${dropped.join(', ')}`;
+  const dropped = droppedSince(replaced, task, secrets, sketch.value.pendingBuild?.expected);
   const isChosen = 'changes' in request || sketch.value.task.settings?.runtimeRevision !== undefined;
   const offered = isChosen ? null : defaultRevision(deps.stateStore.featureLevel);
   return succeed({
@@ -70,7 +70,7 @@ export async function draftVersion(request: VersionRequest, deps: DraftDependenc
       ...warnings,
       ...mounted.value.warnings,
       ...revisionWarnings(previous, task, offered),
-      ...(dropped.length > 0 ? [warning] : []),
+      ...droppedWarnings(dropped),
       ...stoppedWorkers(replaced, task),
     ],
   });

@@ -1,10 +1,11 @@
 /** Drafts a deploy that keeps the previous version's settings, variables and secrets. */
 
 import { realpath } from 'node:fs/promises';
-import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
+import { type FunctionConfig, settingsIn } from '../../../protocols/schema/function-config.ts';
 import { type Answer, fail, succeed } from '../../../protocols/schema/outcome.ts';
 import { revisionOf } from '../../../protocols/schema/runtime-revision.ts';
 import { type Secret, secretNameOf } from '../../../protocols/schema/secret.ts';
+import { flagNameOf } from '../../../protocols/schema/setting-kinds.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { readerOf } from '../../code/bundle/files.ts';
 import { findUpload } from '../inputs/run-inputs.ts';
@@ -57,7 +58,22 @@ export async function draftWithKept(
       (variable) => `the secret variable ${variable} is replaced by a plain one from --env or fsched.json`,
     );
   const config = withKeptSettings(base, given.value, detected.value);
-  return finish({ ...request, config, secrets }, warnings);
+  const draft = await finish({ ...request, config, secrets }, warnings);
+  if (draft.ok || draft.error.code !== 'BAD_REQUEST') return draft;
+  const advice = keptAdvice(base.name, config, given.value);
+  return fail({ ...draft.error, message: [draft.error.message, ...advice].join('\n') });
+}
+
+/** A refusal may be about a setting that is in neither the command nor `fsched.json`. */
+function keptAdvice(name: string, config: FunctionConfig, given: FunctionConfig): string[] {
+  const kept = settingsIn(config).flatMap(([key, setting]) =>
+    key in given || key === 'environment' ? [] : flagNameOf(setting).slice(2),
+  );
+  return kept.length === 0
+    ? []
+    : [
+        `the previous version adds these settings: ${kept.join(', ')}; "fsched update ${name} --unset SETTING" removes one`,
+      ];
 }
 
 /** The settings of the request, over those of the uploaded `fsched.json`. */

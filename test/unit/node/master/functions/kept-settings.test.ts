@@ -116,3 +116,55 @@ test('a deploy does not undo an update that was committed after it read the sett
   await service.commit([update.value]);
   assert.deepEqual(await service.commit([next.value]), fail(OUTDATED));
 });
+
+const PAGE = { 'index.html': '' };
+const VITE = { ...PAGE, 'package.json': '{"scripts": {"build": "vite build"}}' };
+const STARTED = { 'a.js': '', 'package.json': '{"scripts": {"start": "node a.js"}}' };
+
+test('naming the server or the site keeps what was derived beside it', async (t) => {
+  const { deploy, config, script } = setUp(t);
+  await deploy(server('1'), {});
+  await deploy(server('1'), { serve: 'node a.js mine' }, KEEP);
+  assert.equal(config().release, 'echo 1');
+  script.built = { 'dist/index.html': '', 'out/index.html': '' };
+  await deploy(VITE, {});
+  await deploy(VITE, { static: 'out' }, KEEP);
+  assert.deepEqual(config(), { build: 'npm run build', static: 'out', static_fallback: 'index.html' });
+});
+
+test('a detected site becomes a server and a site again', async (t) => {
+  const { deploy, config } = setUp(t);
+  await deploy(PAGE, { url: 'public' });
+  await deploy({ ...PAGE, ...server('1') }, {}, KEEP);
+  assert.deepEqual([config().static, config().serve], [undefined, 'node a.js 1']);
+  await deploy(PAGE, { static: '.' }, KEEP);
+  assert.deepEqual(config(), { url: 'public', static: '.' });
+});
+
+test('a refusal names the settings that were kept', async (t) => {
+  const { deploy, said } = setUp(t);
+  await deploy(PAGE, { static_fallback: 'index.html' });
+  assert.deepEqual(await deploy(STARTED, { cpus: 1 }, KEEP), ['BAD_REQUEST']);
+  assert.match(said(), /: static-fallback; .*--unset/);
+});
+
+test('what is detected after a given build counts as dropped only if it is gone', async (t) => {
+  for (const [files, lost] of [
+    [STARTED, 'serve'],
+    [VITE, 'static, static-fallback'],
+  ] as const) {
+    const { deploy, functions, requestFor, script, said } = setUp(t);
+    const dropped = async (next: Record<string, string>) => {
+      const plan = await functions.service.plan(requestFor(next, { build: 'b' }));
+      return plan.ok && plan.value.dropped.join(', ');
+    };
+    script.built = { ...files, 'dist/index.html': '' };
+    await deploy(files, { build: 'a' });
+    assert.deepEqual([await dropped(files), await dropped({ ...files, ...HANDLER })], ['', lost]);
+    await deploy(files, { build: 'b' });
+    assert.doesNotMatch(said(), /lacks/);
+    script.built = HANDLER;
+    await deploy(files, { build: 'c' });
+    assert.ok(said().includes(`lacks: ${lost}`), said());
+  }
+});
