@@ -12,12 +12,18 @@ const PLAN = { name: 'app', replaces: null, dropped: ['image'], warnings: UNREAD
 const NOTHING = 'the code has no handler, and no server';
 
 /** @param failures the messages with which the first plans fail */
-async function deploy(t: TestContext, tools: Record<string, string>, flags: string, failures: string[] = []) {
+async function deploy(
+  t: TestContext,
+  tools: Record<string, string>,
+  flags: string,
+  failures: string[] = [],
+  dockerfile = 'Dockerfile',
+) {
   const script = (name: string) =>
     `#!/bin/sh\necho ${name} "$@" >> "$LOG"\ncase $1 in save | push) OUT=image.tar ;; *) OUT=/dev/null ;; esac\n${tools[name]}`;
   using root = scratch({
     ...Object.fromEntries(Object.keys(tools).map((name) => [`bin/${name}`, script(name)])),
-    'app/Dockerfile': '',
+    [`app/${dockerfile}`]: '',
     'app/fsched.json': '{"$schema": "x", "url": "public", "environment": {"A": "1", "B": "1"}}',
     'app/.dockerignore': 'notes',
     'app/notes': '',
@@ -106,4 +112,12 @@ test('a site that is already built is uploaded without the files around it', asy
   const { stdout, stderr } = await deploy(t, {}, '--static dist');
   assert.match(stderr, /packed 2 files/);
   assert.doesNotMatch(stdout, /notes/);
+});
+
+test('a Containerfile is built too, the source is deleted, and a secret replaces a plain variable', async (t) => {
+  using files = scratch({ secret: '2' });
+  const flags = `--secret-env A=${files.at('secret')}`;
+  const { body, requests } = await deploy(t, { buildah: WORKS }, flags, [NOTHING], 'Containerfile');
+  assert.deepEqual([body.image, body.environment], ['./app.tar', { B: '1' }]);
+  assert.ok(requests.includes(`DELETE /files/${body.sha256}`));
 });

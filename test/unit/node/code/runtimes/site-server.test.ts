@@ -97,3 +97,20 @@ test('a build stores only the public files of the site, and the directories abov
     kept,
   );
 });
+
+test('a file is revalidated, has the type of its requested name, and can only be read', async (t) => {
+  const { get, root } = await serve(t, { blob: 'one' });
+  symlinkSync('blob', join(root, 'a.png'));
+  assert.partialDeepStrictEqual((await get('/a.png')).headers, {
+    'cache-control': 'no-cache',
+    'content-type': 'image/png',
+  });
+  assert.equal((await get('/a.png', {}, 'POST')).status, 405);
+});
+
+test("a suffix range may exceed the file, and a refused range lacks the file's headers", async (t) => {
+  const { get } = await serve(t, { a: 'one' });
+  assert.partialDeepStrictEqual(await get('/a', { range: 'bytes=-9' }), { status: 206, text: 'one' });
+  const { status, headers } = await get('/a', { range: 'bytes=9-' });
+  assert.deepEqual([status, headers.etag], [416, undefined]);
+});

@@ -1,9 +1,11 @@
 /** When a new function gets runtime revision 3, and the warnings about Heroku's files. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { fallbackRequest } from '../../../../../node/master/functions/deploy-fallback.ts';
 import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
+import { secretVariable } from '../../../../../protocols/schema/secret.ts';
 import { eventually } from '../../../../support/eventually.ts';
-import { finish } from '../../cluster/state/fixtures.ts';
+import { assignment, finish } from '../../cluster/state/fixtures.ts';
 import { setUpStages } from './stages-fixture.ts';
 
 const SERVER = { 'a.js': '', Procfile: 'web: node a.js' };
@@ -151,4 +153,32 @@ test('build hooks are named with a flag that retains the derived build', async (
   assert.match(build, /bin\/pre_compile && npm run build && .*bin\/post_compile$/);
   await deploy(script.built, { build });
   assert.doesNotMatch(said(), /_compile/);
+});
+
+test('a temporary failure, an image and a function with a volume get no second attempt', async (t) => {
+  const { requestFor, deploy } = setUp(t, 'build');
+  for (const [config, code] of [
+    [{}, 'UNAVAILABLE'],
+    [{ image: './a.tar' }, 'UNPROCESSABLE'],
+  ] as const)
+    assert.equal(fallbackRequest(requestFor(SERVER, config), { code, message: '' }, SUPPORTED_LEVEL), null);
+  assert.deepEqual(await deploy(BUILT, { volumes: ['data:/data'] }), ['UNPROCESSABLE', 'build']);
+});
+
+test('a secret variable that a profile script overrides is named', async (t) => {
+  const { deploy, said } = setUp(t);
+  await deploy({ ...SERVER, '.profile': 'KEY=1' }, {}, { secrets: [secretVariable('KEY', '2')] });
+  assert.match(said(), /overrides .* KEY/);
+});
+
+test('a build whose nodes are lost ends the deploy', async (t) => {
+  const { deploy, script, runs, apply, stateStore } = setUp(t);
+  script.isManual = true;
+  const deployed = deploy(BUILT, {});
+  const { id: runId } = await eventually('the build', () => runs[0]);
+  for (let attempt = 1; attempt < 10 && stateStore.run(runId)?.state !== 'lost'; attempt++) {
+    if (attempt > 1) apply({ type: 'run-assign', runId, assignment: assignment({ attempt }) });
+    apply({ type: 'run-requeue', runId, attempt, reason: 'the node is down', atMs: 2000 });
+  }
+  assert.deepEqual(await deployed, ['UNPROCESSABLE', 'build']);
 });

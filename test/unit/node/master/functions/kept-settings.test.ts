@@ -6,6 +6,7 @@ import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
 import { configOf } from '../../../../../protocols/schema/function-config.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { secretVariable } from '../../../../../protocols/schema/secret.ts';
+import { NO_LIMITS } from '../../../../../protocols/schema/tenant.ts';
 import { setUpStages } from './stages-fixture.ts';
 
 const KEEP = { keepsSettings: true, mayKeepSecrets: true };
@@ -167,4 +168,21 @@ test('what is detected after a given build counts as dropped only if it is gone'
     await deploy(files, { build: 'c' });
     assert.ok(said().includes(`lacks: ${lost}`), said());
   }
+});
+
+test("nothing is kept from another tenant's function of the same name", async (t) => {
+  const { deploy, apply, stateStore } = setUp(t);
+  apply({ type: 'tenant-put', tenant: { name: 'acme', weight: 1, limits: NO_LIMITS, createdAtMs: 1 } });
+  await deploy(HANDLER, { environment: { A: '1' } }, { secrets: [secretVariable('B', '1')] });
+  await deploy(HANDLER, {}, { ...KEEP, tenant: 'acme' });
+  const own = stateStore.taskNamed('f', 'acme') ?? assert.fail();
+  assert.deepEqual([configOf(own), own.secrets], [{}, []]);
+});
+
+test('a given command wins, even if it equals the one that was derived', async (t) => {
+  const { deploy, config } = setUp(t);
+  await deploy(server('1'), { scale: { worker: 1 } });
+  const given = { release: 'echo 1', processes: { worker: 'node a.js work 1' } };
+  await deploy(server('2'), given, KEEP);
+  assert.partialDeepStrictEqual(config(), given);
 });

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { siteWarnings } from '../../../../../node/code/runtimes/static/detect.ts';
 import { detectionAdvice, withDerivedServer } from '../../../../../node/master/functions/derive-config.ts';
 import { configure, inspectBundle } from '../../../../../node/master/functions/inspect-bundle.ts';
 import { isValid } from '../../../../../protocols/schema/check.ts';
@@ -96,4 +97,22 @@ test('a site needs its feature, is built for its directory, and never replaces a
   assert.deepEqual(await deploy(VITE, { build: 'npm run build', static: 'out' }, unverified), [2, 'build']);
   await deploy({ ...PAGE, 'index.js': 'export default (event) => 1;' }, {}, unverified);
   assert.equal(live().deployment?.handler?.runtime, 'node');
+});
+
+test('a library, SvelteKit, Remix and a project with workers are no site', async () => {
+  const { 'index.html': _, ...library } = VITE;
+  assert.equal(await siteOf(library), undefined);
+  for (const name of ['@sveltejs/kit', '@remix-run/dev'])
+    assert.equal(await siteOf(built('vite build', {}, { [name]: '2' })), undefined);
+  assert.equal(await siteOf(PAGE, { scale: { worker: 1 } }), undefined);
+});
+
+test("a given fallback stays, and a base path and other hosts' rules are named", async () => {
+  const files = memoryFiles({ ...VITE, 'vite.config.js': '{ base: "/shop/" }' });
+  const config = { static_fallback: '200.html' };
+  const plan = await withDerivedServer(files, { config, warnings: [], derived: [] }, 4);
+  assert.ok(plan.ok && plan.value);
+  assert.equal(plan.value.config.static_fallback, '200.html');
+  assert.match(plan.value.warnings.join(), /\/shop\//);
+  assert.equal(siteWarnings(['netlify.toml', 'src/_headers'], 'dist').length, 1);
 });
