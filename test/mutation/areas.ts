@@ -218,6 +218,15 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/master/functions/derived-settings',
     ],
   },
+  repositories: {
+    sources: [
+      'cli/deploy/{dockerignore,site-upload}.ts',
+      'node/code/runtimes/static/{detect,public-paths}.ts',
+      'node/master/functions/{deploy-attempts,deploy-fallback,deploy-kept,heroku-files,kept-settings}.ts',
+      'node/worker/handlers/after-response.ts',
+    ],
+    moreTests: ['node/calls/host/after-response', 'node/master/functions/kept-settings'],
+  },
   plans: {
     sources: ['node/code/plans/*.ts', 'node/master/functions/derive-config.ts'],
     moreTests: ['node/master/functions/derived-settings'],

@@ -54,14 +54,20 @@ export async function planNotes(project: Project, builds: readonly Choice[], ser
 const describe = ({ serve, build }: Finding): string =>
   `${build ? `--build ${singleQuoted(build.command)} ` : ''}--serve ${singleQuoted(serve?.command ?? '')} (${serve?.source})`;
 
-/** The value is null if no rule recognizes the project. A failure lists the candidates, or says what is missing. */
-export async function planProject(project: Project): Promise<Outcome<BuildPlan | null, string>> {
+/**
+ * The value is null if no rule recognizes the project. A failure lists the candidates, or says what is missing.
+ * @param isOptional whether the function can run without a server, so that it gets no secondary one
+ */
+export async function planProject(
+  project: Project,
+  isOptional = false,
+): Promise<Outcome<BuildPlan | null, string>> {
   const all: Finding[] = [];
   for (const rule of RULES) all.push(...(await rule(project)));
   const unparsed = await project.syntaxProblem('project.toml');
   if (unparsed !== undefined) all.unshift({ problem: unparsed });
   const primary = all.filter(({ isSecondary }) => !isSecondary);
-  const findings = primary.some(({ serve }) => serve !== undefined) ? primary : all;
+  const findings = isOptional || primary.some(({ serve }) => serve !== undefined) ? primary : all;
   const servers = findings.filter(({ serve }) => serve !== undefined);
   const [chosen] = servers;
   if (servers.length > 1)

@@ -59,6 +59,17 @@ async function withSite(project: Project, read: Configured, site: SitePlan): Pro
 export const needsServer = (config: FunctionConfig): boolean =>
   (config.processes ?? config.scale ?? config.health_path ?? config.port ?? config.event_path) !== undefined;
 
+const mayHaveOnlyWorkers = (config: FunctionConfig): boolean =>
+  config.scale !== undefined &&
+  !(
+    config.url ||
+    config.port ||
+    config.health_path ||
+    config.event_path ||
+    config.min_instances ||
+    config.always_on
+  );
+
 /** Returns the likely remedies if the settings name nothing to start, and the deployment fails. */
 export async function detectionAdvice(files: BundleFiles, config: FunctionConfig): Promise<string[]> {
   if ((config.static ?? siteConflictOf(config)) !== undefined) return [];
@@ -96,7 +107,7 @@ export async function withDerivedServer(
   if (type !== undefined)
     return fail(`${PROCFILE} has no web process: add one, or run only workers with --scale ${type}=1`);
   const project = new Project(files, config.environment);
-  const plan = await planProject(project);
+  const plan = await planProject(project, mayHaveOnlyWorkers(config));
   const mayBeSite =
     (plan.ok ? plan.value === null : plan.error.startsWith(ONLY_DEVELOPMENT)) && !siteConflictOf(config);
   const site = mayBeSite ? await findSite(project, files.paths) : null;

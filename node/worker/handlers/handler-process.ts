@@ -232,7 +232,8 @@ export class HandlerProcess {
 
   /** How much longer an unused web server may work after its last response. It is not positive for other processes. */
   get finishingMs(): number {
-    if (!isServer(this.workload.process) || this.session.served === 0) return 0;
+    const { process } = this.workload;
+    if (!isServer(process) || process.deployment?.handler?.site || this.session.served === 0) return 0;
     return this.#usedAtMs + AFTER_RESPONSE_MS - this.#clock.monotonicMs();
   }
 

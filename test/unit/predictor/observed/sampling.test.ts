@@ -181,7 +181,12 @@ test('a process with hugetlb pages is unreadable, because the kernel does not re
 
 test('much memory that is allocated and freed only between samples counts as touched there', () => {
   const earlierBytes = (betweenMib: number, duringMib: number, wasSampled = true) => {
-    const previousStart = { cpuMs: 150 - 128, faults: 7 - 256 * betweenMib, isRunnable: false, copiedBytes: 200 * MIB };
+    const previousStart = {
+      cpuMs: 150 - 128,
+      faults: 7 - 256 * betweenMib,
+      isRunnable: false,
+      copiedBytes: 200 * MIB,
+    };
     const { state, complete } = setUp(() => MIB, { wasSampled, previousStart });
     state.faults += 256 * duringMib;
     return complete().earlierBytes;
@@ -209,7 +214,11 @@ test('a program that rests during samples, and resets its own footprint between 
     state.share = share;
     const pages = () => {
       state.faults += faults;
-      return { touchedBytes: MIB * (isReset ? 1 : (left.shift() ?? 19)), residentBytes: 300 * MIB, hugeBytes: 0 };
+      return {
+        touchedBytes: MIB * (isReset ? 1 : (left.shift() ?? 19)),
+        residentBytes: 300 * MIB,
+        hugeBytes: 0,
+      };
     };
     const sampling = new Sampling(
       { pid: 2, wasSampled, expectedBytes: MIB },
@@ -222,6 +231,11 @@ test('a program that rests during samples, and resets its own footprint between 
   assert.deepEqual(sample([6, 14, 11, 8, 9]), [true, 4]);
   assert.deepEqual(sample([6, 7, 8, 9, 9, 9, 9, 1]), [false, 7]);
   assert.deepEqual(sample([14, 1], { faults: 1 }), [false, 2]);
-  for (const needless of [sample([3, 0]), sample([99, 0]), sample([9, 0], { share: 0 }), sample([9, 0], { wasSampled: false })])
+  for (const needless of [
+    sample([3, 0]),
+    sample([99, 0]),
+    sample([9, 0], { share: 0 }),
+    sample([9, 0], { wasSampled: false }),
+  ])
     assert.deepEqual(needless, [false, 1]);
 });

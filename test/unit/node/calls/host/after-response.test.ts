@@ -5,9 +5,9 @@ import { instanceWorkload } from '../../../../../node/worker/workload.ts';
 import { settled } from '../../../../support/fake-clock.ts';
 import { createSite, ORDER } from './site-fixture.ts';
 
-async function started(runtime: 'http' | 'node' = 'http') {
+async function started(runtime: 'http' | 'node' = 'http', more = {}) {
   const { pool, clock, launched } = createSite();
-  const deployment = { handler: { runtime, file: 'a', name: 'a' }, dependencies: null, revision: 4 };
+  const deployment = { handler: { runtime, file: 'a', name: 'a', ...more }, dependencies: null, revision: 4 };
   const workload = instanceWorkload({ ...ORDER, deployment, tenant: { name: 'acme', weights: [1] } });
   const process = pool.start(workload, { cpus: [0], enter: null });
   await clock.pass(10);
@@ -73,3 +73,9 @@ for (const end of ['call', 'freeze', 'kill'] as const)
     assert.equal(await after(40), { call: 'running', freeze: 'frozen', kill: 'ended' }[end]);
     assert.equal(kernel.reads, reads);
   });
+
+test('a static site has no work after a response', async () => {
+  const { serve, after } = await started('http', { site: { directory: '.' } });
+  serve();
+  assert.equal(await after(1), 'frozen');
+});
