@@ -9,6 +9,7 @@ import { CliError, EXIT } from '../exit-codes.ts';
 import { firstOf, truncationNote } from '../lookup.ts';
 import { note, show } from '../output.ts';
 import { type Column, formatPairs, formatTable, type Pair, withTenantColumn } from '../table.ts';
+import { noteVolumes } from '../volume-notes.ts';
 import { describeVersion } from './task.ts';
 
 const MORE = `
@@ -17,8 +18,8 @@ versions of all functions, and "fsched task delete NAME@VERSION" deletes one.`;
 
 const DELETE_HELP = `
 This also cancels the function's unfinished runs, and stops its instances and
-workers. Routes, projects and finished runs remain. If the command is
-interrupted, repeat it. It asks first only at a terminal.`;
+workers. Volumes, routes, projects and finished runs remain. If the command
+is interrupted, repeat it. It asks first only at a terminal.`;
 
 export function registerFunction(program: Command): void {
   const command = program.command('function').description('list, show or delete functions');
@@ -125,6 +126,12 @@ async function remove(name: string, flags: ApiFlags & { readonly yes?: true }): 
     for (const warning of deletionWarnings(resources)) note(`warning: ${warning}`);
     await confirm(`delete ${name}?`, 'nothing was deleted');
   }
+  // Afterwards, a volume no longer names its function.
+  await noteVolumes(
+    client,
+    (each) => each.function_name === name && each.tenant === resources.tenant,
+    (names) => `these volumes remain with their files, until "fsched volume delete": ${names}`,
+  );
   const deleted = await client.delete('/functions/{name}', { path: { name } });
   show(flags, deleted, () => [`deleted ${name}, with:`, ...describeOwned(deleted)]);
   if (!asks) for (const warning of deletionWarnings(deleted)) note(`warning: ${warning}`);
