@@ -1,6 +1,7 @@
 /** Builds the direct invocation path. */
 
 import { join } from 'node:path';
+import { supports } from '../../protocols/schema/features.ts';
 import { LocalLinks } from '../calls/gateway/call-links.ts';
 import { FunctionHistory } from '../calls/logs/history.ts';
 import type { OtlpLogs } from '../calls/logs/otlp-logs.ts';
@@ -9,6 +10,7 @@ import { Invocations } from '../calls/routing/invocations.ts';
 import { peerTimeoutMs } from '../calls/routing/node-links.ts';
 import { sampleSize } from '../code/runtimes/event-size.ts';
 import { createLocalStarts } from '../master/budgets/local-starts.ts';
+import { textOf, warnOfFiles } from '../master/functions/ephemeral-advice.ts';
 import { type ClusterParts, otlpResource } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { ExecutionParts } from './execution.ts';
@@ -42,6 +44,13 @@ export async function openInvocations(
   });
   await history.start();
   stack.defer(() => history.stop());
+  parts.ephemeral.onFound = (taskId, files) => {
+    const { stateStore } = common;
+    const task = stateStore.task(taskId);
+    if (task === undefined || !supports(stateStore.featureLevel, 'volumes')) return;
+    const text = `[${textOf(warnOfFiles(task.name, files, task, stateStore.volumes))}]\n`;
+    history.writerFor(task)({ requestId: null, stream: 'stderr', text });
+  };
   const links = new LocalLinks(ports.clock);
   stack.defer(() => links.close());
   const invocations = new Invocations(config, {

@@ -98,6 +98,7 @@ export function createPeerServices(
     attempts,
     keys: keySync,
     volumes: parts.volumes.jobs,
+    ephemeral: parts.ephemeral,
     log: options.logger,
     onDuplicateReport,
     invocations: {

@@ -17,6 +17,7 @@ import type { Master } from '../master/master.ts';
 import type { DispatchRefusal } from '../worker/attempt.ts';
 import type { AttemptService } from '../worker/attempt-service.ts';
 import type { Delivery } from '../worker/outbox.ts';
+import type { EphemeralTracker } from '../worker/quota/ephemeral/tracker.ts';
 import type { VolumeJobs } from '../worker/volumes/volume-jobs.ts';
 import type { DaemonLog } from './log.ts';
 
@@ -26,6 +27,7 @@ export interface RpcRouterDependencies {
   readonly attempts: Pick<AttemptService, 'dispatch' | 'cancel' | 'held' | 'output'>;
   readonly invocations: Pick<Invocations, 'report' | 'preload'>;
   readonly volumes?: Pick<VolumeJobs, 'answer'>;
+  readonly ephemeral?: Pick<EphemeralTracker, 'list'>;
   readonly issueLinkPass?: (member: NodeId, kind: LinkKind) => LinkPass | null;
   /** See `RestServer.sync`. */
   readonly syncListeners?: () => Promise<void>;
@@ -110,6 +112,8 @@ export class RpcRouter {
         return (await this.#refusal(from)) ?? this.#deps.invocations.preload(request);
       case 'volume':
         return (await this.#refusal(from)) ?? this.#deps.volumes?.answer(request) ?? NOT_MASTER;
+      case 'ephemeral-files':
+        return { type: request.type, files: (await this.#deps.ephemeral?.list(request.taskIds)) ?? [] };
       case 'await-applied':
         await awaitApplied(request.index, this.#deps);
         await this.#deps.syncListeners?.();

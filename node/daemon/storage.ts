@@ -14,6 +14,7 @@ import { openWorkDirectory } from '../worker/isolation/work-directory.ts';
 import { openLauncher } from '../worker/launcher/open-launcher.ts';
 import type { Observer } from '../worker/observation/observer.ts';
 import type { AcquireVolume } from '../worker/process/volumes.ts';
+import { EphemeralTracker } from '../worker/quota/ephemeral/tracker.ts';
 import { ClockKeeper, stepWarning } from './clock.ts';
 import type { NodeConfig } from './config/config.ts';
 import type { Context, StartOptions } from './context.ts';
@@ -45,12 +46,14 @@ export async function openStorage(
   if (slowness !== null) log('launcher').warn({}, slowness);
   // The partitions and the observer are opened by a later stage, which replaces these.
   const cache = { isPartitioned: (): boolean => false, observer: null as Observer | null };
+  const ephemeral = new EphemeralTracker({ clock });
   const executor = new ProcessExecutor(
     executorOptions(config, options, () => config.cacheTimeSharing && !cache.isPartitioned()),
     {
       clock,
       logger: log('worker'),
       disk: disk.watch,
+      ephemeral,
       acquireVolume,
       observe: (program) => cache.observer?.watch(program),
       shortage: () => reserve.shortage,
@@ -91,7 +94,19 @@ export async function openStorage(
     buildNetworkWarning(config, { predatesProxy: predatesProxy(), sandboxed: executor.sandboxed }),
   );
   health.add(() => disk.watch?.healthWarning);
-  return { reserve, executor, cache, store, token, apiToken, blobStore, loopback, functions, keys };
+  return {
+    reserve,
+    executor,
+    ephemeral,
+    cache,
+    store,
+    token,
+    apiToken,
+    blobStore,
+    loopback,
+    functions,
+    keys,
+  };
 }
 
 function executorOptions(

@@ -55,6 +55,7 @@ import { AliasService } from './functions/alias-service.ts';
 import type { BuildServiceOptions } from './functions/build-service.ts';
 import { type DeletedTask, deleteTask, requireNoAlias } from './functions/delete-task.ts';
 import { DomainService } from './functions/domain-service.ts';
+import { EphemeralSurvey } from './functions/ephemeral-survey.ts';
 import { ImageKeeper } from './functions/image-keeper.ts';
 import { RouteService } from './functions/route-service.ts';
 import { TaskService } from './functions/task-service.ts';
@@ -267,6 +268,7 @@ export class Master {
     const forVolumes = { ...dependencies, nodes, service: this.volumes };
     this.volumeTransfers = new VolumeTransfers(forVolumes);
     this.functions = createFunctions(options, {
+      ephemeral: new EphemeralSurvey({ ...dependencies, nodes, call }),
       attachVolumes: volumeAttacher(forVolumes),
       ...forBenchmarks,
       sources: this.sources,

@@ -5,6 +5,7 @@ import { AttemptReport, Dispatch, Fence, HeldAttempt, OutputStream, StartedNotic
 import { BlockFence, LoadReport, MAX_REPORTED, Shortage, SiteCondition, WorkerReport } from './budget.ts';
 import { LinkKind, LinkPass } from './call-link.ts';
 import { NodeOverview } from './call-overview.ts';
+import { EPHEMERAL_LIMITS, EphemeralFile } from './ephemeral-files.ts';
 import { ConsumerOrder, ConsumerReport, MAX_CONSUMERS } from './event-source.ts';
 import { FeatureLevel } from './features.ts';
 import {
@@ -146,6 +147,8 @@ export const ControlRequest = Type.Union([
   variant('instance-workers', { workers: listOf(WorkerReport, MAX_REPORTED) }),
   /** From the master. Needs the feature `volumes`. */
   variant('volume', VolumeRequest.properties),
+  /** To any member. Needs the feature `volumes`. */
+  variant('ephemeral-files', { taskIds: listOf(TaskId, EPHEMERAL_LIMITS.versions) }),
   /** Needs the feature `observations`. */
   variant('footprint-sample', ReportedSample.properties),
   /**
@@ -188,6 +191,9 @@ export const ControlResponse = Type.Union([
   variant('ok', {}),
   variant('volume', VolumeResult.properties),
   variant('volume-busy', {}),
+  variant('ephemeral-files', {
+    files: listOf(EphemeralFile, EPHEMERAL_LIMITS.versions * EPHEMERAL_LIMITS.filesPerVersion),
+  }),
   variant('not-master', { master: nullable(NodeId) }),
   /** An expected refusal. The module that handles the request defines the possible codes. */
   Refused,

@@ -47,6 +47,7 @@ import type { AliasService, AliasView } from '../../master/functions/alias-servi
 import type { DeletedTask } from '../../master/functions/delete-task.ts';
 import type { DomainService } from '../../master/functions/domain-service.ts';
 import type { DomainView } from '../../master/functions/domain-targets.ts';
+import type { EphemeralWarning } from '../../master/functions/ephemeral-advice.ts';
 import type { FailedDeploy } from '../../master/functions/failed-deploys.ts';
 import type { FunctionResources } from '../../master/functions/function-resources.ts';
 import type { RouteService } from '../../master/functions/route-service.ts';
@@ -295,6 +296,7 @@ export interface FunctionsBackend {
   projects(): readonly ProjectView[];
   execCommand: Functions['exec'];
   planDeployment: Functions['service']['plan'];
+  ephemeralFiles(task: Task): Promise<Answer<readonly EphemeralWarning[]>>;
   /** The failed deployments of all tenants, newest first. */
   failedDeploys(): Promise<Answer<readonly FailedDeploy[]>>;
   tasks(): readonly Task[];

@@ -40,6 +40,8 @@ import type {
 } from './deploy-types.ts';
 import { type Verdict, type VerificationDependencies, verifyVersion } from './deploy-verification.ts';
 import type { Draft } from './draft-types.ts';
+import { type EphemeralWarning, textOf } from './ephemeral-advice.ts';
+import type { EphemeralSurvey } from './ephemeral-survey.ts';
 import { hookWarnings, profileWarnings, readHerokuFiles } from './heroku-files.ts';
 import type { ReleaseService, ReleaseServiceDependencies } from './release-service.ts';
 import { withAdvice } from './unused-builds.ts';
@@ -53,6 +55,7 @@ type Dependencies = CodeBuildDependencies &
   Pick<ReleaseServiceDependencies, 'finished'> & {
     readonly releases: Pick<ReleaseService, 'release'>;
     readonly attachVolumes?: AttachVolumes;
+    readonly ephemeral?: Pick<EphemeralSurvey, 'warnings'>;
   };
 export type DeployServiceDependencies = Omit<Dependencies, 'stopped'>;
 
@@ -112,7 +115,20 @@ export class DeployService {
       draft = { ok: true, value: earlier };
     }
     const { task, dropped, warnings, derived = [] } = draft.value;
-    return succeed({ name: task.name, replaces: this.#newestVersion(task), dropped, warnings, derived });
+    const replaces = this.#newestVersion(task);
+    const ephemeral = replaces === null ? [] : await this.ephemeralFiles(task);
+    return succeed({
+      name: task.name,
+      replaces,
+      dropped,
+      warnings: [...warnings, ...ephemeral.map(textOf)],
+      derived,
+      ...(ephemeral.length > 0 && { ephemeral }),
+    });
+  }
+
+  async ephemeralFiles(task: Task): Promise<readonly EphemeralWarning[]> {
+    return (await this.#deps.ephemeral?.warnings(task)) ?? [];
   }
 
   /**
@@ -179,6 +195,8 @@ export class DeployService {
     const released = await this.#release(task, pending, report);
     if (!released.ok) return withHeadline(released.error, hints);
     const verdict = await this.#verify(task, pending, report);
+    // This also explains a server that fails because its release command's database is gone.
+    hints.push(...(await this.ephemeralFiles(task)).map(textOf));
     if (!verdict.ok)
       return fail({ ...verdict.error, message: withAdvice(verdict.error.message, [...advice, ...hints]) });
     const kept = cleanup.move();

@@ -6,6 +6,7 @@ import type { Answer } from '../../../protocols/schema/outcome.ts';
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import type { CarryOver, ProfileSource } from '../profiling/carry-over.ts';
+import type { EphemeralWarning } from './ephemeral-advice.ts';
 
 /** An uploaded bundle. */
 export interface Code {
@@ -84,6 +85,8 @@ export interface DeployPlan {
   readonly dropped: readonly string[];
   readonly warnings: readonly string[];
   readonly derived?: readonly Derived[];
+  /** The data that the replaced version has outside volumes. `warnings` has the same text. */
+  readonly ephemeral?: readonly EphemeralWarning[];
 }
 
 interface Findings extends Pick<DeployPlan, 'dropped' | 'warnings'> {

@@ -3,7 +3,7 @@ import { isValid } from '../../../protocols/schema/check.ts';
 import { FileName } from '../../../protocols/schema/fields.ts';
 import { fail, messageOf, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import { isFull } from '../../base/os/disk-space.ts';
-import type { Driver, ProcessExit } from '../process/driver.ts';
+import type { Driver, ProcessExit, ProcessSpec } from '../process/driver.ts';
 import {
   type Collected,
   invalidRun,
@@ -12,16 +12,21 @@ import {
   type LaunchFailure,
   notStarted,
 } from '../process/launch.ts';
+import type { EphemeralTracker, Writer } from '../quota/ephemeral/tracker.ts';
 import type { RunRequest, WorkspaceServices } from '../workspace/step.ts';
 import { Workspace } from '../workspace/workspace.ts';
 
 type Launch = Outcome<LaunchedProcess, LaunchFailure>;
 
+export interface ExecutionServices extends WorkspaceServices {
+  readonly ephemeral?: Pick<EphemeralTracker, 'watch'> | undefined;
+}
+
 /** Launches the program of a run. Never rejects, and a failed launch leaves no process or file behind. */
 export async function execute(
   request: RunRequest,
   driver: Driver,
-  services: WorkspaceServices,
+  services: ExecutionServices,
 ): Promise<Launch> {
   const { process, job, kill } = request;
   if (!isValid(FileName, process.fileName))
@@ -34,7 +39,7 @@ export async function execute(
   let launch: Launch;
   try {
     workspace = await Workspace.create(request, services);
-    launch = await start(workspace, driver, kill);
+    launch = await start(workspace, driver, kill, services);
   } catch (error) {
     launch = kill.aborted ? fail(KILLED) : explain(error);
   }
@@ -42,20 +47,51 @@ export async function execute(
   return launch;
 }
 
-async function start(workspace: Workspace, driver: Driver, kill: AbortSignal): Promise<Launch> {
+async function start(
+  workspace: Workspace,
+  driver: Driver,
+  kill: AbortSignal,
+  { ephemeral }: ExecutionServices,
+): Promise<Launch> {
   const spec = await workspace.prepare();
   if (!spec.ok) return spec;
+  const writer = ephemeral && writerOf(spec.value);
+  const unwatch = writer && ephemeral.watch(writer);
+  // A plain handler gets no last scan, because such processes are replaced often, and the launcher cleans up faster.
+  const mayRemove = spec.value.mayRemove && !(writer?.target.hasLayers || writer?.writer === 'command');
   const exit = Promise.withResolvers<void>();
   let collected: Collected = {};
   const onExit = async ({ isRemoved, wasStopped }: ProcessExit): Promise<boolean> => {
     exit.resolve();
     collected = await workspace.collect(wasStopped);
+    await unwatch?.(!isRemoved);
     return workspace.cleanup(isRemoved);
   };
-  const started = await driver.start({ ...spec.value, onExit }, kill);
+  using onFailure = new DisposableStack();
+  onFailure.defer(() => void unwatch?.(false));
+  const started = await driver.start({ ...spec.value, mayRemove, onExit }, kill);
   if (!started.ok) return started;
+  onFailure.move();
   const ended = started.value.ended.then((end) => end && { ...end, collected });
   return succeed({ ...started.value, ended, exited: Promise.race([exit.promise, ended]) });
+}
+
+/** Returns undefined for builds and single runs, whose files are not expected to last. */
+function writerOf({ launch, directory, access }: Omit<ProcessSpec, 'onExit'>): Writer | undefined {
+  const { taskId, job, resident, process } = launch;
+  const deployed = access.image?.root ?? access.bundles?.code;
+  if (deployed === undefined || (resident === undefined && job.kind !== 'command')) return undefined;
+  const target = {
+    directory,
+    deployed,
+    imageDirectory: access.image ? (access.cwd ?? '/') : null,
+    hasLayers: access.layers !== undefined,
+    mounts: process.volumes ?? [],
+    // File times follow the machine's clock, and not the node's corrected one.
+    startedAtMs: Date.now(),
+  };
+  const writer = job.kind === 'command' || job.kind === 'worker' ? job.kind : 'instance';
+  return { taskId, writer, target, resident };
 }
 
 function explain(error: unknown): Launch {

@@ -34,7 +34,7 @@ import type { AttemptJob } from '../workload.ts';
 import { CleanupRetry } from '../workspace/cleanup-retry.ts';
 import type { FunctionServices, WorkspaceServices } from '../workspace/step.ts';
 import { variablesOf } from '../workspace/variables.ts';
-import { execute } from './execute.ts';
+import { type ExecutionServices, execute } from './execute.ts';
 import { type NativeProcess, nativeDriver } from './native-driver.ts';
 import { launchResident } from './resident/launch-resident.ts';
 import { PipePool } from './spawn/pipe-pool.ts';
@@ -70,6 +70,7 @@ export interface ProcessExecutorDependencies extends IsolationDependencies {
   /** Enforces the disk limits of runs. @default null: disk use is not watched */
   readonly disk?: DiskWatch | null;
   readonly acquireVolume?: WorkspaceServices['acquireVolume'];
+  readonly ephemeral?: ExecutionServices['ephemeral'];
   readonly observe?: SupervisorDependencies['observe'];
   /** Why the disk is too full for large writes, or null if it has space. @default always null */
   readonly shortage?: () => string | null;
@@ -86,7 +87,7 @@ const SWEEP_CONCURRENCY = 4;
 const LOOKUP_TTL_MS = 1000;
 
 /** The services that exist once `start` has finished. */
-interface Ready extends WorkspaceServices {
+interface Ready extends ExecutionServices {
   readonly driver: Driver;
 }
 
@@ -235,6 +236,7 @@ export class ProcessExecutor implements Executor {
       shortage: this.#deps.shortage ?? (() => null),
       functions: this.#deps.functions ?? noFunctions,
       acquireVolume: this.#deps.acquireVolume,
+      ephemeral: this.#deps.ephemeral,
       findProgram: (name) =>
         this.#lookups.memo(name, { context: () => resolveProgram(name, searchPath, '/') }),
     };

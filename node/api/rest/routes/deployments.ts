@@ -17,6 +17,7 @@ import {
 import {
   DeployAnswer,
   DeployProgress,
+  EphemeralAnswer,
   PlanAnswer,
   presentDeployment,
   presentProgress,
@@ -77,13 +78,27 @@ export function deploymentRoutes(app: App, { backend, functionUrlOf, clock }: Ro
     body: DeployBody,
     response: { 200: PlanAnswer, ...masterErrors(404, 409, 422, 507) },
     handler: async (request) => {
-      const plan = unwrap(await backend.planDeployment(versionOf(request, request.body)));
+      const { ephemeral, ...plan } = unwrap(await backend.planDeployment(versionOf(request, request.body)));
       return {
         ...plan,
         dropped: [...plan.dropped],
         warnings: [...plan.warnings],
         derived: [...(plan.derived ?? [])],
+        ...(ephemeral && { ephemeral_files: [...ephemeral] }),
       };
+    },
+  });
+
+  route('GET', '/functions/:name/ephemeral-files', {
+    operationId: 'getEphemeralFiles',
+    summary: 'Find data outside volumes',
+    description: 'Nodes that do not respond are left out.',
+    config: { scope: 'read' },
+    params: PlainNameParams,
+    response: { 200: EphemeralAnswer, ...masterErrors(404) },
+    handler: async (request) => {
+      const { task } = unwrap(backend.functionNamed(qualify(request, request.params.name)));
+      return { ephemeral_files: [...unwrap(await backend.ephemeralFiles(task))] };
     },
   });
 

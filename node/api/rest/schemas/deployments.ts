@@ -91,6 +91,21 @@ export function presentDeployment(
   };
 }
 
+const EphemeralWarnings = Type.Array(
+  Type.Object({
+    message: text('Names some of the files.'),
+    remedy: nullable(text('How to keep such files. Null if the new version has volumes for them.')),
+    exists: flag('Whether a running instance or worker still has any of the files.'),
+  }),
+  { description: 'Warnings about data that the newest version wrote outside its volumes.' },
+);
+
+export const EphemeralAnswer = documented('EphemeralFiles', {
+  description: 'The data that a new version would delete.',
+  properties: { ephemeral_files: EphemeralWarnings },
+  examples: [{ ephemeral_files: [] }],
+});
+
 export const PlanAnswer = documented('DeployPlan', {
   description: 'What the deployment would replace.',
   properties: {
@@ -98,6 +113,7 @@ export const PlanAnswer = documented('DeployPlan', {
     replaces: nullable(integer('The newest version. Null for a new function.')),
     dropped: Dropped,
     warnings: Type.Array(Type.String()),
+    ephemeral_files: Type.Optional(EphemeralWarnings),
     derived: Type.Optional(
       Type.Array(
         Type.Object({

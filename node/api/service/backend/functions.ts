@@ -51,6 +51,8 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
     deleteProject: (name) => access.runAndPropagate((master) => master.functions.deleteProject(name)),
     projects: () => deps.stateStore.projects.all().map((project) => viewProject(project, deps.stateStore)),
     planDeployment: (request) => access.run((master) => master.functions.service.plan(request)),
+    ephemeralFiles: (task) =>
+      access.run(async (master) => succeed(await master.functions.service.ephemeralFiles(task))),
     failedDeploys: () => access.run(async (master) => succeed(master.functions.service.failures.list())),
     execCommand: (request) => access.run((master) => master.functions.exec(request)),
 

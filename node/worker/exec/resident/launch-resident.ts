@@ -12,8 +12,7 @@ import { type LaunchFailure, type LaunchSpec, notStarted, type ResidentHooks } f
 import type { ProcessListener, ResidentProcess } from '../../process/process-port.ts';
 import { findMembers } from '../../quota/run-usage.ts';
 import { storeValue } from '../../workspace/handler.ts';
-import type { WorkspaceServices } from '../../workspace/step.ts';
-import { execute } from '../execute.ts';
+import { type ExecutionServices, execute } from '../execute.ts';
 import { Freezer } from './freezer.ts';
 import { openPipes, type ResidentPipes } from './pipes.ts';
 import { sampleTree } from './sample.ts';
@@ -34,7 +33,7 @@ export async function launchResident(
   launch: LaunchSpec,
   listener: ProcessListener,
   kill: AbortSignal,
-  services: WorkspaceServices & { readonly driver: Driver; readonly starts: Record<'cold' | 'warm', number> },
+  services: ExecutionServices & { readonly driver: Driver; readonly starts: Record<'cold' | 'warm', number> },
 ): Promise<Outcome<ResidentProcess, LaunchFailure>> {
   const { clock, driver, isolator } = services;
   const isNative = isolator.launcher !== null;

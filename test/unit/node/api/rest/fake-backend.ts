@@ -107,6 +107,7 @@ export class FakeBackend implements RestBackend {
     });
   planDeployment: RestBackend['planDeployment'] = async () =>
     succeed({ name: 'f', replaces: null, dropped: [], warnings: [] });
+  ephemeralFiles: RestBackend['ephemeralFiles'] = async () => succeed([]);
   processTypes: RestBackend['processTypes'] = () => succeed([]);
   failedDeploys: RestBackend['failedDeploys'] = async () => succeed([]);
   withFailedEvents: RestBackend['withFailedEvents'] = async () =>

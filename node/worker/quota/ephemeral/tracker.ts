@@ -1,0 +1,153 @@
+/**
+ * Tracks the data that this node's processes have written outside volumes. A process is scanned while it runs, when a
+ * deploy asks, and when it ends. An idle process has no timer.
+ */
+import { LRUCache } from 'lru-cache';
+import { EPHEMERAL_LIMITS, type EphemeralFile } from '../../../../protocols/schema/ephemeral-files.ts';
+import { Mutex } from '../../../base/lib/mutex.ts';
+import { pause } from '../../../base/lib/pause.ts';
+import type { Cancel, Clock } from '../../../base/lib/ports.ts';
+import type { Signal } from '../../../base/lib/signal.ts';
+import { isDatabase } from './classify.ts';
+import { type FoundFile, type ScanTarget, scanRun } from './scan.ts';
+
+/** The interval grows with the duration of a scan, so that a large tree gets a bounded share of the time. */
+const INTERVAL = { leastMs: 5_000, mostMs: 60_000, perScanMs: 200 };
+/** A request waits this long for new scans, and otherwise gets the results of the previous ones. */
+const REFRESH_MS = 600;
+const MAX_VERSIONS = 1024;
+const MAX_LOGGED_DIRECTORIES = 4;
+
+export interface Writer extends Pick<EphemeralFile, 'taskId' | 'writer'> {
+  readonly target: ScanTarget;
+  readonly resident?: { readonly isIdle: () => boolean; readonly woken: Pick<Signal, 'on'> } | undefined;
+}
+
+interface Entry extends Writer {
+  files: readonly FoundFile[];
+  /** Whether the process has been idle since before its last scan. */
+  isSettled: boolean;
+  scanning: Promise<void> | null;
+  intervalMs: number;
+  cancel: Cancel | null;
+}
+
+interface Version {
+  /** The files of processes that have ended. */
+  deleted: readonly EphemeralFile[];
+  readonly logged: Set<string>;
+}
+
+const filesOf = ({ taskId, writer, files }: Entry, exists: boolean): EphemeralFile[] =>
+  files.map((file) => ({ ...file, taskId, writer, exists }));
+
+const distinct = (files: readonly EphemeralFile[]): EphemeralFile[] =>
+  [...Map.groupBy(files, ({ path, writer }) => `${writer} ${path}`).values()]
+    .flatMap((same) => same.slice(0, 1))
+    .slice(0, EPHEMERAL_LIMITS.filesPerVersion);
+
+export class EphemeralTracker {
+  /** Called once for each directory to which a version writes data. */
+  onFound: (taskId: string, files: readonly EphemeralFile[]) => void = () => {};
+  readonly #clock: Clock;
+  readonly #scanRun: typeof scanRun;
+  readonly #entries = new Set<Entry>();
+  readonly #versions = new LRUCache<string, Version>({ max: MAX_VERSIONS });
+  /** Periodic scans take turns, because the Raft log needs the same thread pool. */
+  readonly #turns = new Mutex();
+
+  constructor({ clock, scan = scanRun }: { readonly clock: Clock; readonly scan?: typeof scanRun }) {
+    this.#clock = clock;
+    this.#scanRun = scan;
+  }
+
+  /** Call the returned function when the process has ended, with whether its directory still exists. */
+  watch(writer: Writer): (hasDirectory: boolean) => Promise<void> {
+    const entry: Entry = {
+      ...writer,
+      files: [],
+      isSettled: false,
+      scanning: null,
+      intervalMs: INTERVAL.leastMs,
+      cancel: null,
+    };
+    this.#entries.add(entry);
+    this.#schedule(entry);
+    const stopListening = writer.resident?.woken.on(() => {
+      entry.isSettled = false;
+      this.#schedule(entry);
+    });
+    return async (hasDirectory) => {
+      stopListening?.();
+      if (hasDirectory) {
+        // A scan in progress may have missed the last writes.
+        await entry.scanning;
+        await this.#scan(entry);
+      }
+      this.#entries.delete(entry);
+      entry.cancel?.();
+      if (entry.files.length === 0) return;
+      const version = this.#versionOf(entry);
+      version.deleted = distinct([...filesOf(entry, false), ...version.deleted]);
+      this.#log(entry, false);
+    };
+  }
+
+  async list(taskIds: readonly string[]): Promise<EphemeralFile[]> {
+    const of = (id: string): Entry[] => [...this.#entries].filter(({ taskId }) => taskId === id);
+    const done = new AbortController();
+    const refresh = async (): Promise<void> => {
+      for (const entry of taskIds.flatMap(of)) if (!done.signal.aborted) await this.#scan(entry);
+    };
+    await Promise.race([refresh(), pause(this.#clock, REFRESH_MS, done.signal)]);
+    done.abort();
+    return taskIds.flatMap((id) =>
+      distinct([
+        ...of(id).flatMap((each) => filesOf(each, true)),
+        ...(this.#versions.get(id)?.deleted ?? []),
+      ]),
+    );
+  }
+
+  #schedule(entry: Entry): void {
+    if (entry.isSettled || !this.#entries.has(entry)) return;
+    entry.cancel ??= this.#clock.after(entry.intervalMs, async () => {
+      await this.#turns.take(() => this.#scan(entry));
+      entry.cancel = null;
+      this.#schedule(entry);
+    });
+  }
+
+  async #scan(entry: Entry): Promise<void> {
+    if (entry.scanning === null && !entry.isSettled && this.#entries.has(entry))
+      entry.scanning = this.#update(entry);
+    await entry.scanning;
+  }
+
+  async #update(entry: Entry): Promise<void> {
+    const startedMs = this.#clock.monotonicMs();
+    const before = new Set(entry.files.map(({ path }) => path));
+    entry.isSettled = entry.resident?.isIdle() === true;
+    entry.files = await this.#scanRun(entry.target);
+    entry.scanning = null;
+    const fairMs = (this.#clock.monotonicMs() - startedMs) * INTERVAL.perScanMs;
+    entry.intervalMs = Math.min(INTERVAL.mostMs, Math.max(INTERVAL.leastMs, fairMs));
+    // A file that a busy process has just written may be gone by the end of its call.
+    if (entry.files.some(({ path }) => entry.isSettled || isDatabase(path) || before.has(path)))
+      this.#log(entry, true);
+  }
+
+  #log(entry: Entry, exists: boolean): void {
+    const { logged } = this.#versionOf(entry);
+    const before = logged.size;
+    if (before >= MAX_LOGGED_DIRECTORIES) return;
+    for (const { directory } of entry.files) logged.add(directory ?? '');
+    if (logged.size > before) this.onFound(entry.taskId, filesOf(entry, exists));
+  }
+
+  #versionOf({ taskId }: Entry): Version {
+    const version = this.#versions.get(taskId) ?? { deleted: [], logged: new Set() };
+    this.#versions.set(taskId, version);
+    return version;
+  }
+}

@@ -1,0 +1,79 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { VolumeTable } from '../../../../../node/cluster/state/volumes.ts';
+import { warnOfFiles } from '../../../../../node/master/functions/ephemeral-advice.ts';
+import { EphemeralSurvey } from '../../../../../node/master/functions/ephemeral-survey.ts';
+import type { EphemeralFile } from '../../../../../protocols/schema/ephemeral-files.ts';
+import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
+import { parseMount } from '../../../../../protocols/schema/volume.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
+
+const fileOf = (path: string, changes: Partial<EphemeralFile> = {}): EphemeralFile => ({
+  taskId: 't2',
+  writer: 'instance',
+  path,
+  directory: null,
+  exists: true,
+  ...changes,
+});
+const versionOf = (version: number) => ({ ...handlerTask('My Shop'), id: `t${version}`, version });
+
+test('the remedy is a quoted command that repeats the present volumes', () => {
+  const flags = (file: EphemeralFile, ...mounts: string[]) => {
+    const task = { ...versionOf(1), settings: { volumes: mounts.map(parseMount) } };
+    return warnOfFiles('', [file], task, new VolumeTable()).remedy?.split("fsched update 'My Shop' ").at(-1);
+  };
+  const file = fileOf('a $b/c', { directory: 'a $b' });
+  assert.equal(
+    flags(file, 'my-shop-data:/x:2G'),
+    "--volume my-shop-data:/x:2G --volume 'my-shop-data2:a $b'",
+  );
+  assert.equal(flags(file, 'x:/var/task/a $b'), undefined);
+  assert.equal(flags(fileOf('a.db')), '--volume my-shop-data:/data');
+  assert.equal(flags(fileOf('~/a.db'), 'x:data'), '--env HOME=/var/task/data');
+});
+
+function surveyOf(featureLevel: number, files: EphemeralFile[]) {
+  const asked: string[] = [];
+  const survey = new EphemeralSurvey({
+    stateStore: { featureLevel, versionsOf: () => [1, 2].map(versionOf), volumes: new VolumeTable() },
+    nodes: () => [{ node: 'up' }, { node: 'down' }],
+    clock: new FakeClock(),
+    async call(node) {
+      asked.push(node);
+      return node === 'up'
+        ? succeed({ type: 'ephemeral-files', files })
+        : fail({ code: 'TIMEOUT', message: '' });
+    },
+  });
+  const named = async () =>
+    (await survey.warnings(versionOf(3))).map(({ message, exists }) => [message.match(/\w+\.db/g), exists]);
+  return { asked, named };
+}
+
+test('a deploy names each file of the newest version, of older workers and of its release once', async () => {
+  const { named } = surveyOf(7, [
+    fileOf('replaced.db', { taskId: 't1' }),
+    fileOf('worker.db', { taskId: 't1', writer: 'worker' }),
+    fileOf('both.db'),
+    fileOf('both.db', { taskId: 't3' }),
+    fileOf('release.db', { taskId: 't3', writer: 'command', exists: false }),
+  ]);
+  assert.deepEqual(await named(), [
+    [['worker.db', 'both.db'], true],
+    [['release.db'], false],
+  ]);
+});
+
+test('an unresponsive node is asked once, and a cluster with older nodes never', async () => {
+  for (const [level, expected] of [
+    [7, ['up', 'down', 'up']],
+    [6, []],
+  ] as const) {
+    const { asked, named } = surveyOf(level, []);
+    await named();
+    await named();
+    assert.deepEqual(asked, expected);
+  }
+});
