@@ -4,9 +4,16 @@ import { SETTINGS } from '../../protocols/schema/function-config.ts';
 import { flagNameOf } from '../../protocols/schema/setting-kinds.ts';
 import type { ApiClient } from '../api-client.ts';
 import { collect, makeClient, wholeNumber, withApiOptions } from '../api-command.ts';
+import { confirm } from '../confirm.ts';
 import { awaitDeployment, reportFor, summarize } from '../deploy/await-deployment.ts';
 import { awaitWorkers, REQUIRE_WORKERS, type WorkerFlags } from '../deploy/await-workers.ts';
 import { isImageFile } from '../deploy/image.ts';
+import {
+  type EphemeralWarnings,
+  fetchEphemeral,
+  reportEphemeral,
+  withoutReported,
+} from '../ephemeral-files.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import {
   FUNCTION_OPTION_GROUPS,
@@ -123,7 +130,8 @@ async function update(name: string, flags: UpdateFlags): Promise<void> {
   };
   const send = (headers: Record<string, string>) =>
     client.patch('/functions/{name}', { ...request, headers });
-  await finish(client, flags, await awaitDeployment(send, reportFor(flags), client));
+  const reported = await confirmLoss(client, name, flags, settings.volumes !== undefined);
+  await finish(client, flags, await awaitDeployment(send, reportFor(flags), client), reported);
 }
 
 async function rollBack(name: string, written: string | undefined, flags: RollbackFlags): Promise<void> {
@@ -136,9 +144,10 @@ async function rollBack(name: string, written: string | undefined, flags: Rollba
   };
   const send = (headers: Record<string, string>) =>
     client.post('/functions/{name}/rollback', { ...request, headers });
+  const reported = await confirmLoss(client, name, flags);
   const deployed = await awaitDeployment(send, reportFor(flags), client);
   if (deployed.created) reportFor(flags)(`${name}@${deployed.version} is a copy of version ${version}`);
-  await finish(client, flags, deployed);
+  await finish(client, flags, deployed, reported);
 }
 
 async function versionBefore(client: ApiClient, name: string): Promise<number> {
@@ -156,8 +165,28 @@ async function versionBefore(client: ApiClient, name: string): Promise<number> {
   return earlier.version;
 }
 
-async function finish(client: ApiClient, flags: WorkerFlags, deployed: Deployment): Promise<void> {
-  for (const line of summarize(deployed)) reportFor(flags)(line);
+/** Warns of the data that the new version deletes, and returns the warnings that need no repeat. */
+async function confirmLoss(
+  client: ApiClient,
+  name: string,
+  flags: WorkerFlags,
+  setsVolumes = false,
+): Promise<EphemeralWarnings> {
+  const found = flags.json ? [] : await fetchEphemeral(client, name);
+  // The remedy is for the present volumes.
+  const warnings = setsVolumes ? found.map((each) => ({ ...each, remedy: null })) : found;
+  if (reportEphemeral(warnings, reportFor(flags)))
+    await confirm('continue anyway?', 'nothing was changed', '"< /dev/null"');
+  return warnings;
+}
+
+async function finish(
+  client: ApiClient,
+  flags: WorkerFlags,
+  deployed: Deployment,
+  reported: EphemeralWarnings,
+): Promise<void> {
+  for (const line of summarize(withoutReported(deployed, reported))) reportFor(flags)(line);
   const warnings = [...deployed.warnings, ...(await awaitWorkers(client, [deployed], flags))];
   show(flags, { ...deployed, warnings }, (task) => [`${task.name}@${task.version}`]);
 }

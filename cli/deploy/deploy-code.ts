@@ -3,6 +3,7 @@
 import type { Deployment, DeployPlan, DeployRequest } from '../../client/index.ts';
 import type { ApiClient } from '../api-client.ts';
 import { confirm } from '../confirm.ts';
+import { reportEphemeral, withoutReported } from '../ephemeral-files.ts';
 import { EXIT } from '../exit-codes.ts';
 import { showProgress } from '../output.ts';
 import { throughElections } from '../upload.ts';
@@ -34,7 +35,7 @@ export const tryPlan = (client: ApiClient, body: DeployRequest): Promise<DeployP
 
 export interface DeployOptions {
   readonly report: Report;
-  /** Whether a person at a terminal must agree to dropping settings. */
+  /** Whether a person at a terminal must agree to dropping settings or data. */
   readonly asks: boolean;
   /** Called when the deployment request is about to be sent. */
   readonly onStart?: () => void;
@@ -60,7 +61,8 @@ export async function deployCode(
   // The plan's warning about dropped settings has already been shown, so do not repeat it.
   const shown = plan?.dropped.join(', ');
   const warnings = deployed.warnings.filter((warning) => !shown || !warning.endsWith(`: ${shown}`));
-  for (const line of summarize({ ...deployed, warnings })) report(line);
+  for (const line of summarize(withoutReported({ ...deployed, warnings }, plan?.ephemeral_files)))
+    report(line);
   return deployed;
 }
 
@@ -71,5 +73,10 @@ export async function confirmDrops(
 ): Promise<void> {
   const dropping = plans.filter(({ dropped }) => dropped.length > 0);
   for (const plan of dropping) report(`warning: ${describeDropped(plan)}; ${remedy}`);
-  if (dropping.length > 0 && asks) await confirm('deploy without them?', 'nothing was deployed');
+  const losesData = reportEphemeral(
+    plans.flatMap((plan) => plan.ephemeral_files ?? []),
+    report,
+  );
+  if (asks && (losesData || dropping.length > 0))
+    await confirm(losesData ? 'deploy anyway?' : 'deploy without them?', 'nothing was deployed');
 }

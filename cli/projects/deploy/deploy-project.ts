@@ -22,6 +22,7 @@ import {
 } from '../../deploy/deploy-code.ts';
 import { uploadImage } from '../../deploy/image.ts';
 import { scratchDirectory } from '../../deploy/scratch.ts';
+import { withoutReported } from '../../ephemeral-files.ts';
 import { CliError, EXIT } from '../../exit-codes.ts';
 import { plural } from '../../format.ts';
 import { note, show } from '../../output.ts';
@@ -204,7 +205,9 @@ async function send(
     report,
     client,
   );
-  for (const each of deployed.functions) for (const line of summarize(each)) report(`${each.name}: ${line}`);
+  const reported = plans.flatMap((each) => each.ephemeral_files ?? []);
+  for (const each of deployed.functions)
+    for (const line of summarize(withoutReported(each, reported))) report(`${each.name}: ${line}`);
   for (const warning of deployed.warnings) report(`warning: ${warning}`);
   if (plan.schedules.length > 0) report(`schedules: ${plan.schedules.map((each) => each.name).join(', ')}`);
   if (supported.sources) report(`triggers: ${supported.sources.map((each) => each.name).join(', ')}`);

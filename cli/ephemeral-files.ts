@@ -1,0 +1,34 @@
+/** Warns of the data that a new version would delete, before it does. */
+import type { Deployment, DeployPlan } from '../client/index.ts';
+import type { ApiClient } from './api-client.ts';
+
+export type EphemeralWarnings = NonNullable<DeployPlan['ephemeral_files']>;
+
+const TIMEOUT_MS = 5_000;
+
+/** Never rejects. An older cluster lacks the route, and the request that follows reports any other failure. */
+export const fetchEphemeral = (client: ApiClient, name: string): Promise<EphemeralWarnings> =>
+  client
+    .get('/functions/{name}/ephemeral-files', { path: { name }, signal: AbortSignal.timeout(TIMEOUT_MS) })
+    .then((answer) => answer.ephemeral_files ?? [])
+    .catch(() => []);
+
+/** Prints the warnings, and returns whether any of the data still exists. */
+export function reportEphemeral(warnings: EphemeralWarnings, report: (line: string) => void): boolean {
+  for (const { message, remedy } of warnings)
+    report(`warning: ${message}${remedy === null ? '' : `; ${remedy}`}`);
+  return warnings.some(({ exists }) => exists);
+}
+
+const subjectOf = (warning: string) => warning.split(': ', 1)[0];
+
+/** Drops the warnings that were printed before the deploy, unless they now add a remedy. */
+export const withoutReported = (deployed: Deployment, reported: EphemeralWarnings = []): Deployment => ({
+  ...deployed,
+  warnings: deployed.warnings.filter(
+    (each) =>
+      !reported.some(({ message, remedy }) =>
+        remedy === null ? message === each : subjectOf(message) === subjectOf(each),
+      ),
+  ),
+});

@@ -1,0 +1,78 @@
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { chmodSync, mkdtempDisposableSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { shellLine } from '../../../node/base/lib/shell-quote.ts';
+import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
+import { eventually } from '../../support/eventually.ts';
+import { FunctionUser } from '../../support/function-user.ts';
+import { LEDGER_FILES } from '../../support/ledger-app.ts';
+
+const SHELL = 'import subprocess\ndef handler(event):\n    return subprocess.getoutput(event["sh"])\n';
+const AS_USER = ['setpriv', '--reuid=54398', '--regid=54398', '--clear-groups', 'env', 'PATH=/usr/bin:/bin'];
+const canDropRoot = spawnSync('env', [...AS_USER, process.execPath, BUNDLE, '--version']).status === 0;
+const warningsIn = (text: string) => text.split('\n').filter((line) => line.includes('outside a volume'));
+const commandIn = (text: string) => /run: fsched (.*)/.exec(text)?.[1]?.split(' ') ?? assert.fail(text);
+
+for (const command of [[], AS_USER]) {
+  const skip = command === AS_USER && !canDropRoot && 'needs root, and a checkout that other users can read';
+  test(`data outside volumes ${command === AS_USER ? 'without root' : 'as this user'}`, {
+    skip,
+  }, async (t) => {
+    using root = mkdtempDisposableSync(join(tmpdir(), 'fsched-ephemeral-'));
+    chmodSync(root.path, 0o777);
+    await using cluster = await TestCluster.create();
+    const node = await cluster.add([], root.path, command);
+    using user = new FunctionUser(node);
+    user.write({ ...LEDGER_FILES, 'ledger/data/seed.txt': 'x', 'shell/app.py': SHELL });
+    const notes = (...args: string[]) => user.fails(0, ...args);
+    const logged = async (name: string) =>
+      warningsIn(Object.values(await user.run('logs', '--function', name)).join('\n'));
+
+    await t.test("a server's database is named, and the printed command keeps it", async () => {
+      assert.match(await notes('deploy', 'ledger'), /data\/ledger\.db.*release.*ledger-data:data/);
+      assert.equal(warningsIn(await user.ok('deploy', 'ledger', '--dry-run')).length, 1);
+      assert.equal((await logged('ledger')).length, 1);
+      for (const args of [
+        ['update', 'ledger'],
+        ['deploy', 'ledger'],
+      ]) {
+        const line = shellLine([process.execPath, BUNDLE, ...args, '--env', 'V=9']);
+        const options = { env: node.environment, cwd: user.directory, input: 'n\n' };
+        assert.equal(spawnSync('script', ['-qec', line, '/dev/null'], options).status, 1);
+      }
+      const updated = await notes('update', 'ledger', '--env', 'V=2');
+      assert.match(updated, /^.*ledger@1 wrote/);
+      assert.equal(warningsIn(updated).length, 1);
+      assert.match((await user.json('rollback', 'ledger')).warnings.join(), /ledger@2 wrote/);
+      await user.ok(...commandIn(updated));
+      await node.post('/functions/ledger/invoke', { note: 'kept' });
+      assert.deepEqual(warningsIn(await notes('update', 'ledger', '--env', 'V=3')), []);
+      const { json } = await node.post('/functions/ledger/invoke', { sql: 'select note from rows' });
+      assert.ok(json.rows.flat().includes('kept'));
+      assert.match(await notes('function', 'delete', 'ledger'), /ledger-data/);
+    });
+
+    await t.test(
+      "a handler's data in HOME and a command's data are named, but not their caches",
+      async () => {
+        const sh = async (script: string) =>
+          (await node.post('/functions/shell/invoke', { sh: script })).json;
+        await user.ok('deploy', 'shell');
+        await sh('mkdir ~/.cache; date | tee ~/.cache/a.db /tmp/a.png app.log');
+        assert.deepEqual(warningsIn(await notes('deploy', 'shell')), []);
+        await sh('echo 1 > ~/notes.db');
+        await eventually('the log line', async () => (await logged('shell')).length === 1);
+        await user.ok('exec', 'shell', '--', 'sh', '-c', 'mkdir files; date > files/a');
+        const planned = await user.ok('deploy', 'shell', '--dry-run');
+        assert.match(planned, /~\/notes\.db, files\/a/);
+        await user.ok(...commandIn(planned));
+        await sh('echo 1 > ~/notes.db; echo 2 > files/a');
+        assert.deepEqual(warningsIn(await notes('update', 'shell', '--env', 'V=1')), []);
+        assert.equal(await sh('cat ~/notes.db files/a'), '1\n2');
+      },
+    );
+  });
+}
