@@ -16,8 +16,8 @@ import type { ApplyResult } from '../cluster/state/types.ts';
 import type { Master } from '../master/master.ts';
 import type { DispatchRefusal } from '../worker/attempt.ts';
 import type { AttemptService } from '../worker/attempt-service.ts';
+import type { EphemeralTracker } from '../worker/exec/ephemeral/tracker.ts';
 import type { Delivery } from '../worker/outbox.ts';
-import type { EphemeralTracker } from '../worker/quota/ephemeral/tracker.ts';
 import type { VolumeJobs } from '../worker/volumes/volume-jobs.ts';
 import type { DaemonLog } from './log.ts';
 

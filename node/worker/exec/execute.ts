@@ -12,9 +12,9 @@ import {
   type LaunchFailure,
   notStarted,
 } from '../process/launch.ts';
-import type { EphemeralTracker, Writer } from '../quota/ephemeral/tracker.ts';
 import type { RunRequest, WorkspaceServices } from '../workspace/step.ts';
 import { Workspace } from '../workspace/workspace.ts';
+import type { EphemeralTracker, Writer } from './ephemeral/tracker.ts';
 
 type Launch = Outcome<LaunchedProcess, LaunchFailure>;
 

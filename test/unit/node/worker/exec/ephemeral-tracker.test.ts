@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Signal } from '../../../../../node/base/lib/signal.ts';
-import { EphemeralTracker } from '../../../../../node/worker/quota/ephemeral/tracker.ts';
+import { EphemeralTracker } from '../../../../../node/worker/exec/ephemeral/tracker.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 function watched(path: string) {

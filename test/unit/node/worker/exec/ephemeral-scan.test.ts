@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { type ScanTarget, scanRun } from '../../../../../node/worker/quota/ephemeral/scan.ts';
+import { type ScanTarget, scanRun } from '../../../../../node/worker/exec/ephemeral/scan.ts';
 
 /** Takes the names of files by directory, and returns the volume's directory by file. */
 async function scan(files: Record<string, string>, changes: Partial<ScanTarget> = {}, script = ':') {
