@@ -27,6 +27,7 @@ import { show } from '../output.ts';
 import { readFunctionSecrets, type SecretFlags, secretEnvOption, secretOption } from '../secrets.ts';
 
 const SKIP_RELEASE = ['--skip-release', 'do not run the release command'] as const;
+const YES = ['--yes', 'do not ask before deleting data that is outside volumes'] as const;
 const NO_VERIFY = [
   '--no-verify',
   'do not load the handler before the version goes live, or wait for workers',
@@ -55,6 +56,7 @@ export function registerUpdate(program: Command): void {
     )
     .option('--unset-env <name>', 'remove a plain or secret variable; repeatable', collect)
     .option('--unset-secret <name>', 'remove a secret; repeatable', collect)
+    .option(...YES)
     .option(...NO_VERIFY)
     .option(...REQUIRE_WORKERS)
     .option(...SKIP_RELEASE);
@@ -66,6 +68,7 @@ export function registerRollback(program: Command): void {
   const command = program
     .command('rollback <function> [version]')
     .description('return to an earlier version, as a new one; prints NAME@VERSION')
+    .option(...YES)
     .option(...NO_VERIFY)
     .option(...REQUIRE_WORKERS)
     .option(...SKIP_RELEASE);
@@ -169,14 +172,14 @@ async function versionBefore(client: ApiClient, name: string): Promise<number> {
 async function confirmLoss(
   client: ApiClient,
   name: string,
-  flags: WorkerFlags,
+  flags: WorkerFlags & { readonly yes?: true },
   setsVolumes = false,
 ): Promise<EphemeralWarnings> {
   const found = flags.json ? [] : await fetchEphemeral(client, name);
   // The remedy is for the present volumes.
   const warnings = setsVolumes ? found.map((each) => ({ ...each, remedy: null })) : found;
-  if (reportEphemeral(warnings, reportFor(flags)))
-    await confirm('continue anyway?', 'nothing was changed', '"< /dev/null"');
+  if (reportEphemeral(warnings, reportFor(flags)) && !flags.yes)
+    await confirm('continue anyway?', 'nothing was changed');
   return warnings;
 }
 
