@@ -1,3 +1,4 @@
+import { DEFAULT_SCALING } from '../../../protocols/schema/function.ts';
 import { isPlaced, isTerminal, type Run, type RunSpec } from '../../../protocols/schema/run.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
 import type { Logger, Random } from '../../base/lib/ports.ts';
@@ -110,9 +111,11 @@ export class SchedulingState {
       offers: () => this.offers.current(),
       node: (id) => statusCache.get(id)?.notice,
       profiles: (taskId) => stateStore.profiles(taskId),
-      hasVolumes: (taskId) => {
+      volumesOf: (taskId) => {
         const task = stateStore.task(taskId);
-        return task?.settings?.volumes ? (node) => stateStore.volumes.areOn(task, node) : null;
+        if (!task?.settings?.volumes) return null;
+        const { maxInstances, concurrency } = task.settings.scaling ?? DEFAULT_SCALING;
+        return { areOn: (node) => stateStore.volumes.areOn(task, node), slots: maxInstances * concurrency };
       },
       isObserved: (taskId) => stateStore.observations.of(taskId).length > 0,
       tenantWays: (demand) => this.shares.wayHeadroom(tenantOf(demand)),

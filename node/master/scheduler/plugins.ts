@@ -3,7 +3,7 @@
  * filter or score outweighs all later ones. Best fit by free ways breaks the remaining ties.
  */
 
-import { dispatchCredit, drain, freeWays, labels, pinned, starvation, volumes } from './filters/basic.ts';
+import { dispatchCredit, drain, freeWays, labels, pinned, starvation } from './filters/basic.ts';
 import { contention } from './filters/contention.ts';
 import { cpuCount, freeCpus, freeMemory, measuredMemory, memorySize } from './filters/cpu-memory.ts';
 import { earlierFailures, ejected } from './filters/failing-runs.ts';
@@ -11,6 +11,7 @@ import { enforcement, freeClosids, tenantWayLimit } from './filters/guarantees.t
 import { platform } from './filters/platform.ts';
 import { poisonRuns } from './filters/poison-runs.ts';
 import { alreadyTried, interpreter, startFailures } from './filters/runtime.ts';
+import { volumeSlots, volumes } from './filters/volumes.ts';
 import { bandwidth } from './scores/bandwidth.ts';
 import { affinity, callLoad, idleCores, spread } from './scores/basic.ts';
 import { interference } from './scores/interference.ts';
@@ -40,6 +41,7 @@ export const PLUGINS: readonly (Filter | Score)[] = [
   freeClosids,
   tenantWayLimit,
   contention,
+  volumeSlots,
   starvation,
   dispatchCredit,
 

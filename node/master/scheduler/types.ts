@@ -34,8 +34,8 @@ export interface ClusterView {
   readonly node?: (id: NodeId) => Partial<CapacityNotice> | undefined;
   readonly nameOf?: (id: NodeId) => string;
   readonly profiles?: (taskId: string) => readonly Profile[];
-  /** Returns a test of whether a node has the task's volumes, or null if the task has none. */
-  readonly hasVolumes?: (taskId: string) => ((node: NodeId) => boolean) | null;
+  /** Whether a node has the task's volumes, and how many runs can use them together; null if it has none. */
+  readonly volumesOf?: (taskId: string) => { areOn(node: NodeId): boolean; readonly slots: number } | null;
   /** Whether live work of the task has been observed. */
   readonly isObserved?: (taskId: string) => boolean;
   /** The predicted curve of a demand on a cache, with its memory traffic by ways if observed; null if unknown. */

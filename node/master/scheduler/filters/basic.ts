@@ -30,18 +30,6 @@ export const pinned: Filter = {
   }),
 };
 
-export const volumes: Filter = {
-  kind: 'static',
-  code: 'volume',
-  text: 'did not have its volume',
-  create: ({ hasVolumes }) => ({
-    prepare: ({ taskId, build }) => {
-      const isOn = build === undefined && hasVolumes?.(taskId);
-      return isOn ? ({ node }) => isOn(node) : null;
-    },
-  }),
-};
-
 export const labels: Filter = {
   kind: 'static',
   code: 'required-label',
