@@ -50,6 +50,7 @@ export function openVolumes(context: Context, parts: StorageParts & ClusterParts
     spareBytes: async () =>
       (((await readSpace(directory)) ?? (await readSpace(config.dataDir)))?.freeBytes ?? 0) -
       (reserve.statusOf(config.dataDir)?.reserveBytes ?? 0),
+    stored: () => stateStore.volumes.all().filter(({ id }) => store.ids.has(id)),
     isDeleted: (volume) => stateStore.volumes.get(volume)?.state === 'deleted',
     clock,
   });

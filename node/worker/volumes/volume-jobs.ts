@@ -8,6 +8,7 @@ import {
   type Volume,
   type VolumeRequest,
   type VolumeResult,
+  type VolumeUsage,
 } from '../../../protocols/schema/volume.ts';
 import { formatBytes } from '../../base/lib/format.ts';
 import { Mutex } from '../../base/lib/mutex.ts';
@@ -25,11 +26,13 @@ const ABANDONED_MS = { working: 15_000, idle: 300_000 };
 const { O_WRONLY, O_RDONLY, O_CREAT, O_NOFOLLOW } = constants;
 
 export interface VolumeJobsDependencies {
-  readonly store: VolumeStore;
+  readonly store: Omit<VolumeStore, 'directory' | 'ids' | 'start' | 'stop'>;
   readonly volumes: Pick<NodeVolumes, 'exclusively'>;
   readonly runTool: RunTool;
   /** The free space above the node's reserve. */
   readonly spareBytes: () => Promise<number>;
+  /** The volumes on this node's disk. */
+  readonly stored: () => readonly Volume[];
   /** Whether this node's copy of the state no longer gives the volume to processes. */
   readonly isDeleted: (volume: Volume) => boolean;
   readonly clock: Clock;
@@ -47,6 +50,8 @@ export class VolumeJobs {
   readonly #deps: VolumeJobsDependencies;
   readonly #jobs = new Map<string, Job>();
   readonly #allocating = new Mutex();
+  /** The space that steps in progress may still take. */
+  #reservedBytes = 0;
 
   constructor(dependencies: VolumeJobsDependencies) {
     this.#deps = dependencies;
@@ -96,13 +101,14 @@ export class VolumeJobs {
       job.directory = await store.makeTemporary(id);
     switch (step.type) {
       case 'create':
-        await this.#allocating.take(() =>
-          this.#requireSpace(volume.sizeBytes).then(() => store.create(volume)),
-        );
+        await this.#allocating.take(async () => {
+          using _space = await this.#reserve(volume.sizeBytes, await this.#promisedBesides(volume));
+          await store.create(volume);
+        });
         return {};
       case 'grow':
         await volumes.exclusively(volume, kill, async () => {
-          await this.#requireSpace(volume.sizeBytes);
+          using _space = await this.#reserve(volume.sizeBytes, await this.#promisedBesides(volume));
           await store.grow(volume, (from, to) => runTool('copy', { volume, from, to, kill }));
         });
         return {};
@@ -122,16 +128,37 @@ export class VolumeJobs {
       case 'unpack':
         return this.#unpack(job);
       default:
-        return { usage: await (await store.open(volume)).usage(volume.sizeBytes) };
+        return { usage: await this.#usage(volume) };
     }
   }
 
-  async #requireSpace(bytes: number): Promise<void> {
-    const spare = await this.#deps.spareBytes();
+  /** A directory takes its space only as it fills, so the rest of its size still looks free. */
+  async #promisedBesides({ id }: Volume): Promise<number> {
+    const { store, stored } = this.#deps;
+    let bytes = 0;
+    for (const other of stored().filter((each) => each.id !== id && !store.isImage(each))) {
+      const usage = await this.#usage(other).catch(() => null);
+      bytes += Math.max(0, other.sizeBytes - (usage?.usedBytes ?? 0));
+    }
+    return bytes;
+  }
+
+  async #usage(volume: Volume): Promise<VolumeUsage> {
+    return (await this.#deps.store.open(volume)).usage(volume.sizeBytes);
+  }
+
+  async #reserve(bytes: number, promisedBytes = 0): Promise<Disposable> {
+    const spare = (await this.#deps.spareBytes()) - promisedBytes - this.#reservedBytes;
     if (bytes > spare)
       throw new Error(
         `that needs ${formatBytes(bytes)}, but the disk has ${formatBytes(Math.max(0, spare))} to spare`,
       );
+    this.#reservedBytes += bytes;
+    return {
+      [Symbol.dispose]: () => {
+        this.#reservedBytes -= bytes;
+      },
+    };
   }
 
   async #remove({ volume, stop }: Job): Promise<VolumeResult> {
@@ -151,10 +178,10 @@ export class VolumeJobs {
   /** The archive is completed on disk first, so that a slow download does not keep the function stopped. */
   async #pack(job: Job): Promise<VolumeResult> {
     const { store, volumes, runTool } = this.#deps;
-    const { usedBytes } = await (await store.open(job.volume)).usage(job.volume.sizeBytes);
+    const { usedBytes } = await this.#usage(job.volume);
     const volume = { ...job.volume, sizeBytes: Math.max(usedBytes, job.volume.sizeBytes) };
     const kill = job.stop.signal;
-    await this.#requireSpace(usedBytes);
+    using _space = await this.#reserve(usedBytes);
     await volumes.exclusively(volume, kill, async () =>
       runTool('pack', { volume, from: (await store.open(volume)).source, to: directoryOf(job), kill }),
     );
@@ -163,7 +190,7 @@ export class VolumeJobs {
 
   async #write(job: Job, offset: number, chunk: Uint8Array): Promise<VolumeResult> {
     if (offset + chunk.length > maxArchiveBytes(job.volume)) throw tooLarge(job.volume);
-    await this.#requireSpace(chunk.length);
+    using _space = await this.#reserve(chunk.length);
     await using file = await open(join(directoryOf(job), ARCHIVE), O_WRONLY | O_CREAT, 0o600);
     const owner = fileOwner();
     if (owner !== null) await file.chown(owner.uid, owner.gid);

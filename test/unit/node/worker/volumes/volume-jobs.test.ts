@@ -1,0 +1,178 @@
+import assert from 'node:assert/strict';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import type { VolumeStorage } from '../../../../../node/worker/volumes/storage.ts';
+import { ARCHIVE, type ToolOrder } from '../../../../../node/worker/volumes/tools.ts';
+import { VolumeJobs } from '../../../../../node/worker/volumes/volume-jobs.ts';
+import type { Volume, VolumeRequest } from '../../../../../protocols/schema/volume.ts';
+import { unexpected } from '../../../../support/builders/calls.ts';
+import { directoryWith } from '../../../../support/builders/directories.ts';
+import { MIB } from '../../../../support/builders/observation.ts';
+import { aVolume } from '../../../../support/builders/volumes.ts';
+import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+
+const SIZE = aVolume().sizeBytes;
+const DONE = { type: 'volume' };
+const WRITE = { type: 'write', offset: 0, chunk: Buffer.from('ab') } as const;
+const untilKilled = ({ kill }: ToolOrder) =>
+  new Promise((_, reject) => kill.addEventListener('abort', reject));
+
+function setUp(t: TestContext) {
+  const root = directoryWith(t);
+  const clock = new FakeClock();
+  const events: string[] = [];
+  const note = async (event: string) => void events.push(event);
+  const stored: Volume[] = [];
+  const usage = { usedBytes: MIB, isFull: false, isExact: true };
+  const node = { spare: SIZE, isDeleted: true, wasUsed: true, tool: (_order: ToolOrder): unknown => null };
+  const storage: VolumeStorage = {
+    source: 'source',
+    usage: async () => usage,
+    close: unexpected,
+    watch: async () => ({
+      access: 'write',
+      overflow: new AbortController().signal,
+      release: () => note('release'),
+    }),
+  };
+  const jobs = new VolumeJobs({
+    clock,
+    stored: () => stored,
+    spareBytes: async () => node.spare,
+    isDeleted: () => node.isDeleted,
+    runTool: async (tool, order) => {
+      events.push(tool);
+      await node.tool(order);
+    },
+    volumes: { exclusively: (_volume, _signal, work) => note('exclusive').then(work) },
+    store: {
+      makeTemporary: async (name) => {
+        mkdirSync(join(root, name));
+        return join(root, name);
+      },
+      create: async (volume) => void stored.push(volume),
+      open: async () => storage,
+      isImage: () => usage.isExact,
+      wasUsed: () => node.wasUsed,
+      initialize: (_volume, fill) => fill(),
+      grow: (_volume, copy) => copy('from', 'to'),
+      remove: () => note('remove'),
+    },
+  });
+  const ask = (step: VolumeRequest['step'], job = 'j', id = 'v1') =>
+    jobs.answer({ job, volume: aVolume({ id }), step });
+  const refusal = async (...request: Parameters<typeof ask>) => {
+    const answer = await ask(...request);
+    return answer.type === 'refused' ? answer.message : '';
+  };
+  return { root, clock, events, usage, node, jobs, ask, refusal };
+}
+
+test('the unused size of a directory is not promised to another volume', async (t) => {
+  const { ask, refusal, node, usage } = setUp(t);
+  usage.isExact = false;
+  node.spare = 2 * SIZE - MIB - 1;
+  const [first, second] = await Promise.all([
+    ask({ type: 'create' }),
+    refusal({ type: 'create' }, 'k', 'v2'),
+  ]);
+  assert.deepEqual([first, await ask({ type: 'grow' })], [DONE, DONE]);
+  assert.match(second, /to spare/);
+  assert.match(await refusal({ type: 'grow' }, 'k', 'v2'), /to spare/);
+  node.spare++;
+  assert.deepEqual(await ask({ type: 'create' }, 'l', 'v2'), DONE);
+  usage.isExact = true;
+  assert.deepEqual(await ask({ type: 'create' }, 'm', 'v3'), DONE);
+});
+
+test('the space for an archive is reserved while it is written', async (t) => {
+  const { ask, refusal, node } = setUp(t);
+  node.tool = untilKilled;
+  node.spare = MIB;
+  void ask({ type: 'pack' });
+  await settled();
+  assert.match(await refusal(WRITE, 'k'), /to spare/);
+  await ask({ type: 'close' });
+  assert.deepEqual(await ask(WRITE, 'l'), DONE);
+});
+
+test('an export is packed exclusively, read by offset, and removed at its end', async (t) => {
+  const { ask, refusal, node, events, root, clock, jobs, usage } = setUp(t);
+  node.tool = ({ to }) => writeFileSync(join(to, ARCHIVE), 'abc');
+  assert.deepEqual(await ask({ type: 'usage' }), { ...DONE, usage });
+  assert.deepEqual(await ask({ type: 'pack' }), { ...DONE, archiveBytes: 3 });
+  await clock.block(60_000);
+  for (const offset of [0, 1])
+    assert.deepEqual(await ask({ type: 'read', offset }), {
+      ...DONE,
+      chunk: Buffer.from('abc'.slice(offset)),
+    });
+  await jobs.stop();
+  assert.deepEqual(
+    [events, existsSync(join(root, 'j')), clock.pending()],
+    [['exclusive', 'pack'], false, []],
+  );
+  assert.match(await refusal({ type: 'read', offset: 2 }), /interrupted/);
+});
+
+test('a slow step executes once, and is stopped when the master no longer asks', async (t) => {
+  const { ask, node, events, clock } = setUp(t);
+  node.tool = (order) => untilKilled(order).finally(() => events.push('killed'));
+  for (let round = 0; round < 2; round++) {
+    const answer = ask({ type: 'grow' });
+    await clock.block(2000);
+    assert.deepEqual(await answer, { type: 'volume-busy' });
+    await clock.block(14_000);
+  }
+  assert.deepEqual(events, ['exclusive', 'copy']);
+  await clock.block(1000);
+  assert.equal(events.at(-1), 'killed');
+});
+
+test('an archive is assembled from its chunks, up to a limit', async (t) => {
+  const { ask, refusal, root } = setUp(t);
+  for (const offset of [0, 2]) assert.deepEqual(await ask({ ...WRITE, offset }), DONE);
+  assert.equal(readFileSync(join(root, 'j', ARCHIVE), 'utf8'), 'abab');
+  assert.deepEqual(await ask({ ...WRITE, offset: 1.5 * SIZE - 2 }), DONE);
+  assert.match(await refusal({ ...WRITE, offset: 1.5 * SIZE - 1 }), /--size/);
+});
+
+test('an import fails with its cause, but may fill an image completely', async (t) => {
+  for (const [isFull, isExact, isBroken, cause] of [
+    [false, false, false, /^$/],
+    [true, true, false, /^$/],
+    [true, false, false, /--size/],
+    [true, true, true, /--size/],
+    [false, true, true, /bad header/],
+  ] as const) {
+    const { ask, refusal, node, usage, events } = setUp(t);
+    Object.assign(usage, { isFull, isExact });
+    node.tool = () => assert.ok(!isBroken, 'bad header');
+    await ask(WRITE);
+    assert.match(await refusal({ type: 'unpack' }), cause);
+    assert.deepEqual(events, ['unpack', 'release']);
+  }
+});
+
+test('files are removed only after the node has seen the deletion, and ended their users and transfers', async (t) => {
+  const { ask, node, events, clock, root } = setUp(t);
+  await ask(WRITE, 'own');
+  await ask(WRITE, 'other', 'v2');
+  node.isDeleted = false;
+  const abandoned = ask({ type: 'remove' }, 'k');
+  await ask({ type: 'close' }, 'k');
+  const removed = ask({ type: 'remove' });
+  await clock.pass(100);
+  assert.deepEqual([events, (await abandoned).type], [[], 'refused']);
+  node.isDeleted = true;
+  await clock.pass(100);
+  assert.deepEqual([await removed, events.splice(0)], [DONE, ['exclusive', 'remove']]);
+  assert.deepEqual(
+    ['own', 'other'].map((job) => existsSync(join(root, job))),
+    [false, true],
+  );
+  node.wasUsed = false;
+  await ask({ type: 'remove' }, 'l', 'v3');
+  assert.deepEqual(events, ['remove']);
+});
