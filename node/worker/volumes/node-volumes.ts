@@ -3,10 +3,14 @@ import { fail, messageOf, succeed } from '../../../protocols/schema/outcome.ts';
 import { DEFAULT_TENANT } from '../../../protocols/schema/tenant.ts';
 import type { Volume } from '../../../protocols/schema/volume.ts';
 import { KeyedMutex } from '../../base/lib/mutex.ts';
+import { pause } from '../../base/lib/pause.ts';
 import type { AcquireVolume } from '../process/volumes.ts';
-import { AccessQueue, type AccessQueueDependencies } from './access-queue.ts';
+import { AccessQueue, type AccessQueueDependencies, REVIEW_MS } from './access-queue.ts';
 import type { RunTool } from './tools.ts';
 import type { VolumeStore } from './volume-store.ts';
+
+/** A dispatch can arrive before the log entry that gives this node the volume. */
+export const STATE_LAG_MS = 2000;
 
 type Name = Pick<Volume, 'tenant' | 'name'>;
 
@@ -30,13 +34,15 @@ export class NodeVolumes {
   }
 
   readonly acquire: AcquireVolume = async ({ name, workload: { taskId, policy, job }, user, seed, kill }) => {
-    const { self, store, named, runTool } = this.#deps;
+    const { self, store, named, runTool, clock } = this.#deps;
     const wanted = { tenant: policy.tenant?.name ?? DEFAULT_TENANT, name };
     const instances =
       job.kind === 'worker' || job.kind === 'command' ? undefined : policy.scaling.maxInstances;
     const leave = await this.#queueOf(wanted).take({ taskId, instances, user }, kill);
     if (leave === null) return fail(`it was stopped while it waited for the volume ${name}`);
     try {
+      for (let ms = 0; ms < STATE_LAG_MS && named(wanted)?.node !== self; ms += REVIEW_MS)
+        await pause(clock, REVIEW_MS, kill);
       const volume = named(wanted);
       if (volume?.node !== self)
         throw new Error(volume ? `it is on node ${volume.nodeName}` : 'it was deleted');

@@ -1,0 +1,95 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { NodeVolumes, STATE_LAG_MS } from '../../../../../node/worker/volumes/node-volumes.ts';
+import { attemptWorkload, type Workload } from '../../../../../node/worker/workload.ts';
+import { DEFAULT_SCALING } from '../../../../../protocols/schema/function.ts';
+import { unexpected } from '../../../../support/builders/calls.ts';
+import { dispatchOf } from '../../../../support/builders/entities.ts';
+import { aVolume } from '../../../../support/builders/volumes.ts';
+import { anInstance } from '../../../../support/builders/workloads.ts';
+import { FakeClock, settled } from '../../../../support/fake-clock.ts';
+import { NODE_B } from '../../master/runs/scheduling-fixture.ts';
+
+function setUp() {
+  const clock = new FakeClock();
+  const events: string[] = [];
+  const rows = [aVolume(), aVolume({ id: 'v2', tenant: 'red' })];
+  const { signal } = new AbortController();
+  const volumes = new NodeVolumes({
+    self: aVolume().node,
+    clock,
+    standingOf: () => 'newest',
+    named: ({ tenant }) => rows.find((each) => each.tenant === tenant),
+    runTool: async (tool, { from, to }) => void events.push(`${tool} ${from} ${to}`),
+    store: {
+      initialize: (_volume, fill) => fill(),
+      open: async ({ id }) => ({
+        source: id,
+        usage: unexpected,
+        close: unexpected,
+        watch: async (_size, mayDelete) => ({
+          access: mayDelete ? 'delete' : 'write',
+          overflow: signal,
+          release: () => events.push('release'),
+        }),
+      }),
+    },
+  });
+  const acquire = (changes: Partial<Workload> = {}, seed: string | null = null, kill = signal) => {
+    const workload = { ...anInstance({ scaling: { ...DEFAULT_SCALING, maxInstances: 1 } }), ...changes };
+    return volumes.acquire({ name: 'data', workload, user: undefined, seed, kill });
+  };
+  return { clock, events, rows, volumes, signal, acquire };
+}
+
+async function granted(acquired: ReturnType<NodeVolumes['acquire']>) {
+  const lease = await Promise.race([acquired, settled()]);
+  return lease?.ok ? lease.value : undefined;
+}
+
+test('a second instance waits, but not a worker, a command or another tenant', async () => {
+  const { acquire, events } = setUp();
+  const first = await granted(acquire({}, '/code'));
+  const second = acquire();
+  assert.equal(await granted(second), undefined);
+  assert.equal((await granted(acquire({ job: { kind: 'worker', processType: 'w' } })))?.access, 'write');
+  assert.equal(
+    (await granted(acquire({ job: attemptWorkload(dispatchOf({ argv: ['rm'] })).job })))?.access,
+    'delete',
+  );
+  assert.equal(
+    (await granted(acquire(anInstance({ taskId: 'other', tenant: { name: 'red', weights: [1] } }))))?.source,
+    'v2',
+  );
+  first?.release();
+  assert.ok(await granted(second));
+  assert.deepEqual(events, ['seed /code v1', 'release']);
+});
+
+test('a process that waited for an import gets the new files', async () => {
+  const { acquire, volumes, rows, signal } = setUp();
+  const work = volumes.exclusively(aVolume(), signal, () =>
+    settled().then(() => rows.unshift(aVolume({ id: 'new' }))),
+  );
+  const waiting = acquire();
+  await work;
+  assert.equal((await granted(waiting))?.source, 'new');
+  assert.equal((await acquire({}, null, AbortSignal.abort())).ok, false);
+  await assert.rejects(volumes.exclusively(aVolume(), AbortSignal.abort(), unexpected), {
+    name: 'AbortError',
+  });
+});
+
+test('a node whose state lags waits for the volume, but mounts none that is elsewhere', async () => {
+  const { acquire, rows, clock } = setUp();
+  rows[0] = aVolume({ node: NODE_B, nodeName: 'b' });
+  const refused = acquire();
+  await clock.pass(STATE_LAG_MS + 100);
+  assert.match(JSON.stringify(await refused), /on node b/);
+  rows.shift();
+  const early = acquire();
+  await clock.pass(100);
+  rows.push(aVolume());
+  await clock.pass(100);
+  assert.ok(await granted(early));
+});
