@@ -47,15 +47,14 @@ export class VolumeTable extends RecordsByKey<Pick<Volume, 'id'>, Volume> implem
   }
 }
 
-/** Returns the staged or newest version that mounts a volume. */
-export const userOf = (
+/** Returns the newest version that mounts a volume, or else the first staged one. */
+export function userOf(
   { tenant, name }: Name,
   tasks: readonly Task[],
   newestOf: (task: Task) => Task | undefined,
-): Task | undefined =>
-  tasks.find(
-    (task) =>
-      task.settings?.volumes?.some((each) => each.name === name) &&
-      tenantOf(task) === tenant &&
-      (task.staged || newestOf(task)?.id === task.id),
+): Task | undefined {
+  const users = tasks.filter(
+    (task) => task.settings?.volumes?.some((each) => each.name === name) && tenantOf(task) === tenant,
   );
+  return users.find((task) => newestOf(task)?.id === task.id) ?? users.find(({ staged }) => staged);
+}

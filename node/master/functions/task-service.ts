@@ -194,6 +194,10 @@ export class TaskService {
   async #publish({ maxRunning, ...draft }: TaskDraft, secrets: readonly Secret[]): Promise<Answer<Task>> {
     const { stateStore } = this.#deps;
     const newest = stateStore.taskNamed(draft.name, tenantOf(draft));
+    if (newest?.settings?.volumes)
+      return conflict(
+        `${draft.name} has a volume, which an uploaded task cannot mount: use "fsched deploy", or first run "fsched update ${draft.name} --unset volume"`,
+      );
     if (newest !== undefined && isSameVersion(newest, draft) && newest.secrets.length + secrets.length === 0)
       return this.#withLimit(newest, maxRunning);
     const full = overQuota(stateStore, tenantOf(draft), () => ({ task: draft }));

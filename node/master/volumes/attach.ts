@@ -14,8 +14,11 @@ export interface AttachDependencies extends Pick<VolumeServiceDependencies, 'sta
   readonly service: VolumeService;
 }
 
-/** Resolves with what the user should know. */
-export type AttachVolumes = (task: Task) => Promise<Answer<readonly string[]>>;
+/**
+ * Resolves with what the user should know.
+ * @param deploy keeps the volumes for the task's function until it is disposed
+ */
+export type AttachVolumes = (task: Task, deploy?: AsyncDisposableStack) => Promise<Answer<readonly string[]>>;
 
 export const suits = (task: Task, node: CapacityNotice): boolean =>
   canRun(task, node) &&
@@ -85,8 +88,9 @@ async function attach(task: Task, dependencies: AttachDependencies): ReturnType<
 
 export function volumeAttacher(dependencies: AttachDependencies): AttachVolumes {
   const turns = new KeyedMutex<string>();
-  return async (task) =>
-    task.settings?.volumes
-      ? turns.take(topTenantOf(tenantOf(task)), () => attach(task, dependencies))
-      : succeed([]);
+  return async (task, deploy) => {
+    if (!task.settings?.volumes) return succeed([]);
+    deploy?.defer(dependencies.service.claim(task));
+    return turns.take(topTenantOf(tenantOf(task)), () => attach(task, dependencies));
+  };
 }

@@ -48,6 +48,7 @@ export class VolumeService {
   readonly #placing = new Mutex();
   /** The ids of the rows that are being created or removed. */
   readonly #busy = new Set<string>();
+  readonly #claims = new Set<Task>();
   #timer: Cancel | undefined;
 
   constructor(dependencies: VolumeServiceDependencies) {
@@ -72,9 +73,18 @@ export class VolumeService {
       : notFound(`there is no volume ${name.name} in tenant ${name.tenant}; see "fsched volume list"`);
   }
 
+  /** Makes a version a user of its volumes during its deploy, which stages it only later or not at all. */
+  claim(task: Task): Cancel {
+    const staged: Task = { ...task, staged: true };
+    this.#claims.add(staged);
+    return () => void this.#claims.delete(staged);
+  }
+
   userOf(name: Name): Task | undefined {
     const { stateStore } = this.#deps;
-    return userOf(name, stateStore.tasks(), (task) => stateStore.taskNamed(task.name, tenantOf(task)));
+    return userOf(name, [...this.#claims, ...stateStore.tasks()], (task) =>
+      stateStore.taskNamed(task.name, tenantOf(task)),
+    );
   }
 
   open(volume: Volume, signal?: AbortSignal): VolumeJob {
@@ -162,6 +172,7 @@ export class VolumeService {
   /** If its node is away, the files are deleted when that returns. */
   async delete(name: Name): Promise<Answer<Volume>> {
     const found = this.find(name);
+    if (found.ok && this.userOf(name)) return this.#refusal(name, true);
     const deleted = found.ok ? await this.#put({ ...found.value, state: 'deleted' }, 'ready') : found;
     if (deleted.ok) await this.#remove(deleted.value);
     return deleted;
@@ -177,7 +188,11 @@ export class VolumeService {
     if (!outcome.ok) return unavailable(outcome.error);
     if (outcome.value.ok) return succeed(volume);
     if (outcome.value.code === 'NOT_FOUND') return unknownTenant(volume.tenant);
-    const user = outcome.value.code === 'IN_USE' && this.userOf(volume)?.name;
+    return this.#refusal(volume, outcome.value.code === 'IN_USE');
+  }
+
+  #refusal(volume: Name, isInUse: boolean): Answer<never> {
+    const user = isInUse && this.userOf(volume)?.name;
     return conflict(
       user
         ? `${user} uses the volume ${volume.name}: delete that function first, or run "fsched update ${user} --unset volume"`

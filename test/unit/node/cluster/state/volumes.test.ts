@@ -1,0 +1,69 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { userOf } from '../../../../../node/cluster/state/volumes.ts';
+import type { Command } from '../../../../../protocols/schema/command.ts';
+import { SUPPORTED_LEVEL } from '../../../../../protocols/schema/features.ts';
+import { aVolume, mounting, putVolume } from '../../../../support/builders/volumes.ts';
+import { NODE_A, NODE_B } from '../../master/runs/scheduling-fixture.ts';
+import { stateWithTask, TASK } from './fixtures.ts';
+
+function setUp(level = SUPPORTED_LEVEL) {
+  const { stateStore, apply } = stateWithTask();
+  apply({ type: 'feature-level', level, members: [] });
+  const run = (command: Command) => {
+    const result = apply(command);
+    return result.ok ? 'OK' : result.code;
+  };
+  return { stateStore, volumes: stateStore.volumes, run };
+}
+
+test('a volume needs its feature, its tenant and the expected state', () => {
+  const { run } = setUp();
+  assert.equal(setUp(6).run(putVolume()), 'STALE');
+  assert.deepEqual(
+    [putVolume({ tenant: 'red' }), putVolume({}, 'creating'), putVolume(), putVolume()].map(run),
+    ['NOT_FOUND', 'STALE', 'OK', 'STALE'],
+  );
+});
+
+test('an import replaces only the volume that it names, and only a deleted row is forgotten', () => {
+  const { run, volumes } = setUp();
+  run(putVolume({ id: 'v2', state: 'creating' }));
+  run(putVolume());
+  const ready = putVolume({ id: 'v2' }, 'creating');
+  const forget = { type: 'volume-forget', id: 'v1' } as const;
+  assert.deepEqual([run(ready), run(forget), volumes.ready()], ['EXISTS', 'STALE', [aVolume()]]);
+  assert.deepEqual(
+    [run({ ...ready, replaces: 'v1' }), run(forget), volumes.all()],
+    ['OK', 'OK', [ready.volume]],
+  );
+});
+
+test('a volume in use can grow, but cannot be deleted', () => {
+  const { run } = setUp();
+  const remove = putVolume({ state: 'deleted' }, 'ready');
+  run(putVolume());
+  run({ type: 'task-create', task: mounting() });
+  assert.deepEqual([run(remove), run(putVolume({ sizeBytes: 2 ** 30 }, 'ready'))], ['IN_USE', 'OK']);
+  run({ type: 'task-create', task: mounting({ id: 'f2' }, ['other:/data']) });
+  run({ type: 'task-create', task: mounting({ id: 'red', tenant: 'red' }) });
+  assert.equal(run(remove), 'OK');
+});
+
+test('a function keeps its volume against one that was staged before its newest version', () => {
+  const staged = mounting({ id: 'g', name: 'g', staged: true });
+  assert.equal(userOf(aVolume(), [staged, mounting()], () => mounting())?.id, 'f');
+  assert.equal(userOf(aVolume(), [mounting(), staged], () => undefined)?.id, 'g');
+});
+
+test('a version runs only where all its volumes are', () => {
+  const { run, volumes } = setUp();
+  const both = mounting({}, ['data:/a', 'gone:/b']);
+  run(putVolume());
+  assert.deepEqual(
+    [TASK, mounting(), both, mounting({ tenant: 'red' })].map((task) => volumes.areOn(task, NODE_A)),
+    [true, true, false, false],
+  );
+  assert.deepEqual([volumes.areOn(mounting(), NODE_B), volumes.describe(TASK)], [false, null]);
+  assert.match(volumes.describe(both) ?? '', /data is on node a.*gone was deleted/);
+});
