@@ -53,7 +53,10 @@ export function withApiOptions(command: Command, { patient = false } = {}): Comm
 
 /** Commander stores a flag in the first command that declares it, so a subcommand needs the values of its parent. */
 function inheritOptions(command: Command): void {
-  for (const [key, value] of Object.entries(command.parent?.opts() ?? {})) command.setOptionValue(key, value);
+  // The parent's default timeout would end a patient subcommand.
+  for (const [key, value] of Object.entries(command.parent?.opts() ?? {}))
+    if (key !== 'timeout' || command.parent?.getOptionValueSource(key) !== 'default')
+      command.setOptionValue(key, value);
 }
 
 /** Adds `--stale` to a read-only command. The flag lets any node respond from its local state. */

@@ -116,9 +116,10 @@ export class VolumeTransfers {
       (each) => stateStore.volumes.named({ tenant, name: each.name })?.node,
     );
     const near = able.filter((each) => homes.includes(each.node));
+    const fill = (job: VolumeJob) => send(content, job).catch(() => badRequest('the archive ended early'));
     const created = await service.create(
       { tenant, name, sizeBytes: sizeBytes ?? replaces?.sizeBytes ?? VOLUME_BYTES.usual },
-      { hosts: near.length > 0 ? near : able, replaces, signal, fill: (job) => send(content, job) },
+      { hosts: near.length > 0 ? near : able, replaces, signal, fill },
     );
     return created.ok ? succeed(await service.view(created.value)) : created;
   }

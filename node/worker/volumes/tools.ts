@@ -10,13 +10,14 @@ import type { Executor } from '../process/executor.ts';
 
 export const ARCHIVE = 'archive';
 const MAX_MESSAGE_BYTES = 600;
+const XATTRS = "--xattrs --xattrs-include='user.*'";
 
 const SCRIPTS = {
   copy: 'cp -a /from/. /to && sync -f /to',
   seed: 'cp -Rf /from/. /to && chmod -R u+w /to && sync -f /to',
-  pack: `tar --create --format=posix --pax-option=delete=atime,delete=ctime --sparse --owner=0 --group=0 --file /to/${ARCHIVE} -C /from .`,
+  pack: `tar --create ${XATTRS} --format=posix --pax-option=delete=atime,delete=ctime --sparse --owner=0 --group=0 --file /to/${ARCHIVE} -C /from .`,
   // tar accepts an archive that was cut off between two members, so its end marker is checked too.
-  unpack: `umask 0 && cd /from && tar --extract --no-same-owner --no-same-permissions --file ${ARCHIVE} -C /to || exit
+  unpack: `umask 0 && cd /from && tar --extract ${XATTRS} --ignore-zeros --no-same-owner --no-same-permissions --file ${ARCHIVE} -C /to || exit
 tar --list --block-number --file ${ARCHIVE} | tail -n 1 | grep -q 'Block of NULs' || { echo it is truncated >&2; exit 1; }
 chmod u+rwx /to && sync -f /to`,
 };

@@ -81,12 +81,21 @@ for (const command of [[], AS_USER]) {
     await t.test('an export and an import keep names, links, modes and times', async () => {
       await sh(`cd /srv/files; mkdir sub empty; echo 1 > sub/grüße; echo 2 > "sub/$(printf '\\377')"; echo 3 > sub/${'n'.repeat(200)}
         ln sub/grüße hard; ln -s /etc/shadow link; chmod 400 hard; truncate -s 9M sub/sparse`);
+      const python = (code: string) => sh(`cd /srv/files; python3 -c 'import os; print(${code})'`);
+      await python('os.setxattr("sub/sparse", "user.type", b"text")');
       const before = await listing();
       await user.ok('volume', 'export', 'files', 'files.tar');
       await sh('touch /srv/files/later');
       await user.ok('volume', 'import', 'files', 'files.tar', '--force');
       assert.equal(await listing(), before);
       assert.match(before, /hard f 400 2/);
+      assert.equal(await python('os.getxattr("sub/sparse", "user.type").decode()'), 'text\n');
+    });
+
+    await t.test('concatenated archives are imported completely', async () => {
+      execFileSync('sh', ['-c', 'touch a b; { tar -c a; tar -c b; } > both.tar'], { cwd: user.directory });
+      await user.ok('volume', 'import', 'inner', 'both.tar', '--force');
+      assert.equal(await sh('ls var/db'), 'a\nb\n');
     });
 
     await t.test('a bad archive changes nothing, and leaves nothing', async () => {

@@ -1,0 +1,44 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { putTenant } from '../../../../support/builders/tenants.ts';
+import { aVolume, putVolume } from '../../../../support/builders/volumes.ts';
+import { volumeCluster } from '../../master/volumes/fixture.ts';
+import { startRest } from './harness.ts';
+
+test('a caller reaches only the volumes of its tenant', async () => {
+  const { apply, service, transfers, stateStore } = volumeCluster();
+  await using rest = await startRest();
+  rest.backend.withVolumes = (use) => use({ volumes: service, volumeTransfers: transfers });
+  const statusOf = async (method: string, path: string, body?: string) =>
+    (
+      await rest.call(method, path, body, {
+        'fsched-tenant': 'acme',
+        ...(body && { 'content-type': 'application/x-tar' }),
+      })
+    ).status;
+  apply(putTenant('acme'));
+  apply(putVolume());
+  assert.deepEqual((await rest.call('GET', '/volumes', undefined, { 'fsched-tenant': 'acme' })).json, {
+    volumes: [],
+  });
+  assert.deepEqual(
+    [await statusOf('POST', '/volumes/data/export'), await statusOf('DELETE', '/volumes/data')],
+    [404, 404],
+  );
+  assert.equal(await statusOf('PUT', '/volumes/data?force=true', 'tar'), 200);
+  assert.deepEqual(
+    [await statusOf('POST', '/volumes/data/export'), await statusOf('DELETE', '/volumes/data')],
+    [200, 200],
+  );
+  assert.deepEqual(stateStore.volumes.all(), [aVolume()]);
+});
+
+test('an archive may exceed the limit of uploads', async () => {
+  const { service, transfers } = volumeCluster();
+  await using rest = await startRest({ maxUploadBytes: 1, maxFileBytes: 1 });
+  rest.backend.withVolumes = (use) => use({ volumes: service, volumeTransfers: transfers });
+  const { status } = await rest.call('PUT', '/volumes/data?force=true', 'x'.repeat(2 ** 22), {
+    'content-type': 'application/x-tar',
+  });
+  assert.equal(status, 200);
+});
