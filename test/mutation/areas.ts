@@ -36,6 +36,20 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/calls/entries/{http-routes.slow,lambda-invoke}',
     ],
   },
+  volumes: {
+    sources: [
+      'node/calls/routing/successor.ts',
+      'node/cluster/state/{,apply/}volumes.ts',
+      'node/master/functions/deploy-volumes.ts',
+      'node/master/scheduler/filters/volumes.ts',
+      'node/master/volumes/*.ts',
+      'node/worker/handlers/{joined-runs,volume-user}.ts',
+      'node/worker/isolation/volume-paths.ts',
+      'node/worker/volumes/{access-queue,node-volumes,polled-directory,volume-jobs}.ts',
+      'protocols/schema/volume.ts',
+    ],
+    moreTests: ['node/cluster/state/volumes', 'node/master/runs/scheduling-volumes'],
+  },
   observation: {
     sources: [
       'node/base/lib/peak-size.ts',

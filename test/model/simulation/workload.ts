@@ -30,6 +30,7 @@ import {
 import { handlerTask } from '../../support/builders/handler-task.ts';
 import { observationOf } from '../../support/builders/observation.ts';
 import { aRoute, aRouteSet } from '../../support/builders/routes.ts';
+import { aVolume } from '../../support/builders/volumes.ts';
 import { aSource, settingsOf } from '../../unit/node/calls/sources/fixtures.ts';
 import { AllocationMachine } from './allocation.ts';
 import { type Prng, prng } from './prng.ts';
@@ -119,6 +120,7 @@ class StateStoreMachine implements SimMachine {
  */
 const SPECULATION_INTERVAL = 5;
 const HEAD_START = 18;
+const VOLUME_INTERVAL = 29;
 
 function drawCommand(random: Prng, atMs: number): Command {
   const runId = `run${random.between(Math.max(1, atMs - 60), atMs)}`;
@@ -130,6 +132,7 @@ function drawCommand(random: Prng, atMs: number): Command {
   if (atMs > 100 && atMs % 37 === 0) return drawSource(prng(atMs), atMs);
   if (atMs > 100 && atMs % 31 === 0) return drawImage(prng(atMs), atMs);
   if (atMs > 100 && atMs % 41 === 0) return drawEventCommand(prng(atMs), atMs);
+  if (atMs > 100 && atMs % VOLUME_INTERVAL === 0) return drawVolume(prng(atMs), atMs);
   if (dice < 0.08) {
     return {
       type: 'member-put',
@@ -218,6 +221,22 @@ function drawAlias(random: Prng, atMs: number): Command {
 }
 
 /** Draws a command for a version with an image. The layers may be reported for a task that is gone or has no image. */
+/** Each id goes through its states in turn, and may replace the one before it. */
+function drawVolume(random: Prng, atMs: number): Command {
+  const states = [null, 'creating', 'ready', 'deleted'] as const;
+  const turn = atMs / VOLUME_INTERVAL;
+  const number = Math.floor(turn / states.length);
+  const id = `volume${number}`;
+  const [from = null, state] = states.slice(turn % states.length);
+  if (!state) return { type: 'volume-forget', id };
+  return {
+    type: 'volume-put',
+    volume: aVolume({ id, state, createdAtMs: atMs }),
+    from: random.chance(0.8) ? from : null,
+    ...(random.chance(0.3) && { replaces: `volume${number - 1}` }),
+  };
+}
+
 function drawImage(random: Prng, atMs: number): Command {
   const id = `image${random.between(1, 2)}`;
   const variants = ['amd64', 'arm64'].map((architecture, index) => ({

@@ -148,3 +148,13 @@ test('only a call with a target may pause other traffic, and only until its resu
   await invoke();
   assert.deepEqual(events, ['pause', 'borrowed', 'resume']);
 });
+
+test('a call that waited for a deploy follows the volume, unless its caller chose the version', async () => {
+  for (const isChosen of [false, true]) {
+    const { dispatcher, exchange, world, events } = setUp('queued');
+    const refusal = fail({ code: 'UNAVAILABLE', message: 'replaced', successor: TASK } as const);
+    Object.defineProperty(world, 'refusal', { get: () => (events.length === 1 ? refusal : null) });
+    const task = isChosen ? { ...TASK, selection: { qualifier: '1', versions: [TASK] } } : TASK;
+    assert.equal((await dispatcher.invoke(task, A_CALL, exchange)).ok, !isChosen);
+  }
+});
