@@ -21,9 +21,13 @@ function withVolume(node: string) {
 }
 
 test('a run whose volume is away does not hold up the runs behind it', async () => {
-  const { admit, nodesOf } = withVolume(peerId('away'));
+  const { apply, admit, nodesOf } = withVolume(peerId('away'));
+  for (const id of ['a', 'b']) await admit(id, { taskId: TASK.id, ways: 16 });
   await admit('stuck');
+  await admit('command', { purpose: 'exec' });
   await admit('other', { taskId: TASK.id });
+  assert.deepEqual(await nodesOf('other'), [undefined]);
+  apply(finish('a'));
   assert.deepEqual((await nodesOf('stuck', 'other')).map(Boolean), [false, true]);
 });
 
