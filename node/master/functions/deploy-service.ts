@@ -185,7 +185,7 @@ export class DeployService {
     );
     const pending = { request, secrets, previous, profiles, sequence };
     cleanup.defer(async () => void (stateStore.task(built.id)?.staged && (await this.#discard(built.id))));
-    const attached = (await this.#deps.attachVolumes?.(task)) ?? succeed([]);
+    const attached = (await this.#deps.attachVolumes?.(task, cleanup)) ?? succeed([]);
     if (!attached.ok) return attached;
     const files = await readHerokuFiles(task, this.#deps);
     const hints = [
