@@ -58,13 +58,16 @@ const FORM_OVERHEAD_BYTES = 64 * 1024 + MAX_SECRETS_JSON_BYTES;
 
 export const isFileUpload = (url = ''): boolean => /^\/files\/?(\?|$)/.test(url);
 
+export const isVolumeImport = ({ method, url = '' }: Pick<IncomingMessage, 'method' | 'url'>): boolean =>
+  method === 'PUT' && /^\/volumes\/[\w-]+\/?(\?|$)/.test(url);
+
 /** Whether the request's Content-Length exceeds the limit of an upload, which also applies to other routes. */
 export function isOversized(
   { method, url = '', headers }: Pick<IncomingMessage, 'method' | 'url' | 'headers'>,
   options: Pick<RestOptions, 'maxFileBytes' | 'maxUploadBytes'>,
 ): boolean {
   // A volume's node limits its archive.
-  if (method === 'PUT' && /^\/volumes\/[\w-]+\/?(\?|$)/.test(url)) return false;
+  if (isVolumeImport({ method, url })) return false;
   const limit = isFileUpload(url) ? options.maxFileBytes : options.maxUploadBytes + FORM_OVERHEAD_BYTES;
   return Number(headers['content-length'] ?? 0) > limit;
 }

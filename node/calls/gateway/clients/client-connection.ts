@@ -17,7 +17,7 @@ import { ApiError, brokenRequest, rawResponseOf } from '../../http/errors.ts';
 import { sendBody } from '../../http/exchange.ts';
 import type { RestOptions } from '../../http/options.ts';
 import type { Transfer } from '../../http/pace.ts';
-import { framingError, normalizeTarget } from '../../http/request-target.ts';
+import { framingError, isVolumeImport, normalizeTarget } from '../../http/request-target.ts';
 import { isWebSocketHandshake } from '../../http/upgrades.ts';
 import type { BufferBudget } from './buffer-budget.ts';
 import type { ExchangeOwner } from './socket-exchange.ts';
@@ -103,7 +103,10 @@ export class ClientConnection implements ExchangeOwner, ByteConsumer, Transfer {
     if (this.#input !== 'open') return;
     const wasIdle = this.#parser.state === 'between' && this.#serving === null;
     const error = this.#parser.read(bytes);
-    if (wasIdle && this.#parser.state !== 'between') this.#sinceMs = this.#deps.clock.monotonicMs();
+    // An import can take hours, so only a pause in it times out.
+    const isImport = this.#serving !== null && isVolumeImport(this.#serving.head);
+    if (isImport || (wasIdle && this.#parser.state !== 'between'))
+      this.#sinceMs = this.#deps.clock.monotonicMs();
     // A request that closes the connection still gets its response, whatever follows it.
     if (error !== null) this.#reject(brokenRequest(error.code));
     this.#serveNext();

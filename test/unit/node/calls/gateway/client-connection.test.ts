@@ -313,6 +313,17 @@ describe('time limits', () => {
     }
   });
 
+  test('the import of a volume times out only when it pauses', async () => {
+    const { receive, pass, statuses } = open();
+    for (const sent of [head('PUT /volumes/a HTTP/1.1', 'Content-Length: 9'), 'a', 'b']) {
+      await receive(sent);
+      await pass(options.requestTimeoutMs - 1);
+    }
+    assert.deepEqual(statuses(), []);
+    await pass(1);
+    assert.deepEqual(statuses(), [408]);
+  });
+
   test('a response may take any time, and the connection then closes after the keep-alive time and its margin', async () => {
     const { socket, receive, respond, pass, statuses } = open();
     await receive(GET);
