@@ -90,6 +90,9 @@ export function volumeAttacher(dependencies: AttachDependencies): AttachVolumes 
   const turns = new KeyedMutex<string>();
   return async (task, deploy) => {
     if (!task.settings?.volumes) return succeed([]);
+    // Two deploys of a project could each get one volume, and wait for the other.
+    if (dependencies.service.isClaimedBy(task))
+      return conflict(`another deploy of ${task.name} is using its volume: deploy again when that has ended`);
     deploy?.defer(dependencies.service.claim(task));
     return turns.take(topTenantOf(tenantOf(task)), () => attach(task, dependencies));
   };

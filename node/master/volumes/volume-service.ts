@@ -80,6 +80,10 @@ export class VolumeService {
     return () => void this.#claims.delete(staged);
   }
 
+  isClaimedBy(task: Task): boolean {
+    return this.#claims.values().some((each) => each.name === task.name && tenantOf(each) === tenantOf(task));
+  }
+
   userOf(name: Name): Task | undefined {
     const { stateStore } = this.#deps;
     return userOf(name, [...this.#claims, ...stateStore.tasks()], (task) =>

@@ -72,3 +72,13 @@ test('during a deploy, its volume is neither given to another function nor delet
   await deploy.disposeAsync();
   assert.equal(codeOf(await service.delete(aVolume())), 'OK');
 });
+
+test('a function with a volume has one deploy at a time', async () => {
+  const { attach } = volumeCluster();
+  const deploy = new AsyncDisposableStack();
+  await attach(mounting({ id: 'one', name: 'f' }), deploy);
+  const next = async () => codeOf(await attach(mounting({ id: 'two', name: 'f' })));
+  assert.equal(await next(), 'CONFLICT');
+  await deploy.disposeAsync();
+  assert.equal(await next(), 'OK');
+});
