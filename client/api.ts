@@ -541,6 +541,14 @@ export type DeployPlan = {
   /** The settings of the replaced version that the new one lacks, such as `variable A` or `time-limit`. */
   dropped: Array<string>;
   warnings: Array<string>;
+  /** Warnings about data that the newest version wrote outside its volumes. */
+  ephemeral_files?: Array<{
+    /** Names some of the files. */
+    message: string;
+    remedy: string | null;
+    /** Whether a running instance or worker still has any of the files. */
+    exists: boolean;
+  }> | undefined;
   /** The commands that the project's own files give, in place of settings. */
   derived?: Array<{
     setting: "build" | "serve" | "release" | "static" | "static_fallback";
@@ -797,6 +805,17 @@ export type DrainRequest = {
 export type Drained = {
   id: string;
   drained: boolean;
+};
+
+export type EphemeralFiles = {
+  /** Warnings about data that the newest version wrote outside its volumes. */
+  ephemeral_files: Array<{
+    /** Names some of the files. */
+    message: string;
+    remedy: string | null;
+    /** Whether a running instance or worker still has any of the files. */
+    exists: boolean;
+  }>;
 };
 
 export type Event = {
@@ -3804,6 +3823,30 @@ export type UploadedFileList = {
   files: Array<UploadedFile>;
 };
 
+export type Volume = {
+  /** The name of a volume. */
+  name: string;
+  /** The tenant that owns it. */
+  tenant: string;
+  function_name: string | null;
+  /** The node that has its files. */
+  node_id: string;
+  /** The name of that node. */
+  node_name: string;
+  /** Its function runs only while this is ready or full. */
+  status: "ready" | "full" | "node-drained" | "node-away" | "node-removed" | "damaged";
+  problem: string | null;
+  /** The size limit in bytes. */
+  size_bytes: number;
+  used_bytes: number | null;
+  enforcement: "file-system" | "polling" | null;
+};
+
+export type VolumeList = {
+  /** Oldest first. */
+  volumes: Array<Volume>;
+};
+
 export type Webhook = {
   /** Name of the webhook. */
   name: string;
@@ -4343,6 +4386,20 @@ export type Paths = {
       responses: {
         200: JsonBody<DeployPlan>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 422 | 429 | 500 | 503 | 507>;
+    };
+  };
+  "/functions/{name}/ephemeral-files": {
+    /** Find data outside volumes. Nodes that do not respond are left out. */
+    get: {
+      parameters: {
+        path: {
+          /** Function name, without a version or alias. */
+          name: string;
+        };
+      };
+      responses: {
+        200: JsonBody<EphemeralFiles>;
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
     };
   };
   "/functions/{name}/rollback": {
@@ -5193,27 +5250,7 @@ export type Paths = {
     get: {
       parameters: {};
       responses: {
-        200: JsonBody<{
-          /** Oldest first. */
-          volumes: Array<{
-            /** The name of a volume. */
-            name: string;
-            /** The tenant that owns it. */
-            tenant: string;
-            function_name: string | null;
-            /** The node that has its files. */
-            node_id: string;
-            /** The name of that node. */
-            node_name: string;
-            /** Its function runs only while this is ready or full. */
-            status: "ready" | "full" | "node-drained" | "node-away" | "node-removed" | "damaged";
-            problem: string | null;
-            /** The size limit in bytes. */
-            size_bytes: number;
-            used_bytes: number | null;
-            enforcement: "file-system" | "polling" | null;
-          }>;
-        }>;
+        200: JsonBody<VolumeList>;
       } & Refusals<400 | 401 | 403 | 413 | 415 | 429 | 500 | 503>;
     };
   };
@@ -5270,24 +5307,7 @@ export type Paths = {
         };
       };
       responses: {
-        200: JsonBody<{
-          /** The name of a volume. */
-          name: string;
-          /** The tenant that owns it. */
-          tenant: string;
-          function_name: string | null;
-          /** The node that has its files. */
-          node_id: string;
-          /** The name of that node. */
-          node_name: string;
-          /** Its function runs only while this is ready or full. */
-          status: "ready" | "full" | "node-drained" | "node-away" | "node-removed" | "damaged";
-          problem: string | null;
-          /** The size limit in bytes. */
-          size_bytes: number;
-          used_bytes: number | null;
-          enforcement: "file-system" | "polling" | null;
-        }>;
+        200: JsonBody<Volume>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };

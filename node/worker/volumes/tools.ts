@@ -27,7 +27,7 @@ export const maxArchiveBytes = ({ sizeBytes }: Pick<Volume, 'sizeBytes'>): numbe
   Math.ceil(1.5 * sizeBytes);
 
 export interface ToolDependencies {
-  readonly executor: Pick<Executor, 'allocateUser' | 'launch'>;
+  readonly executor: Pick<Executor, 'allocateUser' | 'launch'> & { readonly runsImages: boolean };
   readonly topology: Pick<Topology, 'domains'>;
   readonly weightsOf: (tenant: string) => readonly number[];
   readonly random: Random;
@@ -46,6 +46,8 @@ export type RunTool = (tool: keyof typeof SCRIPTS, order: ToolOrder) => Promise<
 export const sandboxedTools =
   ({ executor, topology, weightsOf, random }: ToolDependencies): RunTool =>
   async (tool, { volume, from, to, kill }) => {
+    if (!executor.runsImages)
+      throw new Error('the node lacks the sandbox of the native launcher; run "fsched doctor" on it');
     const runId = random.id();
     const { id: domain = 0, cpus = [] } = topology.domains[0] ?? {};
     const user = await executor.allocateUser(runId, 1);

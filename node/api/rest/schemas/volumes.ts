@@ -53,12 +53,12 @@ export const VolumeAnswer = Type.Object(
     used_bytes: nullable(whole({ description: 'The space that its files take.' })),
     enforcement: nullable(oneOf(['file-system', 'polling'], { description: 'How its size is enforced.' })),
   },
-  { description: 'A volume.', examples: [EXAMPLE] },
+  { title: 'Volume', description: 'A volume.', examples: [EXAMPLE] },
 );
 
 export const VolumeList = Type.Object(
   { volumes: Type.Array(VolumeAnswer, { description: 'Oldest first.' }) },
-  { description: 'The volumes.', examples: [{ volumes: [EXAMPLE] }] },
+  { title: 'VolumeList', description: 'The volumes.', examples: [{ volumes: [EXAMPLE] }] },
 );
 
 export const presentVolume = ({

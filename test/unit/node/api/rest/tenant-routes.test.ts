@@ -27,13 +27,16 @@ test("a tenant's token reaches exactly the operate and admin routes that are sco
     'DELETE /instances/{instance_id}',
     'DELETE /registries/{registry}',
     'DELETE /tasks/{task_id}',
+    'DELETE /volumes/{name}',
     'POST /event-sources/{name}/pause',
     'POST /functions/{name}/exec',
+    'POST /volumes/{name}/export',
     'PUT /domains/{name}',
     'PUT /event-sources/{name}',
     'PUT /functions/{name}/aliases/{alias}',
     'PUT /registries/{registry}',
     'PUT /tasks/{task_id}/limits',
+    'PUT /volumes/{name}',
   ]);
 });
 
