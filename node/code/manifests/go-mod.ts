@@ -13,3 +13,7 @@ export function directRequirements(text: string): string[] {
   }
   return modules;
 }
+
+/** The path with which the imports of the module's own packages begin. */
+export const modulePath = (text: string): string =>
+  /^[ \t]*module[\s("`]{1,16}([\w.~-]+(?:\/[\w.~-]+)*)/m.exec(text)?.[1] ?? '';

@@ -3,6 +3,7 @@ import { dirname, normalize } from 'node:path';
 import { directRequirements } from '../manifests/go-mod.ts';
 import { listOf, tableAt } from '../manifests/inputs.ts';
 import { parsePom } from '../manifests/pom.ts';
+import { embeddedBuilds, isLibrary } from './go-packages.ts';
 import type { Choice, Finding, Project } from './project.ts';
 
 const MAX_GO_FILES = 1000;
@@ -35,14 +36,21 @@ export async function go(project: Project): Promise<readonly Finding[]> {
   );
   const mains = new Map<string, string>();
   const depthOf = (path: string): number => path.split('/').length;
-  for (const path of sources.sort((a, b) => depthOf(a) - depthOf(b)).slice(0, MAX_GO_FILES)) {
+  const nearest = sources.sort((a, b) => depthOf(a) - depthOf(b)).slice(0, MAX_GO_FILES);
+  const top = nearest.filter((path) => depthOf(path) === 1);
+  const isTopLibrary = await isLibrary(project, top);
+  for (const path of nearest) {
     if (mains.has('.')) break;
     const text = await project.text(path);
     listens ||= /\.Listen(?:AndServe)?\(|"PORT"/.test(text);
+    if (isTopLibrary && depthOf(path) === 1) continue;
     if (/^func main\(/m.test(text) && !/^\/\/go:build ignore/m.test(text)) mains.set(dirname(path), path);
   }
   if (hasLambda && !listens) return asLambda('go.mod', 'go build -o bootstrap');
+  const [first = '.'] = mains.keys();
+  const assets = mains.size === 1 ? await embeddedBuilds(project, nearest, first) : [];
   return Array.from(mains, ([directory, source]) => ({
+    assets,
     ...(hasLambda && { isSecondary: true }),
     build: goBuild(project, `bin/server ${directory === '.' ? '.' : `./${directory}`}`),
     serve: { command: 'bin/server', source },

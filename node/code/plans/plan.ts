@@ -3,6 +3,7 @@ import { fail, type Outcome, succeed } from '../../../protocols/schema/outcome.t
 import { singleQuoted } from '../../base/lib/shell-quote.ts';
 import { wordsOf } from '../runtimes/http/start-file.ts';
 import { compiledBuilds, go, java, rust } from './compiled.ts';
+import { frontEndNotes } from './front-ends.ts';
 import { isNodeBuilt, managerOf, node } from './node.ts';
 import { developmentNotes, hookNotes } from './node-notes.ts';
 import type { Choice, Finding, Project } from './project.ts';
@@ -47,6 +48,7 @@ export async function planNotes(project: Project, builds: readonly Choice[], ser
   return [
     ...developmentNotes(json, serve, commands.join(' && ')),
     ...hookNotes(json, managerOf(project, json), commands),
+    ...(serve === '' ? [] : await frontEndNotes(project, commands)),
     ...unreadFiles(project),
   ];
 }
@@ -86,7 +88,9 @@ export async function planProject(
     );
   }
   // A build script without a server makes the assets of another language's server.
-  const builds = [...findings.filter((each) => each !== chosen), chosen].flatMap(({ build }) => build ?? []);
+  const builds = [...findings.filter((each) => each !== chosen), chosen].flatMap(
+    ({ assets = [], build = [] }) => assets.concat(build),
+  );
   const notes = [...(chosen.notes ?? []), ...(await planNotes(project, builds, chosen.serve.command))];
   return succeed({ serve: chosen.serve, builds, notes });
 }

@@ -19,6 +19,8 @@ export interface Choice {
 export interface Finding {
   readonly serve?: Choice;
   readonly build?: Choice;
+  /** The builds whose results `build` needs. */
+  readonly assets?: readonly Choice[];
   readonly problem?: string;
   readonly notes?: readonly string[];
   /** Counts only if no other finding has a server, because it may be a tool beside the application. */

@@ -81,13 +81,16 @@ export async function chooseManager(inputs: BuildInputs, project: NodeProject): 
   );
   for (const patch of patches) await inputs.require(join(root, 'package.json'), root, patch);
   inputs.needsNewNodes = true;
-  return { name: 'pnpm', version: (named?.name === 'pnpm' && named.version) || pnpmFor(path, head, lock) };
+  return { name: 'pnpm', version: pnpmVersionOf(json, path, lock && head) };
 }
 
-function pnpmFor(path: string, head: string, lock: string | undefined): string {
-  if (head.startsWith('---')) return NEWEST_PNPM;
+/** @param head the start of the lock file at `path`, if there is one */
+export function pnpmVersionOf(json: Table, path: string, head: string | undefined): string {
+  const named = namedManager(json);
+  if (named?.name === 'pnpm' && named.version) return named.version;
+  if (head?.startsWith('---')) return NEWEST_PNPM;
   const version =
-    PNPM_VERSIONS[lock === undefined ? 9 : (/^lockfileVersion: ['"]?(\d+)/m.exec(head)?.[1] ?? '')];
+    PNPM_VERSIONS[head === undefined ? 9 : (/^lockfileVersion: ['"]?(\d+)/m.exec(head)?.[1] ?? '')];
   if (version === undefined)
     throw new DependencyError(
       `${path} has an unknown lockfileVersion: name the version of pnpm as "packageManager" in package.json`,

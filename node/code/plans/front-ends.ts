@@ -1,0 +1,68 @@
+/** Finds front ends: Node projects in subdirectories, which build the pages of a project's server. */
+import { dirname, join } from 'node:path';
+import { orNull } from '../../base/lib/or-null.ts';
+import { singleQuoted } from '../../base/lib/shell-quote.ts';
+import { pnpmVersionOf } from '../environments/npm/manager.ts';
+import type { Table } from '../manifests/inputs.ts';
+import { buildScriptOf, managerOf } from './node.ts';
+import type { Choice, Project } from './project.ts';
+import { packagesOf, scriptOf } from './scripts.ts';
+
+const MAX_FRONT_ENDS = 8;
+const MANIFEST = /^(?:[^/]+\/){1,3}package\.json$/;
+const SKIPPED = /(?:^|\/)(?:node_modules|vendor|docs?|website|examples?|tests?|e2e)\//;
+const BUNDLERS = ['vite', 'webpack', 'parcel', 'react-scripts', '@angular/cli', '@vue/cli-service'];
+
+export interface FrontEnd {
+  readonly directory: string;
+  readonly build: Choice;
+}
+
+/** The command that installs a directory's packages, including those for development, or null if none is known. */
+async function installOf(project: Project, directory: string, json: Table): Promise<string | null> {
+  const has = (name: string): boolean => project.has(join(directory, name));
+  const headOf = (name: string): Promise<string> => project.text(join(directory, name), 1024);
+  if (managerOf({ has }, json) === 'pnpm') {
+    const head = has('pnpm-lock.yaml') ? await headOf('pnpm-lock.yaml') : undefined;
+    const version = orNull(() => pnpmVersionOf(json, directory, head));
+    return version && `npx --yes pnpm@${version} install --prod=false`;
+  }
+  if (has('package-lock.json') || has('npm-shrinkwrap.json')) return 'npm ci --include=dev';
+  if (has('bun.lock') || has('bun.lockb')) return 'npx --yes bun@1 install --frozen-lockfile';
+  if (!has('yarn.lock')) return 'npm install --include=dev';
+  if (/^__metadata:/m.test(await headOf('yarn.lock'))) return null;
+  return 'npx --yes yarn@1 install --frozen-lockfile --production=false';
+}
+
+export async function frontEnds(project: Project): Promise<FrontEnd[]> {
+  const found: FrontEnd[] = [];
+  const files = project.paths.filter((path) => MANIFEST.test(path) && !SKIPPED.test(path));
+  for (const file of files.slice(0, MAX_FRONT_ENDS)) {
+    const directory = dirname(file);
+    const json = await project.table(file);
+    const install = scriptOf(json, 'build') && (await installOf(project, directory, json));
+    if (!install) continue;
+    const command = `(cd ${directory} && ${install} && npm run build && rm -rf node_modules)`;
+    found.push({ directory, build: { command, source: `scripts.build in ${file}` } });
+  }
+  return found;
+}
+
+/**
+ * Warns about front ends that nothing builds, because the server may then start and serve blank pages. They are not
+ * built by default, because their result may be in the bundle or hosted elsewhere.
+ */
+export async function frontEndNotes(project: Project, builds: readonly string[]): Promise<string[]> {
+  const top = await project.table('package.json');
+  if (buildScriptOf(top) !== undefined) return [];
+  const notes: string[] = [];
+  for (const { directory, build } of await frontEnds(project)) {
+    const file = join(directory, 'package.json');
+    const hasBundler = packagesOf(await project.table(file)).some((name) => BUNDLERS.includes(name));
+    const isBuilt = ['dist', 'build'].some((name) => project.has(join(directory, name, 'index.html')));
+    if (!hasBundler || isBuilt || builds.includes(build.command)) continue;
+    const command = singleQuoted([build.command, ...builds].join(' && '));
+    notes.push(`the "build" script of ${file} is not run: if pages are missing, add --build ${command}`);
+  }
+  return notes;
+}

@@ -1,0 +1,57 @@
+/** The packages of a Go module, and the front ends without which its programs do not compile. */
+import { basename, dirname, join } from 'node:path';
+import { modulePath } from '../manifests/go-mod.ts';
+import { type GoSource, parseGoSource } from '../manifests/go-source.ts';
+import { frontEnds } from './front-ends.ts';
+import type { Choice, Project } from './project.ts';
+
+const MAX_PATTERNS = 64;
+/** Imports and directives are near the start of a file. */
+const HEAD_BYTES = 16 * 1024;
+const LEFT_OUT = /^[_.]|_(?:windows|darwin|android|ios|js|wasm|[a-z]{3,4}bsd)[_.]/;
+
+/** Reads those of the files that are compiled whatever the build tags are. */
+async function compiled(project: Project, paths: readonly string[]): Promise<GoSource[]> {
+  const files: GoSource[] = [];
+  for (const path of paths.filter((each) => !LEFT_OUT.test(basename(each))))
+    files.push(parseGoSource(await project.text(path, HEAD_BYTES)));
+  return files.filter(({ isConstrained }) => !isConstrained);
+}
+
+/** Whether a directory's files form a library. A `func main` among them then belongs to a generator or a template. */
+export const isLibrary = async (project: Project, paths: readonly string[]): Promise<boolean> =>
+  (await compiled(project, paths)).some(({ packageName }) => !['', 'main'].includes(packageName));
+
+/** The paths that the program in `main` and its imports embed, each up to the first name with a wildcard. */
+async function embeddedBy(project: Project, sources: readonly string[], main: string): Promise<string[]> {
+  const prefix = `${modulePath(await project.text('go.mod'))}/`;
+  const packages = Map.groupBy(sources, dirname);
+  const reached = new Set([main]);
+  const paths: string[] = [];
+  for (const directory of reached)
+    for (const { imports, embeds } of await compiled(project, packages.get(directory) ?? [])) {
+      for (const path of imports)
+        if (`${path}/`.startsWith(prefix)) reached.add(path.slice(prefix.length) || '.');
+      for (const pattern of embeds.slice(0, MAX_PATTERNS - paths.length)) {
+        const at = pattern.search(/[*?[\\]/);
+        paths.push(join(directory, at < 0 ? pattern : dirname(pattern.slice(0, at + 1))));
+      }
+    }
+  return paths;
+}
+
+/** The builds of the front ends in whose directories the program embeds files that do not exist yet. */
+export async function embeddedBuilds(
+  project: Project,
+  sources: readonly string[],
+  main: string,
+): Promise<Choice[]> {
+  // The scripts of a top-level package.json may make these files.
+  const candidates = project.has('package.json') ? [] : await frontEnds(project);
+  if (candidates.length === 0) return [];
+  const embedded = await embeddedBy(project, sources, main);
+  const missing = embedded.filter((path) => !project.has(path) && !project.hasDirectory(path));
+  return candidates
+    .filter(({ directory }) => missing.some((path) => path.startsWith(`${directory}/`)))
+    .map(({ build }) => build);
+}
