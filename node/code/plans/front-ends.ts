@@ -31,7 +31,8 @@ async function installOf(project: Project, directory: string, json: Table): Prom
   if (has('bun.lock') || has('bun.lockb')) return 'npx --yes bun@1 install --frozen-lockfile';
   if (!has('yarn.lock')) return 'npm install --include=dev';
   if (/^__metadata:/m.test(await headOf('yarn.lock'))) return null;
-  return 'npx --yes yarn@1 install --frozen-lockfile --production=false';
+  // Yarn's timeout of 30 s includes unpacking, which a large package exceeds on a busy node.
+  return 'npx --yes yarn@1 install --frozen-lockfile --production=false --network-timeout 600000';
 }
 
 export async function frontEnds(project: Project): Promise<FrontEnd[]> {

@@ -52,7 +52,7 @@ test('a Go program that may compile without its front end is built alone', async
 test("a front end is installed by its lock file's package manager", async () => {
   const cases: [Files, RegExp][] = [
     [{ 'ui/package-lock.json': '' }, /npm ci /],
-    [{ 'ui/yarn.lock': '' }, /yarn@1 install/],
+    [{ 'ui/yarn.lock': '' }, /yarn@1 install .* --network-timeout/],
     [{ 'ui/bun.lock': '' }, /bun@1 install/],
     [{ 'ui/pnpm-lock.yaml': "lockfileVersion: '6.0'" }, /pnpm@8\./],
     [
