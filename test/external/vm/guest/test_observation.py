@@ -3,7 +3,7 @@
 import unittest
 from typing import Any
 
-from support import deploy, request, wait_until
+from support import deploy, is_healthy, request, wait_until
 
 SCANNER = """
 data = bytearray(b"x") * (3 << 20)
@@ -36,6 +36,10 @@ def handler(event):
 
 def need_of(task: dict[str, Any]) -> dict[str, Any]:
     return request(f"/predictor/explain?task_id={task['task_id']}&input_size=0")["cache_need"]
+
+
+def setUpModule() -> None:
+    wait_until("the node", is_healthy)
 
 
 class Observation(unittest.TestCase):

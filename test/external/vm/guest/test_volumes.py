@@ -28,6 +28,10 @@ def call(**event: object) -> str:
     return request("/functions/notes/invoke", event)
 
 
+def setUpModule() -> None:
+    wait_until("the node", is_healthy)
+
+
 class Volumes(unittest.TestCase):
     def test_rows_survive_deploys_crashes_and_an_import(self) -> None:
         deploy("notes", {"handler.py": HANDLER}, volumes=["notes:data:16M"])
