@@ -238,11 +238,17 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/code/runtimes/static/{detect,public-paths}.ts',
       'node/master/functions/{deploy-attempts,deploy-fallback,deploy-kept,heroku-files,kept-settings}.ts',
       'node/worker/handlers/after-response.ts',
+      'node/master/functions/ephemeral-*.ts',
+      'node/worker/exec/ephemeral/{classify,tracker}.ts',
     ],
     moreTests: ['node/calls/host/after-response', 'node/master/functions/kept-settings'],
   },
   plans: {
-    sources: ['node/code/plans/*.ts', 'node/master/functions/derive-config.ts'],
+    sources: [
+      'node/code/plans/*.ts',
+      'node/code/manifests/{go-mod,go-source,pom}.ts',
+      'node/master/functions/derive-config.ts',
+    ],
     moreTests: ['node/master/functions/derived-settings'],
   },
   replays: {

@@ -53,7 +53,7 @@ export interface PendingBuild {
 }
 
 const DERIVED_BUILD =
-  'the command follows from the project, so replace it with --build, or skip it with --build true';
+  'the build command follows from the project, so replace it with --build, or skip it with --build true';
 
 export interface InspectedCode extends Inspection {
   readonly hints: readonly string[];
