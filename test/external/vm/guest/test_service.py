@@ -117,6 +117,8 @@ class Service(unittest.TestCase):
 
     def test_unprivileged_service(self) -> None:
         shell("systemctl stop fsched && chown -R nobody: /var/lib/fsched")
-        shell("systemd-run --uid nobody --property Delegate=yes fsched start --config /etc/fsched/config.json")
+        self.addCleanup(shell, "systemctl stop plain && chown -R root: /var/lib/fsched && systemctl start fsched")
+        start = "fsched start --config /etc/fsched/config.json"
+        shell(f"systemd-run --unit plain --uid nobody --property Delegate=yes {start}")
         wait_until("the node", is_healthy)
         self.assert_memory_is_limited()
