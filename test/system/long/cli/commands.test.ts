@@ -481,10 +481,18 @@ describe('other commands', () => {
       if (request.method === 'POST') {
         seen.push([request.url, JSON.parse(await text(request))]);
         response.end(JSON.stringify({ id: alpha.id, drained: true }));
+      } else if (request.url === '/volumes') {
+        const volumes = [alpha, beta].map(({ id, name }) => ({
+          name: `on-${name}`,
+          tenant: 'default',
+          node_id: id,
+        }));
+        response.end(JSON.stringify({ volumes }));
       } else response.end(JSON.stringify(views[Math.min(asked++, views.length - 1)]));
     });
     const drained = await bundle.run(['drain', 'alpha', '--api', node.url]);
     assert.deepEqual(seen, [[`/cluster/workers/${alpha.id}/drain`, { drained: true }]]);
+    assert.match(drained.stderr, /volumes stay on alpha.*:\son-alpha\n/s);
     assert.match(drained.stderr, /alpha still has 2 runs\n.*alpha .*leadership/);
     assert.equal(drained.stdout, 'alpha is drained: it is safe to stop it\n');
     asked = 0;
