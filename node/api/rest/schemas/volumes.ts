@@ -8,22 +8,19 @@ const text = (description: string) => Type.String({ description });
 
 export const VolumeParams = Type.Object({ name: VolumeName });
 
-export const ImportQuery = Type.Object(
-  {
-    node: Type.Optional(
-      Type.String({
-        maxLength: 255,
-        description: 'Name or id of the node. Default: the current one if it is up and not drained.',
-      }),
-    ),
-    size_bytes: Type.Optional({
-      ...VolumeBytes,
-      description: 'The size limit. Default: unchanged, or 1 GiB.',
+export const ImportQuery = Type.Object({
+  node: Type.Optional(
+    Type.String({
+      maxLength: 255,
+      description: 'Name or id of the node. Default: the current one if it is up and not drained.',
     }),
-    force: Type.Optional(Type.Boolean({ description: 'Replace all files of an existing volume.' })),
-  },
-  { additionalProperties: false },
-);
+  ),
+  size_bytes: Type.Optional({
+    ...VolumeBytes,
+    description: 'The size limit. Default: unchanged, or 1 GiB.',
+  }),
+  force: Type.Optional(Type.Boolean({ description: 'Replace all files of an existing volume.' })),
+});
 
 const EXAMPLE = {
   name: 'shop-data',
