@@ -68,7 +68,7 @@ const describeLacks = ({ writableLayer, privatePort }: SandboxLacks): Finding[] 
     : finding(
         'layers',
         'missing',
-        `the files of servers and images are read-only, and volumes do not work: ${writableLayer}`,
+        `volumes do not work, and the files of servers and images are read-only: ${writableLayer}`,
       ),
   privatePort === undefined
     ? finding('ports', 'ok', 'the ports of servers with network access are private')
