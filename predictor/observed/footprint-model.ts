@@ -20,6 +20,15 @@ const isSmall = (footprint: Footprint): boolean =>
   bytesOf(footprint) <= SMALL.bytes &&
   Math.max(footprint.freedBytesPerSecond, footprint.counted?.bytesPerSecond ?? 0) < SMALL.bytesPerSecond;
 
+/**
+ * The ways beyond which a program gains nothing. Data that fills half of them has few conflict misses. The network
+ * cannot rule out a need from few samples, because larger programs have phases.
+ */
+const ampleWays = (footprint: Footprint, { ways, wayBytes }: CacheGeometry): number =>
+  isSmall(footprint) && !footprint.hasUnseen
+    ? Math.ceil((2 * Math.max(SMALL.bytes, footprint.peakBytes)) / wayBytes)
+    : ways;
+
 export type FootprintWeights = Readonly<Record<keyof typeof FOOTPRINT_FILES, ModelWeights>>;
 
 export class FootprintModel {
@@ -45,7 +54,9 @@ export class FootprintModel {
   predict(footprint: Footprint, geometry: CacheGeometry): ObservedPrediction {
     const features = footprintFeatures(footprint, geometry);
     const exceeds = this.#slowdown.probabilities({ ...features, rows: geometry.ways - 1 });
-    const curve = postprocess(exceeds, this.#weights.slowdown.thresholds, null);
+    const { thresholds } = this.#weights.slowdown;
+    exceeds.fill(0, (ampleWays(footprint, geometry) - 1) * thresholds.length);
+    const curve = postprocess(exceeds, thresholds, null);
     // Traffic falls with more ways as a slowdown does, so the same rules apply.
     const traffic = postprocess(
       this.#traffic.probabilities(features),

@@ -92,3 +92,12 @@ test('a small footprint has no pressure, unless the program frees much or resctr
     [false, true, true, true],
   );
 });
+
+test('a small program needs no more ways than hold it twice, unless something points to more data', () => {
+  const early = { samples: 3, readings: [{ cpuMs: 1, bytes: 1.6 * MIB }] };
+  const isFlatFrom = (ways: number, more = {}) =>
+    model.predict(footprintOf(1.6, { ...early, ...more }), CACHE).curve.slowdown[ways - 1] === 1;
+  assert.deepEqual([isFlatFrom(1), isFlatFrom(2)], [false, true]);
+  for (const more of [{ peakBytes: 3 * MIB }, { hasUnseen: true }, { freedBytesPerSecond: 2e9 }])
+    assert.equal(isFlatFrom(2, more), false);
+});
