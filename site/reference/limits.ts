@@ -12,6 +12,7 @@ import { MAX_IMPORTED_BYTES } from '../../node/calls/entries/authorizers/jwt.ts'
 import { MAX_CACHED_KEY_BYTES } from '../../node/calls/entries/authorizers/signing-keys.ts';
 import { MAX_REMEMBERED } from '../../node/calls/entries/lambda/retry-guard.ts';
 import { MAX_HEADER_BYTES } from '../../node/calls/entries/urls/response.ts';
+import { SITE_CACHE } from '../../node/calls/entries/urls/site-cache.ts';
 import { MAX_ANSWERS } from '../../node/calls/gateway/child/answer-cache.ts';
 import { RESTING } from '../../node/calls/gateway/loans/ports.ts';
 import { MAX_ROUTES as MAX_PEER_ROUTES } from '../../node/calls/gateway/peers/peer-router.ts';
@@ -131,6 +132,7 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ['Response of an authorizer', 'object', size(MAX_RESULT_BYTES)],
     ["Cache of authorizers' responses, per gateway", 'history', size(MAX_CACHED_BYTES)],
     ["Cache of issuers' keys, per node", 'history', size(MAX_CACHED_KEY_BYTES)],
+    ['Cache of static sites, per gateway', 'history', size(SITE_CACHE.bytes)],
     ['Cache of imported keys, per gateway', 'history', size(MAX_IMPORTED_BYTES)],
     ['Cache of functions, hosts and tokens, per gateway', 'history', count(MAX_ANSWERS)],
     ['Idle processes with open pipes, per gateway', 'history', count(RESTING.max)],

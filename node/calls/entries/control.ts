@@ -19,6 +19,7 @@ import type { Refusal, ResolvedTask } from '../routing/types.ts';
 import type { Authorizers } from './authorizers/authorizers.ts';
 import type { Retries } from './lambda/retry-guard.ts';
 import type { LookUp } from './lookups.ts';
+import type { SiteCache } from './urls/site-cache.ts';
 
 /** Who pays for a piece of work. */
 export interface Payer {
@@ -72,6 +73,7 @@ export interface Control<Own extends Exchange = Exchange> {
   readonly responses: Pick<OpenResponses, 'watch'>;
   readonly retries: Retries;
   readonly authorizers: Authorizers;
+  readonly sites: Pick<SiteCache, 'get' | 'copy'>;
   /** Counts a request against a rate limit. @throws ApiError RATE_LIMITED */
   count(counter: RateCounter): Promise<void> | void;
   /** Charges the exchange's further work to a tenant, or with null to none. Returns a promise if it must wait for a turn. */

@@ -40,8 +40,11 @@ export interface Entry {
   authenticate(countAnonymous: () => Promise<void>): Promise<Principal | null>;
   /** Returns the function to call, or null after responding without a call. */
   select(principal: Principal | null): Promise<ResolvedTask | null>;
-  /** @param task the version that was drawn */
-  prepare(task: ResolvedTask): Promise<CallInput> | CallInput;
+  /**
+   * Returns null after responding without a call.
+   * @param task the version that was drawn
+   */
+  prepare(task: ResolvedTask): Promise<CallInput> | CallInput | null;
   respond(task: ResolvedTask, result: ExecutedCall): Promise<void> | void;
   refuse(error: ApiError): void;
 }
@@ -73,6 +76,7 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
       if (turn !== undefined) await turn;
       control.hold(exchange, task);
       const input = entry.prepare(task);
+      if (input === null) break;
       const { event, stream, wantsLogTail = false } = input instanceof Promise ? await input : input;
       // A client can hold back its body until its token is revoked, and its tenant's name belongs to another.
       const isStale = !hadArrived && Boolean(principal?.tokenId);

@@ -1,9 +1,11 @@
 /** Static sites on a real node, beside nginx on the same files. */
+
 import assert from 'node:assert/strict';
 import { chmodSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { TestCluster } from '../../support/daemon-process.ts';
+import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
 import { getPath } from '../../support/get-path.ts';
 import { startNginx, WITHOUT_NGINX } from '../../support/nginx.ts';
@@ -72,6 +74,7 @@ test('static sites', async (t) => {
         await t.test(JSON.stringify(request), async () => {
           const [own, other] = await both(request);
           assert.deepEqual(own, other);
+          assert.deepEqual(await both(request), [other, other], 'when it is repeated');
         });
       for (const [request, ...expected] of DIFFERENT)
         assert.deepEqual(
@@ -79,6 +82,28 @@ test('static sites', async (t) => {
           expected,
           JSON.stringify(request),
         );
+    },
+  );
+
+  await t.test(
+    'cached responses count as calls, and outlast neither a deploy nor public access',
+    async () => {
+      user.write({ 'news/index.html': 'old' });
+      await user.ok('deploy', 'news', '--url', 'public');
+      let calls = 0;
+      const get = () => {
+        calls++;
+        return getPath(new URL(urlAt(cluster.first, 'news')).origin, '/');
+      };
+      const hit = () => eventually('a hit', async () => (await get()).headers['cache-status']);
+      await hit();
+      await eventually('the count', async () => (await user.json('stats', 'news')).total.calls === calls);
+      user.write({ 'news/index.html': 'new' });
+      await user.ok('deploy', 'news', '--url', 'public');
+      assert.equal((await get()).text, 'new');
+      await hit();
+      await user.ok('update', 'news', '--url', 'token');
+      assert.equal((await get()).status, 401);
     },
   );
 

@@ -20,6 +20,7 @@ import {
   MAX_HEADER_BYTES,
   permittedHeaders,
 } from './response.ts';
+import type { BodyCopy } from './site-cache.ts';
 
 export const PRELUDE_TYPE = 'application/vnd.awslambda.http-integration-response';
 const DELIMITER = Buffer.alloc(8);
@@ -28,6 +29,8 @@ export interface ClientStreamOptions {
   readonly request: RequestHead | null;
   /** Adds the function URL listener's own headers to the function's response headers. */
   readonly decorate: (headers: readonly Header[]) => readonly Header[];
+  /** See `SiteCache.copy`. It gets the headers before `decorate`. */
+  readonly copy?: ((head: ResponseHead, length: number | null) => BodyCopy | null) | undefined;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
@@ -44,6 +47,7 @@ export class ClientStream implements CallStream {
   #state: 'new' | 'body' | 'bodiless' | 'tunnel' | 'ended' | 'cancelled' = 'new';
   #producer: StreamProducer | undefined;
   #prelude: PreludeReader | undefined;
+  #copy: BodyCopy | null = null;
   /** The bytes that remain of the declared Content-Length. Null if none was declared. */
   #missingBytes: number | null = null;
 
@@ -92,6 +96,7 @@ export class ClientStream implements CallStream {
       // The client would read the surplus bytes as the response to its next request on this connection.
       if (this.#missingBytes < 0) return this.#refuse('the body is longer than its Content-Length');
     }
+    this.#copy?.write(chunk);
     return this.#exchange.write(chunk);
   }
 
@@ -103,6 +108,7 @@ export class ClientStream implements CallStream {
       this.#refuse('the body is shorter than its Content-Length');
     else {
       this.#state = 'ended';
+      this.#copy?.end();
       this.#exchange.end();
     }
   }
@@ -127,6 +133,8 @@ export class ClientStream implements CallStream {
     this.#state = framing.hasBody ? 'body' : 'bodiless';
     this.#missingBytes = framing.length;
     this.#send(status, framing.headers);
+    this.#copy =
+      this.#options.copy?.({ status, headers: given }, framing.hasBody ? framing.length : 0) ?? null;
     // Do not flush the headers before a body of known length, so that a short body shares one packet with them.
     if (framing.length === null || !framing.hasBody) this.#exchange.flush();
   }

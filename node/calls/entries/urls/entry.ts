@@ -23,7 +23,7 @@ import { cacheHeader } from '../cache-header.ts';
 import type { Control } from '../control.ts';
 import { payerOf } from '../control.ts';
 import type { CallInput, Entry, OpenEntry } from '../serve.ts';
-import { ClientStream } from './client-stream.ts';
+import { ClientStream, type ClientStreamOptions } from './client-stream.ts';
 import { withCookieDomains } from './cookies.ts';
 import { withCors } from './cors.ts';
 import {
@@ -36,7 +36,8 @@ import {
 import { encodeEvent } from './event.ts';
 import { hasEncodedDelimiter } from './path-readings.ts';
 import { describeRequest, isOwnCredential, requestHeadOf } from './request.ts';
-import { decodeHttpResponse, frame, type HttpResponse } from './response.ts';
+import { decodeHttpResponse, errorResponse, frame, type HttpResponse } from './response.ts';
+import { siteKeyOf } from './site-cache.ts';
 
 /** The methods of handlers. A web server gets every method that the parser knows. */
 const METHODS = ['GET', 'HEAD', 'TRACE', 'DELETE', 'OPTIONS', 'PATCH', 'PUT', 'POST', 'QUERY'];
@@ -115,7 +116,17 @@ class UrlEntry implements Entry {
     return this.#send(errorResponse(502, 'NO_FUNCTION', message));
   }
 
-  async prepare(task: ResolvedTask): Promise<CallInput> {
+  prepare(task: ResolvedTask): Promise<CallInput> | null {
+    const key = siteKeyOf(task, this.#exchange.head, this.#target);
+    if (key === null) return this.#inputOf(task);
+    const { sites } = this.#control;
+    const known = sites.get(task, key);
+    return known
+      ? this.#send(known)
+      : this.#inputOf(task, (...response) => sites.copy(task, key, ...response));
+  }
+
+  async #inputOf(task: ResolvedTask, copy?: ClientStreamOptions['copy']): Promise<CallInput> {
     const exchange = this.#exchange;
     const requestId = this.#requestId;
     const { clock } = this.#control;
@@ -134,7 +145,7 @@ class UrlEntry implements Entry {
     }
     const event = request === null ? await this.#eventOf(task) : NO_EVENT;
     const decorate = (headers: readonly Header[]): Header[] => this.#decorate(headers);
-    this.#stream = new ClientStream(exchange, { request, decorate, clock });
+    this.#stream = new ClientStream(exchange, { request, decorate, copy, clock });
     return { event, stream: this.#stream };
   }
 
@@ -279,14 +290,3 @@ class UrlEntry implements Entry {
     return null;
   }
 }
-
-const errorResponse = (
-  status: number,
-  code: string,
-  message: string,
-  headers: ApiError['headers'] = {},
-): HttpResponse => ({
-  status,
-  headers: Object.entries({ ...headers, 'content-type': 'application/json' }),
-  body: Buffer.from(JSON.stringify({ message, code })),
-});

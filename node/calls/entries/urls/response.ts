@@ -1,4 +1,5 @@
 /** Maps a return value in payload format 1.0 or 2.0 to an HTTP response. The value is untrusted. Pure. */
+
 import type { Header } from '../../../../protocols/schema/call-stream.ts';
 import type { PayloadFormat } from '../../../../protocols/schema/function-url.ts';
 import { fail, type Outcome, succeed } from '../../../../protocols/schema/outcome.ts';
@@ -6,6 +7,7 @@ import { asBuffer, decodeBase64 } from '../../../base/lib/bytes.ts';
 import { isObject, membersOf, trimJson } from '../../../base/lib/json-parts.ts';
 import { isString, unescapeString } from '../../../base/lib/json-strings.ts';
 import { finish, type Steps } from '../../../base/lib/steps.ts';
+import type { ApiError } from '../../http/errors.ts';
 
 export const MAX_HEADER_BYTES = 16 * 1024;
 const HEADERS_TOO_LARGE = `headers and cookies must total at most ${MAX_HEADER_BYTES} bytes`;
@@ -220,3 +222,14 @@ function* bodyOf(fields: Fields): Steps<Outcome<Buffer, string>> {
   const body = isBase64 === 'true' ? yield* decodeBase64(content) : content;
   return body === null ? fail('"body" must be valid base64 when "isBase64Encoded" is true') : succeed(body);
 }
+
+export const errorResponse = (
+  status: number,
+  code: string,
+  message: string,
+  headers: ApiError['headers'] = {},
+): HttpResponse => ({
+  status,
+  headers: Object.entries({ ...headers, 'content-type': 'application/json' }),
+  body: Buffer.from(JSON.stringify({ message, code })),
+});

@@ -8,6 +8,7 @@ import type { MeteredPace } from '../../../base/lib/turns.ts';
 import type { Tracing } from '../../../base/tracing/tracing.ts';
 import type { Payer } from '../../entries/control.ts';
 import { payerOf } from '../../entries/control.ts';
+import { SiteCache } from '../../entries/urls/site-cache.ts';
 import { NodeLinks } from '../../routing/node-links.ts';
 import { NodeLoads } from '../../routing/node-loads.ts';
 import { LocalLinks, linkKindOf } from '../call-links.ts';
@@ -36,6 +37,8 @@ export interface CallPathDependencies extends Omit<GatewayParts, 'send'> {
   readonly random: Random;
   readonly logger: Logger;
 }
+
+const FROM_CACHE = { type: 'value', durationMs: 0 } as const;
 
 export type CallParts = ReturnType<typeof openCallPath>;
 
@@ -90,7 +93,8 @@ export function openCallPath(settings: GatewaySettings, dependencies: CallPathDe
   const parts = { ...dependencies, borrower, waiting, peers, pauses };
   const dispatcher = new Dispatcher(parts);
   const sources = new SourceCalls({ ...parts, dispatcher });
-  return { borrower, links, local, waiting, peers, dispatcher, sources, host: new PeerHost(parts) };
+  const sites = new SiteCache({ clock, onHit: ({ id }) => reports.of(id).groups.add(FROM_CACHE, 0) });
+  return { sites, borrower, links, local, waiting, peers, dispatcher, sources, host: new PeerHost(parts) };
 }
 
 function within(work: Promise<void>, limitMs: number, clock: Pick<Clock, 'after'>): Promise<void> {

@@ -238,6 +238,7 @@ export class Gateway {
       shares,
       dispatcher: this.#deps.dispatcher ?? this.#calls.dispatcher,
       retries: this.#retries,
+      sites: this.#calls.sites,
       responses: this.#responses,
       observe: (exchange, served) => this.#observe(exchange, served),
     });

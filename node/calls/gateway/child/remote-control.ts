@@ -28,7 +28,7 @@ const LOCAL_USER_MS = 1000;
 export interface RemoteControlDependencies
   extends Pick<
     Control,
-    'options' | 'responses' | 'retries' | 'observe' | 'tracing' | 'clock' | 'random' | 'logger'
+    'options' | 'responses' | 'retries' | 'sites' | 'observe' | 'tracing' | 'clock' | 'random' | 'logger'
   > {
   readonly listener: ListenerName;
   readonly channel: Pick<DaemonChannel, 'ask'>;

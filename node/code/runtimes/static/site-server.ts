@@ -1,6 +1,7 @@
 /**
  * The web server of a static site. `send` handles ranges, preconditions and large files. Other responses come from
- * memory, because `send` makes four trips to the thread pool for each.
+ * memory, because `send` makes four trips to the thread pool for each. Gateways cache the responses, so `siteKeyOf`
+ * must cover each header that is read here.
  */
 import {
   createServer,

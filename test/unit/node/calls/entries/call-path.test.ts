@@ -95,6 +95,7 @@ async function call({ name = 'f', query = {}, headers = {}, body = '1', result =
   const control: Control = {
     retries: { claim: unexpected, settle: unexpected },
     authorizers: new Authorizers(),
+    sites: { get: unexpected, copy: unexpected },
     clock,
     options: restDefaults,
     hold() {},

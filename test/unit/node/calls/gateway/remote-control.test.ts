@@ -41,6 +41,7 @@ async function setUp() {
     shares: new ConnectionShares({ maxConnections: 1, maxConnectionsPerAddress: 1 }),
     dispatcher: { invoke: async () => world.answer, reject: () => void world.rejected++ },
     retries: { claim: unexpected, settle: unexpected },
+    sites: { get: unexpected, copy: unexpected },
     options: restDefaults,
     responses: { watch: unexpected },
     observe: unexpected,
