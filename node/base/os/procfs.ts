@@ -174,7 +174,7 @@ export function readBootId(): string {
 }
 
 /** The resident memory of a process, or 0 if it is gone. */
-export function readMemoryBytes(pid: number): number {
+export function readRssBytes(pid: number): number {
   const status = orNull(() => readFileSync(`/proc/${pid}/status`, 'latin1')) ?? '';
   return Number(/^VmRSS:\s*(\d+) kB/m.exec(status)?.[1] ?? 0) * 1024;
 }

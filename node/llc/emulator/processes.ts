@@ -3,7 +3,7 @@ import { readdirSync, statfsSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LRUCache } from 'lru-cache';
 import { orNull } from '../../base/lib/or-null.ts';
-import { listProcesses, readMemoryBytes, readProcess, readSmallFile } from '../../base/os/procfs.ts';
+import { listProcesses, readProcess, readRssBytes, readSmallFile } from '../../base/os/procfs.ts';
 
 export interface ThreadInfo {
   readonly tid: number;
@@ -136,7 +136,7 @@ export function residentMemory(): CounterSource {
     // The root group contains the whole machine, and bandwidth cannot be derived from memory size.
     if (counter !== 'llc_occupancy' || group === '') return null;
     const key = `${group} ${rmid} ${domain}`;
-    const sizes = [...pids].map(readMemoryBytes);
+    const sizes = [...pids].map(readRssBytes);
     const filled = Math.min(
       bytes,
       sizes.reduce((sum, size) => sum + size, 0),

@@ -26,6 +26,12 @@ const field = (text: string, name: string): number =>
 const bytesOf = (text: string, ...names: string[]): number =>
   1024 * names.reduce((sum, name) => sum + field(text, name), 0);
 
+const usedBytesOf = (status: string): number =>
+  status.includes('\nRssAnon:') ? bytesOf(status, 'RssAnon', 'RssShmem', 'VmSwap') : bytesOf(status, 'VmRSS');
+
+/** Returns 0 if the process is gone. */
+export const readMemoryBytes = (pid: number): number => usedBytesOf(read(`/proc/${pid}/status`));
+
 /** Reads the memory of these processes and their descendants. The cost does not depend on how much memory they use. */
 export async function readTreeMemory(roots: readonly number[]): Promise<ProcessMemory[]> {
   const pids = new Set(roots);
@@ -38,9 +44,7 @@ export async function readTreeMemory(roots: readonly number[]): Promise<ProcessM
       for (const child of read(`${directory}/children`).match(/\d+/g) ?? []) pids.add(Number(child));
       if (found.has(pid)) continue;
       const status = read(`${directory}/status`);
-      const bytes = status.includes('\nRssAnon:')
-        ? bytesOf(status, 'RssAnon', 'RssShmem', 'VmSwap')
-        : bytesOf(status, 'VmRSS');
+      const bytes = usedBytesOf(status);
       if (bytes > 0) found.set(pid, { pid, parent: field(status, 'PPid'), thread, bytes });
     }
   }

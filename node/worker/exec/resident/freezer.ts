@@ -2,6 +2,7 @@
  * Suspends a resident process and its descendants: with the cgroup freezer if there is one, and otherwise with
  * SIGSTOP.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { sum } from '../../../../protocols/schema/statistics.ts';
 import { backOff } from '../../../base/lib/back-off.ts';
@@ -10,7 +11,7 @@ import { orNull } from '../../../base/lib/or-null.ts';
 import { pause } from '../../../base/lib/pause.ts';
 import type { Clock } from '../../../base/lib/ports.ts';
 import { Signal } from '../../../base/lib/signal.ts';
-import { readMemoryBytes } from '../../../base/os/procfs.ts';
+import { readMemoryBytes, readProportionalMemory, readTreeMemory } from '../../isolation/memory-usage.ts';
 import { readCpuUsage } from './usage.ts';
 
 /** The limit on rounds of SIGSTOP. A child that is forked during one round is stopped in the next. */
@@ -108,8 +109,15 @@ export class Freezer {
         if (cpuNs(usages) > allowedNs) return onEscape();
       }
       this.isIdle = true;
+      if (round === 0 && pids.length > 1) void this.#divideSharedPages(pids, thawed);
       if (hasCgroup) return;
     }
+  }
+
+  /** Forked processes share pages. Counting those once takes a walk of the page tables, which would delay a call. */
+  async #divideSharedPages(pids: readonly number[], thawed: AbortSignal): Promise<void> {
+    const shares = await readProportionalMemory(await readTreeMemory(pids));
+    if (!thawed.aborted) this.memoryBytes = sum([...shares.values()]);
   }
 
   async #stopAll(thawed: AbortSignal): Promise<readonly number[]> {

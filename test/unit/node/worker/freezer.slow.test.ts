@@ -55,3 +55,28 @@ test('the checks of frozen processes share their wake-ups, and a thaw is announc
   for (const freezer of freezers) freezer.thaw();
   assert.deepEqual([clock.pending(), wakes], [[], 3]);
 });
+
+test('an idle instance is charged for no mapped file, and once for what its processes share', async (t) => {
+  const script = `import mmap, os, sys
+data = b"a" * (64 << 20)
+file = mmap.mmap(os.open(sys.argv[1], os.O_RDONLY), 64 << 20, prot=mmap.PROT_READ)
+file[::4096]
+if child := os.fork(): print(child, flush=True)
+sys.stdin.read()`;
+  const parent = spawn('python3', ['-c', script, process.execPath]);
+  t.after(() => parent.stdin.end());
+  const pids = [parent.pid ?? assert.fail(), Number(await once(parent.stdout, 'data'))];
+  const clock = new FakeClock();
+  const freezer = new Freezer({
+    clock,
+    members: async () => pids,
+    setFrozen: () => true,
+    onEscape: assert.fail,
+  });
+  const copies = () => Math.floor(freezer.memoryBytes / 2 ** 26);
+  freezer.freeze();
+  await settled();
+  assert.equal(copies(), 2);
+  await clock.pass(2000);
+  await eventually('the proportional size', () => copies() === 1);
+});
