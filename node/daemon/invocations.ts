@@ -1,13 +1,17 @@
 /** Builds the direct invocation path. */
 
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { supports } from '../../protocols/schema/features.ts';
+import { writeDurably } from '../base/os/durable-file.ts';
+import { readNodeMemory } from '../base/os/node-memory.ts';
 import { LocalLinks } from '../calls/gateway/call-links.ts';
 import { FunctionHistory } from '../calls/logs/history.ts';
 import type { OtlpLogs } from '../calls/logs/otlp-logs.ts';
 import { QUEUE_BYTES } from '../calls/logs/writer.ts';
 import { Invocations } from '../calls/routing/invocations.ts';
 import { peerTimeoutMs } from '../calls/routing/node-links.ts';
+import { Reloader } from '../calls/routing/reloader.ts';
 import { sampleSize } from '../code/runtimes/event-size.ts';
 import { createLocalStarts } from '../master/budgets/local-starts.ts';
 import { textOf, warnOfFiles } from '../master/functions/ephemeral-advice.ts';
@@ -64,11 +68,25 @@ export async function openInvocations(
     isRemoved: () => parts.membership.isRemoved,
     localStarts: createLocalStarts(config, { ...common, self: common.mesh.id, keys: parts.keys }),
     history,
+    onUse: (taskId): void => reloader.noteUse(taskId),
     sites,
     cpus: parts.topology.domains.reduce((sum, { cpus }) => sum + cpus.length, 0),
     sizeOf: sampleSize,
     logger: log('invoke'),
   });
+  const path = join(config.dataDir, 'recent-functions.json');
+  const reloader = new Reloader({
+    ...common,
+    file: { read: () => readFile(path, 'utf8'), write: (text) => writeDurably(path, text) },
+    isCurrent: () => invocations.lease.wasCurrent && staleMs() !== null,
+    hasRoom: () => {
+      const { availableBytes, totalBytes } = readNodeMemory();
+      return invocations.hasSpareCpu && availableBytes > totalBytes / 4;
+    },
+    callMaster: invocations.callMaster,
+  });
+  reloader.start();
+  stack.defer(() => reloader.stop());
   shutdown.onDrain((signal) => invocations.drain(signal));
   return { invocations };
 }

@@ -410,6 +410,8 @@ export class Master {
       case 'instance-condition':
       case 'instance-workers':
         return this.budgets.handle(from, request);
+      case 'version-reload':
+        return this.budgets.reload(request.taskId, (...call) => this.#deps.mesh.call(...call));
       case 'footprint-sample':
         this.#observations.add(request);
         return { type: 'ok' };

@@ -72,6 +72,7 @@ export const FEATURES = {
   tenantShares: { level: 7, title: "tenants' shares of the cluster's limits" },
   observations: { level: 7, title: 'predictions from observations of live work' },
   staticSites: { level: 7, title: 'static sites' },
+  reloads: { level: 7, title: 'loading functions again after a restart' },
   volumes: { level: 7, title: 'volumes' },
 } as const;
 export type Feature = keyof typeof FEATURES;

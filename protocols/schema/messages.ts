@@ -145,6 +145,8 @@ export const ControlRequest = Type.Union([
   variant('instance-condition', { taskId: TaskId, ...SiteCondition.properties }),
   /** To the master, every second: the state of the sender's workers. Needs the feature `workHealth`. */
   variant('instance-workers', { workers: listOf(WorkerReport, MAX_REPORTED) }),
+  /** To the master, which responds with `ok` once the version has loaded or failed to. Needs the feature `reloads`. */
+  variant('version-reload', { taskId: TaskId }),
   /** From the master. Needs the feature `volumes`. */
   variant('volume', VolumeRequest.properties),
   /** To any member. Needs the feature `volumes`. */

@@ -23,6 +23,7 @@ import { QUEUE_BYTES } from '../../node/calls/logs/writer.ts';
 import { MAX_QUEUED_BYTES, MAX_QUEUED_CALLS } from '../../node/calls/queue/call-queue.ts';
 import { MAX_FUNCTIONS } from '../../node/calls/routing/call-stats.ts';
 import { MAX_VERSIONS } from '../../node/calls/routing/refusal-log.ts';
+import { MAX_RELOADED } from '../../node/calls/routing/reloader.ts';
 import { QUEUE_TIMEOUT_MS } from '../../node/calls/routing/route.ts';
 import { MAX_HELD_BATCH_BYTES } from '../../node/calls/sources/host.ts';
 import { KEPT_AUDIT_ENTRIES } from '../../node/cluster/state/audit-trail.ts';
@@ -133,6 +134,7 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
     ["Cache of authorizers' responses, per gateway", 'history', size(MAX_CACHED_BYTES)],
     ["Cache of issuers' keys, per node", 'history', size(MAX_CACHED_KEY_BYTES)],
     ['Cache of static sites, per gateway', 'history', size(SITE_CACHE.bytes)],
+    ['Versions that a node loads again after a restart', 'history', count(MAX_RELOADED)],
     ['Cache of imported keys, per gateway', 'history', size(MAX_IMPORTED_BYTES)],
     ['Cache of functions, hosts and tokens, per gateway', 'history', count(MAX_ANSWERS)],
     ['Idle processes with open pipes, per gateway', 'history', count(RESTING.max)],

@@ -58,6 +58,8 @@ export interface InvocationsDependencies
   readonly cpus: number;
   /** The stored logs and statistics of calls. Absent in simulations, which keep no logs. */
   readonly history?: CallHistory;
+  /** Called for each version whose processes have worked in a period. */
+  readonly onUse?: (taskId: string) => void;
   readonly tracing?: Tracing | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -73,6 +75,7 @@ export class Invocations implements DirectInvocations {
   readonly activity: ClusterActivity;
   readonly lease: Lease;
   readonly gateways: GatewayCalls;
+  readonly callMaster: CallMaster;
   readonly #deps: InvocationsDependencies;
   readonly #blocks: UsableBlocks;
   readonly #host: FunctionHost;
@@ -98,6 +101,7 @@ export class Invocations implements DirectInvocations {
       const answer = master === null ? null : await mesh.call(master, request);
       return answer?.ok ? answer.value : null;
     };
+    this.callMaster = callMaster;
     const common = { ...dependencies, self: mesh.id, callMaster };
     this.activity = new ClusterActivity(dependencies);
     this.lease = new Lease(options, dependencies);
@@ -171,6 +175,10 @@ export class Invocations implements DirectInvocations {
     return this.#host;
   }
 
+  get hasSpareCpu(): boolean {
+    return this.#work.mean < this.#work.cpus / 2;
+  }
+
   get provisionalBlocks(): readonly BudgetBlock[] {
     return this.#blocks.provisional;
   }
@@ -203,6 +211,7 @@ export class Invocations implements DirectInvocations {
         this.#router.refuseQueued((taskId) => this.#blocks.obstacle(taskId));
         this.#host.review(stateStore.changes + Number(this.lease.wasCurrent));
         const uses = sites.takeUses();
+        for (const { taskId } of uses) this.#deps.onUse?.(taskId);
         this.#work.tick(uses);
         this.#router.tick(uses, sites.takeCharges());
       }),

@@ -23,6 +23,7 @@ import {
 
 const USAGE_COMMIT_MS = 5_000;
 
+const RELOAD_WAIT_MS = 2_000;
 const OK: ControlResponse = { type: 'ok' };
 const STALE: ControlResponse = {
   type: 'refused',
@@ -95,6 +96,19 @@ export class BudgetService {
   /** Loads the handler of a version without calling it. */
   load(taskId: string, options: LoadOptions, call: VersionLoaderDependencies['call']): Promise<LoadResult> {
     return loadVersion(taskId, options, { autoscaler: this.#autoscaler, call, clock: this.#deps.clock });
+  }
+
+  /** Answers a node that has restarted. A load that outlasts the answer continues. */
+  async reload(taskId: string, call: VersionLoaderDependencies['call']): Promise<ControlResponse> {
+    const { stateStore, demands, clock } = this.#deps;
+    const task = stateStore.task(taskId);
+    if (task === undefined || demands.isOverQuota(task)) return OK;
+    const limit = new AbortController();
+    const cancel = clock.after(RELOAD_WAIT_MS, () => limit.abort());
+    const result = await this.load(taskId, { signal: limit.signal }, call).finally(cancel);
+    return 'reason' in result
+      ? { type: 'refused', code: 'NOT_LOADED', message: 'the version has not loaded yet' }
+      : OK;
   }
 
   async handle(

@@ -14,7 +14,7 @@ import type { HttpResponse } from './response.ts';
 export const SITE_CACHE = {
   bytes: 32 * 1024 ** 2,
   bodyBytes: 256 * 1024,
-  /** A limit that stops a function's calls also stops its site after this time. */
+  /** A quota that stops a tenant's calls also stops its sites after this time. */
   maxAgeMs: 10_000,
 };
 const MAX_KEY_LENGTH = 2048;

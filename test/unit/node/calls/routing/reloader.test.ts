@@ -1,0 +1,109 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Reloader, SAVE_MS } from '../../../../../node/calls/routing/reloader.ts';
+import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
+
+const HOUR = 3_600_000;
+const TASKS = [
+  ...['a', 'b', 'replaced', 'aliased'].map((name) => handlerTask(name)),
+  { ...handlerTask('other'), tenant: 'other' },
+  handlerTask('brief', { idleTimeoutMs: 60_000 }),
+];
+const taskOf = (id: string) => TASKS.find((each) => each.id === id);
+const idOf = (name: string) => TASKS.find((each) => each.name === name)?.id ?? assert.fail();
+
+function setUp(text = '') {
+  const clock = new FakeClock();
+  const world = { text, writes: 0, isFull: false, isCurrent: true, hasRoom: true, stuck: '', level: 7 };
+  const asked: unknown[] = [];
+  let reloader: Reloader | undefined;
+  const restart = async (downMs = 0) => {
+    await reloader?.stop();
+    clock.advance(downMs);
+    reloader = new Reloader({
+      clock,
+      file: {
+        read: async () => world.text,
+        async write(text) {
+          if (world.isFull) throw new Error('ENOSPC');
+          Object.assign(world, { text, writes: world.writes + 1 });
+        },
+      },
+      stateStore: {
+        featureLevel: world.level,
+        task: taskOf,
+        taskNamed: (name) => (name.endsWith('ed') ? undefined : taskOf(idOf(name))),
+        aliasesUsing: ({ name }) => Array(Number(name === 'aliased')),
+      },
+      isCurrent: () => world.isCurrent,
+      hasRoom: () => world.hasRoom,
+      async callMaster(request) {
+        asked.push(request.type === 'version-reload' && taskOf(request.taskId)?.name);
+        return asked.at(-1) === world.stuck ? null : { type: 'ok' };
+      },
+    });
+    reloader.start();
+    await clock.pass(9000);
+    return asked.splice(0);
+  };
+  const use = (...names: string[]) => {
+    for (const name of names) {
+      clock.advance(1);
+      reloader?.noteUse(idOf(name));
+    }
+  };
+  return { clock, world, asked, restart, use };
+}
+
+test('tenants take turns with their latest versions, until those would have expired', async () => {
+  const { restart, use } = setUp();
+  await restart();
+  use('other', 'aliased', 'a', 'replaced', 'brief', 'b');
+  assert.deepEqual(await restart(), ['b', 'other', 'brief', 'a', 'aliased']);
+  assert.deepEqual(await restart(24 * HOUR), ['b', 'other', 'a', 'aliased']);
+  assert.deepEqual(await restart(HOUR), [], 'loading is no use');
+});
+
+test('loading waits for a master and for room, and a restart meanwhile forgets nothing', async () => {
+  for (const key of ['isCurrent', 'hasRoom'] as const) {
+    const { clock, world, asked, restart, use } = setUp();
+    await restart();
+    use('a');
+    world[key] = false;
+    assert.deepEqual([await restart(), await restart()], [[], []]);
+    world[key] = true;
+    await clock.pass(1000);
+    assert.deepEqual(asked, ['a']);
+  }
+});
+
+test('a version that does not load is given up, and an older master is not asked', async () => {
+  const { world, restart, use } = setUp();
+  await restart();
+  use('a', 'b');
+  world.stuck = 'b';
+  assert.equal((await restart()).join(''), 'bbbbba');
+  world.level = 6;
+  assert.deepEqual(await restart(), []);
+});
+
+test('steady use is written once, as soon as the disk has room', async () => {
+  const { clock, world, restart, use } = setUp();
+  await restart();
+  for (const isFull of [true, false, false, false]) {
+    world.isFull = isFull;
+    use('a');
+    await clock.pass(SAVE_MS);
+  }
+  assert.equal(world.writes, 1);
+});
+
+test('a damaged file is replaced', async () => {
+  for (const text of ['[["a', '{}', '[[1, 2]]', '[null]']) {
+    const { restart, use } = setUp(text);
+    assert.deepEqual(await restart(), []);
+    use('a');
+    assert.deepEqual(await restart(), ['a']);
+  }
+});
