@@ -237,7 +237,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'cli/deploy/{dockerignore,site-upload}.ts',
       'node/code/runtimes/static/{detect,public-paths}.ts',
       'node/master/functions/{deploy-attempts,deploy-fallback,deploy-kept,heroku-files,kept-settings}.ts',
-      'node/worker/handlers/after-response.ts',
+      'node/worker/handlers/{after-response,process-rest}.ts',
       'node/calls/entries/urls/site-cache.ts',
       'node/master/functions/ephemeral-*.ts',
       'node/worker/exec/ephemeral/{classify,tracker}.ts',

@@ -4,7 +4,7 @@ import { LRUCache } from 'lru-cache';
 import { fail } from '../../../protocols/schema/outcome.ts';
 import type { TokenId } from '../../../protocols/schema/token.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
-import type { PipeUser } from '../../worker/handlers/handler-process.ts';
+import type { PipeUser } from '../../worker/handlers/process-loans.ts';
 import type { Payer } from '../entries/control.ts';
 import type { Attempt, RetryGuard } from '../entries/lambda/retry-guard.ts';
 import type { LookUp } from '../entries/lookups.ts';

@@ -11,7 +11,8 @@ import { type CallResult, type FinishedCache, notStarted } from '../../../protoc
 import { PeakSize } from '../../base/lib/peak-size.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import type { CoRunnerTracker } from '../../worker/co-runners.ts';
-import type { HandlerProcess, PipeUser } from '../../worker/handlers/handler-process.ts';
+import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
+import type { PipeUser } from '../../worker/handlers/process-loans.ts';
 import type { Workload } from '../../worker/workload.ts';
 import type { QueuedCall } from '../queue/call-queue.ts';
 import { DirectCall } from './direct-call.ts';

@@ -3,7 +3,8 @@
 import { type CallResult, notStarted } from '../../../protocols/schema/invocation.ts';
 import type { Cancel } from '../../base/lib/ports.ts';
 import type { ClassMember } from '../../llc/classes/types.ts';
-import type { HandlerProcess, PipeUser } from '../../worker/handlers/handler-process.ts';
+import type { HandlerProcess } from '../../worker/handlers/handler-process.ts';
+import type { PipeUser } from '../../worker/handlers/process-loans.ts';
 import { type CallContext, isColdStart } from './direct-call.ts';
 import type { Borrower, CallHolder, Grant, Loan, LoanAccess, LoanKind, RoutedCall } from './types.ts';
 

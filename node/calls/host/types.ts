@@ -6,12 +6,13 @@ import type { LogEntry } from '../../../protocols/schema/function-activity.ts';
 import type { Call, CallCache, CallResult, FinishedCache } from '../../../protocols/schema/invocation.ts';
 import type { Mode } from '../../../protocols/schema/run.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
-import type { Activity, PipeUser, ProcessBorrower } from '../../worker/handlers/handler-process.ts';
+import type { Activity } from '../../worker/handlers/handler-process.ts';
+import type { PipeUser, ProcessBorrower } from '../../worker/handlers/process-loans.ts';
 import type { Fault } from '../../worker/process/faults.ts';
 import type { PipeReference, ServerAddress } from '../../worker/process/process-port.ts';
 import type { SampledProcess } from './sampling/measurement.ts';
 
-export type { LoanEnd } from '../../worker/handlers/handler-process.ts';
+export type { LoanEnd } from '../../worker/handlers/process-loans.ts';
 
 /** `requestId` is null for output that was written during initialization or between calls. */
 export type LogChunk = Pick<LogEntry, 'requestId' | 'stream' | 'text'>;

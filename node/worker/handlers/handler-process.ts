@@ -14,11 +14,12 @@ import type { UidLease } from '../isolation/types.ts';
 import type { Executor } from '../process/executor.ts';
 import { explainAbort, type Fault } from '../process/faults.ts';
 import { type LaunchFailure, notStarted, type ProcessEnd } from '../process/launch.ts';
-import type { PipeReference, ResidentProcess, ServerPort } from '../process/process-port.ts';
+import type { ResidentProcess, ServerPort } from '../process/process-port.ts';
 import { Session } from '../process/session.ts';
 import type { Workload } from '../workload.ts';
-import { AFTER_RESPONSE_MS, watchAfterResponse } from './after-response.ts';
 import type { LoadGate } from './load-gate.ts';
+import { type PipeClaim, PipeClaims, type PipeUser, type ProcessBorrower } from './process-loans.ts';
+import { ProcessRest, type RestDependencies } from './process-rest.ts';
 import { LOADING, type ProcessEvent, type ProcessState, transition } from './process-state.ts';
 import { ResidentVolumeUser } from './volume-user.ts';
 
@@ -50,24 +51,6 @@ export interface Owner {
   onEnd(process: HandlerProcess): void;
 }
 
-export interface LoanEnd {
-  readonly fault: Fault | null;
-  readonly end: ProcessEnd | null;
-}
-
-/** A gateway that calls a process itself. */
-export interface ProcessBorrower {
-  /** Asks the borrower to start no further call and to return the process. */
-  onRecall(): void;
-  /** Called when the process has ended. The borrower must still return the process. */
-  onEnd(end: LoanEnd): void;
-}
-
-/** A gateway, as the user of a process's pipes. Other gateways and the daemon pass their calls to this address. */
-export interface PipeUser {
-  readonly address: string;
-}
-
 /** A kind of work in progress. A process with work in progress is neither frozen nor evicted. */
 export type Use = 'call' | 'run' | 'exclusive-run';
 
@@ -93,7 +76,7 @@ interface ProcessOptions {
 /** The name of a resident process's directory. */
 const nameOf = (id: string): string => `resident${id}`;
 
-interface ProcessDependencies {
+interface ProcessDependencies extends RestDependencies {
   /** Allocates the process's user id once the node has room. It gives up when `killed` aborts. */
   readonly admit: (name: string, killed: AbortSignal) => Promise<Outcome<UidLease, string>>;
   readonly gate: Pick<LoadGate, 'enter' | 'leave'>;
@@ -101,9 +84,6 @@ interface ProcessDependencies {
   readonly onReady: (process: HandlerProcess) => void;
   /** Called when work begins or is reported. `activity` does not change while the process is unused otherwise. */
   readonly onUse?: () => void;
-  /** Called with the CPU time that a web server has used after its responses. */
-  readonly charge?: (cpuMs: number) => void;
-  readonly clock: Clock;
 }
 
 export class HandlerProcess {
@@ -120,19 +100,17 @@ export class HandlerProcess {
   readonly gone: Promise<void>;
   readonly #clock: Clock;
   readonly #onUse: (() => void) | undefined;
-  readonly #charge: ProcessDependencies['charge'];
+  readonly #rest: ProcessRest;
   readonly #kill = new AbortController();
   readonly #uses: Record<Use, number> = { call: 0, run: 0, 'exclusive-run': 0 };
   readonly #time = { busyMs: 0, callMs: 0, atMs: 0 };
   #state: ProcessState = LOADING;
   #owner: Owner | null = null;
   readonly #borrowers = new Set<ProcessBorrower>();
-  /** Who reads and writes the pipes for direct calls. It is the daemon if `user` is null. */
-  #pipes: {
-    readonly user: PipeUser | null;
-    readonly references: readonly PipeReference[];
-    claims: number;
-  } | null = null;
+  readonly #pipes = new PipeClaims({
+    lend: () => (this.session.isInsideFrame ? null : this.#resident?.lendPipes()),
+    takeBack: () => this.state === 'serving' && this.#resident?.takePipesBack(),
+  });
   #usedAtMs: number;
   #launchedAtMs: number | null = null;
   #executing = 0;
@@ -142,9 +120,6 @@ export class HandlerProcess {
   #endLoading: Cancel | undefined;
   #cancelFreeze: Cancel | null = null;
   #cancelGrace: Cancel | null = null;
-  readonly #awakeFor = new Set<'function' | 'volume'>();
-  #endBackground: Cancel | undefined;
-  #endFinishing: Cancel | undefined;
 
   constructor({ id, workload, placement }: ProcessOptions, dependencies: ProcessDependencies) {
     const { clock, gate, onReady } = dependencies;
@@ -155,7 +130,7 @@ export class HandlerProcess {
     this.createdAtMs = clock.nowMs();
     this.#clock = clock;
     this.#onUse = dependencies.onUse;
-    this.#charge = dependencies.charge;
+    this.#rest = new ProcessRest(this, dependencies);
     this.#usedAtMs = createdAtMs;
     this.session = new Session({
       onReady: () => {
@@ -214,7 +189,7 @@ export class HandlerProcess {
 
   /** The gateway that has the pipes. Null if the daemon uses them for a call, and undefined if they are free. */
   get pipeUser(): PipeUser | null | undefined {
-    return this.#pipes?.user;
+    return this.#pipes.user;
   }
 
   get runs(): number {
@@ -232,9 +207,7 @@ export class HandlerProcess {
 
   /** How much longer an unused web server may work after its last response. It is not positive for other processes. */
   get finishingMs(): number {
-    const { process } = this.workload;
-    if (!isServer(process) || process.deployment?.handler?.site || this.session.served === 0) return 0;
-    return this.#usedAtMs + AFTER_RESPONSE_MS - this.#clock.monotonicMs();
+    return this.#rest.finishingMs;
   }
 
   get usedAtMs(): number {
@@ -318,8 +291,8 @@ export class HandlerProcess {
 
   /** While this is set, the process is not frozen. */
   holdAwake(isHeld: boolean, reason: 'function' | 'volume' = 'function'): void {
-    if (isHeld === this.#awakeFor.has(reason)) return;
-    if (!this.#awakeFor.delete(reason)) this.#awakeFor.add(reason);
+    if (isHeld === this.#rest.awakeFor.has(reason)) return;
+    if (!this.#rest.awakeFor.delete(reason)) this.#rest.awakeFor.add(reason);
     if (this.isStopped()) return;
     this.#wake();
     this.#settle();
@@ -335,22 +308,8 @@ export class HandlerProcess {
    * Gives the pipes to a gateway, or with null to the daemon, until all of its claims are released. Returns null if
    * another has them, or if they cannot be handed over now.
    */
-  claimPipes(
-    user: PipeUser | null,
-  ): { readonly references: readonly PipeReference[]; readonly release: Cancel } | null {
-    if (this.#pipes === null) {
-      const references = user === null ? [] : this.session.isInsideFrame ? null : this.#resident?.lendPipes();
-      this.#pipes = references ? { user, references, claims: 0 } : null;
-    }
-    const pipes = this.#pipes;
-    if (pipes === null || pipes.user !== user) return null;
-    pipes.claims += 1;
-    const release = (): void => {
-      if (--pipes.claims > 0) return;
-      this.#pipes = null;
-      if (user !== null && this.state === 'serving') this.#resident?.takePipesBack();
-    };
-    return { references: pipes.references, release };
+  claimPipes(user: PipeUser | null): PipeClaim | null {
+    return this.#pipes.claim(user);
   }
 
   /** Adds the activity that a borrower reports. The daemon does not see the calls of a lent process. */
@@ -451,7 +410,7 @@ export class HandlerProcess {
     // time is computed again.
     const leftMs =
       this.#usedAtMs + FREEZE_AFTER_MS[this.#owner ? 'calls' : 'runs'] - this.#clock.monotonicMs();
-    if (leftMs <= 0) this.#rest(this.#resident);
+    if (leftMs <= 0) this.#rest.begin(this.#resident);
     else
       this.#cancelFreeze = this.#clock.after(leftMs, () => {
         this.#cancelFreeze = null;
@@ -459,41 +418,8 @@ export class HandlerProcess {
       });
   }
 
-  /** A process that is not frozen has background work, which gives way to calls and counts for its tenant's share. */
-  #rest(resident: ResidentProcess): void {
-    const { process, policy, job } = this.workload;
-    const work = job.kind === 'worker' && process.cpuLimit !== undefined ? 'reserved' : 'best-effort';
-    if (policy.alwaysOn || this.#awakeFor.size > 0) this.#endBackground ??= resident.priority?.begin(work);
-    else if (this.finishingMs > 0) this.#endFinishing ??= this.#letFinish(resident);
-    else this.#freeze(resident);
-    // A process that has served calls is observed already, with their workload.
-    if (policy.alwaysOn && this.session.served === 0) resident.observed?.noteWork(this.workload);
-  }
-
-  #letFinish(resident: ResidentProcess): Cancel {
-    return watchAfterResponse(this.finishingMs, {
-      priority: resident.priority,
-      charge: (cpuMs) => this.#charge?.(cpuMs),
-      onOver: () => this.#freeze(resident),
-      clock: this.#clock,
-    });
-  }
-
-  /** The work ends first, because the end of a pause would thaw the process. */
-  #freeze(resident: ResidentProcess): void {
-    this.#endRest();
-    resident.freeze();
-  }
-
-  #endRest(): void {
-    this.#endBackground?.();
-    this.#endBackground = undefined;
-    this.#endFinishing?.();
-    this.#endFinishing = undefined;
-  }
-
   #wake(): void {
-    this.#endRest();
+    this.#rest.end();
     this.#resident?.thaw();
   }
 
@@ -534,7 +460,7 @@ export class HandlerProcess {
       // Retire the process as soon as it exits, so that it gets no call during the cleanup.
       await (started.value.exited ?? started.value.ended);
       this.#apply({ type: 'retire' });
-      this.#endRest();
+      this.#rest.end();
       this.#apply({ type: 'end', end: await started.value.ended, launchFailure: null });
     } else this.#apply({ type: 'end', end: null, launchFailure: started.error });
     gate.leave(this);

@@ -10,7 +10,7 @@ import {
 } from '../../../../protocols/schema/invocation.ts';
 import { type Answer, succeed } from '../../../../protocols/schema/outcome.ts';
 import type { Clock, Logger } from '../../../base/lib/ports.ts';
-import type { PipeUser } from '../../../worker/handlers/handler-process.ts';
+import type { PipeUser } from '../../../worker/handlers/process-loans.ts';
 import type {
   Borrower,
   CallHolder,

@@ -1,7 +1,7 @@
 /** The daemon's side of the loans of one gateway: lends slots, and records what the gateway does with them. */
 
 import type { Logger } from '../../../base/lib/ports.ts';
-import type { PipeUser } from '../../../worker/handlers/handler-process.ts';
+import type { PipeUser } from '../../../worker/handlers/process-loans.ts';
 import type { Borrower, Loan, LoanKind, LoanTerms } from '../../host/types.ts';
 import type { GatewayCalls } from '../../routing/gateway-calls.ts';
 import type { LoanEvent, Ticket, ToBorrower, ToLender } from './messages.ts';
