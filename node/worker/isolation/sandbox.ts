@@ -416,7 +416,7 @@ function findHomes(): string[] {
 }
 
 function resolveLinks(path: string): string {
-  return orNull(() => realpathSync(path)) ?? path;
+  return orNull(() => realpathSync.native(path)) ?? path;
 }
 
 /** Whether the path exists and the daemon can access it. The daemon could not expose an inaccessible path. */

@@ -1,7 +1,9 @@
 /** Scenarios on one node that test how many processes a function gets. */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { prng } from '../../model/simulation/prng.ts';
+import { daemonCpu } from '../invoke/daemon-cpu.ts';
 import { periodic } from './arrivals.ts';
 import { call, countProcesses, isServed, latencyAt, repeatFor, replay, tally } from './calls.ts';
 import { figure, NONE, type Scenario, scaled } from './scenario.ts';
@@ -12,6 +14,8 @@ export function burst(file: HandlerFile, durable: boolean): Scenario {
     await using node = await startNode(settings, 2);
     await deploy(node, 'wait', file);
     const count = scaled(100, settings);
+    const cpuMs = () => daemonCpu(node.pid ?? assert.fail()).mainMs;
+    const beforeMs = cpuMs();
     const options = { durable, dueMs: performance.now() };
     const outcomes = await Promise.all(
       Array.from({ length: count }, () => call(node, 'wait', { wait_ms: 1000 }, options)),
@@ -23,6 +27,7 @@ export function burst(file: HandlerFile, durable: boolean): Scenario {
         ...tally(outcomes),
         figure('last response after', lastMs / 1000, 's', { relation: '<=', value: 5 }),
         figure('processes', countProcesses(outcomes), ''),
+        figure("the daemon's event loop, per process", (cpuMs() - beforeMs) / countProcesses(outcomes), 'ms'),
       ],
     };
   };

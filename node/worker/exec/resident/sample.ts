@@ -30,7 +30,8 @@ export function sampleTree(root: number): ProcessSample | null {
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
     const numberAt = (field: number): number => Number(fields[field - 3] ?? 0);
     const ticksMs = (field: number): number => numberAt(field) * TICK_MS;
-    const threads = (orNull(() => readdirSync(`/proc/${pid}/task`)) ?? []).slice(0, threadsLeft);
+    const all = numberAt(20) === 1 ? [String(pid)] : orNull(() => readdirSync(`/proc/${pid}/task`));
+    const threads = all?.slice(0, threadsLeft) ?? [];
     threadsLeft -= Math.max(1, threads.length);
     let liveMs = 0;
     for (const thread of threads) {

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { LoopDelay } from '../../../../node/base/os/loop-delay.ts';
-import { readNodeMemory } from '../../../../node/base/os/node-memory.ts';
+import { nodeMemoryReader } from '../../../../node/base/os/node-memory.ts';
 import { sampleTree } from '../../../../node/worker/exec/resident/sample.ts';
 import { LOADING, type ProcessEvent, transition } from '../../../../node/worker/handlers/process-state.ts';
 import { type Metered, UseMeter } from '../../../../node/worker/handlers/use-meter.ts';
@@ -256,8 +256,17 @@ test("the limit of a parent cgroup bounds the node's memory, and the cgroup's pa
       mkdirSync(dirname(join(directory.path, name)), { recursive: true });
       writeFileSync(join(directory.path, name), `${text}\n`);
     }
-    const memory = readNodeMemory(join(directory.path, 'cgroup'), directory.path);
-    assert.deepEqual(memory, { totalBytes: 100 * MIB, availableBytes: 35 * MIB });
+    let nowMs = 0;
+    const read = nodeMemoryReader(
+      { membership: join(directory.path, 'cgroup'), root: directory.path },
+      () => nowMs,
+    );
+    assert.deepEqual(read(), { totalBytes: 100 * MIB, availableBytes: 35 * MIB });
+    for (const name of [limit, usage])
+      writeFileSync(join(directory.path, mount, 'service', name), `${80 * MIB}`);
+    assert.deepEqual(read(), { totalBytes: 100 * MIB, availableBytes: 45 * MIB }, 'usage is always fresh');
+    nowMs = 1000;
+    assert.deepEqual(read(), { totalBytes: 80 * MIB, availableBytes: 25 * MIB });
   }
 });
 
