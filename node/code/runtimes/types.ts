@@ -16,6 +16,8 @@ export interface Installation extends InstalledRuntime {
   readonly runtime: Runtime;
   /** Release numbers only, such as 3.13.1. */
   readonly version: string;
+  /** The directory of the standard library, if that has no bytecode. */
+  readonly uncompiledLibrary?: string;
 }
 
 export type InstalledRuntimes = Readonly<Partial<Record<Runtime, InstalledRuntime>>>;
@@ -124,6 +126,8 @@ export interface Language extends HandlerRuntime {
   readonly packageCommands: string;
   /** How to recognize and scan the language's source files. Absent for a compiled language. */
   readonly source?: { readonly extensions: readonly string[]; outline(text: string): Outline };
+  /** Interpreter options, then the program that compiles a function ahead of its starts, without running it. */
+  readonly compiler?: readonly string[];
   /** Resolves a handler of a compiled language. The result is null if `wanted` is not a handler in this language. */
   findHandler?(files: BundleFiles, wanted: string): Outcome<Handler | null, string>;
   /** Lists paths that may be interpreters, best first. It starts no process, because nodes call it periodically. */

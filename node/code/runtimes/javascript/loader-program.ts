@@ -1,6 +1,6 @@
 /**
  * Module hooks, preloaded into every Node function. They find packages in the separate dependency directory, resolve
- * imports as TypeScript and bundlers do, and compile TypeScript.
+ * imports as TypeScript and bundlers do, and compile TypeScript. The exports are for compiler-program.ts.
  */
 
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
@@ -10,13 +10,15 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { importFromNodePath } from './layer-packages.ts';
 import { IS_LEGACY } from './legacy.ts';
 import { packageNameOf, WORKSPACE_MIRROR } from './packages.ts';
+import { storedOutput } from './stored-output.ts';
 import { isCommonJs, recordLoad } from './syntax.ts';
-import type { CompilerOptions } from './tsconfig.ts';
-import type { SourceFile } from './typescript-options.ts';
+import { aliasTargets, type CompilerOptions } from './tsconfig.ts';
+import { readOptions, type SourceFile } from './typescript-options.ts';
 import type * as TypeScript from './typescript-program.ts';
 
-const root = realpathSync.native(process.env.FSCHED_CODE_DIR ?? '.');
+export const root = realpathSync.native(process.env.FSCHED_CODE_DIR ?? '.');
 const dependencies = process.env.FSCHED_DEPENDENCIES_DIR;
+const compiledDirectory = process.env.FSCHED_COMPILED_DIR;
 const rootUrl = pathToFileURL(join(root, '/')).href;
 /** The directory in which the build installed the packages. It is a copy of the function's package workspace. */
 const mirror = dependencies && join(dependencies, WORKSPACE_MIRROR);
@@ -24,10 +26,10 @@ const mirrorRoot = mirror && existsSync(mirror) ? realpathSync.native(mirror) : 
 const mirrorUrl = mirrorRoot === null ? null : pathToFileURL(join(mirrorRoot, '/')).href;
 const EXTENSIONS = ['.ts', '.tsx', '.js', '.mts', '.mjs', '.cts', '.cjs', '.json'];
 const RELATIVE = /^\.\.?(\/|$)/;
-const TYPESCRIPT = /\.(?:[cm]?ts|tsx)$/;
+export const TYPESCRIPT = /\.(?:[cm]?ts|tsx)$/;
 
 /** Whether the file is in the bundle, or is the installed copy of a workspace member. */
-const isOwn = (url: string): boolean =>
+export const isOwn = (url: string): boolean =>
   url.startsWith(rootUrl) ||
   (mirrorUrl !== null && url.startsWith(mirrorUrl) && !url.includes('/node_modules/', mirrorUrl.length - 1));
 
@@ -53,7 +55,7 @@ function findSource(path: string): string | undefined {
 /**
  * Installed packages take precedence over packages in directories above the bundle, but not over vendored packages.
  */
-function installedParent(specifier: string, parent: string): string | null {
+export function installedParent(specifier: string, parent: string): string | null {
   const name = packageNameOf(specifier);
   if (dependencies === undefined || name === undefined) return null;
   const path = join('node_modules', name);
@@ -70,7 +72,7 @@ function findPackage(name: string, parent: string): string | null {
 }
 
 let typescript: typeof TypeScript | undefined;
-const loadTypeScript = (): typeof TypeScript => {
+export const loadTypeScript = (): typeof TypeScript => {
   typescript ??= require(join(__dirname, 'typescript-program.cjs')) as typeof TypeScript;
   return typescript;
 };
@@ -80,7 +82,7 @@ const optionsByConfig = new Map<string, CompilerOptions>();
 function optionsOf(file: string): CompilerOptions {
   const config = IS_LEGACY ? null : findAbove(file, 'tsconfig.json');
   if (config === null) return {};
-  const options = optionsByConfig.get(config) ?? loadTypeScript().readOptions(config, findPackage);
+  const options = optionsByConfig.get(config) ?? readOptions(config, findPackage);
   optionsByConfig.set(config, options);
   return options;
 }
@@ -89,7 +91,7 @@ function optionsOf(file: string): CompilerOptions {
 function findImported(specifier: string, parent: string): string | undefined {
   const targets = RELATIVE.test(specifier)
     ? [join(dirname(parent), specifier)]
-    : loadTypeScript().aliasTargets(optionsOf(parent), specifier);
+    : aliasTargets(optionsOf(parent), specifier);
   return targets.map(findSource).find(Boolean);
 }
 
@@ -127,7 +129,7 @@ const resolve: ResolveHookSync = (specifier, context, next) => {
   }
 };
 
-function declaresModule(path: string): boolean {
+export function declaresModule(path: string): boolean {
   if (!/\.tsx?$/.test(path)) return path.endsWith('.mts');
   const manifest = findAbove(path, 'package.json');
   return manifest !== null && JSON.parse(readFileSync(manifest, 'utf8').trim()).type === 'module';
@@ -156,21 +158,35 @@ function keepForRequire(path: string, source: string): void {
   compiledForImport.set(path, source);
 }
 
+export const sourceFileOf = (path: string): SourceFile => ({
+  path,
+  text: readFileSync(path, 'utf8'),
+  options: optionsOf(path),
+  resolve: resolveForCompiler,
+});
+
+let usesSourceMaps = false;
+let usesCompileCache = false;
+
+function compile(file: SourceFile, isModule: boolean): TypeScript.Output {
+  const stored = compiledDirectory ? storedOutput(compiledDirectory, file, isModule) : null;
+  const output = stored ?? loadTypeScript().compile(file, isModule);
+  if (output.hasSourceMap && !usesSourceMaps) Module.setSourceMapsSupport(true);
+  usesSourceMaps ||= output.hasSourceMap;
+  return output;
+}
+
 const load: LoadHookSync = (url, context, next) => {
   if (!isOwn(url)) return next(url, context);
   const path = fileURLToPath(url);
   recordLoad(path);
+  // The cache has only what the function's own files import, so it would slow down a program such as npm.
+  if (compiledDirectory && !usesCompileCache) Module.enableCompileCache(compiledDirectory);
+  usesCompileCache = true;
   if (TYPESCRIPT.test(path)) {
-    const file = {
-      path,
-      text: readFileSync(path, 'utf8'),
-      options: optionsOf(path),
-      resolve: resolveForCompiler,
-    };
-    const compiled = loadTypeScript().compile(file, declaresModule(path));
-    if (compiled.format === 'commonjs' && ![...context.conditions].includes('require'))
-      keepForRequire(path, compiled.source);
-    return { ...compiled, shortCircuit: true };
+    const { format, source } = compile(sourceFileOf(path), declaresModule(path));
+    if (format === 'commonjs' && ![...context.conditions].includes('require')) keepForRequire(path, source);
+    return { format, source, shortCircuit: true };
   }
   if (path.endsWith('.json')) return next(url, { ...context, importAttributes: { type: 'json' } });
   // Do not let an unrelated package.json above the node's data directory decide the module format.

@@ -71,6 +71,7 @@ export const javascript: Language = {
   programNames: ['node'],
   packageCommands: 'node_modules/.bin',
   source: { extensions: ['.js', '.mjs', '.cjs', '.ts', '.mts', '.cts'], outline: outlineNode },
+  compiler: ['--expose-internals', '--experimental-import-meta-resolve', programPath('compiler-program.cjs')],
   candidates,
 
   async probe(path, { searchPath }) {

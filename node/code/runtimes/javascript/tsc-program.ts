@@ -1,7 +1,6 @@
 /** Compiles one file with the TypeScript compiler, without checking types. */
 
 import { readFileSync } from 'node:fs';
-import { setSourceMapsSupport } from 'node:module';
 import { extname } from 'node:path';
 import ts from 'typescript6';
 import { definesFields } from './tsconfig.ts';
@@ -35,8 +34,6 @@ const parsed = new Map<string, ts.SourceFile>();
  * already parsed.
  */
 const programs = new Map<string, ts.Program>();
-
-setSourceMapsSupport(true);
 
 function optionsFor({ options }: SourceFile, format: Format): ts.CompilerOptions {
   const json = Object.fromEntries(HONOURED.map((name) => [name, options[name]]));

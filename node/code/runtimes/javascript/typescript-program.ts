@@ -10,8 +10,11 @@ import type * as Compiler from './tsc-program.ts';
 import { definesFields } from './tsconfig.ts';
 import type { SourceFile } from './typescript-options.ts';
 
-export { aliasTargets } from './tsconfig.ts';
-export { readOptions } from './typescript-options.ts';
+export interface Output {
+  readonly format: Compiler.Format;
+  readonly source: string;
+  readonly hasSourceMap: boolean;
+}
 
 /** Syntax that needs the TypeScript compiler. A false match only costs time. */
 const NOT_ERASABLE = [
@@ -53,15 +56,14 @@ function erase({ path, text, options }: SourceFile, format: Compiler.Format): st
 }
 
 /** The result is CommonJS unless the file is declared an ES module, or uses `import.meta` or top-level `await`. */
-export function compile(given: SourceFile, isModule: boolean): { format: Compiler.Format; source: string } {
+export function compile(given: SourceFile, isModule: boolean): Output {
   const lacksInterop = given.options.esModuleInterop === undefined && callsNamespace(given.text);
   const file = lacksInterop ? { ...given, options: { ...given.options, esModuleInterop: false } } : given;
-  const emit: typeof Compiler.emit = needsCompiler(file)
-    ? require(join(__dirname, 'tsc-program.cjs')).emit
-    : erase;
+  const hasSourceMap = needsCompiler(file);
+  const emit: typeof Compiler.emit = hasSourceMap ? require(join(__dirname, 'tsc-program.cjs')).emit : erase;
   if (!isModule) {
     const source = emit(file, 'commonjs');
-    if (isCommonJs(source)) return { format: 'commonjs', source };
+    if (isCommonJs(source)) return { format: 'commonjs', source, hasSourceMap };
   }
-  return { format: 'module', source: emit(file, 'module') };
+  return { format: 'module', source: emit(file, 'module'), hasSourceMap };
 }

@@ -1,11 +1,11 @@
-"""Prints the executable, platform, version and installation of this interpreter, separated by NUL.
+"""Prints the executable, platform, version, uncompiled library and installation of this interpreter, separated by NUL.
 
 Each node runs this for every interpreter at its start, so it imports no module that is slow to load.
 """
 
 import os
 import sys
-from _frozen_importlib_external import SourceFileLoader
+from _frozen_importlib_external import SourceFileLoader, cache_from_source
 
 # Never a whole prefix: it may be a home directory or ~/.local, which also holds the node's data.
 INSTALLATION = ("bin", "lib", "lib64", "include", "ssl", "pyvenv.cfg", "share/zoneinfo", "share/terminfo")
@@ -34,6 +34,13 @@ def cache_bytecode() -> None:
             SourceFileLoader(name, os.path.join(directory, name)).get_code(name)
 
 
+def uncompiled_library() -> str:
+    """Checks a module that few programs import, and that is among the last to be compiled."""
+    directory = os.path.dirname(os.__file__)
+    source = f"{directory}/zipapp.py"
+    return directory if os.path.exists(source) and not os.path.exists(cache_from_source(source)) else ""
+
+
 def main() -> None:
     if sys.version_info < (3, 8):
         sys.exit("handlers need Python 3.8 or newer")
@@ -44,7 +51,8 @@ def main() -> None:
     platform = f"{sys.implementation.cache_tag}{sys.abiflags}-{os.uname().machine}-{c_library()}"
     version = ".".join(map(str, sys.version_info[:3]))
     cache_bytecode()
-    print(resolve(sys.executable), platform, version, *sorted(filter(os.path.exists, paths)), sep="\0")
+    installation = sorted(filter(os.path.exists, paths))
+    print(resolve(sys.executable), platform, version, uncompiled_library(), *installation, sep="\0")
 
 
 main()

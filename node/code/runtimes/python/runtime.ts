@@ -65,13 +65,22 @@ export const python: Language = {
   programNames: ['python3', 'python'],
   packageCommands: PACKAGE_COMMANDS,
   source: { extensions: ['.py'], outline: outlinePython },
+  // -S keeps .pth files from running.
+  compiler: ['-BES', programPath('fsched_compiler.py')],
   candidates,
 
   async probe(path, { searchPath }) {
     const line = await lastLineOf(path, ['-I', programPath('fsched_probe.py')], searchPath);
-    const [executable, platform, version, ...readOnly] = line?.split('\0') ?? [];
+    const [executable, platform, version, uncompiledLibrary, ...readOnly] = line?.split('\0') ?? [];
     if (executable === undefined || platform === undefined || version === undefined) return null;
-    return { runtime: 'python', executable, platform, version, readOnly };
+    return {
+      runtime: 'python',
+      executable,
+      platform,
+      version,
+      readOnly,
+      ...(uncompiledLibrary && { uncompiledLibrary }),
+    };
   },
 
   scriptCommand(installed, code) {

@@ -105,14 +105,30 @@ function metadataOf({ project, packages }: Contents): [string, Entry][] {
   ];
 }
 
+const minorOf = ({ version }: Contents['installed']): string => version.split('.', 2).join('.');
+
+function siteOf(installed: Contents['installed']): string {
+  const minor = minorOf(installed);
+  const isFreeThreaded = /^cpython-\d+t/.test(installed.platform);
+  const library = `${installed.platform.startsWith('pypy') ? 'pypy' : 'python'}${minor}${isFreeThreaded ? 't' : ''}`;
+  return `lib/${library}/site-packages`;
+}
+
+/** The file with which an environment imports fsched_compiled.py from `programs`. */
+export const bytecodeHookOf = (
+  installed: Contents['installed'],
+  programs: string,
+): { path: string; text: string } => ({
+  path: `${siteOf(installed)}/fsched-compiled.pth`,
+  text: `import os, sys; sys.version_info < (3, 8) or (sys.path.insert(0, ${literal(programs)}), __import__("fsched_compiled"), sys.path.pop(0))\n`,
+});
+
 /** Returns the files and links of the environment, by their path in it. */
 export function virtualEnvironmentOf(contents: Contents): Map<string, Entry> {
   const { directory, installed, baseExecutable, codeDirectory, packages, hasNodePackages, project } =
     contents;
-  const minor = installed.version.split('.', 2).join('.');
-  const isFreeThreaded = /^cpython-\d+t/.test(installed.platform);
-  const library = `${installed.platform.startsWith('pypy') ? 'pypy' : 'python'}${minor}${isFreeThreaded ? 't' : ''}`;
-  const site = `lib/${library}/site-packages`;
+  const minor = minorOf(installed);
+  const site = siteOf(installed);
   const isNested = hasNodePackages && installed.executable !== baseExecutable;
   const { layers = [], kept = null, launcher } = contents;
   const sets = [packages ?? [], kept ?? []].flat();
