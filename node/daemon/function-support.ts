@@ -152,6 +152,7 @@ export class FunctionSupport implements AsyncDisposable {
     const buildProxy = this.#buildProxy();
     this.#services = {
       bundles,
+      cache: bundles,
       images,
       runtimes,
       builder,

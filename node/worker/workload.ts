@@ -8,6 +8,7 @@ import { type BuildStep, DEFAULT_SCALING, type Scaling } from '../../protocols/s
 import { WORKER_GRACE_MS } from '../../protocols/schema/process-types.ts';
 import { revisionOf } from '../../protocols/schema/runtime-revision.ts';
 import type { Measure, Task } from '../../protocols/schema/task.ts';
+import type { Interpreter } from '../code/runtimes/types.ts';
 
 /** The part of a workload to which each field of a dispatch belongs. */
 const PARTS = {
@@ -77,6 +78,8 @@ export type AttemptJob = Fields<'attempt' | 'input'> &
 export type Job =
   | AttemptJob
   | { readonly kind: 'instance' }
+  /** The node's own job, which compiles a function's code into an archive. */
+  | { readonly kind: 'compile'; readonly interpreter: Interpreter; store(archive: string): Promise<void> }
   | { readonly kind: 'worker'; readonly processType: string };
 
 export interface Workload<Own extends Job = Job> extends Pick<Dispatch, 'taskId' | 'domain'> {

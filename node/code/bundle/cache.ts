@@ -1,7 +1,8 @@
 /**
  * Unpacks each bundle once per node and evicts the least recently used of the tenant that has the most bytes. Leased
  * bundles are never evicted, so together they can exceed the size limit until they are released. A hit is served from
- * memory. The layers and root file systems of container images are cached here too, through `obtain`.
+ * memory. The layers and root file systems of container images are cached here too, through `obtain`, and so is
+ * compiled code.
  */
 import { addAbortListener, setMaxListeners } from 'node:events';
 import { readdir, stat } from 'node:fs/promises';
@@ -124,13 +125,7 @@ export class BundleCache implements Bundles, EntryCache {
   async obtain(recipe: CacheRecipe, signal: AbortSignal): Promise<Outcome<BundleLease, BundleFailure>> {
     if (signal.aborted || this.#stopping.signal.aborted) return fail(ABORTED);
     const slot = this.#slots.get(recipe.key) ?? this.#add(recipe);
-    slot.leases++;
-    let isReleased = false;
-    const release = (): void => {
-      if (isReleased) return;
-      isReleased = true;
-      this.#release(slot);
-    };
+    const release = this.#lease(slot);
     // Unpacking continues even if every caller aborts, because the function's next run will need the bundle.
     const failure = slot.loading && (await unlessAborted(slot.loading, signal, ABORTED));
     if (failure === null) return succeed({ directory: slot.directory, entries: slot.entries, release });
@@ -138,11 +133,27 @@ export class BundleCache implements Bundles, EntryCache {
     return fail(failure);
   }
 
+  find(key: string): BundleLease | null {
+    const slot = this.#slots.get(key);
+    if (slot === undefined || slot.loading !== null) return null;
+    return { directory: slot.directory, entries: slot.entries, release: this.#lease(slot) };
+  }
+
   discard(key: string): void {
     const slot = this.#slots.get(key);
     if (slot === undefined || slot.loading !== null) return;
     slot.isDiscarded = true;
     if (slot.leases === 0) this.#drop(slot);
+  }
+
+  #lease(slot: Slot): () => void {
+    slot.leases++;
+    let isReleased = false;
+    return () => {
+      if (isReleased) return;
+      isReleased = true;
+      this.#release(slot);
+    };
   }
 
   #release(slot: Slot): void {

@@ -74,6 +74,8 @@ export interface CachePart {
 export interface EntryCache {
   /** Makes the entry unless it is cached. Concurrent calls share the work. */
   obtain(recipe: CacheRecipe, signal: AbortSignal): Promise<Outcome<BundleLease, BundleFailure>>;
+  /** Returns null unless the entry is complete. */
+  find(key: string): BundleLease | null;
   /** Removes a damaged entry, now or once the entries that depend on it are gone. */
   discard(key: string): void;
 }

@@ -7,7 +7,10 @@ import { hasNativeLibrary } from '../../../predictor/model/tensor-backend.ts';
 import { whyNoOnePass } from '../../../predictor/onepass/tool.ts';
 import type { Outcome } from '../../../protocols/schema/outcome.ts';
 import type { Clock } from '../../base/lib/ports.ts';
+import { shellLine } from '../../base/lib/shell-quote.ts';
 import { defaultsOf, RuntimeFinder } from '../../code/runtimes/installed.ts';
+import { libraryCommand } from '../../code/runtimes/python/standard-library.ts';
+import type { Installation } from '../../code/runtimes/types.ts';
 import { describeUnusedWays } from '../../llc/partitions/leftovers.ts';
 import { detectResctrl } from '../../llc/resctrl/detect.ts';
 import { RealResctrl } from '../../llc/resctrl/real.ts';
@@ -115,7 +118,17 @@ async function checkInterpreters(searchPath: string): Promise<readonly Finding[]
       ? finding('python', 'missing', 'Python handlers cannot run on this node: install a current python3')
       : finding('python', 'ok', `${python.executable} (${python.platform})`),
     finding('runtimes', 'ok', versions.join(', ')),
+    ...checkBytecode(found),
   ];
+}
+
+export function checkBytecode(found: readonly Installation[]): Finding[] {
+  const commands = found.flatMap(({ executable, uncompiledLibrary: library }) =>
+    library === undefined ? [] : shellLine(libraryCommand(executable, library)),
+  );
+  if (commands.length === 0) return [];
+  const problem = "Python's standard library is not compiled, which slows down every start";
+  return [finding('bytecode', 'missing', `${problem}: as its owner, run ${commands.join('; ')}`)];
 }
 
 /** The consequence of each tool being missing. */

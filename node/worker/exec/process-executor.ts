@@ -34,6 +34,7 @@ import type { AttemptJob } from '../workload.ts';
 import { CleanupRetry } from '../workspace/cleanup-retry.ts';
 import type { FunctionServices, WorkspaceServices } from '../workspace/step.ts';
 import { variablesOf } from '../workspace/variables.ts';
+import { Compiler } from './compiler.ts';
 import { type ExecutionServices, execute } from './execute.ts';
 import { type NativeProcess, nativeDriver } from './native-driver.ts';
 import { launchResident } from './resident/launch-resident.ts';
@@ -100,6 +101,7 @@ export class ProcessExecutor implements Executor {
   readonly #pipes: PipePool;
   readonly #loopDelay: LoopDelay;
   readonly #leftovers: CleanupRetry;
+  readonly #compiler: Compiler;
   /** Caches search path lookups by name. */
   readonly #lookups: TtlCache<Promise<Outcome<string, CommandFailure>>>;
   /** The pool of pre-warmed processes. Null without the native launcher, which the pool needs. */
@@ -117,6 +119,13 @@ export class ProcessExecutor implements Executor {
     this.#loopDelay = new LoopDelay(dependencies.clock);
     this.#leftovers = new CleanupRetry(dependencies);
     this.#lookups = ttlCache(LOOKUP_TTL_MS, dependencies.clock);
+    this.#compiler = new Compiler({
+      functions: noFunctions,
+      ...dependencies,
+      allocateUser: this.#allocateUser.bind(this),
+      launch: this.#launch.bind(this),
+      readMemory: this.readMemory,
+    });
     if (dependencies.native == null) return;
     const start = this.#warmUp.bind(this);
     this.#warm = new WarmPool({}, { ...dependencies, start, variablesOf, readMemoryBytes });
@@ -232,6 +241,7 @@ export class ProcessExecutor implements Executor {
       accounts: await readAccounts(),
       diskLimitBytes: isolation.limits.fileBytes,
       leftovers: this.#leftovers,
+      compiler: this.#compiler,
       unpacking: new TenantMutex(),
       shortage: this.#deps.shortage ?? (() => null),
       functions: this.#deps.functions ?? noFunctions,
@@ -262,6 +272,7 @@ export class ProcessExecutor implements Executor {
   }
 
   async stop(): Promise<void> {
+    await this.#compiler.stop();
     await this.#warm?.stop();
     this.#leftovers.stop();
     this.#loopDelay.stop();
@@ -288,9 +299,9 @@ export class ProcessExecutor implements Executor {
 
   async allocateUser(runId: string, attempt: number): Promise<Outcome<UidLease, string>> {
     const allocated = await this.#allocateUser(runId, attempt);
-    if (allocated.ok || this.#warm === null) return allocated;
-    // A run takes precedence over idle pre-warmed processes, so free their uids.
-    await this.#warm.evictIdle();
+    if (allocated.ok) return allocated;
+    // A run takes precedence over idle pre-warmed processes and the compiler, so free their uids.
+    await Promise.all([this.#warm?.evictIdle(), this.#compiler.interrupt()]);
     return this.#allocateUser(runId, attempt);
   }
 

@@ -135,7 +135,7 @@ export class Observer {
       noteWork: (workload, given) => {
         const { job } = workload;
         // A sample would falsify a benchmark, and a profiler the sample.
-        if (hasEnded || this.#isStopped || job.kind === 'benchmark') return;
+        if (hasEnded || this.#isStopped || job.kind === 'benchmark' || job.kind === 'compile') return;
         const inputSize = given ?? ('inputSize' in job ? job.inputSize : (member?.inputSize ?? 0));
         if (member?.workload !== workload || member.inputSize !== inputSize) {
           const group = this.#groupOf(workload, inputSize);

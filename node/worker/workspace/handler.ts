@@ -42,7 +42,8 @@ export const EXITED_EARLY: Collected = {
 export const handlerStep: StepFactory = (run, services) => {
   const { process, job, directory } = run;
   const handler = process.deployment?.handler;
-  if (handler == null || job.kind === 'build' || job.kind === 'command') return null;
+  if (handler == null || job.kind === 'build' || job.kind === 'command' || job.kind === 'compile')
+    return null;
   return {
     async prepare(plan) {
       if ((process.args ?? []).length > 0)

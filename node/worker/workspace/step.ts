@@ -4,13 +4,13 @@ import type { WritableBlobStore } from '../../../protocols/blob/index.ts';
 import { type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
 import type { TenantMutex } from '../../base/lib/tenant-shares.ts';
-import type { Bundles } from '../../code/bundle/types.ts';
+import type { BundleLease, Bundles, EntryCache } from '../../code/bundle/types.ts';
 import type { Builder } from '../../code/environments/builder.ts';
 import type { ProxyUse } from '../../code/environments/proxy/build-network.ts';
 import type { BuildRoutes } from '../../code/environments/proxy/dialer.ts';
 import type { BuildProxy } from '../../code/environments/proxy/server.ts';
 import type { Images } from '../../code/images/image-store.ts';
-import type { Installation, Layers } from '../../code/runtimes/types.ts';
+import type { Installation, Interpreter, Layers } from '../../code/runtimes/types.ts';
 import type { CommandFailure } from '../command.ts';
 import type { AccountFiles } from '../isolation/accounts.ts';
 import type { Isolator } from '../isolation/isolator.ts';
@@ -26,6 +26,7 @@ export type Variables = Readonly<Record<string, string>>;
 /** What deployed functions, builds, inputs and outputs need from the node. */
 export interface FunctionServices {
   readonly bundles: Bundles;
+  readonly cache: EntryCache;
   readonly images: Pick<Images, 'acquire'>;
   /** The node's interpreters. The default interpreter of each language comes first. */
   readonly runtimes: () => readonly Installation[];
@@ -60,6 +61,14 @@ export interface WorkspaceServices {
   readonly unpacking: TenantMutex;
   readonly leftovers: CleanupRetry;
   readonly acquireVolume?: AcquireVolume | undefined;
+  /** Finds a function's compiled code, given the directories of its bundles. */
+  readonly compiler?: {
+    find(
+      run: LaunchSpec,
+      interpreter: Interpreter,
+      bundles: NonNullable<RunAccess['bundles']>,
+    ): BundleLease | null;
+  };
   readonly functions: () => FunctionServices;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -50,21 +50,22 @@ export class UntrustedEntry implements AsyncDisposable {
     return this.#stats.size;
   }
 
-  get #path(): string {
+  /** A path that the run cannot redirect. It is valid until the entry is disposed. */
+  get path(): string {
     return `/proc/self/fd/${this.#handle.fd}`;
   }
 
   child(path: string): Promise<UntrustedEntry | null> {
-    return UntrustedEntry.open(this.#path, path, this.#stats.uid);
+    return UntrustedEntry.open(this.path, path, this.#stats.uid);
   }
 
   async *names(): AsyncGenerator<string> {
-    for await (const { name } of await opendir(this.#path)) yield name;
+    for await (const { name } of await opendir(this.path)) yield name;
   }
 
   /** Yields exactly `size` bytes, or throws. */
   async *read(signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    await using file = await open(this.#path);
+    await using file = await open(this.path);
     for (let left = this.size; left > 0; ) {
       signal.throwIfAborted();
       const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(Math.min(left, CHUNK_BYTES)));

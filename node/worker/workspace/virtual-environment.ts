@@ -28,7 +28,7 @@ const ENTRIES_AT_A_TIME = 4;
 export const virtualEnvironmentStep: StepFactory = (run, services) => {
   const { directory: runDirectory, owner } = run;
   const isPython = requirementOf(run.process.deployment)?.runtime === 'python';
-  if (!isPython || installsDependencies(run.job)) return null;
+  if (!isPython || installsDependencies(run.job) || run.job.kind === 'compile') return null;
   return {
     async prepare(plan) {
       const layers = run.process.deployment?.layerCopies === 'all' ? undefined : plan.layers?.packages;

@@ -16,6 +16,7 @@ import { installsDependencies } from '../workload.ts';
 import { buildStep, buildTreeStep, systemStep } from './build.ts';
 import { bundlesStep } from './bundles.ts';
 import { commandStep } from './command.ts';
+import { compiledStep, compileStep } from './compiled.ts';
 import { handlerStep } from './handler.ts';
 import { imageStep, replaceEnvProgram } from './image.ts';
 import { inputsStep } from './inputs.ts';
@@ -83,11 +84,13 @@ const STEPS: readonly StepFactory[] = [
   buildTreeStep,
   virtualEnvironmentStep,
   inputsStep,
-  // One of these four steps sets the program.
+  // One of these five steps sets the program.
   programStep,
   handlerStep,
   buildStep,
   commandStep,
+  compileStep,
+  compiledStep,
   outputsStep,
   instrumentStep,
   secretsStep,

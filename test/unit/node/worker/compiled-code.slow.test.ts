@@ -1,0 +1,165 @@
+/** Compiled code in real sandboxes. Each run starts a new process. */
+import assert from 'node:assert/strict';
+import { chmodSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, test } from 'node:test';
+import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
+import type { Deployment } from '../../../../protocols/schema/function.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { functionBench, sandboxed } from './function-bench.ts';
+import { NO_SANDBOX } from './isolation/machine.ts';
+
+type Files = Record<string, string>;
+
+async function deployed(files: Files, deployment: Partial<Deployment>, packages?: Files) {
+  const node = await functionBench({ isolation: sandboxed() });
+  const runtime = 'app.py' in files ? 'python' : 'node';
+  const built = packages && (await node.pack(packages));
+  const environments = built ? [{ ...built, platform: node.platforms[runtime] ?? '' }] : [];
+  const dispatch: Partial<Dispatch> = {
+    ...(await node.deploy(files)),
+    command: runtime === 'python' ? 'python3' : 'node',
+    reuseProcess: false,
+    deployment: {
+      handler: null,
+      dependencies: built ? { runtime, manifest: built.sha256, lock: built, environments } : null,
+      revision: 4,
+      ...deployment,
+    },
+  };
+  const cache = () =>
+    eventually('compiled code', () =>
+      globSync(join(node.bench.directory, 'data-*/bundles/*.json'))
+        .find((path) => readFileSync(path, 'utf8').includes('compiled'))
+        ?.replace(/\.json$/, ''),
+    );
+  async function run(variables: Files = {}) {
+    const environment = Object.entries(variables).map(([name, value]) => ({ name, value }));
+    const report = await node.run({ ...dispatch, environment });
+    assert.match(report.stdout, /^\{/, report.stderr || JSON.stringify(report));
+    return { ...JSON.parse(report.stdout), stderr: report.stderr };
+  }
+  async function damage(change: (bytes: Buffer) => Uint8Array) {
+    for (const path of globSync(`${await cache()}/**`).filter((each) => statSync(each).isFile())) {
+      chmodSync(path, 0o644);
+      writeFileSync(path, change(readFileSync(path)));
+    }
+  }
+  return { ...node, run, cache, damage };
+}
+
+const DAMAGE = [
+  (bytes: Buffer) => Buffer.from(bytes.toString('latin1').replace(/(.*)original/s, '$1damaged!'), 'latin1'),
+  (bytes: Buffer) => bytes.subarray(0, bytes.length / 2),
+];
+
+const PYTHON = {
+  'app.py': `import json, os, sys, traceback
+compiled, stacks = [], []
+sys.addaudithook(lambda name, args: name == "compile" and compiled.append(str(args[1])))
+if "REWRITE" in os.environ:
+    with open("library.py", "a") as file: file.write("\\nVALUE = 'rewritten'")
+import library, warns
+try: library.fail()
+except ValueError: stacks.append(traceback.format_exc())
+try: import broken
+except SyntaxError: stacks.append(traceback.format_exc())
+print(json.dumps({
+    "isStored": library.__file__ not in compiled, "value": library.VALUE, "stacks": stacks,
+    "files": sorted(os.listdir(os.path.dirname(library.__file__))),
+    "paths": [sys.path, os.environ.get("PYTHONPATH"), str(sys.modules.get("sitecustomize"))],
+    "isWritable": os.access("/.fsched/compiled", os.W_OK),
+}).replace(os.environ["FSCHED_RUN_ID"], ""), flush=True)
+def handler(event, context): pass`,
+  'warns.py': 'x = 1 is 1',
+  'broken.py': 'def (',
+  '__pycache__/library.cpython-311.pyc': 'stale',
+};
+const LIBRARY = `VALUE = "original"\ndef fail(): raise ValueError()\n#${'.'.repeat(40_000)}`;
+const VENDORED = { ...PYTHON, 'library.py': LIBRARY };
+const handler = { runtime: 'python', file: 'app.py', name: 'handler' } as const;
+const server = { ...handler, runtime: 'http', language: 'python', command: 'python3 app.py' } as const;
+
+const TYPESCRIPT = {
+  'start.cjs': `const { REWRITE, TEXT } = process.env;
+if (REWRITE) require('node:fs').writeFileSync(REWRITE, TEXT);
+require('./app.ts');`,
+  'app.ts': `import { Id } from './id';
+import common from 'common';
+interface Unused {}
+let type;
+Reflect.metadata = (_: string, value: Function) => () => { type = value.name };
+class Row { @(() => {}) id: Id }
+const [, frame] = new Error().stack.split('\\n');
+const isStored = !Object.keys(require.cache).some((path) => /(tsc|typescript)-program/.test(path));
+import('modern').then(() => console.log(JSON.stringify({ isStored, type, frame, common, value: 'original' })));`,
+  'id.ts': 'export type Id = string',
+  'broken.ts': 'class {{',
+  // The compiler would store nothing if it ran these.
+  'exit.cjs': 'process.abort()',
+  'exit.mjs': 'process.abort()',
+  'tsconfig.json': '{"compilerOptions": {"experimentalDecorators": true, "emitDecoratorMetadata": true}}',
+};
+const PACKAGES = {
+  'node_modules/common/index.js': 'module.exports = require("./inner")',
+  'node_modules/common/inner.js': 'module.exports = "original"',
+  'node_modules/modern/package.json': '{"type": "module", "exports": {"import": "./main.js"}}',
+  'node_modules/modern/main.js': 'export default 1',
+};
+
+describe('compiled code', { skip: NO_SANDBOX, concurrency: 3 }, () => {
+  const cases: Record<string, Parameters<typeof deployed>> = {
+    'a handler': [VENDORED, { handler }],
+    'a handler of revision 1 with dependencies': [
+      VENDORED,
+      { handler, revision: 1 },
+      { 'site-packages/a.py': '' },
+    ],
+    'a layer': [{ ...PYTHON, '.fsched-layers/python/library.py': LIBRARY }, { handler }],
+    'a script': [VENDORED, {}],
+    'a server': [VENDORED, { handler: server }],
+  };
+  for (const [name, given] of Object.entries(cases))
+    test(`Python bytecode changes nothing that ${name} observes`, async () => {
+      await using node = await deployed(...given);
+      const before = await node.run();
+      await node.cache();
+      assert.equal(before.isStored, false);
+      assert.deepEqual(await node.run(), { ...before, isStored: true });
+    });
+
+  test('Python ignores bytecode that is outdated, damaged or gone', async () => {
+    await using node = await deployed(VENDORED, { handler: server });
+    const before = await node.run();
+    const cache = await node.cache();
+    assert.equal((await node.run({ REWRITE: '1' })).value, 'rewritten');
+    assert.equal((await node.run({ PYTHONOPTIMIZE: '1' })).isStored, false);
+    for (const change of DAMAGE) {
+      await node.damage(change);
+      assert.deepEqual(await node.run(), before);
+    }
+    rmSync(cache, { recursive: true });
+    assert.deepEqual(await node.run(), before);
+  });
+
+  test("Node uses stored TypeScript and V8's cache, unless they are outdated or damaged", async () => {
+    const own = { ...server, language: 'node', file: 'start.cjs', command: 'node start.cjs' } as const;
+    await using node = await deployed(TYPESCRIPT, { handler: own }, PACKAGES);
+    const before = await node.run();
+    assert.match(before.frame, /\/var\/task\/app\.ts:7:/);
+    assert.deepEqual([before.isStored, before.type], [false, 'String']);
+    await node.cache();
+    assert.deepEqual(await node.run(), { ...before, isStored: true });
+    const { stderr } = await node.run({ NODE_DEBUG_NATIVE: 'COMPILE_CACHE' });
+    for (const file of ['app.ts', 'inner.js', 'main.js'])
+      assert.match(stderr, new RegExp(`${file} was accepted`));
+
+    assert.equal((await node.run({ REWRITE: 'id.ts', TEXT: 'export type Id = number' })).type, 'Number');
+    const TEXT = TYPESCRIPT['app.ts'].replace('original', 'rewritten');
+    assert.equal((await node.run({ REWRITE: 'app.ts', TEXT })).value, 'rewritten');
+    for (const change of DAMAGE) {
+      await node.damage(change);
+      assert.deepEqual(await node.run(), before);
+    }
+  });
+});
