@@ -33,6 +33,7 @@ export const TASKS = {
     names: {
       all: ['test/bench/all.ts', 'every command of the benchmarks page'],
       cluster: ['test/bench/cluster.ts', 'the overhead of daemons'],
+      compiled: ['test/bench/compiled.ts', 'the CPU time of cold starts from compiled code'],
       consensus: ['test/bench/consensus.ts', 'commits, beside etcd'],
       functions: ['test/bench/functions.ts', 'the latency of durable calls'],
       hash: ['test/bench/hash-lag.ts', 'event-loop lag while a large blob is stored'],
