@@ -51,6 +51,7 @@ import { MAX_TRANSFERS_PER_TENANT } from '../../node/master/volumes/transfers.ts
 import { LIMITS as TASK_ARCHIVE } from '../../node/worker/archive.ts';
 import { MAX_SERIES } from '../../node/worker/observation/observer.ts';
 import { BUDGETS } from '../../node/worker/observation/sample-budget.ts';
+import { BUDGET as COMPILER } from '../../node/worker/workspace/compiled.ts';
 import { MAX_PARAMETERS_VARIABLE_BYTES } from '../../node/worker/workspace/variables.ts';
 import { MAX_ALIASES_PER_FUNCTION } from '../../protocols/schema/alias.ts';
 import {
@@ -253,6 +254,11 @@ const LIMITS: Readonly<Record<string, readonly Row[]>> = {
       'Unpacked bundle or environment',
       'object',
       `${size(BUNDLE_LIMITS.maxBytes)}, ${count(BUNDLE_LIMITS.maxMembers)} files and directories, and ${BUNDLE_LIMITS.maxDepth} levels`,
+    ],
+    [
+      'Compiled code of a version',
+      'object',
+      `About ${size(COMPILER.bytes)} and ${COMPILER.cpuSeconds} s of CPU time. The rest is compiled on load`,
     ],
     [
       'Unpacked image',

@@ -23,7 +23,7 @@ const SHOWN_DIRECTORY = '/.fsched/compiled';
 export const ARCHIVE = 'compiled.tar';
 export const MAX_COMPILED_BYTES = 256 * 1024 ** 2;
 /** A compiler stops by itself at these limits, and keeps what it has done. */
-const BUDGET = { bytes: MAX_COMPILED_BYTES / 2, cpuSeconds: 60 };
+export const BUDGET = { bytes: MAX_COMPILED_BYTES / 2, cpuSeconds: 60 };
 /** The working directory has the function's files, from which a compiler must load nothing. */
 const SCRIPT = `mkdir "$0" && cd "$0" || exit; "$@"; exec tar -cf ../${ARCHIVE} .`;
 
