@@ -50,7 +50,7 @@ test("a sandbox gets the share directory of a conda Python, but never a user's ~
     const fields = execFileSync(runtimes.python?.executable ?? '', words, { encoding: 'utf8' })
       .trim()
       .split('\0');
-    return fields.slice(3).map((path) => path.replace(/.*\/share/, 'share'));
+    return fields.slice(4).map((path) => path.replace(/.*\/share/, 'share'));
   };
   assert.deepEqual(exposed('conda', 'conda-meta'), ['share']);
   assert.deepEqual(exposed('.local', 'conda-meta'), ['share/zoneinfo']);
