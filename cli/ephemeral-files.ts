@@ -20,10 +20,13 @@ export function reportEphemeral(warnings: EphemeralWarnings, report: (line: stri
   return warnings.some(({ exists }) => exists);
 }
 
-const subjectOf = (warning: string) => warning.split(': ', 1)[0];
+const subjectOf = (warning: string) => warning.split('; ', 1)[0];
 
-/** Drops the warnings that were printed before the deploy, unless they now add a remedy. */
-export const withoutReported = (deployed: Deployment, reported: EphemeralWarnings = []): Deployment => ({
+/** Drops the warnings that were printed before the deploy, unless they now add a remedy or name other files. */
+export const withoutReported = <T extends Pick<Deployment, 'warnings'>>(
+  deployed: T,
+  reported: EphemeralWarnings = [],
+): T => ({
   ...deployed,
   warnings: deployed.warnings.filter(
     (each) =>

@@ -3,6 +3,8 @@ import Type from 'typebox';
 import { name, nullable, oneOf, TaskId, type Value } from './fields.ts';
 
 export const EPHEMERAL_LIMITS = { versions: 32, filesPerVersion: 16, pathLength: 255 };
+/** A request waits this long for a node's new scans, and otherwise gets the results of the previous ones. */
+export const EPHEMERAL_REFRESH_MS = 3_000;
 
 export const EphemeralFile = Type.Object({
   taskId: TaskId,

@@ -12,7 +12,7 @@ const NAMED_FILES = 3;
 const STEM_LENGTH = 50;
 
 export interface EphemeralWarning {
-  /** The text before its first ": " identifies the warning. */
+  /** The text before its first "; " names the version and the files. */
   readonly message: string;
   /** Null if the new version has volumes for the files. */
   readonly remedy: string | null;

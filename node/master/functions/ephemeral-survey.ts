@@ -1,5 +1,9 @@
 /** Asks the nodes for a function's ephemeral files. The result is only advice, so a node that fails is left out. */
-import { EPHEMERAL_LIMITS, type EphemeralFile } from '../../../protocols/schema/ephemeral-files.ts';
+import {
+  EPHEMERAL_LIMITS,
+  EPHEMERAL_REFRESH_MS,
+  type EphemeralFile,
+} from '../../../protocols/schema/ephemeral-files.ts';
 import { supports } from '../../../protocols/schema/features.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { tenantOf } from '../../../protocols/schema/tenant.ts';
@@ -8,7 +12,7 @@ import type { Mesh } from '../../cluster/mesh/types.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type EphemeralWarning, warnOfFiles } from './ephemeral-advice.ts';
 
-const TIMEOUT_MS = 1_000;
+const TIMEOUT_MS = EPHEMERAL_REFRESH_MS + 1_000;
 /** A node that has failed is not asked for this long, so that the steps of a deploy do not each wait for it. */
 const SKIP_MS = 10_000;
 

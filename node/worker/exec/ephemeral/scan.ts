@@ -14,6 +14,8 @@ import { isData, isDatabase, isDisposableDirectory, isSeed, mountCandidates } fr
 
 /** The most directories in a walk, and the most entries that are read, checked and reported in each. */
 const MOST = { directories: 256, entries: 512, checked: 8, reported: 4, deployedDirectories: 16 };
+/** Once this many subdirectories of a directory have data, the others are taken to be more of the same. */
+const ENOUGH_SIBLINGS = 8;
 const DIRECTORY_ONLY = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 
 export type FoundFile = Pick<EphemeralFile, 'path' | 'directory'>;
@@ -76,11 +78,14 @@ async function visit(at: string, shown: string, budget: number, walk: Walk): Pro
   }
   const children = entries.filter((each) => each.isDirectory() && !isDisposableDirectory(shown + each.name));
   let used = 1;
+  let withData = 0;
   for (const [index, { name }] of children.entries()) {
-    if (used >= budget) break;
+    if (used >= budget || withData >= ENOUGH_SIBLINGS) break;
+    const before = walk.found.size;
     // A large tree must leave some of the budget to its siblings.
     const share = Math.ceil((budget - used) / (index === children.length - 1 ? 1 : 2));
     used += await within(at, [name], (child) => visit(child, `${shown}${name}/`, share, walk)).catch(() => 1);
+    if (walk.found.size > before) withData++;
   }
   return used;
 }

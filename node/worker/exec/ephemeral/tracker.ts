@@ -3,7 +3,11 @@
  * deploy asks, and when it ends. An idle process has no timer.
  */
 import { LRUCache } from 'lru-cache';
-import { EPHEMERAL_LIMITS, type EphemeralFile } from '../../../../protocols/schema/ephemeral-files.ts';
+import {
+  EPHEMERAL_LIMITS,
+  EPHEMERAL_REFRESH_MS,
+  type EphemeralFile,
+} from '../../../../protocols/schema/ephemeral-files.ts';
 import { Mutex } from '../../../base/lib/mutex.ts';
 import { pause } from '../../../base/lib/pause.ts';
 import type { Cancel, Clock } from '../../../base/lib/ports.ts';
@@ -13,8 +17,6 @@ import { type FoundFile, type ScanTarget, scanRun } from './scan.ts';
 
 /** The interval grows with the duration of a scan, so that a large tree gets a bounded share of the time. */
 const INTERVAL = { leastMs: 5_000, mostMs: 60_000, perScanMs: 200 };
-/** A request waits this long for new scans, and otherwise gets the results of the previous ones. */
-const REFRESH_MS = 600;
 const MAX_VERSIONS = 1024;
 const MAX_LOGGED_DIRECTORIES = 4;
 
@@ -79,11 +81,7 @@ export class EphemeralTracker {
     });
     return async (hasDirectory) => {
       stopListening?.();
-      if (hasDirectory) {
-        // A scan in progress may have missed the last writes.
-        await entry.scanning;
-        await this.#scan(entry);
-      }
+      if (hasDirectory) await this.#rescan(entry);
       this.#entries.delete(entry);
       entry.cancel?.();
       if (entry.files.length === 0) return;
@@ -93,13 +91,15 @@ export class EphemeralTracker {
     };
   }
 
+  /** @param taskIds oldest first. The newest are scanned first, because time may run out. */
   async list(taskIds: readonly string[]): Promise<EphemeralFile[]> {
     const of = (id: string): Entry[] => [...this.#entries].filter(({ taskId }) => taskId === id);
     const done = new AbortController();
     const refresh = async (): Promise<void> => {
-      for (const entry of taskIds.flatMap(of)) if (!done.signal.aborted) await this.#scan(entry);
+      for (const entry of taskIds.toReversed().flatMap(of))
+        if (!done.signal.aborted) await this.#rescan(entry);
     };
-    await Promise.race([refresh(), pause(this.#clock, REFRESH_MS, done.signal)]);
+    await Promise.race([refresh(), pause(this.#clock, EPHEMERAL_REFRESH_MS, done.signal)]);
     done.abort();
     return taskIds.flatMap((id) =>
       distinct([
@@ -116,6 +116,12 @@ export class EphemeralTracker {
       entry.cancel = null;
       this.#schedule(entry);
     });
+  }
+
+  /** Scans after any scan in progress, which may have missed the last writes. */
+  async #rescan(entry: Entry): Promise<void> {
+    await entry.scanning;
+    await this.#scan(entry);
   }
 
   async #scan(entry: Entry): Promise<void> {

@@ -7,6 +7,7 @@ import type { EphemeralFile } from '../../../../../protocols/schema/ephemeral-fi
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
 import { parseMount } from '../../../../../protocols/schema/volume.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
+import { aVolume } from '../../../../support/builders/volumes.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
 const fileOf = (path: string, changes: Partial<EphemeralFile> = {}): EphemeralFile => ({
@@ -36,10 +37,11 @@ test('the remedy is a quoted command that repeats the present volumes', () => {
 
 function surveyOf(featureLevel: number, files: EphemeralFile[]) {
   const asked: string[] = [];
+  const clock = new FakeClock();
   const survey = new EphemeralSurvey({
     stateStore: { featureLevel, versionsOf: () => [1, 2].map(versionOf), volumes: new VolumeTable() },
     nodes: () => [{ node: 'up' }, { node: 'down' }],
-    clock: new FakeClock(),
+    clock,
     async call(node) {
       asked.push(node);
       return node === 'up'
@@ -49,13 +51,14 @@ function surveyOf(featureLevel: number, files: EphemeralFile[]) {
   });
   const named = async () =>
     (await survey.warnings(versionOf(3))).map(({ message, exists }) => [message.match(/\w+\.db/g), exists]);
-  return { asked, named };
+  return { asked, named, clock };
 }
 
 test('a deploy names each file of the newest version, of older workers and of its release once', async () => {
   const { named } = surveyOf(7, [
     fileOf('replaced.db', { taskId: 't1' }),
     fileOf('worker.db', { taskId: 't1', writer: 'worker' }),
+    fileOf('ended.db', { taskId: 't1', writer: 'worker', exists: false }),
     fileOf('both.db'),
     fileOf('both.db', { taskId: 't3' }),
     fileOf('release.db', { taskId: 't3', writer: 'command', exists: false }),
@@ -76,4 +79,26 @@ test('an unresponsive node is asked once, and a cluster with older nodes never',
     await named();
     assert.deepEqual(asked, expected);
   }
+});
+
+test('an unresponsive node is asked again later', async () => {
+  const { asked, named, clock } = surveyOf(7, []);
+  await named();
+  clock.advance(10_000);
+  await named();
+  assert.deepEqual(asked, ['up', 'down', 'up', 'down']);
+});
+
+test("the remedy takes neither an existing volume nor the user's HOME", () => {
+  const task = { ...versionOf(1), environment: [{ name: 'HOME', value: '/a' }] };
+  const { remedy } = warnOfFiles('', [fileOf('~/a.db')], task, {
+    named: ({ name }) => (name === 'my-shop-data' ? aVolume() : undefined),
+  });
+  assert.match(remedy ?? '', /--volume my-shop-data2:\/data$/);
+});
+
+test("a running command's files need no confirmation", () => {
+  assert.ok(
+    !warnOfFiles('', [fileOf('a.db', { writer: 'command' })], versionOf(1), new VolumeTable()).exists,
+  );
 });

@@ -77,3 +77,20 @@ test('a large tree is sampled, and does not hide its sibling', async () => {
   const many = Array.from({ length: 300 }, (_, at) => `a/${at}/file`).join(' ');
   assert.deepEqual(Object.values(await scan({ work: `${many} z/a.db` })), ['z', 'a', 'a', 'a', 'a']);
 });
+
+test('a scan stops after eight sibling directories with data, and does not count those without', async () => {
+  const many = (name: string) => Array.from({ length: 30 }, (_, at) => `${name}${at}/${name}`).join(' ');
+  assert.equal(Object.keys(await scan({ work: `${many('a.log')} ${many('b.png')}` })).length, 8);
+});
+
+test("a server's writable layer and /var/tmp are scanned", async () => {
+  assert.deepEqual(await scan({ 'layers/code/upper': 'a.db', 'var-tmp': 'b.db' }, { hasLayers: true }), {
+    'a.db': null,
+    '/var/tmp/b.db': null,
+  });
+});
+
+test('each of two large trees gets a part of the scan', async () => {
+  const script = 'for d in a b; do (cd work/$d; mkdir $(seq 260)); done';
+  assert.deepEqual(await scan({ work: 'a/a.db b/b.db' }, {}, script), { 'a/a.db': 'a', 'b/b.db': 'b' });
+});

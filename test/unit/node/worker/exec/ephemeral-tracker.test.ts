@@ -9,8 +9,9 @@ function watched(path: string) {
   const state = { scans: 0, logs: 0, isIdle: false, paths: [path], disk: Promise.resolve() };
   const scan = async () => {
     state.scans++;
+    const { paths } = state;
     await state.disk;
-    return state.paths.map((each) => ({ path: each, directory: null }));
+    return paths.map((each) => ({ path: each, directory: null }));
   };
   const tracker = new EphemeralTracker({ clock, scan });
   tracker.onFound = () => void state.logs++;
@@ -36,7 +37,7 @@ function watched(path: string) {
     }
   }
   const existence = async () => (await tracker.list(['t', 'other'])).map(({ exists }) => exists);
-  return { state, woken, end, pass, existence };
+  return { state, woken, end, pass, existence, clock, tracker, target };
 }
 
 test('an idle process is not scanned again until it wakes, and its data is logged once', async () => {
@@ -70,4 +71,64 @@ test('a request does not wait for a slow scan', async () => {
   const listed = existence();
   await pass(1);
   assert.deepEqual(await listed, [true]);
+});
+
+test('a request waits for the scan of a busy node, and gets what was written since it began', async () => {
+  const { state, pass, existence, clock } = watched('a.db');
+  const disk = Promise.withResolvers<void>();
+  state.paths = [];
+  state.disk = disk.promise;
+  await pass(1);
+  state.paths = ['a.db'];
+  const listed = existence();
+  await clock.pass(2000);
+  disk.resolve();
+  assert.deepEqual(await listed, [true]);
+});
+
+test('a slow scan of an older version does not hide the data of the newest', async () => {
+  const { state, pass, existence, tracker, target } = watched('a.db');
+  state.disk = new Promise(() => {});
+  await pass(1);
+  state.disk = Promise.resolve();
+  tracker.watch({ taskId: 'other', writer: 'instance', target });
+  const listed = existence();
+  await settled();
+  await pass(1);
+  assert.deepEqual(await listed, [true]);
+});
+
+test("a busy process's file is logged at its second sighting, and a database or an idle one's at once", async () => {
+  for (const [path, isIdle, logs] of [
+    ['a.png', false, 0],
+    ['a.png', true, 1],
+    ['a.db', false, 1],
+  ] as const) {
+    const { state, pass } = watched(path);
+    state.isIdle = isIdle;
+    await pass(1);
+    assert.equal(state.logs, logs);
+    await pass(1);
+    assert.equal(state.logs, 1);
+  }
+});
+
+test('a process whose directory is gone is logged with the result of its last scan', async () => {
+  const { state, pass, end, existence } = watched('a.png');
+  await pass(1);
+  state.paths = [];
+  await end(false);
+  assert.deepEqual([await existence(), state.logs], [[false], 1]);
+});
+
+test('a scan of 100 ms is repeated after 20 s', async () => {
+  const { state, pass, clock } = watched('a.db');
+  state.disk = new Promise((resolve) => clock.after(5100, resolve));
+  await pass(1);
+  clock.advance(100);
+  await settled();
+  await pass(3);
+  assert.equal(state.scans, 1);
+  await pass(1);
+  assert.equal(state.scans, 2);
 });
