@@ -333,7 +333,7 @@ export class AttemptService implements AsyncDisposable {
   }
 
   async #drop(attempt: Attempt): Promise<void> {
-    await attempt.allocation.release(attempt.isGone);
+    await attempt.release();
     this.#attempts.delete(attempt);
     attempt.markGone();
     attempt.turn?.end();

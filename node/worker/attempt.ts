@@ -122,9 +122,10 @@ export class Attempt {
     this.#kill.abort();
   }
 
-  /** Whether the attempt's processes and directory are known to be gone. */
-  get isGone(): boolean {
-    return this.#end?.isGone === true;
+  /** Releases the attempt's cache ways and user, once its directory has been removed. Never rejects. */
+  async release(): Promise<void> {
+    if (this.#end?.removal !== undefined) await this.#end.removal;
+    await this.allocation.release(this.#end?.isGone === true);
   }
 
   /**

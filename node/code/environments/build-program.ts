@@ -3,18 +3,17 @@
  * runs the function's build command and writes its code.
  */
 
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ENVIRONMENT_FILE, LOCK_FILE } from '../../../protocols/schema/function.ts';
 import { formatBytes, plural } from '../../base/lib/format.ts';
-import { orNull } from '../../base/lib/or-null.ts';
 import { openBundleFiles } from '../bundle/files.ts';
 import { writeTar } from '../bundle/write-tar.ts';
 import { BuildInputs, DependencyError, parseTable, tableAt } from '../manifests/inputs.ts';
 import { runBuildCommand } from './command/build.ts';
 import { type Declaration, readDeclaration } from './detect.ts';
 import { javaInstaller } from './java/install.ts';
-import { type BuildJob, type InstallerSettings, SETTINGS_VARIABLE, scratchOf } from './job.ts';
+import { type BuildJob, type InstallerSettings, SETTINGS_VARIABLE } from './job.ts';
 import { nodeInstaller } from './npm/install.ts';
 import { withRelay } from './proxy/relay.ts';
 import { pythonInstaller } from './python/environment.ts';
@@ -83,7 +82,4 @@ try {
     `cannot ${job.step.stage} the ${settings.command ? 'code' : 'dependencies'}: ${(error as Error).message}`,
   );
   process.exitCode = 1;
-} finally {
-  // This removal fails on files that an install script made read-only. The node removes those later.
-  orNull(() => rmSync(scratchOf(job.workDirectory), { recursive: true, force: true }));
 }

@@ -61,18 +61,22 @@ async function start(
   const mayRemove = spec.value.mayRemove && !(writer?.target.hasLayers || writer?.writer === 'command');
   const exit = Promise.withResolvers<void>();
   let collected: Collected = {};
+  let removal: Promise<boolean> | undefined;
   const onExit = async ({ isRemoved, wasStopped }: ProcessExit): Promise<boolean> => {
     exit.resolve();
     collected = await workspace.collect(wasStopped);
     await unwatch?.(!isRemoved);
-    return workspace.cleanup(isRemoved);
+    if (spec.value.launch.job.kind !== 'build') return workspace.cleanup(isRemoved);
+    // Removing a build's packages and caches can take minutes, for which its deploy need not wait.
+    removal = workspace.cleanup(isRemoved);
+    return false;
   };
   using onFailure = new DisposableStack();
   onFailure.defer(() => void unwatch?.(false));
   const started = await driver.start({ ...spec.value, mayRemove, onExit }, kill);
   if (!started.ok) return started;
   onFailure.move();
-  const ended = started.value.ended.then((end) => end && { ...end, collected });
+  const ended = started.value.ended.then((end) => end && { ...end, collected, ...(removal && { removal }) });
   return succeed({ ...started.value, ended, exited: Promise.race([exit.promise, ended]) });
 }
 

@@ -114,6 +114,8 @@ export interface ProcessEnd {
    * released.
    */
   readonly isGone: boolean;
+  /** Present if the directory is still being removed. Await it before releasing the run's user. Never rejects. */
+  readonly removal?: Promise<unknown>;
 }
 
 export interface LaunchedProcess {
@@ -137,8 +139,8 @@ export interface LaunchedProcess {
   /** Resolves when the program's processes are gone, before its outputs are collected. @default `ended` */
   readonly exited?: Promise<unknown>;
   /**
-   * Resolves after the program's processes and directory are cleaned up, with null if the outcome is unknown. Never
-   * rejects.
+   * Resolves after the program's processes and directory are cleaned up (but see `removal`), with null if the outcome
+   * is unknown. Never rejects.
    */
   readonly ended: Promise<ProcessEnd | null>;
 }

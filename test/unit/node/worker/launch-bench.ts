@@ -154,6 +154,8 @@ export class LaunchBench implements AsyncDisposable {
   async run(source: string | Uint8Array, changes: Partial<Dispatch> = {}) {
     const runId = await this.start(source, changes);
     const report = await this.reported(runId);
+    // A build's directory is removed after its report.
+    if (changes.build !== undefined) await this.worker.idle();
     await this.assertNothingLeft(runId);
     return { ...report, runId, stdout: text(report, 'stdout'), stderr: text(report, 'stderr') };
   }
