@@ -3,9 +3,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { RunDetail } from '../client/index.ts';
 import { backOff } from '../node/base/lib/back-off.ts';
 import type { ApiClient } from './api-client.ts';
+import type { ApiFlags } from './api-command.ts';
 import type { Headers } from './api-request.ts';
 import { TRANSIENT_EXIT_CODES } from './commands/logs.ts';
 import { CliError, EXIT } from './exit-codes.ts';
+import { note } from './output.ts';
 
 const POLL = { firstMs: 50, longestMs: 400 };
 
@@ -26,6 +28,19 @@ export async function recoverable<T>(submission: Promise<T>, headers: Headers): 
   }
 }
 
+/** Rewords the timeout of a request for a run's output, which lasts as long as the run. */
+export function failUnfinished(cause: unknown): never {
+  const { name } = ((cause as Error).cause ?? {}) as Partial<Error>;
+  if (name !== 'AbortError' && name !== 'TimeoutError') throw cause;
+  throw new CliError(EXIT.TIMED_OUT, "the run's output did not end within --timeout", { cause });
+}
+
+/** With --json no output is streamed, so only short requests are sent. */
+export function noteUnlimitedWait({ json, timeout }: ApiFlags): void {
+  if (json && timeout !== undefined)
+    note('with --json, --timeout limits each request, and not the wait for the run');
+}
+
 /** Adds the run's id to an error that interrupts waiting for it. */
 export function failWithRun(id: string, cause: unknown): never {
   if (!(cause instanceof CliError) || cause.message.includes(id)) throw cause;
@@ -40,7 +55,12 @@ export function failWithRun(id: string, cause: unknown): never {
  * Polls until the run finishes or `performance.now()` reaches `deadlineMs`, and returns the run. It retries during
  * outages.
  */
-export async function awaitRun(client: ApiClient, id: string, deadlineMs: number): Promise<RunDetail> {
+export async function awaitRun(
+  client: ApiClient,
+  id: string,
+  deadlineMs: number,
+  signal?: AbortSignal,
+): Promise<RunDetail> {
   for (let polls = 0; ; polls += 1) {
     const isLast = performance.now() >= deadlineMs;
     try {
@@ -50,6 +70,6 @@ export async function awaitRun(client: ApiClient, id: string, deadlineMs: number
       if (isLast || !(error instanceof CliError) || !TRANSIENT_EXIT_CODES.has(error.exitCode))
         failWithRun(id, error);
     }
-    await delay(backOff(POLL, polls));
+    await delay(backOff(POLL, polls), undefined, { signal });
   }
 }

@@ -7,7 +7,7 @@ import { type ApiFlags, durationSeconds, makeClient, repeatable, withApiOptions 
 import { EXIT, messageOf } from '../exit-codes.ts';
 import { note, show } from '../output.ts';
 import { noteTruncated } from '../run-result.ts';
-import { awaitRun, failWithRun } from '../run-wait.ts';
+import { awaitRun, failUnfinished, failWithRun, noteUnlimitedWait } from '../run-wait.ts';
 import { onInterrupt } from '../signals.ts';
 import { throughElections } from '../upload.ts';
 import { copyOutput } from './logs.ts';
@@ -86,25 +86,41 @@ function exitCodeOf({ state, result }: RunDetail, interruptedBy: NodeJS.Signals 
 }
 
 /** Streams the run's output, and returns the run once its program has ended. */
-async function follow(client: ApiClient, id: string, { json }: ApiFlags): Promise<RunDetail> {
-  const streams = json ? [] : (['stdout', 'stderr'] as const);
+async function follow(client: ApiClient, id: string, flags: ApiFlags): Promise<RunDetail> {
+  const done = new AbortController();
+  const { signal } = done;
+  const streams = flags.json ? [] : (['stdout', 'stderr'] as const);
   const readers = { stdout: new OutputReader(), stderr: new OutputReader() };
   const copy = () =>
     Promise.all(
       streams.map((stream) =>
-        copyOutput(client, id, { stream, follow: true }, { to: process[stream], reader: readers[stream] }),
+        copyOutput(
+          client,
+          id,
+          { stream, follow: true },
+          { to: process[stream], reader: readers[stream], signal },
+        ),
       ),
-    );
-  const [run] = await Promise.all([awaitEnd(client, id), copy()]);
+    ).catch(failUnfinished);
+  const followed = Promise.all([awaitEnd(client, id, flags, signal), copy()]);
+  // If one of these fails, the others must not keep the command alive.
+  followed.catch(() => done.abort());
+  const [run] = await followed;
   // The streams of a cancelled run end at once, before what the program writes during its grace period.
   if (run.state === 'cancelled' && run.result !== null) await copy();
   return run;
 }
 
-async function awaitEnd(client: ApiClient, id: string): Promise<RunDetail> {
-  const early = await awaitRun(client, id, performance.now() + WAIT_NOTICE_MS);
+async function awaitEnd(
+  client: ApiClient,
+  id: string,
+  flags: ApiFlags,
+  signal: AbortSignal,
+): Promise<RunDetail> {
+  const early = await awaitRun(client, id, performance.now() + WAIT_NOTICE_MS, signal);
+  if (early.finished_at === null) noteUnlimitedWait(flags);
   if (early.waits !== null) note(`run ${id} waits: ${describeWait(early.waits)}`);
-  let run = early.finished_at === null ? await awaitRun(client, id, Number.POSITIVE_INFINITY) : early;
+  let run = early.finished_at === null ? await awaitRun(client, id, Number.POSITIVE_INFINITY, signal) : early;
   const isStopping = (): boolean => run.state === 'cancelled' && run.node !== null && run.result === null;
   if (!isStopping()) return run;
   const task = await client.get('/tasks/{task_id}', { path: { task_id: run.task_id } }).catch(() => null);

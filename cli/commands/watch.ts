@@ -9,7 +9,7 @@ import { findRun, nodeNames } from '../lookup.ts';
 import { note, show } from '../output.ts';
 import { deliverProducts } from '../run-products.ts';
 import { exitCodeOfRun, noteEnd } from '../run-result.ts';
-import { failWithRun } from '../run-wait.ts';
+import { failUnfinished, failWithRun, noteUnlimitedWait } from '../run-wait.ts';
 import { untilInterrupted } from '../signals.ts';
 import { copyOutput, TRANSIENT_EXIT_CODES } from './logs.ts';
 import { describeWait } from './runs.ts';
@@ -48,6 +48,7 @@ export async function followRun(
 ): Promise<RunDetail> {
   const patient = makeClient(flags);
   const client = makeClient({ ...flags, timeout: flags.timeout ?? QUERY_TIMEOUT });
+  noteUnlimitedWait(flags);
   const failed = new AbortController();
   const copied = flags.json
     ? []
@@ -57,18 +58,18 @@ export async function followRun(
           id,
           { stream, follow: true },
           { to: stream === 'stdout' ? stdout : process.stderr, signal: failed.signal },
-        ),
+        ).catch(failUnfinished),
       );
-  const followed = Promise.all([reportStates(client, id), ...copied]);
-  // If the run's state can no longer be fetched, stop waiting for its output too.
+  const followed = Promise.all([reportStates(client, id, failed.signal), ...copied]);
+  // If one of these fails, the others must not keep the command alive.
   followed.catch(() => failed.abort());
   const [run] = await untilInterrupted(followed, async () => id).catch((cause) => failWithRun(id, cause));
   return run;
 }
 
 /** Prints each state once and returns the finished run. It keeps polling while there is no master. */
-async function reportStates(client: ApiClient, id: string): Promise<RunDetail> {
-  for (let reported = ''; ; await delay(POLL_MS)) {
+async function reportStates(client: ApiClient, id: string, signal: AbortSignal): Promise<RunDetail> {
+  for (let reported = ''; ; await delay(POLL_MS, undefined, { signal })) {
     try {
       const run = await client.get('/runs/{run_id}', { path: { run_id: id } });
       if (run.finished_at !== null) return run;
