@@ -1,5 +1,6 @@
 /** Picks the warnings of the build program and the installers out of a build's log. */
 import { stripVTControlCharacters } from 'node:util';
+import { plural } from '../../base/lib/format.ts';
 import { withoutCredentials } from '../../code/manifests/inputs.ts';
 
 const MAX_WARNINGS = 10;
@@ -11,11 +12,11 @@ const BUILD_WARNING = /^warning: (.+)/;
  */
 const INSTALLER_WARNING =
   /^(?:npm warn |WARNING: |DEPRECATION: |\s?\[?WARN\]?\s|[│\s]{0,8}(?=Ignored build scripts))(.+)/;
+/** Matches notices about future versions of packages and of npm, which leave the build's result unchanged. */
+const NOTICE =
+  /^(?:deprecated |\d+ deprecated subdependencies|Unknown env config |(?:install|allow)-scripts(?!.*\b(?:blocked|skipped)\b))/;
 
-/**
- * Returns the warnings in a build log. The build program's warnings come first, because an installer may list dozens
- * of deprecated packages.
- */
+/** Returns the warnings in a build log: first the build program's, and last one line for all that are left out. */
 export function warningsIn(log: string, runId: string): string[] {
   const lines = log.split('\n').map((line) => stripVTControlCharacters(line.slice(0, 4 * MAX_LENGTH)));
   const found = [BUILD_WARNING, INSTALLER_WARNING].flatMap((pattern) =>
@@ -31,8 +32,14 @@ export function warningsIn(log: string, runId: string): string[] {
       ),
     ),
   ];
-  const more = texts.length - MAX_WARNINGS;
-  return more > 0
-    ? [...texts.slice(0, MAX_WARNINGS), `the build has ${more} more warnings: see "fsched watch ${runId}"`]
-    : texts;
+  const important = texts.filter((text) => !NOTICE.test(text));
+  const shown = important.slice(0, MAX_WARNINGS);
+  const deprecated = texts.filter((text) => /^(?:\d+ )?deprecated /.test(text)).length;
+  const omitted = [
+    ...(important.length > shown.length ? [plural(important.length - shown.length, 'more warning')] : []),
+    ...(deprecated > 0 ? [plural(deprecated, 'deprecation notice')] : []),
+  ];
+  return omitted.length === 0
+    ? shown
+    : [...shown, `the build has ${omitted.join(' and ')}: see "fsched watch ${runId}"`];
 }

@@ -248,3 +248,18 @@ test("warnings are extracted from a build's log, with fsched's own warnings firs
     11,
   );
 });
+
+test('deprecation notices take one line, and displace no warning', () => {
+  const log = [
+    ...Array.from({ length: 20 }, (_, index) => `npm warn deprecated a@${index}: old`),
+    '\u2009WARN\u2009 3 deprecated subdependencies found: a, b, c',
+    'npm warn Unknown env config "a". This will stop working in the next major version of npm.',
+    'npm warn install-scripts 3 packages have install scripts not yet covered by allowScripts:',
+    'npm warn install-scripts',
+    'npm warn install-scripts 1 blocked',
+    'npm warn EBADENGINE',
+  ];
+  const warnings = warningsIn(log.join('\n'), 'id');
+  assert.match(warnings.pop() ?? '', /21 .*watch id/);
+  assert.deepEqual(warnings, ['install-scripts 1 blocked', 'EBADENGINE']);
+});
