@@ -114,7 +114,11 @@ export class DeployService {
       if (earlier === null) return draft;
       draft = { ok: true, value: earlier };
     }
-    const { task, dropped, warnings, derived = [] } = draft.value;
+    const { task, dropped, warnings, derived = [], pendingBuild } = draft.value;
+    const expected = (pendingBuild?.expected ?? []).map((each) => ({
+      ...each,
+      source: `${each.source}, unless the build creates a handler`,
+    }));
     const replaces = this.#newestVersion(task);
     const ephemeral = replaces === null ? [] : await this.ephemeralFiles(task);
     return succeed({
@@ -122,7 +126,7 @@ export class DeployService {
       replaces,
       dropped,
       warnings: [...warnings, ...ephemeral.map(textOf)],
-      derived,
+      derived: [...derived, ...expected],
       ...(ephemeral.length > 0 && { ephemeral }),
     });
   }

@@ -1,5 +1,6 @@
 /** Turns an inspected bundle into a future version, before and after its build command. */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { BlobRef } from '../../../protocols/schema/files.ts';
 import { CODE_FILE, type CodeBuild } from '../../../protocols/schema/function.ts';
 import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
@@ -44,7 +45,11 @@ export async function withBuiltCode(
     ...(derived.length > 0 && { settings: { ...source.settings, ...settings } }),
     ...(deployment && { deployment: { ...deployment, ...(revision !== undefined && { revision }) } }),
   };
-  const found = derived.map(
+  // The plan has shown the expected settings.
+  const unexpected = derived.filter(
+    (each) => !pendingBuild.expected.some((other) => isDeepStrictEqual(each, other)),
+  );
+  const found = unexpected.map(
     ({ setting, value, source: file }) =>
       `the build left no handler, so ${setting === 'serve' ? 'the server' : `"${setting}"`} is '${value}' (${file})`,
   );

@@ -261,7 +261,7 @@ test('background work and health checks on one node', async (t) => {
       user.write({ ...project('cp source.txt out.js'), 'site/again': '' });
       assert.match(
         (await user.run('deploy', 'site', '--build', 'yarn build')).stderr,
-        /so the server is 'npm start'/,
+        /serve: npm start +\(from scripts\.start/,
       );
       assert.equal((await user.json('task', 'show', 'site')).scaling.concurrency, 80);
       user.write({ 'two/app.py': 'app = Flask(1)', 'two/main.py': 'app = Flask(1)' });
