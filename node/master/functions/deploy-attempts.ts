@@ -7,6 +7,7 @@ import {
   fallbackWarnings,
   isBetter,
   mayFallBack,
+  NOT_VERIFIED,
   RELEASE_NOT_REPEATED,
   RELEASED_IN_VAIN,
 } from './deploy-fallback.ts';
@@ -25,6 +26,16 @@ export type Attempt = (
 export const withHeadline = (error: ApiFailure, advice: readonly string[]): Answer<never> =>
   fail({ ...error, message: error.message.replace(/:?$/m, (colon) => ['', ...advice].join('; ') + colon) });
 
+async function draftEarlier(
+  request: VersionRequest,
+  failure: ApiFailure | null,
+  deps: DraftDependencies,
+): Promise<Draft | null> {
+  const earlier = fallbackRequest(request, failure, deps.stateStore.featureLevel);
+  const draft = earlier && (await draftVersion(earlier, deps));
+  return draft?.ok && mayFallBack(draft.value) ? draft.value : null;
+}
+
 /** Returns the draft at the earlier revision, with its warnings, or null if the failure stands. */
 export async function draftFallback(
   request: VersionRequest,
@@ -32,13 +43,23 @@ export async function draftFallback(
   failure: ApiFailure,
   deps: DraftDependencies,
 ): Promise<Draft | null> {
-  const earlier = fallbackRequest(request, failure, deps.stateStore.featureLevel);
-  const draft = earlier && (await draftVersion(earlier, deps));
-  if (!draft?.ok || !mayFallBack(draft.value)) return null;
-  return {
-    ...draft.value,
-    warnings: [...fallbackWarnings(draft.value, stage, failure), ...draft.value.warnings],
-  };
+  const draft = await draftEarlier(request, failure, deps);
+  return draft && { ...draft, warnings: [...fallbackWarnings(draft, stage, failure), ...draft.warnings] };
+}
+
+/**
+ * Whether verification could have moved this server to the earlier revision. It is not started to find out, because
+ * its start command may migrate a database.
+ */
+async function missesFallback(
+  request: VersionRequest,
+  latest: Draft,
+  deps: DraftDependencies,
+): Promise<boolean> {
+  if (request.verify !== false || latest.previous !== undefined || latest.task.settings?.serve === undefined)
+    return false;
+  const earlier = await draftEarlier(request, null, deps);
+  return earlier !== null && differBy('verify', latest, earlier, await readHerokuFiles(earlier.task, deps));
 }
 
 /** A new handler that fails to load is still prepared. Its last warning has the reason. */
@@ -61,7 +82,10 @@ export async function prepareWithFallback(
   };
   const hasReleased = (): boolean => steps.some(({ stage, runId }) => stage === 'release' && runId !== null);
   const latest = await draftVersion(request, deps);
+  const isUnchecked = latest.ok && (await missesFallback(request, latest.value, deps));
   const first = await attempt(request, latest, report);
+  if (first.ok && isUnchecked)
+    return succeed({ ...first.value, warnings: [...first.value.warnings, NOT_VERIFIED] });
   const failure = failureOf(first);
   if (failure === null || (latest.ok && latest.value.previous !== undefined)) return first;
   const { stage, runId } = steps.at(-1) ?? { stage: 'inspect', runId: null };

@@ -23,17 +23,20 @@ const STAND_INS = /\b(?:yarn|pnpm|poetry|uv|pipenv|pdm)\b/;
 const NOT_DEPLOYED =
   /, so (?:the function is unchanged|nothing was deployed \(--no-verify skips this check\))/;
 
-export const RELEASE_NOT_REPEATED = `if it worked with fsched 0.3.0, add --runtime-revision ${FALLBACK_REVISION}`;
+export const RELEASE_NOT_REPEATED = `if it worked with fsched 0.3.0, check what it has already changed, and add --runtime-revision ${FALLBACK_REVISION}, which runs it again`;
+export const NOT_VERIFIED = `the server was not started (--no-verify); if it fails but worked with fsched 0.3.0, deploy with --runtime-revision ${FALLBACK_REVISION}`;
 export const RELEASED_IN_VAIN = `runtime revision ${FALLBACK_REVISION} failed too, after it started the release command`;
 
-/** Returns the request for the second attempt, or null if there is none. */
+/** Returns the request for the second attempt, or null if there is none. `failure` is null if none is known. */
 export function fallbackRequest(
   request: VersionRequest,
-  { code }: ApiFailure,
+  failure: ApiFailure | null,
   featureLevel: number,
 ): RevisedRequest | null {
   const isCode = !('changes' in request) && request.config.image === undefined;
-  return isCode && LASTING.includes(code) && supports(featureLevel, 'runtimeFallbacks')
+  return isCode &&
+    (failure === null || LASTING.includes(failure.code)) &&
+    supports(featureLevel, 'runtimeFallbacks')
     ? { ...request, initialRevision: FALLBACK_REVISION }
     : null;
 }

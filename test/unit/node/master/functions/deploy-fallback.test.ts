@@ -182,3 +182,30 @@ test('a build whose nodes are lost ends the deploy', async (t) => {
   }
   assert.deepEqual(await deployed, ['UNPROCESSABLE', 'build']);
 });
+
+test('a new server that is not verified names the flag, if revision 3 could help it', async (t) => {
+  for (const [files, config, verify, isNamed] of [
+    [SERVER, FAILS_AT_4, false, true],
+    [SERVER, {}, true, false],
+    [SERVER, { runtime_revision: 4 }, false, false],
+    [{ 'a.py': '', Procfile: 'web: python a.py' }, {}, false, false],
+  ] as const) {
+    const { deploy, said, live } = setUp(t);
+    await deploy(files, config, { verify });
+    assert.deepEqual([live().deployment?.revision, said().includes('--runtime-revision 3')], [4, isNamed]);
+    await deploy(files, config, { verify });
+    assert.doesNotMatch(said(), /--runtime-revision 3/);
+  }
+});
+
+test('a server that the source shows is in the plan, and only one that the build adds is a warning', async (t) => {
+  for (const files of [PACKAGE, { 'a.js': '' }]) {
+    const { deploy, said, script, functions, requestFor } = setUp(t);
+    script.built = PACKAGE;
+    const plan = await functions.service.plan(requestFor(files, { build: 'make' }));
+    const planned = plan.ok && plan.value.derived?.map(({ value }) => value);
+    assert.deepEqual(planned, files === PACKAGE ? ['npm start'] : []);
+    await deploy(files, { build: 'make' });
+    assert.equal(said().includes('npm start'), files !== PACKAGE);
+  }
+});
