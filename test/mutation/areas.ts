@@ -232,6 +232,14 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/master/functions/derived-settings',
     ],
   },
+  starts: {
+    sources: [
+      'node/calls/routing/reloader.ts',
+      'node/worker/exec/compiler.ts',
+      'node/worker/workspace/entries.ts',
+    ],
+    moreTests: ['node/worker/exec/compiler.slow'],
+  },
   repositories: {
     sources: [
       'cli/deploy/{dockerignore,site-upload}.ts',

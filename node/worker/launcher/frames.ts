@@ -15,8 +15,12 @@ export interface View {
   readonly own: readonly string[];
 }
 
-/** A path relative to the run directory, and the content of the file. Null content creates a directory. */
-export type DirectoryEntry = readonly [name: string, content: string | null];
+/** A path relative to the run directory, and a file's content or a link's target. Null content creates a directory. */
+export type DirectoryEntry = readonly [
+  name: string,
+  content: string | null,
+  kind?: 'file' | 'program' | 'link',
+];
 
 /** Describes a program to start. The program inherits no environment variables or descriptors. */
 export interface ProgramSpec {
@@ -195,8 +199,8 @@ export function startFrames(id: number, spec: ProgramSpec): Buffer {
     item('d', spec.directory),
     ...(spec.cwd === undefined ? [] : [item('D', spec.cwd)]),
     ...(file === null ? [] : [item('t', file.source), item('n', file.name)]),
-    ...(spec.entries ?? []).flatMap(([name, text]) => [
-      item('E', text === null ? `${name}/` : name),
+    ...(spec.entries ?? []).flatMap(([name, text, kind = 'file']) => [
+      item('E', (text === null ? 'd' : kind.charAt(0)) + name),
       item('E', text ?? ''),
     ]),
     ...(spec.countsFile === null ? [] : [item('m', spec.countsFile)]),

@@ -250,7 +250,7 @@ _Noreturn void run_init(struct spec *spec, int namespaces, uid_t uid, gid_t gid)
   step = DIRECTORY;
   int directory = open(spec->directory, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
   if (directory < 0 && errno == ENOENT && spec->file != NULL) directory = create_directory(spec);
-  if (spec->file != NULL) fill_directory(spec, directory);
+  if (spec->file != NULL || spec->entries[0] != NULL) fill_directory(spec, directory);
   int settings = spec->private_port == NULL ? -1 : open_settings();
   isolate(spec, namespaces);
   /* Init may have the same uid as the program, and the program must not be able to read init's memory. */

@@ -74,7 +74,7 @@ struct spec {
   char *directory;
   char *cwd;         /* the working directory, if it differs from the run directory */
   char *file, *name; /* a file to copy into the run directory, and the name of the copy */
-  char **entries;    /* created before `file`: pairs of a name and its content; a name that ends in / is a directory */
+  char **entries;    /* created before `file`: pairs of a name, after a letter for its kind, and its content */
   char *counts;      /* a file to create, which the program can write to only through REQUEST_FD */
   char *is_removed;  /* delete the run directory at the end */
   char *group;       /* the path of the cgroup.procs file to join */

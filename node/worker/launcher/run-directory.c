@@ -19,12 +19,14 @@
  */
 #define MAX_ENTRIES 64
 
-int set_owner(int fd, const char *user) {
+static int set_owner_at(int directory, const char *name, const char *user) {
   if (user == NULL) return 0;
   char *rest;
   uid_t uid = (uid_t)strtoul(user, &rest, 10);
-  return fchown(fd, uid, (gid_t)strtoul(rest + 1, NULL, 10));
+  return fchownat(directory, name, uid, (gid_t)strtoul(rest + 1, NULL, 10), AT_EMPTY_PATH | AT_SYMLINK_NOFOLLOW);
 }
+
+int set_owner(int fd, const char *user) { return set_owner_at(fd, "", user); }
 
 /* Creates the run directory, and opens it. */
 int create_directory(const struct spec *spec) {
@@ -32,24 +34,19 @@ int create_directory(const struct spec *spec) {
   return open(spec->directory, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 }
 
-static void create_entry(int directory, const char *name, const char *content, const char *user) {
-  int is_directory = *name != 0 && name[strlen(name) - 1] == '/';
-  if (is_directory) MUST_AT(name, mkdirat(directory, name, 0700));
-  int fd =
-      openat(directory, name, O_CLOEXEC | (is_directory ? O_RDONLY | O_DIRECTORY : O_WRONLY | O_CREAT | O_EXCL), 0400);
+/* `kind` is the first letter of "directory", "link", "program" or "file". */
+static void create_entry(int directory, char kind, const char *name, const char *content) {
+  if (kind == 'd' || kind == 'l') {
+    MUST_AT(name, kind == 'd' ? mkdirat(directory, name, 0700) : symlinkat(content, directory, name));
+    return;
+  }
+  int fd = openat(directory, name, O_CLOEXEC | O_WRONLY | O_CREAT | O_EXCL, kind == 'p' ? 0500 : 0400);
   MUST_AT(name, fd);
   for (ssize_t written; *content != 0; content += written) MUST(written = write(fd, content, strlen(content)));
-  MUST(set_owner(fd, user));
   close(fd);
 }
 
-/*
- * Creates the entries, copies the program's file, and transfers the directory from the daemon to the program's user.
- */
-void fill_directory(const struct spec *spec, int directory) {
-  MUST_AT(spec->directory, directory);
-  for (char **entry = spec->entries; entry[0] != NULL && entry[1] != NULL; entry += 2)
-    create_entry(directory, entry[0], entry[1], spec->user);
+static void copy_program(const struct spec *spec, int directory) {
   struct stat found;
   int from = open(spec->file, O_RDONLY | O_CLOEXEC);
   MUST_AT(spec->file, from);
@@ -66,9 +63,21 @@ void fill_directory(const struct spec *spec, int directory) {
     }
   MUST(fchmod(to, 0700));
   MUST(set_owner(to, spec->user));
-  MUST(set_owner(directory, spec->user));
   close(from);
   close(to);
+}
+
+/*
+ * Creates the entries, copies the program's file, and transfers the directory from the daemon to the program's user.
+ */
+void fill_directory(const struct spec *spec, int directory) {
+  MUST_AT(spec->directory, directory);
+  for (char **entry = spec->entries; entry[0] != NULL && entry[0][0] != 0 && entry[1] != NULL; entry += 2) {
+    create_entry(directory, entry[0][0], entry[0] + 1, entry[1]);
+    MUST(set_owner_at(directory, entry[0] + 1, spec->user));
+  }
+  if (spec->file != NULL) copy_program(spec, directory);
+  MUST(set_owner(directory, spec->user));
 }
 
 static int remove_entries(int directory, uid_t owner, int *left);

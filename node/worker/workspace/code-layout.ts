@@ -5,17 +5,15 @@
 
 import type { Dirent } from 'node:fs';
 import { lstat, readdir, stat, symlink } from 'node:fs/promises';
-import { join } from 'node:path';
-import pMap from 'p-map';
+import { basename, join } from 'node:path';
 import { isServer } from '../../../protocols/schema/function.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { requirementOf } from '../../base/lib/interpreter-choice.ts';
 import type { BundleLease, BundleSource } from '../../code/bundle/types.ts';
-import { makeDirectory } from '../isolation/work-directory.ts';
-import { ancestorsOf, exempt, makeLink } from './directories.ts';
+import { ancestorsOf, exempt } from './directories.ts';
+import { addEntries } from './entries.ts';
 import type { LaunchPlan, RunContext } from './step.ts';
 
-const LINKS_AT_A_TIME = 4;
 /** These limits bound the cost of starting a run. Directories beyond the limits become symbolic links. */
 const MAX_MOUNTS = 256;
 const MAX_MIRRORED_ENTRIES = 1000;
@@ -48,10 +46,11 @@ export function withNodeModules(code: BundleSource, entry: string, environment: 
  */
 export async function showCode(
   code: BundleLease,
-  { process, cwd, owner, kill }: RunContext,
+  run: RunContext,
   plan: LaunchPlan,
   { isSandboxed, isWritable }: { readonly isSandboxed: boolean; readonly isWritable: boolean },
 ): Promise<void> {
+  const { process, cwd } = run;
   const inputs = new Set(process.inputs.map(({ name }) => name));
   const outputs = new Set(process.outputs);
   const ancestors = ancestorsOf([...inputs, ...outputs]);
@@ -70,12 +69,13 @@ export async function showCode(
     !isWritable;
   const links: string[] = [];
   const mounts: string[] = [];
+  const mirrored: string[] = [];
   const pending = await list('.');
   for (const [name, entry] of pending) {
     if (inputs.has(name)) continue;
     if (outputs.has(name) || ancestors.has(name)) {
       if (!(await stat(join(code.directory, name)).catch(() => null))?.isDirectory()) continue;
-      await makeDirectory(join(cwd, name), owner);
+      mirrored.push(name);
       if (!outputs.has(name)) for (const child of await list(name)) pending.push(child);
       continue;
     }
@@ -84,14 +84,16 @@ export async function showCode(
     const children =
       isWalked && !isSandboxed && pending.length < MAX_MIRRORED_ENTRIES ? await list(name) : null;
     if (children !== null && pending.length + children.length <= MAX_MIRRORED_ENTRIES) {
-      await makeDirectory(join(cwd, name), owner);
+      mirrored.push(name);
       pending.push(...children);
     } else (isWalked && isSandboxed && mounts.length < MAX_MOUNTS ? mounts : links).push(name);
   }
-  const each = (names: readonly string[], make: (name: string) => Promise<void>) =>
-    pMap(names, (name) => (kill.aborted ? undefined : make(name)), { concurrency: LINKS_AT_A_TIME });
-  await each(links, (name) => makeLink(join(plan.codeDirectory, name), join(cwd, name), owner));
-  await each(mounts, (name) => makeDirectory(join(cwd, name), owner));
+  const inWork = (name: string): string => join(basename(cwd), name);
+  const entries = [
+    ...[...mirrored, ...mounts].map((name) => [inWork(name), null] as const),
+    ...links.map((name) => [inWork(name), join(plan.codeDirectory, name), 'link'] as const),
+  ];
+  await addEntries(entries, plan, run);
   plan.access.codeMounts = Object.fromEntries(
     mounts.map((name) => [join(cwd, name), join(code.directory, name)]),
   );

@@ -1,14 +1,15 @@
 /** Shows a function its compiled code, and prepares the process that compiles it. See ../exec/compiler.ts. */
 
 import { symlink, unlink } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { succeeds } from '../../base/lib/or-null.ts';
 import { defaultsOf } from '../../code/runtimes/installed.ts';
 import { PROGRAM_DIRECTORY } from '../../code/runtimes/programs.ts';
 import { python } from '../../code/runtimes/python/runtime.ts';
 import { bytecodeHookOf } from '../../code/runtimes/python/virtual-environment.ts';
 import type { Installation, Interpreter } from '../../code/runtimes/types.ts';
-import { exempt, makeFile } from './directories.ts';
+import { exempt } from './directories.ts';
+import { addEntries } from './entries.ts';
 import { expose, findInterpreter } from './runtime.ts';
 import {
   type LaunchPlan,
@@ -74,7 +75,7 @@ const isPythonScript = ({ job, process }: RunContext): boolean =>
 async function addBytecodeHook(installed: Installation, plan: LaunchPlan, run: RunContext): Promise<void> {
   if (plan.virtualEnvironment !== undefined) {
     const { path, text } = bytecodeHookOf(installed, PROGRAM_DIRECTORY);
-    await makeFile(join(plan.virtualEnvironment, path), text, run.owner);
+    await addEntries([[join(basename(plan.virtualEnvironment), path), text]], plan, run);
     exempt(plan, 1);
   } else if (plan.program[0] === installed.executable || isPythonScript(run)) {
     plan.access.readOnly = [...(plan.access.readOnly ?? []), PROGRAM_DIRECTORY];

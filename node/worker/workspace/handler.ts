@@ -20,10 +20,10 @@ import {
 } from '../../code/runtimes/protocol.ts';
 import { RUNTIMES } from '../../code/runtimes/registry.ts';
 import type { HandlerOptions } from '../../code/runtimes/types.ts';
-import { makeDirectory } from '../isolation/work-directory.ts';
 import { type Collected, invalidRun, notStarted } from '../process/launch.ts';
 import { type AttemptJob, processTypeOf } from '../workload.ts';
-import { exempt, makeLink } from './directories.ts';
+import { exempt } from './directories.ts';
+import { addEntries } from './entries.ts';
 import { imageCommand } from './image.ts';
 import { replayFrames } from './replay-frames.ts';
 import { expose, findInterpreter } from './runtime.ts';
@@ -101,9 +101,8 @@ export async function linkAliases(
   run: RunContext,
 ): Promise<void> {
   const directory = join(run.directory, 'bin');
-  const links = Object.entries(aliases);
-  await makeDirectory(directory, run.owner);
-  for (const [name, program] of links) await makeLink(program, join(directory, name), run.owner);
+  const links = Object.entries(aliases).map(([name, program]) => [`bin/${name}`, program, 'link'] as const);
+  await addEntries([['bin', null], ...links], plan, run);
   exempt(plan, 1 + links.length);
   const { PATH = [] } = plan.runtimeVariables;
   plan.runtimeVariables = { ...plan.runtimeVariables, PATH: [directory, PATH].flat().join(delimiter) };

@@ -1,13 +1,13 @@
 /** Gives a server or an image a throwaway writable layer. It is in the run directory, so it counts as disk use. */
 
 import { chmod, readdir, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { wantsLayer } from '../../../protocols/schema/function.ts';
 import type { BundleSource } from '../../code/bundle/types.ts';
 import { layersOf } from '../isolation/layer-view.ts';
-import { makeDirectory } from '../isolation/work-directory.ts';
 import type { LaunchSpec } from '../process/launch.ts';
 import { exempt } from './directories.ts';
+import { addEntries } from './entries.ts';
 import { PREPARED, type StepFactory, type WorkspaceServices } from './step.ts';
 
 /** The entries of an unused layer: its directory, four inside it, and overlayfs's own. */
@@ -20,14 +20,18 @@ export const isLayered = (run: LaunchSpec, { isolator }: Pick<WorkspaceServices,
   isolator.lacks.writableLayer === undefined;
 
 export const layersStep: StepFactory = (run, services) => {
-  const { directory, owner } = run;
+  const { directory } = run;
   if (!isLayered(run, services)) return null;
   return {
     async prepare(plan) {
       plan.access.layers = join(directory, 'layers');
       const layers = layersOf(plan.access);
-      await makeDirectory(plan.access.layers, owner);
-      await Promise.all(layers.map((each) => makeDirectory(each.directory, owner)));
+      const paths = [plan.access.layers, ...layers.map((each) => each.directory)];
+      await addEntries(
+        paths.map((path) => [relative(directory, path), null]),
+        plan,
+        run,
+      );
       exempt(plan, 1 + ENTRIES_PER_LAYER * layers.length);
       return PREPARED;
     },

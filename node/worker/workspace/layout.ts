@@ -10,10 +10,8 @@
 
 import { basename, join } from 'node:path';
 import { accountsFor } from '../isolation/accounts.ts';
-import { makeDirectory } from '../isolation/work-directory.ts';
-import type { DirectoryEntry } from '../launcher/frames.ts';
 import { type LaunchSpec, usesBundle } from '../process/launch.ts';
-import { makeFile } from './directories.ts';
+import { addEntries } from './entries.ts';
 import { isLayered } from './layers.ts';
 import {
   type LaunchPlan,
@@ -52,8 +50,8 @@ export const layoutStep: StepFactory = (run, services) => ({
       : [];
     const directories = [cwd, ...Object.values(scratch)].map((path) => [basename(path), null] as const);
     const entries = [...directories, ...files];
-    if (isFilledByDriver(run, services)) plan.access.pending = entries;
-    else await create(entries, run);
+    if (isFilledByDriver(run, services) || addsOnlyEntries(run, services)) plan.access.pending = [];
+    await addEntries(entries, plan, run);
     plan.access.scratch = scratch;
     plan.access.replaced = Object.fromEntries(files.map(([name]) => [`/etc/${name}`, join(directory, name)]));
     return PREPARED;
@@ -73,13 +71,9 @@ export function isFilledByDriver(
   return isSmall && inputs.length + outputs.length === 0;
 }
 
-async function create(entries: readonly DirectoryEntry[], { directory, owner }: RunContext): Promise<void> {
-  const created = entries.map(([name, text]) =>
-    text === null
-      ? makeDirectory(join(directory, name), owner)
-      : makeFile(join(directory, name), text, owner),
-  );
-  // After a failure, cleanup must not race with entries that are still being created.
-  await Promise.allSettled(created);
-  await Promise.all(created);
-}
+/** Whether no step needs the directories of this layout before the launcher has created them. */
+const addsOnlyEntries = ({ resident, process }: LaunchSpec, { capabilities }: WorkspaceServices): boolean =>
+  resident !== undefined &&
+  capabilities.has('copy-file') &&
+  process.volumes === undefined &&
+  process.inputs.length + process.outputs.length === 0;

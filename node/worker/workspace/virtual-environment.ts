@@ -2,7 +2,6 @@
 
 import { readdir, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
-import pMap from 'p-map';
 import { isServer } from '../../../protocols/schema/function.ts';
 import { hasBehaviour } from '../../../protocols/schema/runtime-revision.ts';
 import { requirementOf } from '../../base/lib/interpreter-choice.ts';
@@ -16,17 +15,15 @@ import {
   type Packages,
   virtualEnvironmentOf,
 } from '../../code/runtimes/python/virtual-environment.ts';
-import type { Owner } from '../isolation/work-directory.ts';
-import { makeDirectory } from '../isolation/work-directory.ts';
+import type { DirectoryEntry } from '../launcher/frames.ts';
 import { installsDependencies } from '../workload.ts';
-import { ancestorsOf, exempt, makeFile, makeLink } from './directories.ts';
+import { ancestorsOf, exempt } from './directories.ts';
+import { addEntries } from './entries.ts';
 import { findInterpreter } from './runtime.ts';
 import { type LaunchPlan, PREPARED, type StepFactory } from './step.ts';
 
-const ENTRIES_AT_A_TIME = 4;
-
 export const virtualEnvironmentStep: StepFactory = (run, services) => {
-  const { directory: runDirectory, owner } = run;
+  const { directory: runDirectory } = run;
   const isPython = requirementOf(run.process.deployment)?.runtime === 'python';
   if (!isPython || installsDependencies(run.job) || run.job.kind === 'compile') return null;
   return {
@@ -73,7 +70,9 @@ export const virtualEnvironmentStep: StepFactory = (run, services) => {
         baseExecutable: await realpath(installed.executable),
         hasNodePackages: isShellProgram || (packages?.entries.includes(NODE_PACKAGES_FILE) ?? true),
       });
-      exempt(plan, await writeEntries(directory, entries, owner));
+      const all = entriesBelow('venv', entries);
+      await addEntries(all, plan, run);
+      exempt(plan, all.length);
       plan.virtualEnvironment = directory;
       return PREPARED;
     },
@@ -94,18 +93,13 @@ async function keptPackagesOf(code: string, { codeDirectory }: LaunchPlan): Prom
   return entries && { directory: join(codeDirectory, KEPT_DIRECTORY), entries, commands };
 }
 
-/** Returns the number of files, links and directories that it has created. */
-export async function writeEntries(
-  directory: string,
-  entries: ReadonlyMap<string, Entry>,
-  owner: Owner,
-): Promise<number> {
-  const parents = ['.', ...ancestorsOf([...entries.keys()])];
-  for (const parent of parents) await makeDirectory(join(directory, parent), owner);
-  const write = ([path, entry]: [string, Entry]): Promise<void> =>
-    'target' in entry
-      ? makeLink(entry.target, join(directory, path), owner)
-      : makeFile(join(directory, path), entry.text, owner, entry.isExecutable ? 0o500 : 0o400);
-  await pMap(entries, write, { concurrency: ENTRIES_AT_A_TIME });
-  return parents.length + entries.size;
-}
+export const entriesBelow = (directory: string, entries: ReadonlyMap<string, Entry>): DirectoryEntry[] => [
+  ...['.', ...ancestorsOf([...entries.keys()])].map((parent) => [join(directory, parent), null] as const),
+  ...Array.from(
+    entries,
+    ([path, entry]): DirectoryEntry =>
+      'target' in entry
+        ? [join(directory, path), entry.target, 'link']
+        : [join(directory, path), entry.text, entry.isExecutable ? 'program' : 'file'],
+  ),
+];

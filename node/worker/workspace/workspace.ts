@@ -136,7 +136,7 @@ export class Workspace {
       if (kill.aborted) return fail(KILLED);
       if (!prepared.ok) return prepared;
     }
-    if (plan.file === null) await giveTo(owner, directory);
+    if (plan.file === null && plan.access.pending === undefined) await giveTo(owner, directory);
     const mayRemove = this.#steps.every((step) => step.collect === undefined);
     return succeed({ ...plan, input: plan.input(), launch: this.#run, directory, mayRemove, isWarm });
   }

@@ -4,7 +4,8 @@ import { test } from 'node:test';
 import { javascript } from '../../../../../node/code/runtimes/javascript/runtime.ts';
 import { python } from '../../../../../node/code/runtimes/python/runtime.ts';
 import { virtualEnvironmentOf } from '../../../../../node/code/runtimes/python/virtual-environment.ts';
-import { writeEntries } from '../../../../../node/worker/workspace/virtual-environment.ts';
+import { addEntries } from '../../../../../node/worker/workspace/entries.ts';
+import { entriesBelow } from '../../../../../node/worker/workspace/virtual-environment.ts';
 import { scratch } from '../../../../support/builders/directories.ts';
 
 const SITE = 'lib/python3.13/site-packages';
@@ -78,10 +79,10 @@ test("another interpreter finds the packages after its own, and runs the functio
     'own/sitecustomize.py': 'print(1)',
   });
   const packages = { directory: root.at('p'), entries: [], commands: [] };
-  await writeEntries(
-    root.at('env'),
-    environment({ directory: root.at('env'), packages, hasFallbacks: true }),
-    null,
+  await addEntries(
+    entriesBelow('env', environment({ directory: root.at('env'), packages, hasFallbacks: true })),
+    { access: {} },
+    { directory: root.at('.'), owner: null, kill: new AbortController().signal },
   );
   const { stdout, stderr } = spawnSync('/usr/bin/python3', ['-Bc', 'import json, dependency'], {
     env: { PYTHONPATH: `${root.at('env/fallback')}:${root.at('own')}` },

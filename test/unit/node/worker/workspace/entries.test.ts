@@ -1,0 +1,49 @@
+import assert from 'node:assert/strict';
+import { mkdtempDisposableSync, readdirSync, readlinkSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { addEntries } from '../../../../../node/worker/workspace/entries.ts';
+
+const placeOf = (directory: string, kill = new AbortController().signal) => ({
+  directory,
+  owner: null,
+  kill,
+});
+
+test('entries wait for the launcher until its message would be too long, and then all are created', async () => {
+  using root = mkdtempDisposableSync(join(tmpdir(), 'fsched-entries-'));
+  const plan = { access: { pending: [] } };
+  const entries = [
+    ['a', null],
+    ['a/b', null],
+    ['a/b/run', '', 'program'],
+    ['link', 'a', 'link'],
+  ] as const;
+  for (const entry of entries) await addEntries([entry], plan, placeOf(root.path));
+  assert.deepEqual([plan.access.pending, readdirSync(root.path)], [entries, []]);
+  await addEntries([['a/large', 'a'.repeat(2 ** 19)]], plan, placeOf(root.path));
+  const modes = ['a/b', 'a/b/run', 'a/large'].map((name) => statSync(join(root.path, name)).mode & 0o777);
+  assert.deepEqual(
+    [plan.access, modes, readlinkSync(join(root.path, 'link'))],
+    [{}, [0o700, 0o500, 0o400], 'a'],
+  );
+});
+
+test('nothing is created after a failure or a kill', async () => {
+  using root = mkdtempDisposableSync(join(tmpdir(), 'fsched-entries-'));
+  await assert.rejects(
+    addEntries(
+      [
+        ['a', null],
+        ['a', null],
+        ['a/b', ''],
+      ],
+      { access: {} },
+      placeOf(root.path),
+    ),
+    { code: 'EEXIST' },
+  );
+  await addEntries([['c', '']], { access: {} }, placeOf(root.path, AbortSignal.abort()));
+  assert.deepEqual(readdirSync(root.path, { recursive: true }), ['a']);
+});
