@@ -3,8 +3,9 @@
  *
  *     npm run bench -- soak [--minutes 60 --rate 20]
  *
- * Each kind of request arrives `--rate` times a second. An application with workers is deployed twice a minute, and
- * the third node restarts every few minutes. The other two never restart, so that their leaks add up. Resident
+ * Each kind of request arrives `--rate` times a second, and large bodies and writes to a volume a twentieth as often.
+ * An application with workers and one with the volume are deployed twice a minute.
+ * The third node restarts every few minutes. The other two never restart, so that their leaks add up. Resident
  * size hides a slow leak, so their live heaps are measured too, after a forced collection every tenth of the
  * time. So are the parts of the first node's data directory.
  */
@@ -33,7 +34,11 @@ const probed = [await addProbedNode(cluster), await addProbedNode(cluster)];
 await cluster.join();
 await cluster.untilVoters(3);
 using user = new FunctionUser(cluster.first);
-const { requests, deploy, restart, backlog } = await prepareTraffic(cluster, user, broker);
+const { requests, heavyRequests, exportVolume, countRows, deploy, restart, backlog } = await prepareTraffic(
+  cluster,
+  user,
+  broker,
+);
 
 const beganMs = performance.now();
 const outcomes = new Map<string, number>();
@@ -74,6 +79,8 @@ const printRow = (label: string, row: Sample): void =>
 console.log('minute'.padEnd(16) + RESOURCES.map((name) => name.padEnd(20)).join(''));
 await Promise.all([
   ...Object.entries(requests).map(([name, send]) => repeat(name, 1000 / Number(values.rate), send)),
+  ...Object.entries(heavyRequests).map(([name, send]) => repeat(name, 20_000 / Number(values.rate), send)),
+  repeat('volume export', 110_000, exportVolume),
   repeat('deploy', 30_000, deploy),
   repeat('restart', 185_000, restart),
   repeat('heap sample', DURATION_MS / 10, async () =>
@@ -112,3 +119,5 @@ for (const name of [...(disksMiB.at(-1)?.keys() ?? [])].sort())
 console.log();
 for (const [outcome, count] of [...outcomes].sort()) console.log(`${String(count).padStart(8)} ${outcome}`);
 console.log(`${String(await backlog()).padStart(8)} messages are left in the queue`);
+for (const [note, count] of await countRows())
+  console.log(`${String(count).padStart(8)} rows of the volume say ${note}`);
