@@ -35,8 +35,6 @@ export const TASKS = {
       cluster: ['test/bench/cluster.ts', 'the overhead of daemons'],
       compiled: ['test/bench/compiled.ts', 'the CPU time of cold starts from compiled code'],
       consensus: ['test/bench/consensus.ts', 'commits, beside etcd'],
-      functions: ['test/bench/functions.ts', 'the latency of durable calls'],
-      hash: ['test/bench/hash-lag.ts', 'event-loop lag while a large blob is stored'],
       history: ['test/bench/history.ts', 'memory with many finished runs'],
       hostile: ['test/bench/hostile.ts', 'latency beside misbehaving peers'],
       'image-start': ['test/bench/image-start.ts', 'cold starts from an image'],
@@ -59,7 +57,6 @@ export const TASKS = {
       'stream-memory': ['test/bench/stream-memory.ts', 'memory while large bodies stream'],
       traffic: ['test/bench/traffic/main.ts', 'ordinary traffic, or a trace'],
       triggers: ['test/bench/triggers/main.ts', 'event sources, beside plain consumers'],
-      watch: ['test/bench/watch.ts', 'the time from saving a file to calling it'],
     },
   },
   simulate: {
