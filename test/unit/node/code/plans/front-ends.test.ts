@@ -44,6 +44,7 @@ test('a Go program that may compile without its front end is built alone', async
     { 'ui/a.go': `package ui\nconst example = \`${embedding('dist')}\`` },
     { 'main.go': `${MAIN}\nvar name = "example.com/shop/ui"` },
     { 'package.json': '{}' },
+    { 'ui/package.json': '{}' },
   ];
   for (const change of changes)
     assert.deepEqual((await planOf({ ...SHOP, ...change })).builds, [GO_BUILD], JSON.stringify(change));
@@ -52,6 +53,7 @@ test('a Go program that may compile without its front end is built alone', async
 test("a front end is installed by its lock file's package manager", async () => {
   const cases: [Files, RegExp][] = [
     [{ 'ui/package-lock.json': '' }, /npm ci /],
+    [{ 'ui/npm-shrinkwrap.json': '' }, /npm ci /],
     [{ 'ui/yarn.lock': '' }, /yarn@1 install .* --network-timeout/],
     [{ 'ui/bun.lock': '' }, /bun@1 install/],
     [{ 'ui/pnpm-lock.yaml': "lockfileVersion: '6.0'" }, /pnpm@8\./],
@@ -84,4 +86,12 @@ test("a generator in a Go module's top-level library does not hide the program",
   assert.deepEqual((await planOf({ ...files, 'b.go': '// +build tools\n\npackage tools' })).builds, [
     GO_BUILD,
   ]);
+});
+
+test('a top-level library may embed the front end, but a similar directory does not count', async () => {
+  const files = { ...SHOP, 'cmd/a.go': 'package main\nimport "example.com/shop"\nfunc main() {}' };
+  const buildsOf = async (pattern: string) =>
+    (await planOf({ ...files, 'main.go': embedding(pattern) })).builds;
+  assert.deepEqual(await buildsOf('ui/dist'), [UI_BUILD, `${GO_BUILD}/cmd`]);
+  assert.deepEqual(await buildsOf('ui2/dist'), [`${GO_BUILD}/cmd`]);
 });
