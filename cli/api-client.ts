@@ -89,10 +89,13 @@ export class ApiFailure extends CliError {
   readonly code: unknown;
   /** The function that made a project's deployment fail. */
   functionName: unknown;
-  constructor(status: number, code: unknown, message: string, functionName?: unknown) {
+  /** Why a deployment failed, such as `START_FAILED`. */
+  readonly reason: unknown;
+  constructor(status: number, code: unknown, message: string, functionName?: unknown, reason?: unknown) {
     super(exitCodeOf(status, code), message);
     this.code = code;
     this.functionName = functionName;
+    this.reason = reason;
   }
 }
 
@@ -334,12 +337,12 @@ const TOKEN_HINT = '; fsched reads its token from --api-token-file, FSCHED_API_T
 
 function toFailure(status: number, body: string, url: string): CliError {
   const parsed: unknown = orNull(() => JSON.parse(body));
-  const { message, code, function_name: functionName } = (parsed ?? {}) as Record<string, unknown>;
+  const { message, code, function_name: functionName, reason } = (parsed ?? {}) as Record<string, unknown>;
   const ofProxy = typeof code === 'string' ? null : explainProxyError(status, url);
   if (ofProxy !== null) return new CliError(status === 413 ? EXIT.REFUSED : EXIT.UNREACHABLE, ofProxy);
   if (typeof message !== 'string') return noNode(url, `HTTP ${status}`);
   const hint = code === 'UNAUTHORIZED' ? TOKEN_HINT : '';
-  return new ApiFailure(status, code, message.replace(/^.*/, inOwnWords) + hint, functionName);
+  return new ApiFailure(status, code, message.replace(/^.*/, inOwnWords) + hint, functionName, reason);
 }
 
 /** Resolves with null for NOT_FOUND, which is also the answer of a release without that route. */

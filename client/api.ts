@@ -444,6 +444,8 @@ export type CancelAnswer = {
     code: "BAD_REQUEST" | "CONFLICT" | "DISK_FULL" | "EXPIRED" | "FORBIDDEN" | "HEADERS_TOO_LARGE" | "INTERNAL" | "METHOD_NOT_ALLOWED" | "NOT_FOUND" | "NOT_IMPLEMENTED" | "NO_MASTER" | "QUEUE_FULL" | "RATE_LIMITED" | "REQUEST_TIMEOUT" | "TOO_LARGE" | "UNAUTHORIZED" | "UNAVAILABLE" | "UNPROCESSABLE" | "UNSUPPORTED_MEDIA_TYPE" | "WORKER_UNRESPONSIVE";
     /** The function that made a project's deployment fail. */
     function_name?: string | undefined;
+    /** Why a deployment failed, if its code is the cause: `NOTHING_DETECTED`, `BUILD_FAILED` or `START_FAILED`. */
+    reason?: string | undefined;
   }>;
 };
 
@@ -1713,6 +1715,8 @@ export type HandledEvents = {
     code: "BAD_REQUEST" | "CONFLICT" | "DISK_FULL" | "EXPIRED" | "FORBIDDEN" | "HEADERS_TOO_LARGE" | "INTERNAL" | "METHOD_NOT_ALLOWED" | "NOT_FOUND" | "NOT_IMPLEMENTED" | "NO_MASTER" | "QUEUE_FULL" | "RATE_LIMITED" | "REQUEST_TIMEOUT" | "TOO_LARGE" | "UNAUTHORIZED" | "UNAVAILABLE" | "UNPROCESSABLE" | "UNSUPPORTED_MEDIA_TYPE" | "WORKER_UNRESPONSIVE";
     /** The function that made a project's deployment fail. */
     function_name?: string | undefined;
+    /** Why a deployment failed, if its code is the cause: `NOTHING_DETECTED`, `BUILD_FAILED` or `START_FAILED`. */
+    reason?: string | undefined;
   }>;
   /** About how many events of the function are left. Repeat the request with `until` to continue. */
   remaining: number;
@@ -1823,6 +1827,8 @@ export type InvokeFailure = {
   code: "BAD_REQUEST" | "CONFLICT" | "DISK_FULL" | "EXPIRED" | "FORBIDDEN" | "HEADERS_TOO_LARGE" | "INTERNAL" | "METHOD_NOT_ALLOWED" | "NOT_FOUND" | "NOT_IMPLEMENTED" | "NO_MASTER" | "QUEUE_FULL" | "RATE_LIMITED" | "REQUEST_TIMEOUT" | "TOO_LARGE" | "UNAUTHORIZED" | "UNAVAILABLE" | "UNPROCESSABLE" | "UNSUPPORTED_MEDIA_TYPE" | "WORKER_UNRESPONSIVE";
   /** The function that made a project's deployment fail. */
   function_name?: string | undefined;
+  /** Why a deployment failed, if its code is the cause: `NOTHING_DETECTED`, `BUILD_FAILED` or `START_FAILED`. */
+  reason?: string | undefined;
   run_id?: string | undefined;
   request_id?: string | undefined;
   failure?: "exception" | "init" | "timeout" | "crash" | "memory" | "limit" | "protocol" | undefined;
@@ -2598,6 +2604,8 @@ export type Refusal = {
   code: "BAD_REQUEST" | "CONFLICT" | "DISK_FULL" | "EXPIRED" | "FORBIDDEN" | "HEADERS_TOO_LARGE" | "INTERNAL" | "METHOD_NOT_ALLOWED" | "NOT_FOUND" | "NOT_IMPLEMENTED" | "NO_MASTER" | "QUEUE_FULL" | "RATE_LIMITED" | "REQUEST_TIMEOUT" | "TOO_LARGE" | "UNAUTHORIZED" | "UNAVAILABLE" | "UNPROCESSABLE" | "UNSUPPORTED_MEDIA_TYPE" | "WORKER_UNRESPONSIVE";
   /** The function that made a project's deployment fail. */
   function_name?: string | undefined;
+  /** Why a deployment failed, if its code is the cause: `NOTHING_DETECTED`, `BUILD_FAILED` or `START_FAILED`. */
+  reason?: string | undefined;
 };
 
 export type RegistryCredentials = {

@@ -4,13 +4,12 @@ import { reportFor } from '../deploy/await-deployment.ts';
 import { awaitWorkers, REQUIRE_WORKERS } from '../deploy/await-workers.ts';
 import {
   type DeployFields,
-  deployCode,
   describeDerived,
   describeDropped,
   planDeployment,
 } from '../deploy/deploy-code.ts';
 import { uploadImage } from '../deploy/image.ts';
-import { uploadSource, withoutRepeats } from '../deploy/upload-source.ts';
+import { deployUpload, uploadSource, withoutRepeats } from '../deploy/upload-source.ts';
 import { CliError, EXIT } from '../exit-codes.ts';
 import { FUNCTION_OPTION_GROUPS, settingsOf, withSettingsOptions } from '../function-settings.ts';
 import { withLongHelp } from '../long-help.ts';
@@ -37,7 +36,8 @@ that match .fschedignore are left out of a directory. Options override
 fsched.json. Dependencies come from requirements.txt, pyproject.toml, PEP 723
 metadata or package.json. A Procfile gives the default --serve and --release.
 If the build or the release fails, or the handler does not load, the previous
-version stays live. If nothing else is detected, a Dockerfile is built.
+version stays live. A new function is built from its Dockerfile if nothing else
+is detected, or if the derived commands fail.
 
 PATH may also be a project: a SAM or CloudFormation template, a serverless.yml,
 cdk.out, .serverless, or an fsched.json with "functions". All of its functions,
@@ -54,6 +54,7 @@ export function registerDeploy(program: Command): void {
         'image',
       ),
     )
+    .option('--no-dockerfile', 'deploy the source code, and never a Dockerfile')
     .option('--upgrade', 'resolve the dependencies and build again, to get newer versions')
     .option('--no-verify', 'do not load the handler before the version goes live, or wait for workers')
     .addOption(new Option(...REQUIRE_WORKERS).conflicts('watch'))
@@ -76,7 +77,7 @@ interface DeployFlags extends ProjectFlags, SecretFlags {
   readonly upgrade?: true;
   readonly verify: boolean;
   readonly watch?: true;
-  readonly dockerfile?: string;
+  readonly dockerfile?: string | false;
   readonly keepSettings?: true;
 }
 
@@ -102,7 +103,7 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
     throw new CliError(EXIT.USAGE, `--watch deploys one function, but ${project} is a project`);
   if (project !== null && flags.keepSettings)
     throw new CliError(EXIT.USAGE, `--keep-settings is for one function, but ${project} is a project`);
-  if (project !== null && flags.dockerfile !== undefined)
+  if (project !== null && typeof flags.dockerfile === 'string')
     throw new CliError(EXIT.USAGE, `--dockerfile is for one function, but ${project} is a project`);
   const fields: DeployFields = {
     name: flags.name,
@@ -140,15 +141,15 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
         json: flags.json === true,
       });
     }
-    const { body, warnings: own } =
+    const uploaded =
       image === undefined
         ? await uploadSource(client, path, fields, options)
         : { body: { ...fields, ...(await uploadImage(client, image)) }, warnings: [] };
     if (flags.dryRun) {
-      const planned = await planDeployment(client, body);
+      const planned = await planDeployment(client, uploaded.body);
       return show(
         flags,
-        { ...planned, warnings: [...own, ...withoutRepeats(path, planned.warnings)] },
+        { ...planned, warnings: [...uploaded.warnings, ...withoutRepeats(path, planned.warnings)] },
         (plan) => [
           plan.replaces === null
             ? `would create ${plan.name}`
@@ -159,8 +160,8 @@ async function deploy(given: string | undefined, flags: DeployFlags): Promise<vo
         ],
       );
     }
-    for (const warning of own) report(`warning: ${warning}`);
-    const deployed = await deployCode(client, body, options);
+    for (const warning of uploaded.warnings) report(`warning: ${warning}`);
+    const { deployed, own } = await deployUpload(client, uploaded, options);
     state = `${deployed.name}@${deployed.version} is live, and the cluster continues to replace its workers`;
     const warnings = [
       ...own,

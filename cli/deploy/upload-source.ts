@@ -1,46 +1,28 @@
 /** Uploads the path of a deploy as source code, or as the image that its Dockerfile builds. */
 
 import { realpathSync, statSync } from 'node:fs';
-import { basename, join, resolve } from 'node:path';
-import type { DeployRequest } from '../../client/index.ts';
+import { basename, join, relative, resolve } from 'node:path';
+import type { Deployment, DeployRequest } from '../../client/index.ts';
 import { orNull } from '../../node/base/lib/or-null.ts';
 import { CONFIG_FILE, type FunctionConfig } from '../../protocols/schema/function-config.ts';
-import { type Outcome, succeed } from '../../protocols/schema/outcome.ts';
+import { type FailureReason, type Outcome, succeed } from '../../protocols/schema/outcome.ts';
 import { type ApiClient, ApiFailure } from '../api-client.ts';
 import { CliError, EXIT, messageOf } from '../exit-codes.ts';
-import { uploadFile } from '../upload.ts';
+import { throughElections, uploadFile } from '../upload.ts';
 import type { Report } from './await-deployment.ts';
 import { uploadCode } from './bundle.ts';
-import { type DeployFields, tryPlan } from './deploy-code.ts';
+import { type DeployFields, type DeployOptions, deployCode, tryPlan } from './deploy-code.ts';
 import { buildImage, findBuilder } from './image-builder.ts';
 import { scratchDirectory } from './scratch.ts';
 import { outsideSite } from './site-upload.ts';
+import { archiveNameOf, isGuess, type Previous, sourceSettingOf, whyDockerfile } from './source-choice.ts';
 
 const DOCKERFILES = ['Dockerfile', 'Containerfile'];
-const SOURCE_SETTINGS = [
-  'build',
-  'build_secrets',
-  'runtime',
-  'entry',
-  'image',
-  'static',
-  'static_fallback',
-] as const;
-/** No release has separate error codes for these failures of a plan. */
-const NOTHING_DETECTED = [
-  /^the code has no handler/,
-  /for a web server, give its command with --serve/,
-  /^these settings need a web server/,
-  /^"image_mode" needs an image/,
-  /^there are several handlers|to search for handlers/,
-];
 const OTHER_PLATFORM = /build it with --platform (linux\/\w+)$/m;
 
 export interface SourceOptions {
-  /** The Dockerfile that the user chose, relative to the path. */
-  readonly dockerfile?: string | undefined;
-  /** Whether to look for a Dockerfile if the user chose none. @default true */
-  readonly mayFallBack?: boolean;
+  /** The Dockerfile that the user chose, relative to the path, or false for none. */
+  readonly dockerfile?: string | false | undefined;
   readonly report: Report;
   readonly alsoExcludes?: (path: string) => boolean;
 }
@@ -48,12 +30,14 @@ export interface SourceOptions {
 interface Uploaded {
   readonly body: DeployRequest;
   readonly warnings: readonly string[];
+  /** Returns what to deploy instead after this failure, or throws the failure. */
+  readonly recover?: (error: unknown) => Promise<Uploaded>;
 }
 
 const isFile = (path: string): boolean => orNull(() => statSync(path).isFile()) ?? false;
 
-const sourceSettingOf = (settings: FunctionConfig): string | undefined =>
-  SOURCE_SETTINGS.find((key) => settings[key] !== undefined);
+const nameOf = (path: string, { name }: Pick<DeployFields, 'name'>): string =>
+  name ?? basename(resolve(path));
 
 /**
  * Removes the Dockerfile from the master's list of unread files, where `uploadSource` warns of it. The master lists it
@@ -75,48 +59,94 @@ export async function uploadSource(
   client: ApiClient,
   path: string,
   fields: DeployFields,
-  { dockerfile, mayFallBack = true, report, alsoExcludes }: SourceOptions,
+  { dockerfile, report, alsoExcludes }: SourceOptions,
 ): Promise<Uploaded> {
   // The master judges an invalid file, because it may know more settings.
   const read = await readSettings(path, fields);
-  const settings = read.ok ? read.value : {};
-  const isOutside = outsideSite(path, settings as DeployFields);
+  const settings = read.ok ? read.value : (fields as FunctionConfig);
+  const isOutside = outsideSite(path, read.ok ? (settings as DeployFields) : {});
   const excludes = (each: string): boolean => Boolean(alsoExcludes?.(each) || isOutside?.(each));
   const asCode = async () => ({ ...fields, ...(await uploadCode(client, path, report, excludes)) });
-  const name = dockerfile ?? DOCKERFILES.find((each) => mayFallBack && isFile(join(path, each)));
-  if (name === undefined) return { body: await asCode(), warnings: [] };
+  const name = dockerfile ?? DOCKERFILES.find((each) => isFile(join(path, each)));
+  if (name === undefined || name === false) return { body: await asCode(), warnings: [] };
   const file = resolve(path, name);
   if (!isFile(file) || !orNull(() => statSync(path).isDirectory()))
     throw new CliError(EXIT.USAGE, `--dockerfile: there is no file ${name} in a directory ${path}`);
-  const asImage = async () => ({
-    body: await uploadBuild(client, { path, file }, fields, report),
-    warnings: [],
-  });
+  const asImage = async (why?: string): Promise<Uploaded> => {
+    if (why !== undefined) report(`using ${name}, because ${why}`);
+    return { body: await uploadBuild(client, { path, file }, fields, report), warnings: [] };
+  };
   if (dockerfile !== undefined) return asImage();
+  const previous = await findPrevious(client, nameOf(path, settings));
+  const why = whyDockerfile(name, settings, previous);
+  if (why !== null) return asImage(why);
   const remedy = `to build it instead, add --dockerfile ${name}`;
   let body: DeployRequest | undefined;
   try {
     body = await asCode();
     const plan = await tryPlan(client, body);
-    const followsImage = fields.keep_settings && plan?.dropped.includes('image');
-    if (!followsImage || sourceSettingOf(settings) !== undefined) {
-      const { dockerignoreWarnings } = await import('./dockerignore.ts');
-      const unused = `${name} is not used, because the code runs without it; ${remedy}`;
-      return { body, warnings: [unused, ...dockerignoreWarnings(path, file, excludes)] };
-    }
-    report(`using ${name}, because the previous version is an image`);
+    const { dockerignoreWarnings } = await import('./dockerignore.ts');
+    const unused = `${name} is not used, because the source code takes precedence; ${remedy}`;
+    const recover = async (error: unknown): Promise<Uploaded> => {
+      if (!hasReason(error, 'BUILD_FAILED', 'START_FAILED')) throw error;
+      const obstacle =
+        plan && isGuess(plan, settings) ? await findBuilder().then(() => null, messageOf) : remedy;
+      if (obstacle !== null) throw withUnused(error, name, obstacle);
+      report(error.message);
+      await discardUpload(client, body?.sha256);
+      const warning = `the derived commands failed, so this and later deploys build ${name}; --no-dockerfile tries the source code again`;
+      return { ...(await asImage('the derived commands failed')), warnings: [warning] };
+    };
+    return { body, warnings: [unused, ...dockerignoreWarnings(path, file, excludes)], recover };
   } catch (error) {
     if (!blamesSource(error)) throw error;
-    if (!NOTHING_DETECTED.some((pattern) => pattern.test(error.message))) {
-      await discardUpload(client, body?.sha256);
-      error.message += `\n${name} was not used; ${remedy}`;
-      throw error;
-    }
-    report(`using ${name}, because nothing else is detected: ${error.message}`);
+    await discardUpload(client, body?.sha256);
+    // An edit that hides the handler must not turn the function into an image.
+    if (!hasReason(error, 'NOTHING_DETECTED') || previous?.isImage === false)
+      throw withUnused(error, name, remedy);
+    return asImage(`nothing else is detected: ${error.message}`);
   }
-  await discardUpload(client, body?.sha256);
-  return asImage();
 }
+
+/** Deploys an upload, or else its replacement, whose warnings are then in `own`. */
+export async function deployUpload(
+  client: ApiClient,
+  { body, warnings, recover }: Uploaded,
+  options: DeployOptions,
+): Promise<{ readonly deployed: Deployment; readonly own: readonly string[] }> {
+  try {
+    return { deployed: await deployCode(client, body, options), own: warnings };
+  } catch (error) {
+    if (recover === undefined) throw error;
+    const other = await recover(error);
+    const deployed = await deployCode(client, other.body, options).catch(async (cause: unknown) => {
+      if (blamesSource(cause)) await discardUpload(client, other.body.sha256);
+      throw cause;
+    });
+    for (const warning of other.warnings) options.report(`warning: ${warning}`);
+    return { deployed, own: other.warnings };
+  }
+}
+
+async function findPrevious(client: ApiClient, name: string): Promise<Previous | null> {
+  try {
+    const task = await throughElections(() => client.get('/functions/{name}', { path: { name } }));
+    return { isImage: Boolean(task.deployment?.image), fileName: task.file_name };
+  } catch (error) {
+    // The deploy itself reports a bad name or a missing permission.
+    if (error instanceof ApiFailure && ['NOT_FOUND', 'BAD_REQUEST', 'FORBIDDEN'].includes(String(error.code)))
+      return null;
+    throw error;
+  }
+}
+
+function withUnused(error: CliError, dockerfile: string, remedy: string): CliError {
+  error.message += `\n${dockerfile} was not used; ${remedy}`;
+  return error;
+}
+
+const hasReason = (error: unknown, ...reasons: readonly FailureReason[]): error is ApiFailure =>
+  error instanceof ApiFailure && reasons.some((each) => each === error.reason);
 
 const blamesSource = (error: unknown): error is CliError =>
   error instanceof ApiFailure
@@ -159,13 +189,13 @@ async function uploadBuild(
 ): Promise<DeployRequest> {
   const settings = await withConfigFile(path, fields);
   const builder = await findBuilder();
-  const fileName = `${basename(resolve(path))}.tar`;
+  const fileName = archiveNameOf(relative(path, file));
   const build = async (platform?: string): Promise<DeployRequest> => {
     report(`building ${basename(file)} with ${builder}${platform ? ` for ${platform}` : ''}`);
     using scratch = scratchDirectory();
     const options = { builder, context: path, dockerfile: file, platform, upgrade: fields.upgrade };
     const { sha256 } = await uploadFile(client, await buildImage(options, scratch.path));
-    return { ...settings, image: `./${fileName}`, sha256, file_name: fileName };
+    return { ...settings, name: nameOf(path, settings), image: `./${fileName}`, sha256, file_name: fileName };
   };
   const body = await build(process.env.DOCKER_DEFAULT_PLATFORM);
   // The deploy itself reports any other failure.

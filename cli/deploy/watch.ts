@@ -7,9 +7,9 @@ import type { ApiClient } from '../api-client.ts';
 import { CliError, EXIT, type ExitCode } from '../exit-codes.ts';
 import { printLogEntry } from '../function-logs.ts';
 import { note, noteLines, print } from '../output.ts';
-import { type DeployFields, type DeployOptions, deployCode } from './deploy-code.ts';
+import type { DeployFields, DeployOptions } from './deploy-code.ts';
 import { isScratch, SourceWatcher } from './source-watcher.ts';
-import { discardUpload, type SourceOptions, uploadSource } from './upload-source.ts';
+import { deployUpload, discardUpload, type SourceOptions, uploadSource } from './upload-source.ts';
 
 /** Keep the live version and two earlier ones, which may still have calls in progress or be needed for a rollback. */
 const KEPT_VERSIONS = 3;
@@ -41,24 +41,23 @@ export async function watchAndDeploy(
   const versions = new OwnVersions(client);
   const logs = new LogFollower(client, options.json);
   let hasDeployed = false;
-  let mayFallBack = true;
   for (let isFirst = true; ; isFirst = false) {
     let sha256: string | undefined;
     try {
       const report = hasDeployed ? () => {} : options.report;
       const current: DeployFields = { ...fields, ...(hasDeployed && { upgrade: undefined }) };
-      const { body, warnings } = await uploadSource(client, path, current, {
+      const uploaded = await uploadSource(client, path, current, {
         dockerfile: options.dockerfile,
-        mayFallBack,
         report,
         alsoExcludes: isScratch,
       });
-      sha256 = body.sha256;
-      for (const warning of warnings) report(`warning: ${warning}`);
-      const deployed = await deployCode(client, body, { ...options, asks: options.asks && !hasDeployed });
+      sha256 = uploaded.body.sha256;
+      for (const warning of uploaded.warnings) report(`warning: ${warning}`);
+      const { deployed } = await deployUpload(client, uploaded, {
+        ...options,
+        asks: options.asks && !hasDeployed,
+      });
       hasDeployed = true;
-      // A half-finished edit that hides the handler must not turn the function into an image.
-      mayFallBack = body.image !== undefined;
       if (options.json) process.stdout.write(`${printableJson(JSON.stringify(deployed))}\n`);
       else print([`${deployed.name}@${deployed.version}`]);
       logs.follow(deployed);

@@ -39,6 +39,9 @@ export const FAILURE_STATUS = {
   DISK_FULL: 507,
 } as const;
 
+/** The causes of a failed deployment that a client can act on. */
+export type FailureReason = 'NOTHING_DETECTED' | 'BUILD_FAILED' | 'START_FAILED';
+
 /** An error that is returned to a client. `message` includes the remedy. */
 export interface ApiFailure {
   readonly code: keyof typeof FAILURE_STATUS;
@@ -46,10 +49,12 @@ export interface ApiFailure {
   readonly retryAfterSeconds?: number;
   /** The function that made a project's deployment fail. */
   readonly functionName?: string;
+  readonly reason?: FailureReason;
 }
 export type Answer<T> = Outcome<T, ApiFailure>;
 
 export const badRequest = (message: string) => fail({ code: 'BAD_REQUEST', message } as const);
 export const notFound = (message: string) => fail({ code: 'NOT_FOUND', message } as const);
 export const conflict = (message: string) => fail({ code: 'CONFLICT', message } as const);
-export const unprocessable = (message: string) => fail({ code: 'UNPROCESSABLE', message } as const);
+export const unprocessable = (message: string, reason?: FailureReason) =>
+  fail({ code: 'UNPROCESSABLE', message, ...(reason && { reason }) } as const);

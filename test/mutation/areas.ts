@@ -242,7 +242,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   repositories: {
     sources: [
-      'cli/deploy/{dockerignore,site-upload}.ts',
+      'cli/deploy/{dockerignore,site-upload,source-choice}.ts',
+      'node/code/images/volume-advice.ts',
       'node/code/runtimes/static/{detect,public-paths}.ts',
       'node/master/functions/{deploy-attempts,deploy-fallback,deploy-kept,heroku-files,kept-settings}.ts',
       'node/worker/handlers/{after-response,process-rest}.ts',

@@ -23,33 +23,42 @@ export type ApiErrorCode = keyof typeof STATUS_OF;
 /** Codes for which a later retry of the same request may succeed. */
 const retryable: ReadonlySet<ApiErrorCode> = new Set(['QUEUE_FULL', 'NO_MASTER', 'UNAVAILABLE', 'DISK_FULL']);
 
+type Details = Pick<ApiFailure, 'functionName' | 'reason'>;
+
 /** An error that is sent to the client, with optional response headers. */
 export class ApiError extends Error {
   override readonly name = 'ApiError';
   readonly code: ApiErrorCode;
   readonly statusCode: number;
   readonly headers: Readonly<Record<string, string>>;
-  readonly #functionName: string | undefined;
+  readonly #details: Details;
 
   constructor(
     code: ApiErrorCode,
     message: string,
     headers: Readonly<Record<string, string>> = {},
-    functionName?: string,
+    details: Details = {},
   ) {
     super(message);
     this.code = code;
     this.statusCode = STATUS_OF[code];
     this.headers = headers;
-    this.#functionName = functionName;
+    this.#details = details;
   }
 
   /** The response body. */
-  toJSON(): { readonly message: string; readonly code: ApiErrorCode; readonly function_name?: string } {
+  toJSON(): {
+    readonly message: string;
+    readonly code: ApiErrorCode;
+    readonly function_name?: string;
+    readonly reason?: string;
+  } {
+    const { functionName, reason } = this.#details;
     return {
       message: this.message,
       code: this.code,
-      ...(this.#functionName && { function_name: this.#functionName }),
+      ...(functionName && { function_name: functionName }),
+      ...(reason && { reason }),
     };
   }
 }
@@ -65,7 +74,7 @@ export function failureToError(failure: ApiFailure): ApiError {
     failure.code,
     failure.message,
     retryable.has(failure.code) ? { 'retry-after': seconds } : {},
-    failure.functionName,
+    failure,
   );
 }
 

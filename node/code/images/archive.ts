@@ -17,6 +17,7 @@ import {
   variantOf,
 } from './documents.ts';
 import { checkDigest, ImageError } from './errors.ts';
+import { declaredVolumes } from './volume-advice.ts';
 
 const BLOCK_BYTES = 512;
 const MAX_HEADERS = 20_000;
@@ -67,8 +68,9 @@ export async function readArchive(
   checkDigest('the configuration', /[0-9a-f]{64}/.exec(image.Config)?.[0] ?? sha256, sha256);
   const configuration = readConfiguration(bytes);
   const { os, architecture } = configuration;
+  const volumes = declaredVolumes(configuration.config?.Volumes);
   return os === 'linux' && architectures.includes(architecture)
-    ? { variants: [variantOf(configuration, image.Layers.map(find))], others: [], sha256 }
+    ? { variants: [variantOf(configuration, image.Layers.map(find))], others: [], sha256, volumes }
     : { variants: [], others: [`${os}/${architecture}`], sha256 };
 }
 

@@ -7,6 +7,7 @@ import { nullable, type Value } from '../../../protocols/schema/fields.ts';
 import { type ImageLayer, ImageVariant, MAX_LAYERS } from '../../../protocols/schema/oci-image.ts';
 import { orNull } from '../../base/lib/or-null.ts';
 import { checkDigest, ImageError } from './errors.ts';
+import { declaredVolumes } from './volume-advice.ts';
 
 export const MAX_DOCUMENT_BYTES = 4 * 1024 ** 2;
 export const MANIFEST_TYPES = [
@@ -68,6 +69,7 @@ const Configuration = Type.Object({
       User: optional(Type.String()),
       WorkingDir: optional(Type.String()),
       ExposedPorts: optional(Type.Object({})),
+      Volumes: Type.Optional(Type.Unknown()),
     }),
   ),
 });
@@ -105,6 +107,8 @@ export interface FoundVariants {
   readonly variants: readonly ImageVariant[];
   /** The image's platforms that are not among the variants, such as linux/s390x. */
   readonly others: readonly string[];
+  /** The directories that the image declares with VOLUME. They are not stored. */
+  readonly volumes?: readonly string[];
 }
 
 /** Reads the platform variants of an image, and skips artifacts. `top` is the image's index or its only manifest. */
@@ -117,6 +121,7 @@ export async function readVariants(
   const others = new Set<string>();
   const seen = new Set<string>();
   const artifacts: string[] = [];
+  let volumes: readonly string[] = [];
   function isWanted({ os, architecture }: Value<typeof Platform>): boolean {
     if (os === 'linux' && architectures.includes(architecture)) return true;
     // Skip attestation manifests, which have the platform unknown/unknown.
@@ -160,6 +165,7 @@ export async function readVariants(
     if (source.offsetOf?.(hexOf(config.digest)) === null) return;
     const configuration = readConfiguration(await readVerified(source, 'blobs', hexOf(config.digest)));
     if (!isWanted(configuration)) return;
+    volumes = declaredVolumes(configuration.config?.Volumes);
     const variant = variantOf(
       configuration,
       (layers ?? []).map((layer) => locate(layer, source)),
@@ -171,7 +177,7 @@ export async function readVariants(
   await visit(top, false);
   if (variants.size + others.size === 0 && artifacts.length > 0)
     throw invalid(`this is not a container image, but an artifact of type ${artifacts[0]}`);
-  return { variants: [...variants.values()], others: [...others] };
+  return { variants: [...variants.values()], others: [...others], ...(volumes.length > 0 && { volumes }) };
 }
 
 type StoredLayer = Omit<ImageLayer, 'diffId'>;

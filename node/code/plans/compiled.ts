@@ -3,7 +3,7 @@ import { dirname, normalize } from 'node:path';
 import { directRequirements } from '../manifests/go-mod.ts';
 import { listOf, tableAt } from '../manifests/inputs.ts';
 import { parsePom } from '../manifests/pom.ts';
-import { embeddedBuilds, isLibrary } from './go-packages.ts';
+import { embeddedBuilds, isLibrary, isProgram, programName } from './go-packages.ts';
 import type { Choice, Finding, Project } from './project.ts';
 
 const MAX_GO_FILES = 1000;
@@ -25,11 +25,21 @@ const goBuild = (project: Project, target: string): Choice => ({
   source: 'go.mod',
 });
 
+function goCommands(project: Project, manifest: string, source: string): Finding {
+  const directory = dirname(source);
+  const target = `bin/server ${directory === '.' ? '.' : `./${directory}`}`;
+  const name = programName(project, manifest, directory);
+  if (name === null) return { build: goBuild(project, target), serve: { command: 'bin/server', source } };
+  return {
+    build: goBuild(project, `${target} && ln -sf server bin/${name}`),
+    serve: { command: `bin/${name}`, source, afterOwnBuild: 'bin/server' },
+  };
+}
+
 export async function go(project: Project): Promise<readonly Finding[]> {
   if (!project.has('go.mod')) return [];
-  const hasLambda = directRequirements(await project.text('go.mod')).some((path) =>
-    path.endsWith('/aws-lambda-go'),
-  );
+  const manifest = await project.text('go.mod');
+  const hasLambda = directRequirements(manifest).some((path) => path.endsWith('/aws-lambda-go'));
   let listens = false;
   const sources = project.paths.filter(
     (path) => path.endsWith('.go') && !/_test\.go$|(?:^|\/)(?:vendor|testdata|examples?)\//.test(path),
@@ -44,16 +54,15 @@ export async function go(project: Project): Promise<readonly Finding[]> {
     const text = await project.text(path);
     listens ||= /\.Listen(?:AndServe)?\(|"PORT"/.test(text);
     if (isTopLibrary && depthOf(path) === 1) continue;
-    if (/^func main\(/m.test(text) && !/^\/\/go:build ignore/m.test(text)) mains.set(dirname(path), path);
+    if (isProgram(text)) mains.set(dirname(path), path);
   }
   if (hasLambda && !listens) return asLambda('go.mod', 'go build -o bootstrap');
   const [first = '.'] = mains.keys();
   const assets = mains.size === 1 ? await embeddedBuilds(project, nearest, first) : [];
-  return Array.from(mains, ([directory, source]) => ({
+  return Array.from(mains.values(), (source) => ({
     assets,
     ...(hasLambda && { isSecondary: true }),
-    build: goBuild(project, `bin/server ${directory === '.' ? '.' : `./${directory}`}`),
-    serve: { command: 'bin/server', source },
+    ...goCommands(project, manifest, source),
   }));
 }
 

@@ -22,6 +22,26 @@ async function compiled(project: Project, paths: readonly string[]): Promise<GoS
 export const isLibrary = async (project: Project, paths: readonly string[]): Promise<boolean> =>
   (await compiled(project, paths)).some(({ packageName }) => !['', 'main'].includes(packageName));
 
+/** A `func main` in another package is part of a template. */
+export const isProgram = (text: string): boolean =>
+  /^func main\(/m.test(text) &&
+  !/^\/\/go:build ignore/m.test(text) &&
+  ['', 'main'].includes(parseGoSource(text.slice(0, HEAD_BYTES)).packageName);
+
+/**
+ * Returns Go's name for a program if a variable begins with it, because some programs take the prefix of their
+ * variables from their own name. Otherwise the result is null, because deployments may rely on the name `server`.
+ */
+export function programName(project: Project, manifest: string, directory: string): string | null {
+  const name = basename(join(modulePath(manifest), directory).replace(/\/v\d+$/, ''));
+  const isPrefix = (word: string): boolean =>
+    Object.keys(project.variables).some((each) =>
+      each.startsWith(`${word.toUpperCase().replaceAll('-', '_')}_`),
+    );
+  const isFree = !project.has(`bin/${name}`) && !project.hasDirectory(`bin/${name}`);
+  return isPrefix(name) && !isPrefix('server') && isFree ? name : null;
+}
+
 /** The paths that the program in `main` and its imports embed, each up to the first name with a wildcard. */
 async function embeddedBy(project: Project, sources: readonly string[], main: string): Promise<string[]> {
   const prefix = `${modulePath(await project.text('go.mod'))}/`;

@@ -2,6 +2,7 @@
 import { normalize } from 'node:path';
 import { type Table, tableAt } from '../manifests/inputs.ts';
 import { type Choice, type Finding, NO_TARGET, type Project } from './project.ts';
+import { isPublished, startAfterBuild } from './published.ts';
 import { packagesOf, scriptOf } from './scripts.ts';
 
 const FILE = 'package.json';
@@ -48,8 +49,13 @@ export async function isNodeBuilt(project: Project): Promise<boolean> {
   return RESULTS.some((each) => each !== program && project.hasDirectory(each));
 }
 
-export function buildOf(project: Project, json: Table): Choice | undefined {
+export function neededScriptOf(project: Project, json: Table): string | undefined {
   const script = buildScriptOf(json);
+  return script === 'build' && isPublished(project, json) ? undefined : script;
+}
+
+export function buildOf(project: Project, json: Table): Choice | undefined {
+  const script = neededScriptOf(project, json);
   const steps = script === undefined ? [] : [`${managerOf(project, json)} run ${script}`];
   const lock = ['bun.lock', 'bun.lockb'].find((name) => project.has(name));
   if (lock !== undefined && !project.has('package-lock.json') && !project.has('pnpm-lock.yaml')) {
@@ -63,8 +69,9 @@ export function buildOf(project: Project, json: Table): Choice | undefined {
 async function startOf(project: Project, json: Table): Promise<Pick<Finding, 'serve' | 'problem'>> {
   const { start } = tableAt(json, 'scripts');
   const isDevelopment = DEVELOPMENT_SERVER.test(String(start));
-  if (start && !isDevelopment)
-    return { serve: { command: `${managerOf(project, json)} start`, source: `scripts.start in ${FILE}` } };
+  const command =
+    (isPublished(project, json) && startAfterBuild(json)) || `${managerOf(project, json)} start`;
+  if (start && !isDevelopment) return { serve: { command, source: `scripts.start in ${FILE}` } };
   const framework = frameworkOf(json);
   if (framework && (buildScriptOf(json) ?? emptyBuildScriptOf(json)) === undefined)
     return { problem: `${FILE} has ${framework[0]}, but neither a build nor a start script` };

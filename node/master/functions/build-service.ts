@@ -199,6 +199,7 @@ export class BuildService {
     const log = await logTail(finished.value, this.#deps.blobStore);
     return unprocessable(
       `the ${stage === 'build' ? 'build command' : 'dependency build'} (run ${runId}) failed, so the function is unchanged: ${cause}${log}`,
+      state === 'failed' && result !== null ? 'BUILD_FAILED' : undefined,
     );
   }
 }

@@ -3,7 +3,13 @@
 import { LAYERS_DIRECTORY, type Runtime } from '../../../protocols/schema/function.ts';
 import { CONFIG_FILE, type FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import type { FunctionSettings } from '../../../protocols/schema/function-settings.ts';
-import { type Answer, fail, type Outcome, succeed } from '../../../protocols/schema/outcome.ts';
+import {
+  type Answer,
+  type ApiFailure,
+  fail,
+  type Outcome,
+  succeed,
+} from '../../../protocols/schema/outcome.ts';
 import { revisionHas } from '../../../protocols/schema/runtime-revision.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { haveSameFiles } from '../../code/bundle/compare.ts';
@@ -19,7 +25,14 @@ import { DEPLOY_INTERRUPTED } from './deploy-interrupted.ts';
 import type { Target } from './deploy-revision.ts';
 import type { Code, Derived } from './deploy-types.ts';
 import { detectionAdvice, needsServer, withDerivedServer } from './derive-config.ts';
-import { configure, type Inspection, inspectBundle, lacksStart, SOURCE_BYTES } from './inspect-bundle.ts';
+import {
+  configure,
+  findsNothing,
+  type Inspection,
+  inspectBundle,
+  lacksStart,
+  SOURCE_BYTES,
+} from './inspect-bundle.ts';
 import { inspectSource } from './inspect-source.ts';
 import { readConfigFile } from './read-config.ts';
 import { foreignWorkers, unusedBuilds, withAdvice } from './unused-builds.ts';
@@ -80,7 +93,7 @@ interface CodeOptions {
 export async function readCode<T>(
   { sha256, fileName, tenant }: Code & Pick<Task, 'tenant'>,
   { bundles, stopped }: CodeDependencies,
-  read: (directory: string) => Promise<Outcome<T, string>>,
+  read: (directory: string) => Promise<Outcome<T, string | ApiFailure>>,
 ): Promise<Answer<T>> {
   const lease = await bundles.acquire({ sha256, fileName, tenant }, stopped);
   if (!lease.ok) {
@@ -89,7 +102,9 @@ export async function readCode<T>(
   }
   try {
     const result = await read(lease.value.directory);
-    return result.ok ? result : fail({ code: 'BAD_REQUEST', message: result.error });
+    if (result.ok) return result;
+    const { error } = result;
+    return fail(typeof error === 'string' ? { code: 'BAD_REQUEST', message: error } : error);
   } finally {
     lease.value.release();
   }
@@ -103,12 +118,15 @@ export const inspectCode = (
 ): Promise<Answer<InspectedCode>> =>
   readCode(code, deps, (directory) => inspectDirectory(directory, code.fileName, overrides, options));
 
+const undetected = (message: string) =>
+  fail<ApiFailure>({ code: 'BAD_REQUEST', message, reason: 'NOTHING_DETECTED' });
+
 async function inspectDirectory(
   directory: string,
   fileName: string,
   overrides: FunctionConfig,
   { ignoresConfigFile, revisionFor, isBuilt }: CodeOptions,
-): Promise<Outcome<InspectedCode, string>> {
+): Promise<Outcome<InspectedCode, string | ApiFailure>> {
   const files = await openBundleFiles(directory);
   const written = ignoresConfigFile ? succeed(overrides) : await readConfigFile(files, overrides);
   if (!written.ok) return written;
@@ -121,7 +139,7 @@ async function inspectDirectory(
   const isEarly = !ignoresConfigFile && needsServer(read.value.config);
   const mayDerive = (isFinal || isEarly) && (await lacksStart(files, read.value.config, options.revision));
   const planned = mayDerive ? await withDerivedServer(files, read.value, options.revision) : succeed(null);
-  if (!planned.ok && isFinal) return fail(`the code has no handler, and ${planned.error}`);
+  if (!planned.ok && isFinal) return undetected(`the code has no handler, and ${planned.error}`);
   const plan = planned.ok ? planned.value : null;
   const { config, warnings: notes, derived } = plan ?? read.value;
   const warnings = [...notes, ...siteWarnings(files.paths, config.static)];
@@ -143,7 +161,10 @@ async function inspectDirectory(
     inspected.ok && inspected.value.handler?.runtime === 'java' ? inspected.value.handler.file : undefined;
   const advice = config.build === undefined ? await unusedBuilds(files, used) : [];
   const remedies = [...advice, ...(await detectionAdvice(files, config))];
-  if (!inspected.ok) return fail(withAdvice(inspected.error, [...warnings, ...remedies]));
+  if (!inspected.ok) {
+    const message = withAdvice(inspected.error, [...warnings, ...remedies]);
+    return (await findsNothing(files, config, options.revision)) ? undetected(message) : fail(message);
+  }
   const { handler, fields } = inspected.value;
   const file = handler?.runtime === 'python' || handler?.runtime === 'node' ? handler.file : null;
   const hints = await payloadWarnings(fields.settings, async () =>

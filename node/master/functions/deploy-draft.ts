@@ -8,6 +8,7 @@ import { defaultRevision, hasBehaviour } from '../../../protocols/schema/runtime
 import { type Secret, variableOf } from '../../../protocols/schema/secret.ts';
 import type { Task } from '../../../protocols/schema/task.ts';
 import { DEFAULT_TENANT, tenantOf } from '../../../protocols/schema/tenant.ts';
+import { volumeAdvice } from '../../code/images/volume-advice.ts';
 import { destinationProblem } from '../async-events/check-destinations.ts';
 import { requireFeature } from '../cluster/feature-level.ts';
 import { findUpload } from '../inputs/run-inputs.ts';
@@ -69,6 +70,7 @@ export async function draftVersion(request: VersionRequest, deps: DraftDependenc
     warnings: [
       ...warnings,
       ...mounted.value.warnings,
+      ...volumeAdvice(sketch.value.newImage?.volumes ?? [], task),
       ...revisionWarnings(previous, task, offered),
       ...droppedWarnings(dropped),
       ...stoppedWorkers(replaced, task),

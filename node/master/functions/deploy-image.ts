@@ -57,6 +57,7 @@ export interface FoundImage {
   /** The content of the task's file; null if it is stored already. */
   readonly manifest: Buffer | null;
   readonly defaultName: string;
+  readonly volumes?: readonly string[];
   readonly warnings: readonly string[];
 }
 

@@ -33,6 +33,7 @@ export async function verifyVersion(
   if (isServer(task) && result.type === 'failed')
     return unprocessable(
       `the server of ${task.name} did not start, so nothing was deployed (--no-verify skips this check): ${describe(result)}`,
+      'START_FAILED',
     );
   const problem = `${task.name} ${result.type === 'failed' ? 'fails to load' : 'could not be loaded'}`;
   const breaksNothing = other?.type === 'failed' || (other?.type === 'no-node' && result.type === 'no-node');

@@ -171,15 +171,20 @@ function inspectSite(
 }
 
 /** Whether the search for something to start fails, although the settings name nothing that could be wrong. */
-export async function lacksStart(
+export async function findsNothing(
   files: BundleFiles,
   config: FunctionConfig,
   revision: number,
 ): Promise<boolean> {
   const { serve, handler, entry, command, args } = config;
   if ((serve ?? handler ?? entry ?? command ?? args ?? config.static) !== undefined) return false;
+  return !(await findStart(files, config, revision)).ok;
+}
+
+/** Like `findsNothing`, but a handler also counts beside the settings of a server. */
+export function lacksStart(files: BundleFiles, config: FunctionConfig, revision: number): Promise<boolean> {
   const { port: _port, event_path: _path, scale: _scale, ...rest } = config;
-  return !(await findStart(files, rest, revision)).ok;
+  return findsNothing(files, rest, revision);
 }
 
 async function findDeclaration(

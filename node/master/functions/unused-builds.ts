@@ -2,7 +2,7 @@
 
 import type { FunctionConfig } from '../../../protocols/schema/function-config.ts';
 import type { BundleFiles } from '../../code/bundle/types.ts';
-import { buildScriptOf, managerOf } from '../../code/plans/node.ts';
+import { managerOf, neededScriptOf } from '../../code/plans/node.ts';
 import { Project } from '../../code/plans/project.ts';
 import type { Inspection } from './inspect-bundle.ts';
 
@@ -33,7 +33,7 @@ export async function unusedBuilds(files: BundleFiles, used: string | undefined)
     .map(([file, command]) => `${file} is not used: to build it on the cluster, add --build '${command}'`);
   const project = new Project(files);
   const json = await project.table('package.json');
-  const script = buildScriptOf(json);
+  const script = neededScriptOf(project, json);
   if (script !== undefined)
     warnings.push(
       `the "${script}" script of package.json is not run: to run it on the cluster, add --build '${managerOf(project, json)} run ${script}'`,

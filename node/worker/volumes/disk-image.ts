@@ -43,7 +43,7 @@ export class DiskImage implements VolumeStorage {
     await run('mke2fs', '-q', '-t', 'ext4', ...layout, path, `${Math.floor(sizeBytes / 1024)}k`);
     await run('fallocate', '--length', `${sizeBytes}`, path);
     const image = await DiskImage.open(path);
-    await makeDataDirectory(join(image.#path, 'data'));
+    await makeDataDirectory(image.directory);
     await syncDirectory(image.#path);
     return image;
   }
@@ -68,6 +68,11 @@ export class DiskImage implements VolumeStorage {
 
   get #path(): string {
     return `/proc/self/fd/${this.#root.fd}`;
+  }
+
+  /** Where this process sees the files. */
+  get directory(): string {
+    return join(this.#path, 'data');
   }
 
   async usage(): Promise<VolumeUsage> {

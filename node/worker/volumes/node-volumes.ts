@@ -50,7 +50,7 @@ export class NodeVolumes {
       const { source } = storage;
       const fill = async (): Promise<void> =>
         void (seed && (await runTool('seed', { volume, from: seed, to: source, kill })));
-      await this.#seeding.take(volume.id, () => store.initialize(volume, fill));
+      await this.#seeding.take(volume.id, () => store.initialize(volume, fill, seed));
       const watched = await storage.watch(volume.sizeBytes, job.kind === 'command');
       const release = (): void => {
         watched.release();

@@ -8,7 +8,7 @@
  *     tmp/              archives and copies in progress
  */
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, rm, stat } from 'node:fs/promises';
+import { mkdir, opendir, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Volume } from '../../../protocols/schema/volume.ts';
 import type { Clock, Logger } from '../../base/lib/ports.ts';
@@ -95,9 +95,15 @@ export class VolumeStore {
     return this.ids.has(id) && !existsSync(join(this.directory, id, 'unused'));
   }
 
-  /** Calls `fill` unless the volume was used before. After a crash in between, it is called again. */
-  async initialize({ id }: Volume, fill: () => Promise<void>): Promise<void> {
+  /**
+   * Calls `fill` unless the volume was used before. After a crash in between, it is called again. As in Docker, an empty
+   * volume still gets the files of `seed`, because a failed deploy of other code may have mounted it.
+   */
+  async initialize(volume: Volume, fill: () => Promise<void>, seed?: string | null): Promise<void> {
+    const { id } = volume;
     const marker = join(this.directory, id, 'unused');
+    if (seed && (await isEmpty(directoryOf(await this.open(volume)))) && (await isEmpty(seed)) === false)
+      await writeDurably(marker, '');
     if (!existsSync(marker)) return;
     await fill();
     await rm(marker);
@@ -143,4 +149,13 @@ export class VolumeStore {
     this.#open.delete(id);
     await (await opened?.catch(() => null))?.close();
   }
+}
+
+const directoryOf = (storage: VolumeStorage): string =>
+  storage instanceof DiskImage ? storage.directory : storage.source;
+
+/** Null if the directory cannot be read. */
+async function isEmpty(path: string): Promise<boolean | null> {
+  await using directory = await opendir(path).catch(() => null);
+  return directory && (await directory.read()) === null;
 }

@@ -1,7 +1,7 @@
 /** Dockerfiles and kept settings on a real daemon. buildah has storage of its own, and downloads nothing. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
-import { chmodSync } from 'node:fs';
+import { chmodSync, copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { BUNDLE, TestCluster } from '../../support/daemon-process.ts';
@@ -78,12 +78,26 @@ test('a directory with a Dockerfile', { skip }, async (t) => {
   await t.test('is built beside several handlers, but not beside one', async () => {
     const code = 'def handler(event):\n    return 5\n';
     user.write({ 'app/a.py': code, 'app/b.py': code });
-    assert.match((await user.run('deploy', 'app', '--dry-run')).stderr, /with buildah/);
+    assert.match((await user.run('deploy', 'app', '--name', 'new', '--dry-run')).stderr, /with buildah/);
     user.write({ 'app/b.py': 'DEBUG = True', 'app/.dockerignore': 'b.py' });
     assert.match(
-      (await user.run('deploy', 'app')).stderr,
-      /--dockerfile Dockerfile.*deployed: b\.py;.*--keep-settings/s,
+      (await user.run('deploy', 'app', '--name', 'new')).stderr,
+      /--dockerfile Dockerfile.*deployed: b\.py;/s,
     );
+    assert.match((await user.run('deploy', 'app', '--no-dockerfile')).stderr, /--keep-settings/);
     assert.equal(await invoke(), '5');
   });
+
+  for (const stage of ['build', 'start'])
+    await t.test(`replaces a derived ${stage} command that fails`, async () => {
+      user.write({
+        [`${stage}/package.json`]: JSON.stringify({ scripts: { start: 'exit 1', [stage]: 'exit 1' } }),
+        [`${stage}/Dockerfile`]: `${dockerfile(6)}COPY server /data/\nVOLUME /data /more\nCMD ["/data/server"]`,
+      });
+      copyFileSync(at('app/server'), at(`${stage}/server`));
+      const { stderr } = await user.run('deploy', stage, '--volume', `${stage}:/data:32M`);
+      assert.match(stderr, /npm start.*with buildah.*--volume NAME:\/more/s);
+      assert.doesNotMatch((await user.run('deploy', stage, '--env', 'B=7')).stderr, /npm start/);
+      assert.match(await user.ok('invoke', stage, '{}'), /\[6,7,/);
+    });
 });

@@ -4,12 +4,21 @@ import { chmodSync, readFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { registerDeploy } from '../../../cli/commands/deploy.ts';
 import { scratch } from '../../support/builders/directories.ts';
+import type { FakeAnswer } from '../../support/fake-node.ts';
 import { runCommand } from './run-command.ts';
 
 const WORKS = 'echo image > "$OUT"';
 const UNREAD = ['not read: Dockerfile; a', 'not read: fly.toml, Dockerfile; b'];
 const PLAN = { name: 'app', replaces: null, dropped: ['image'], warnings: UNREAD };
 const NOTHING = 'the code has no handler, and no server';
+const refusal = (message?: string) => ({
+  code: 'BAD_REQUEST',
+  message,
+  ...(message === NOTHING && { reason: 'NOTHING_DETECTED' }),
+});
+const after = (fileName: string, image?: object): Record<string, FakeAnswer> => ({
+  'GET /functions/app': [200, { file_name: fileName, deployment: { image } }],
+});
 
 /** @param failures the messages with which the first plans fail */
 async function deploy(
@@ -18,6 +27,7 @@ async function deploy(
   flags: string,
   failures: string[] = [],
   dockerfile = 'Dockerfile',
+  answers: Record<string, FakeAnswer> = {},
 ) {
   const script = (name: string) =>
     `#!/bin/sh\necho ${name} "$@" >> "$LOG"\ncase $1 in save | push) OUT=image.tar ;; *) OUT=/dev/null ;; esac\n${tools[name]}`;
@@ -37,11 +47,11 @@ async function deploy(
       Object.assign(process.env, { PATH: root.at('bin'), LOG: root.at('log') });
       registerDeploy(program);
     },
-    `deploy ${root.at('app')} --dry-run ${flags}`.trim(),
+    `deploy ${root.at('app')} ${answers['POST /functions'] ? '--json' : '--dry-run'} ${flags}`.trim(),
     {
       'POST /files': [200, { sha256: 'a'.repeat(64) }],
-      'POST /deployments/plan': () =>
-        failures.length > 0 ? [400, { code: 'BAD_REQUEST', message: failures.shift() }] : [200, PLAN],
+      'POST /deployments/plan': () => (failures.length > 0 ? [400, refusal(failures.shift())] : [200, PLAN]),
+      ...answers,
     },
   );
   const log = readFileSync(root.at('log'), 'utf8');
@@ -57,8 +67,9 @@ test('where nothing is detected, the first tool that works builds, and fsched.js
   assert.deepEqual(body, {
     url: 'public',
     environment: { A: '1', B: '2' },
-    image: './app.tar',
-    file_name: 'app.tar',
+    name: 'app',
+    image: './built-from-Dockerfile.tar',
+    file_name: 'built-from-Dockerfile.tar',
     sha256: 'a'.repeat(64),
   });
 });
@@ -67,7 +78,7 @@ test('detection wins with a warning, unless the kept settings are those of an im
   const { steps, stdout } = await deploy(t, { docker: WORKS }, '');
   assert.deepEqual([steps, stdout.includes('--dockerfile Dockerfile')], [undefined, true]);
   assert.equal(
-    (await deploy(t, { docker: WORKS }, '--keep-settings')).steps,
+    (await deploy(t, { docker: WORKS }, '--keep-settings', [], 'Dockerfile', after('app.tar', {}))).steps,
     'docker info,docker build,docker save',
   );
 });
@@ -103,7 +114,10 @@ test('an unused Dockerfile gets one warning', async (t) => {
 
 test('a setting for source code ends an image, and is refused before a requested build', async (t) => {
   for (const flag of ['--static dist', '--build make']) {
-    assert.equal((await deploy(t, {}, `--keep-settings ${flag}`)).body.image, undefined);
+    assert.equal(
+      (await deploy(t, {}, `--keep-settings ${flag}`, [], 'Dockerfile', after('app.tar', {}))).body.image,
+      undefined,
+    );
     await assert.rejects(deploy(t, {}, `--dockerfile Dockerfile ${flag}`), /does not apply/);
   }
 });
@@ -118,6 +132,43 @@ test('a Containerfile is built too, the source is deleted, and a secret replaces
   using files = scratch({ secret: '2' });
   const flags = `--secret-env A=${files.at('secret')}`;
   const { body, requests } = await deploy(t, { buildah: WORKS }, flags, [NOTHING], 'Containerfile');
-  assert.deepEqual([body.image, body.environment], ['./app.tar', { B: '1' }]);
+  assert.deepEqual([body.image, body.environment], ['./built-from-Containerfile.tar', { B: '1' }]);
   assert.ok(requests.includes(`DELETE /files/${body.sha256}`));
+});
+
+test('a redeploy stays with the Dockerfile or with the source code', async (t) => {
+  const builds = async (flags: string, previous: Record<string, FakeAnswer>, failures: string[] = []) =>
+    (await deploy(t, { docker: WORKS }, flags, failures, 'Dockerfile', previous)).body.image !== undefined;
+  const built = after('built-from-Dockerfile.tar', {});
+  assert.equal(await builds('', built), true);
+  assert.equal(await builds('--no-dockerfile', built), false);
+  assert.equal(await builds('', after('app.tar', {})), false);
+  assert.equal(await builds('--keep-settings', after('app.tar.gz')), false);
+  assert.equal(await builds('--image-mode server', {}), true);
+  await assert.rejects(builds('', after('app.tar.gz'), [NOTHING]), /--dockerfile Dockerfile/);
+});
+
+test('only the failure of derived commands makes a new function use its Dockerfile', async (t) => {
+  const serve = { setting: 'serve', value: 'npm start', source: 'package.json' };
+  const attempt = (reason: string | undefined, plan = {}, flags = '', docker = WORKS) => {
+    let count = 0;
+    return deploy(t, { docker }, flags, [], 'Dockerfile', {
+      'POST /deployments/plan': [200, { ...PLAN, derived: [serve], ...plan }],
+      'POST /functions': () =>
+        count++ === 0
+          ? [422, { code: 'UNPROCESSABLE', message: 'broken', reason }]
+          : [201, { name: 'app', version: 1, warnings: [] }],
+    });
+  };
+  for (const reason of ['BUILD_FAILED', 'START_FAILED']) {
+    const { body, stdout } = await attempt(reason);
+    assert.equal(body.image, './built-from-Dockerfile.tar');
+    assert.match(JSON.parse(stdout).warnings.join(), /--no-dockerfile/);
+  }
+  await assert.rejects(attempt(undefined), { message: 'broken' });
+  for (const plan of [{ replaces: 1 }, { derived: [] }, { derived: [{ ...serve, source: 'Procfile' }] }])
+    await assert.rejects(attempt('START_FAILED', plan), /broken.*--dockerfile/s);
+  for (const flags of ['--build make', '--release migrate', '--process mail=send'])
+    await assert.rejects(attempt('START_FAILED', {}, flags), /broken.*--dockerfile/s);
+  await assert.rejects(attempt('START_FAILED', {}, '', 'exit 1'), /broken.*apt install buildah/s);
 });

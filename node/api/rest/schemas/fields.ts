@@ -124,6 +124,11 @@ export const Refusal = named('Refusal', {
     description: 'Stable, machine-readable error code.',
   }),
   function_name: Type.Optional(text("The function that made a project's deployment fail.")),
+  reason: Type.Optional(
+    text(
+      'Why a deployment failed, if its code is the cause: `NOTHING_DETECTED`, `BUILD_FAILED` or `START_FAILED`.',
+    ),
+  ),
 });
 
 function errorBody(status: number): TSchema {

@@ -288,3 +288,36 @@ test("a Procfile's commands get a build, unless the bundle has its result", asyn
     assert.equal(builds.map((each) => each.command.split(' ||')[0]).join(), expected, JSON.stringify(files));
   }
 });
+
+const SHOP = { 'go.mod': 'module example.com/my-shop/v2', 'go.sum': '' };
+table('a Go program gets its own name if its variables begin with that', [
+  [
+    { ...SHOP, 'a.go': MAIN },
+    'go build -o bin/server . && ln -sf server bin/my-shop ; bin/my-shop',
+    { MY_SHOP_DB: '' },
+  ],
+  [{ ...SHOP, 'cmd/web/a.go': MAIN }, /; bin\/web$/, { WEB_DB: '' }],
+  [{ ...SHOP, 'cmd/web/a.go': MAIN }, /; bin\/server$/, { WEBS: '' }],
+  [{ ...SHOP, 'cmd/web/a.go': MAIN }, /; bin\/server$/, { WEB_DB: '', SERVER_DB: '' }],
+  [{ ...SHOP, 'cmd/web/a.go': MAIN, 'bin/web': '' }, /; bin\/server$/, { WEB_DB: '' }],
+]);
+
+table('a template of a Go program is no candidate', [
+  [
+    { ...SHOP, 'cmd/web/a.go': MAIN, 'cli/a.go': `package cli\nconst text = \`${MAIN}\`` },
+    'go build -o bin/server ./cmd/web ; bin/server',
+  ],
+]);
+
+const published = (scripts: object, more: Files = {}, files = ['./dist/**']): Files =>
+  pkg({ files, scripts: { ...SCRIPTS.scripts, ...scripts } }, { 'dist/index.js': '', ...more });
+const REBUILT = 'npm run build ; npm start';
+table('a published package is not built without its sources', [
+  [published({}), 'npm start'],
+  [published({ build: 'rimraf dist && vite build', start: 'yarn build && node dist' }), 'node dist'],
+  [published({ start: 'yarn build && node dist' }, { 'src/a.ts': '' }), REBUILT],
+  [published({}, { 'tsconfig.json': '' }), REBUILT],
+  [published({}, {}, []), REBUILT],
+  [published({ prebuild: 'make' }), REBUILT],
+  ...['make && tsc', 'tsc -p dist', 'tsc || make'].map((build) => [published({ build }), REBUILT] as const),
+]);
