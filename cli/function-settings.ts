@@ -21,7 +21,7 @@ export const UPLOAD_SETTINGS: Entries = SETTINGS.filter(([, { uploads }]) => upl
 export const FUNCTION_OPTION_GROUPS: OptionGroups = {
   'Common options': `--name --url --env --secret-env --secret --memory --time-limit --dry-run --watch --yes
     --keep-settings --unset --unset-env --unset-secret`,
-  'What to run': '--handler --runtime --runtime-revision --image --image-mode --dockerfile',
+  'What to run': '--handler --runtime --runtime-revision --image --image-mode --dockerfile --no-dockerfile',
   'Web servers and background workers': `--serve --port --health-path --event-path --always-on --no-always-on
     --process --scale --require-workers`,
   'Static sites': '--static --static-fallback',

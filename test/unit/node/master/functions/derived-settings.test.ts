@@ -45,7 +45,10 @@ test('a project without a handler gets a plan, and each flag replaces its part',
     await planOf(t, APP, { health_path: '/up', port: 3000 }),
     'build: npm run build (scripts.build in package.json)\nserve: npm start (scripts.start in package.json)',
   );
-  assert.equal(await planOf(t, APP, { build: 'make' }), '');
+  assert.equal(
+    await planOf(t, APP, { build: 'make' }),
+    'serve: npm start (scripts.start in package.json, unless the build creates a handler)',
+  );
   assert.match(
     await planOf(t, { ...APP, 'pnpm-lock.yaml': '' }, { serve: 'node a.js' }),
     /^the "build" .*--build 'pnpm run build'$/,

@@ -3,7 +3,7 @@ import { mkdtempDisposableSync, readdirSync, readlinkSync, statSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { addEntries } from '../../../../../node/worker/workspace/entries.ts';
+import { addEntries } from '../../../../node/worker/workspace/entries.ts';
 
 const placeOf = (directory: string, kill = new AbortController().signal) => ({
   directory,
