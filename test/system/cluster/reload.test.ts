@@ -1,37 +1,47 @@
 import assert from 'node:assert/strict';
-import { existsSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
-import { FunctionUser } from '../../support/function-user.ts';
 
-const HANDLER = `import time
-loaded, calls = time.time() * 1000, []
-def handler(event):
-    calls.append(1)
-    return [loaded, len(calls)]
-`;
+test('SIGHUP reloads the configuration, and an invalid configuration changes nothing', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'fsched-reload-'));
+  const file = join(folder, 'config.json');
+  const write = (entries: unknown): void => writeFileSync(file, JSON.stringify(entries));
+  try {
+    write({ logLevel: 'info', openFileLimit: 100 });
+    await using cluster = await TestCluster.create(['--config', file]);
+    const node = await cluster.add();
+    await node.upload('files.sh', '#!/bin/sh\nulimit -n\n');
+    const limit = async (): Promise<string> => {
+      const { json } = await node.post('/submit?wait=300', {
+        function_name: 'files',
+        parameters: { input_size: 1 },
+      });
+      return json.result?.stdout ?? JSON.stringify(json);
+    };
+    const reload = async (expected: string): Promise<void> => {
+      const from = node.logs.length;
+      process.kill(node.pid, 'SIGHUP');
+      await eventually(expected, () => node.logs.slice(from).includes(expected));
+    };
+    assert.equal(await limit(), '100\n');
 
-test('after a restart, a used function is loaded before its next call, and an unused one is not', async () => {
-  await using cluster = await TestCluster.of(1);
-  const node = cluster.first;
-  using user = new FunctionUser(node);
-  const file = join(node.dataDir, 'recent-functions.json');
-  const call = async (name: string) => (await node.post(`/functions/${name}/invoke`, {})).json;
-  for (const name of ['used', 'unused']) {
-    user.write({ [`${name}/app.py`]: HANDLER });
-    await user.ok('deploy', name);
-  }
-  await call('used');
-  await eventually('the list', () => existsSync(file));
-  const instances = async (name: string) => (await user.json('stats', name)).instances;
-  for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
-    await node.kill(signal);
-    await node.start();
-    await eventually('an instance', async () => (await instances('used'))[0]?.state === 'idle');
-    const calledAtMs = Date.now();
-    const [loadedAtMs, calls] = await call('used');
-    assert.deepEqual([loadedAtMs < calledAtMs, calls, await instances('unused')], [true, 1, []]);
+    write({ logLevel: 'loud', openFileLimit: 90 });
+    await reload('unchanged: \\"logLevel\\" in ');
+    assert.equal(await limit(), '100\n');
+    assert.doesNotMatch(node.logs, /"level":20/);
+
+    write({ logLevel: 'debug', openFileLimit: 80, voters: 3, compactAfter: 500 });
+    await reload('"needRestart":["compactAfter"]');
+    assert.match(node.logs, /"changed":{"voters":3,"openFileLimit":80,"logLevel":"debug"}/);
+    assert.equal(await limit(), '80\n');
+    await eventually('existing module loggers to use the new level', () =>
+      /"level":20,.*"room":"rest"/.test(node.logs),
+    );
+  } finally {
+    rmSync(folder, { recursive: true });
   }
 });
