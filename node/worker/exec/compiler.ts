@@ -35,6 +35,7 @@ const MIN_AVAILABLE_BYTES = 512 * 1024 ** 2;
 /** Less code than this compiles within a few milliseconds. */
 const MIN_SOURCE_BYTES = 32 * 1024;
 const MAX_EXAMINED_ENTRIES = 500;
+const INTERRUPTED = 'the compiler was interrupted';
 
 type Start = Workload & Pick<LaunchSpec, 'cpus' | 'domainCpus'>;
 type Directories = NonNullable<RunAccess['bundles']>;
@@ -65,6 +66,8 @@ export class Compiler {
   /** Returns the compiled code. If there is none, this returns null at once, and has it compiled. */
   find(start: Start, interpreter: Interpreter, directories: Directories): BundleLease | null {
     if (interpreter.language.compiler === undefined || directories.code === undefined) return null;
+    // Only browsers run the scripts of a static site.
+    if (start.process.deployment?.handler?.site !== undefined) return null;
     const { cache } = this.#deps.functions();
     const key = keyOf(start, interpreter);
     const lease = cache.find(key);
@@ -85,7 +88,7 @@ export class Compiler {
 
   /** Ends the compilation in progress, which frees its user. */
   async interrupt(): Promise<void> {
-    this.#current?.kill.abort();
+    this.#current?.kill.abort(INTERRUPTED);
     await this.#current?.done;
   }
 
@@ -97,7 +100,8 @@ export class Compiler {
   async #schedule(key: string, start: Start, work: (kill: AbortSignal) => Promise<void>): Promise<void> {
     const { clock, logger } = this.#deps;
     this.#pending.add(key);
-    await pause(clock, DELAY_MS, AbortSignal.any([this.#stopping.signal]));
+    const giveWay = () => pause(clock, DELAY_MS, AbortSignal.any([this.#stopping.signal]));
+    await giveWay();
     await this.#queue.take(tenantOf(start), async () => {
       if (this.#stopping.signal.aborted) return;
       const kill = new AbortController();
@@ -111,6 +115,8 @@ export class Compiler {
       this.#current = { kill, done };
       await done;
       cancel();
+      // The next compiler must not take the user that was freed for a run.
+      if (kill.signal.reason === INTERRUPTED) await giveWay();
     });
     this.#recent.set(key, {});
     this.#pending.delete(key);

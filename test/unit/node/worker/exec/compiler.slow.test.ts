@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { USUAL_PATH } from '../../../../../node/base/os/search-path.ts';
 import { BundleCache } from '../../../../../node/code/bundle/cache.ts';
 import { python } from '../../../../../node/code/runtimes/python/runtime.ts';
@@ -156,6 +157,26 @@ test('compilers run one at a time, and end at the time limit or when the node st
   await compiler.stop();
   await settled();
   assert.deepEqual([launches.length, state.users, clock.pending()], [2, 0, []]);
+});
+
+test('after an interruption, the next compiler leaves the user to the run', async (t) => {
+  const { find, compiler, state, clock, launches } = await setUp(t);
+  state.hangs = true;
+  for (const taskId of ['a', 'b']) find({ taskId });
+  clock.advance(DELAY_MS);
+  await eventually('a compiler', () => launches.length > 0);
+  await compiler.interrupt();
+  await delay(200);
+  assert.equal(state.users, 0);
+  clock.advance(DELAY_MS);
+  await eventually('the next compiler', () => launches.length > 1);
+});
+
+test('a static site starts no compiler', async (t) => {
+  const { compile, launches } = await setUp(t);
+  const handler = { runtime: 'http', file: 'index.html', name: 'site', site: { directory: '.' } } as const;
+  await compile({ deployment: { handler, dependencies: null } });
+  assert.deepEqual(launches, []);
 });
 
 test('a small function starts no compiler', async (t) => {
