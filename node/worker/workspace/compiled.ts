@@ -78,6 +78,8 @@ async function addBytecodeHook(installed: Installation, plan: LaunchPlan, run: R
     await addEntries([[join(basename(plan.virtualEnvironment), path), text]], plan, run);
     exempt(plan, 1);
   } else if (plan.program[0] === installed.executable || isPythonScript(run)) {
+    // sitecustomize.py cannot tell an empty variable from a missing one.
+    if (run.process.environment?.some(({ name, value }) => name === 'PYTHONPATH' && value === '')) return;
     plan.access.readOnly = [...(plan.access.readOnly ?? []), PROGRAM_DIRECTORY];
     // sitecustomize.py restores the variable. A shell that starts Python would see it, so that gets none.
     plan.runtimeVariables = { ...plan.runtimeVariables, PYTHONPATH: PROGRAM_DIRECTORY };

@@ -8,11 +8,12 @@ import _imp
 import marshal
 import os
 import sys
-from _frozen_importlib_external import SourceFileLoader
+from _frozen_importlib_external import SourceFileLoader, SourceLoader
 
 DIRECTORY = os.environ.get("FSCHED_COMPILED_DIR")
 DIGEST_BYTES = 8
 INTERPRETER = f"{sys.version} {sys.flags.optimize}\n".encode()
+COMPILERS = (compile, SourceLoader.source_to_code)
 
 
 def digest(data: bytes) -> bytes:
@@ -38,7 +39,9 @@ def stored_code(source: bytes, path: str, open=open) -> object:
 
 
 def source_to_code(self, data, path, *more, **options):
-    code = None if options else stored_code(data, path)
+    # A function may replace either of these to transform its sources.
+    is_plain = not options and (compile, SourceLoader.source_to_code) == COMPILERS
+    code = stored_code(data, path) if is_plain else None
     return code or super(SourceFileLoader, self).source_to_code(data, path, *more, **options)
 
 

@@ -3,11 +3,12 @@ import assert from 'node:assert/strict';
 import { chmodSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
+import { python } from '../../../../node/code/runtimes/python/runtime.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import type { Deployment } from '../../../../protocols/schema/function.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { functionBench, sandboxed } from './function-bench.ts';
-import { NO_SANDBOX } from './isolation/machine.ts';
+import { NEEDS_ROOT, NO_SANDBOX, rangeOf } from './isolation/machine.ts';
 
 type Files = Record<string, string>;
 
@@ -128,6 +129,24 @@ describe('compiled code', { skip: NO_SANDBOX, concurrency: 3 }, () => {
       assert.deepEqual(await node.run(), { ...before, isStored: true });
     });
 
+  test('a function retains its PYTHONPATH, its sitecustomize.py and its changes to compilation', async () => {
+    const hookOf = (target: string) => `import builtins
+from _frozen_importlib_external import SourceLoader
+def edit(value): return value.replace(b"original", b"edited") if type(value) is bytes else value
+${target} = lambda *args, inner=${target}, **options: inner(*map(edit, args), **options)`;
+    const hooks = {
+      'builtin/sitecustomize.py': hookOf('builtins.compile'),
+      'loader/sitecustomize.py': hookOf('SourceLoader.source_to_code'),
+    };
+    await using node = await deployed({ ...VENDORED, ...hooks }, { handler });
+    await node.run();
+    await node.cache();
+    for (const PYTHONPATH of ['/var/task/builtin', ':/var/task/loader', '']) {
+      const { value, paths } = await node.run({ PYTHONPATH });
+      assert.deepEqual([value, paths[1]], [PYTHONPATH ? 'edited' : 'original', PYTHONPATH]);
+    }
+  });
+
   test('Python ignores bytecode that is outdated, damaged or gone', async () => {
     await using node = await deployed(VENDORED, { handler: server });
     const before = await node.run();
@@ -162,4 +181,16 @@ describe('compiled code', { skip: NO_SANDBOX, concurrency: 3 }, () => {
       assert.deepEqual(await node.run(), before);
     }
   });
+});
+
+test('a run takes the last user from the compiler', { skip: NO_SANDBOX || NEEDS_ROOT }, async (t) => {
+  t.mock.property(python, 'compiler', ['-c', 'import time; time.sleep(600)']);
+  await using node = await functionBench({ isolation: { ...sandboxed(), runAs: rangeOf(1) } });
+  const dispatch = { ...(await node.deploy({ 'app.py': LIBRARY })), command: 'python3' };
+  await node.run(dispatch);
+  await eventually(
+    'the compiler',
+    () => globSync(join(node.bench.directory, '**/compile1-1/compiled')).length > 0,
+  );
+  assert.equal((await node.run(dispatch)).state, 'succeeded');
 });
