@@ -4,8 +4,11 @@ import { chmodSync, globSync, readFileSync, rmSync, statSync, writeFileSync } fr
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { python } from '../../../../node/code/runtimes/python/runtime.ts';
+import { Compiler } from '../../../../node/worker/exec/compiler.ts';
+import type { Instrument } from '../../../../node/worker/process/instrument.ts';
 import type { Dispatch } from '../../../../protocols/schema/attempt.ts';
 import type { Deployment } from '../../../../protocols/schema/function.ts';
+import { fail } from '../../../../protocols/schema/outcome.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { functionBench, sandboxed } from './function-bench.ts';
 import { NEEDS_ROOT, NO_SANDBOX, rangeOf } from './isolation/machine.ts';
@@ -193,4 +196,29 @@ test('a run takes the last user from the compiler', { skip: NO_SANDBOX || NEEDS_
     () => globSync(join(node.bench.directory, '**/compile1-1/compiled')).length > 0,
   );
   assert.equal((await node.run(dispatch)).state, 'succeeded');
+});
+
+test('a run releases its compiled code, and a benchmark gets none', { skip: NO_SANDBOX }, async (t) => {
+  const instrument: Instrument = {
+    wrap: async (command) => command,
+    collect: async () => {},
+    reading: () => fail('it measures nothing'),
+  };
+  await using node = await functionBench({ isolation: sandboxed(), instrument });
+  const release = t.mock.fn();
+  const find = t.mock.method(Compiler.prototype, 'find', () => ({
+    directory: '/usr/share',
+    entries: [],
+    release,
+  }));
+  const dispatch = { ...(await node.deploy({ 'app.py': 'print(1)' })), command: 'python3' };
+  const deployment: Deployment = {
+    handler: null,
+    dependencies: null,
+    interpreter: { runtime: 'python', versions: '' },
+  };
+  for (const measure of [null, { profiler: 'wallclock', ways: 1, wayBytes: 2 ** 20 }] as const) {
+    const { stdout } = await node.run({ ...dispatch, deployment, measure });
+    assert.deepEqual([stdout, find.mock.callCount(), release.mock.callCount()], ['1\n', 1, 1]);
+  }
 });

@@ -47,3 +47,9 @@ test('nothing is created after a failure or a kill', async () => {
   await addEntries([['c', '']], { access: {} }, placeOf(root.path, AbortSignal.abort()));
   assert.deepEqual(readdirSync(root.path, { recursive: true }), ['a']);
 });
+
+test('the launcher does not get more entries than it has words for, however short they are', async () => {
+  const plan = { access: { pending: [] } };
+  await addEntries(Array(2 ** 15).fill(['a', null]), plan, placeOf('/nonexistent', AbortSignal.abort()));
+  assert.equal('pending' in plan.access, false);
+});

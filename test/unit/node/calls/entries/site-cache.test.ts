@@ -88,6 +88,7 @@ test("a response is repeated for a time, without its first client's headers", ()
   assert.equal(cache.get(SITE, 'k'), null);
   assert.deepEqual(hits, [SITE.id, SITE.id]);
   assert.equal(respond(304, null, [])?.status, 304);
+  for (const status of [301, 404]) assert.equal(respond(status, 1, ['a'])?.status, status);
 });
 
 test('an error, a broken body and a large one are not stored', () => {

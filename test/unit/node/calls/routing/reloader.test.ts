@@ -8,6 +8,8 @@ const HOUR = 3_600_000;
 const TASKS = [
   ...['a', 'b', 'replaced', 'aliased'].map((name) => handlerTask(name)),
   { ...handlerTask('other'), tenant: 'other' },
+  { ...handlerTask('child'), tenant: 'other.child' },
+  { ...handlerTask('mounted'), settings: { volumes: [{ name: 'data', path: '/data' }] } },
   handlerTask('brief', { idleTimeoutMs: 60_000 }),
 ];
 const taskOf = (id: string) => TASKS.find((each) => each.id === id);
@@ -34,7 +36,7 @@ function setUp(text = '') {
         featureLevel: world.level,
         task: taskOf,
         taskNamed: (name) => (name.endsWith('ed') ? undefined : taskOf(idOf(name))),
-        aliasesUsing: ({ name }) => Array(Number(name === 'aliased')),
+        aliasesUsing: ({ name }) => Array(Number(name === 'aliased' || name === 'mounted')),
       },
       isCurrent: () => world.isCurrent,
       hasRoom: () => world.hasRoom,
@@ -63,6 +65,13 @@ test('tenants take turns with their latest versions, until those would have expi
   assert.deepEqual(await restart(), ['b', 'other', 'brief', 'a', 'aliased']);
   assert.deepEqual(await restart(24 * HOUR), ['b', 'other', 'a', 'aliased']);
   assert.deepEqual(await restart(HOUR), [], 'loading is no use');
+});
+
+test("a sub-tenant shares its parent's turns, and an old version does not take a volume", async () => {
+  const { restart, use } = setUp();
+  await restart();
+  use('mounted', 'a', 'other', 'child');
+  assert.deepEqual(await restart(), ['child', 'a', 'other']);
 });
 
 test('loading waits for a master and for room, and a restart meanwhile forgets nothing', async () => {

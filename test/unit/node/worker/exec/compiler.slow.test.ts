@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -33,6 +33,7 @@ async function setUp(t: TestContext) {
   };
   const state = {
     installed,
+    directories: { code } as { code: string; environment?: string },
     output: 'echo > a',
     hangs: false,
     isFull: false,
@@ -75,7 +76,7 @@ async function setUp(t: TestContext) {
     rmSync(root, { recursive: true });
   });
   const find = (changes: Partial<Dispatch> = {}) =>
-    compiler.find(aLaunch(changes), { language: python, installed: state.installed }, { code });
+    compiler.find(aLaunch(changes), { language: python, installed: state.installed }, state.directories);
   async function compile(changes: Partial<Dispatch> = {}) {
     find(changes)?.release();
     clock.advance(DELAY_MS);
@@ -184,6 +185,34 @@ test('a small function starts no compiler', async (t) => {
   writeFileSync(join(code, 'app.py'), 'pass');
   await compile();
   assert.deepEqual(launches, []);
+});
+
+test("code in a subdirectory counts, and so do Node's dependencies", async (t) => {
+  const { compile, code, state } = await setUp(t);
+  mkdirSync(join(code, 'vendor'));
+  renameSync(join(code, 'app.py'), join(code, 'vendor/app.py'));
+  assert.ok(await compile());
+  rmSync(join(code, 'vendor/app.py'));
+  state.directories.environment = code;
+  assert.equal(await compile({ taskId: 'python' }), null);
+  state.installed = { ...state.installed, runtime: 'node' };
+  assert.ok(await compile({ taskId: 'node' }));
+});
+
+test('compiled code that has vanished is made again', async (t) => {
+  const { compile, clock } = await setUp(t);
+  const lease = (await compile()) ?? assert.fail();
+  lease.release();
+  rmSync(lease.directory, { recursive: true });
+  clock.advance(RETRY_MS);
+  assert.ok(await compile());
+});
+
+test('a compiler gets at most half of the available memory', async (t) => {
+  const { compile, state, launches } = await setUp(t);
+  state.availableBytes = 2 ** 30;
+  await compile();
+  assert.equal(launches[0]?.process.memoryBytes, 2 ** 29);
 });
 
 test('a standard library without bytecode is reported, and compiled on first use', {
