@@ -4,7 +4,8 @@
  *     ID/volume.json    its tenant and name, for an operator
  *     ID/disk.img       the files, or else
  *     ID/data/
- *     ID/unused         present until a process has mounted it
+ *     ID/unused         present until a process has mounted it, and while it is being filled
+ *     ID/seeded         present once it takes no more files from code
  *     tmp/              archives and copies in progress
  */
 import { existsSync } from 'node:fs';
@@ -96,18 +97,22 @@ export class VolumeStore {
   }
 
   /**
-   * Calls `fill` unless the volume was used before. After a crash in between, it is called again. As in Docker, an empty
-   * volume still gets the files of `seed`, because a failed deploy of other code may have mounted it.
+   * Calls `fill` unless the volume was used before. After a crash in between, it is called again. The first seed with
+   * files also fills a used volume that is empty, because a failed deploy of other code may have mounted it.
+   * @param seed the directory that `fill` copies, or null if the code has none. An import omits it, and is never seeded.
    */
   async initialize(volume: Volume, fill: () => Promise<void>, seed?: string | null): Promise<void> {
-    const { id } = volume;
-    const marker = join(this.directory, id, 'unused');
-    if (seed && (await isEmpty(directoryOf(await this.open(volume)))) && (await isEmpty(seed)) === false)
-      await writeDurably(marker, '');
-    if (!existsSync(marker)) return;
-    await fill();
-    await rm(marker);
-    await syncDirectory(join(this.directory, id));
+    const home = join(this.directory, volume.id);
+    const unused = join(home, 'unused');
+    const seeded = join(home, 'seeded');
+    const isFirstSeed = seed && !existsSync(seeded) && (await isEmpty(seed)) === false;
+    if (isFirstSeed && (await isEmpty(directoryOf(await this.open(volume))))) await writeDurably(unused, '');
+    const fills = existsSync(unused);
+    if (fills) await fill();
+    if (isFirstSeed || seed === undefined) await writeDurably(seeded, '');
+    if (!fills) return;
+    await rm(unused);
+    await syncDirectory(home);
   }
 
   /** Replaces an image by a larger copy, which unlike resize2fs is safe in a crash. Nobody may be using it. */
