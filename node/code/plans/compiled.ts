@@ -32,7 +32,8 @@ function goCommands(project: Project, manifest: string, source: string): Finding
   if (name === null) return { build: goBuild(project, target), serve: { command: 'bin/server', source } };
   return {
     build: goBuild(project, `${target} && ln -sf server bin/${name}`),
-    serve: { command: `bin/${name}`, source, afterOwnBuild: 'bin/server' },
+    // The user's own build, which an update may add later, makes no link.
+    serve: { command: `[ bin/${name} -ef bin/server ] && exec bin/${name}; exec bin/server`, source },
   };
 }
 

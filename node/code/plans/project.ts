@@ -13,8 +13,6 @@ const PLAIN = /^[\w][\w./-]{0,255}$/;
 export interface Choice {
   readonly command: string;
   readonly source: string;
-  /** The start command to use if the user replaces the build. */
-  readonly afterOwnBuild?: string;
 }
 
 /** One way to run the project. `problem` says why it was recognized, but has no command. */

@@ -6,7 +6,9 @@ import { programsOf, scriptOf } from './scripts.ts';
 
 const OUTPUTS = ['dist', 'build', 'lib'];
 /** These fail without sources or a configuration file. */
-const COMPILERS = ['tsc', 'vite', 'tsup', 'tsdown', 'rollup', 'webpack', 'nest'];
+const COMPILER = /^(?:tsc(?: -b| --build)?|(?:vite|nest|webpack) build|webpack|rollup -c|tsup|tsdown)$/;
+/** A configuration may name sources inside a published directory. */
+const CONFIGURATION = /^(?:\w+\.config(?:\.\w+)?|nest-cli\.json)$/;
 const SOURCE = /\.(?:[cm]?[jt]sx?|vue|svelte|html)$|tsconfig[\w.]{0,32}\.json$/;
 
 /** Whether the script `build` has nothing to compile. */
@@ -14,16 +16,17 @@ export function isPublished(project: Project, json: Table): boolean {
   const listed = listOf(json.files).map((each) => /^(?:\.?\/)?(\w+)/.exec(String(each))?.[1]);
   const outputs = OUTPUTS.filter((name) => listed.includes(name) && project.hasDirectory(name));
   const isOutput = (path: string): boolean => outputs.includes(normalize(path).split('/', 1)[0] ?? '');
-  const [first] = programsOf(json, 'npm run build').filter(([name]) => name !== 'rm' && name !== 'rimraf');
-  const [program = '', ...words] = first ?? [];
+  const [words = []] = programsOf(json, 'npm run build').filter(
+    ([name]) => name !== 'rm' && name !== 'rimraf',
+  );
   return (
     outputs.length > 0 &&
-    COMPILERS.includes(program) &&
     // Anything more may fetch the sources, name other ones, or ignore the failure.
-    words.every((word) => ['build', '-b', '--build', '-c'].includes(word)) &&
+    COMPILER.test(words.join(' ')) &&
+    (json.tsup ?? json.tsdown) === undefined &&
     !scriptOf(json, 'prebuild') &&
     !/[|;]/.test(scriptOf(json, 'build')) &&
-    project.files.paths.every((path) => !SOURCE.test(path) || isOutput(path))
+    project.files.paths.every((path) => !(SOURCE.test(path) || CONFIGURATION.test(path)) || isOutput(path))
   );
 }
 

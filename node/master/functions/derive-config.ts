@@ -18,10 +18,8 @@ const MAX_MANIFEST_BYTES = 256 * 1024;
 
 function withPlan(
   { config, warnings, derived }: Configured,
-  { serve: usual, builds, notes }: BuildPlan,
+  { serve, builds, notes }: BuildPlan,
 ): Configured {
-  const other = config.build === undefined ? undefined : usual?.afterOwnBuild;
-  const serve = usual && { ...usual, command: other ?? usual.command };
   const chosen = config.build === undefined ? builds : [];
   const build = chosen.map(({ command }) => command).join(' && ');
   const isRelevant = (note: string): boolean =>

@@ -293,13 +293,14 @@ const SHOP = { 'go.mod': 'module example.com/my-shop/v2', 'go.sum': '' };
 table('a Go program gets its own name if its variables begin with that', [
   [
     { ...SHOP, 'a.go': MAIN },
-    'go build -o bin/server . && ln -sf server bin/my-shop ; bin/my-shop',
+    'go build -o bin/server . && ln -sf server bin/my-shop ; [ bin/my-shop -ef bin/server ] && exec bin/my-shop; exec bin/server',
     { MY_SHOP_DB: '' },
   ],
-  [{ ...SHOP, 'cmd/web/a.go': MAIN }, /; bin\/web$/, { WEB_DB: '' }],
+  [{ ...SHOP, 'cmd/web/a.go': MAIN }, /exec bin\/web;/, { WEB_DB: '' }],
   [{ ...SHOP, 'cmd/web/a.go': MAIN }, /; bin\/server$/, { WEBS: '' }],
   [{ ...SHOP, 'cmd/web/a.go': MAIN }, /; bin\/server$/, { WEB_DB: '', SERVER_DB: '' }],
   [{ ...SHOP, 'cmd/web/a.go': MAIN, 'bin/web': '' }, /; bin\/server$/, { WEB_DB: '' }],
+  [{ ...SHOP, 'cmd/web/a.go': MAIN, 'bin/web/a': '' }, /; bin\/server$/, { WEB_DB: '' }],
 ]);
 
 table('a template of a Go program is no candidate', [
@@ -317,7 +318,15 @@ table('a published package is not built without its sources', [
   [published({ build: 'rimraf dist && vite build', start: 'yarn build && node dist' }), 'node dist'],
   [published({ start: 'yarn build && node dist' }, { 'src/a.ts': '' }), REBUILT],
   [published({}, { 'tsconfig.json': '' }), REBUILT],
+  [published({ build: 'tsup' }, { 'tsup.config.json': '' }), REBUILT],
+  [
+    pkg({ files: ['lib'], tsup: {}, scripts: { ...SCRIPTS.scripts, build: 'tsup' } }, { 'lib/a.ts': '' }),
+    REBUILT,
+  ],
   [published({}, {}, []), REBUILT],
   [published({ prebuild: 'make' }), REBUILT],
-  ...['make && tsc', 'tsc -p dist', 'tsc || make'].map((build) => [published({ build }), REBUILT] as const),
+  [published({ 'gcp-build': 'make' }), 'npm run gcp-build ; npm start'],
+  ...['make && tsc', 'tsc -p dist', 'tsc -b build', 'tsc || make'].map(
+    (build) => [published({ build }), REBUILT] as const,
+  ),
 ]);
