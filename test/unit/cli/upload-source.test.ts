@@ -161,7 +161,8 @@ test('only the failure of derived commands makes a new function use its Dockerfi
     });
   };
   for (const reason of ['BUILD_FAILED', 'START_FAILED']) {
-    const { body, stdout } = await attempt(reason);
+    const { body, stdout, requests } = await attempt(reason);
+    assert.ok(requests.includes(`DELETE /files/${body.sha256}`));
     assert.equal(body.image, './built-from-Dockerfile.tar');
     assert.match(JSON.parse(stdout).warnings.join(), /--no-dockerfile/);
   }
@@ -171,4 +172,11 @@ test('only the failure of derived commands makes a new function use its Dockerfi
   for (const flags of ['--build make', '--release migrate', '--process mail=send'])
     await assert.rejects(attempt('START_FAILED', {}, flags), /broken.*--dockerfile/s);
   await assert.rejects(attempt('START_FAILED', {}, '', 'exit 1'), /broken.*apt install buildah/s);
+});
+
+test('a given name selects the previous version, which the token may be unable to read', async (t) => {
+  const { body, requests } = await deploy(t, { docker: WORKS }, '--name shop', [NOTHING], 'Dockerfile', {
+    'GET /functions/shop': [403, { code: 'FORBIDDEN', message: 'no' }],
+  });
+  assert.deepEqual([body.name, requests.includes('GET /functions/shop')], ['shop', true]);
 });
