@@ -192,7 +192,9 @@ export class DeployService {
     const attached = (await this.#deps.attachVolumes?.(task, cleanup)) ?? succeed([]);
     if (!attached.ok) return attached;
     const files = await readHerokuFiles(task, this.#deps);
+    // A new volume outlives a failed deploy, so errors name it too.
     const hints = [
+      ...attached.value,
       ...profileWarnings(files, task, secrets),
       ...('changes' in request ? [] : hookWarnings(files, task)),
     ];
@@ -212,7 +214,7 @@ export class DeployService {
       commandRuns,
       dropped,
       verification: verdict.value.verification,
-      warnings: [...warnings, ...attached.value, ...hints, ...verdict.value.warnings],
+      warnings: [...warnings, ...hints, ...verdict.value.warnings],
       [Symbol.asyncDispose]: () => kept.disposeAsync(),
     });
   }

@@ -97,6 +97,7 @@ test('a directory with a Dockerfile', { skip }, async (t) => {
       copyFileSync(at('app/server'), at(`${stage}/server`));
       const { stderr } = await user.run('deploy', stage, '--volume', `${stage}:/data:32M`);
       assert.match(stderr, /npm start.*with buildah.*--volume NAME:\/more/s);
+      assert.match(stderr, /created the volume .* not replicated/);
       assert.doesNotMatch((await user.run('deploy', stage, '--env', 'B=7')).stderr, /npm start/);
       assert.match(await user.ok('invoke', stage, '{}'), /\[6,7,/);
     });
