@@ -16,6 +16,7 @@ const SOURCE_SETTINGS = [
 export interface Previous {
   readonly isImage: boolean;
   readonly fileName: string;
+  readonly mode?: string | null | undefined;
 }
 
 export const sourceSettingOf = (settings: FunctionConfig): string | undefined =>

@@ -131,7 +131,11 @@ export async function deployUpload(
 async function findPrevious(client: ApiClient, name: string): Promise<Previous | null> {
   try {
     const task = await throughElections(() => client.get('/functions/{name}', { path: { name } }));
-    return { isImage: Boolean(task.deployment?.image), fileName: task.file_name };
+    return {
+      isImage: Boolean(task.deployment?.image),
+      fileName: task.file_name,
+      mode: task.settings?.image_mode,
+    };
   } catch (error) {
     // The deploy itself reports a bad name or a missing permission.
     if (error instanceof ApiFailure && ['NOT_FOUND', 'BAD_REQUEST', 'FORBIDDEN'].includes(String(error.code)))
@@ -190,12 +194,27 @@ async function uploadBuild(
   const settings = await withConfigFile(path, fields);
   const builder = await findBuilder();
   const fileName = archiveNameOf(relative(path, file));
+  const name = nameOf(path, settings);
+  const previous = fields.keep_settings ? await findPrevious(client, name) : null;
+  const keepsMode = previous?.isImage && previous.mode !== 'server';
   const build = async (platform?: string): Promise<DeployRequest> => {
     report(`building ${basename(file)} with ${builder}${platform ? ` for ${platform}` : ''}`);
     using scratch = scratchDirectory();
     const options = { builder, context: path, dockerfile: file, platform, upgrade: fields.upgrade };
-    const { sha256 } = await uploadFile(client, await buildImage(options, scratch.path));
-    return { ...settings, name: nameOf(path, settings), image: `./${fileName}`, sha256, file_name: fileName };
+    const archive = await buildImage(options, scratch.path);
+    const { isUnexposedServer } = await import('./built-mode.ts');
+    const isServer = !keepsMode && (await isUnexposedServer(archive, settings as FunctionConfig));
+    if (isServer)
+      report('the image exposes no port, but runs as a web server; --image-mode selects another mode');
+    const { sha256 } = await uploadFile(client, archive);
+    return {
+      ...settings,
+      ...(isServer && { image_mode: 'server' }),
+      name,
+      image: `./${fileName}`,
+      sha256,
+      file_name: fileName,
+    };
   };
   const body = await build(process.env.DOCKER_DEFAULT_PLATFORM);
   // The deploy itself reports any other failure.

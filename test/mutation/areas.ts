@@ -242,7 +242,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   repositories: {
     sources: [
-      'cli/deploy/{dockerignore,site-upload,source-choice}.ts',
+      'cli/deploy/{built-mode,dockerignore,site-upload,source-choice}.ts',
       'node/code/images/volume-advice.ts',
       'node/code/runtimes/static/{detect,public-paths}.ts',
       'node/master/functions/{deploy-attempts,deploy-fallback,deploy-kept,heroku-files,kept-settings}.ts',

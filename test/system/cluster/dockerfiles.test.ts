@@ -58,6 +58,16 @@ test('a directory with a Dockerfile', { skip }, async (t) => {
     assert.equal(await invoke(), '[1,2,3]');
   });
 
+  await t.test('is a server even without EXPOSE, unless another mode is kept', async () => {
+    user.write({ 'bare/Dockerfile': dockerfile(1).replace('EXPOSE 8080', 'ENV B=2 C=3') });
+    copyFileSync(at('app/server'), at('bare/server'));
+    await user.ok('deploy', 'bare');
+    assert.equal(await user.ok('invoke', 'bare', '{}'), '[1,2,3]');
+    await user.ok('update', 'bare', '--image-mode', 'program');
+    await user.ok('deploy', 'bare', '--keep-settings');
+    assert.equal((await user.json('task', 'show', 'bare')).settings.image_mode, 'program');
+  });
+
   await t.test('is built on every save, and keeps its settings through a failed build', async () => {
     using watch = spawn(process.execPath, [BUNDLE, 'deploy', at('app'), '--watch', '--keep-settings'], {
       env,

@@ -1,0 +1,34 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import { isUnexposedServer } from '../../../cli/deploy/built-mode.ts';
+import { scratch } from '../../support/builders/directories.ts';
+
+async function isServer(config: object, settings = {}) {
+  const rootfs = { type: 'layers', diff_ids: [`sha256:${'a'.repeat(64)}`] };
+  using root = scratch({
+    'manifest.json': '[{"Config": "config", "Layers": ["layer"]}]',
+    config: JSON.stringify({
+      os: 'linux',
+      architecture: 'arm64',
+      rootfs,
+      config: { Cmd: ['node', 'bootstrap.js'], ...config },
+    }),
+    layer: 'a',
+  });
+  execFileSync('tar', ['-cf', 'image', 'manifest.json', 'config', 'layer'], { cwd: root.at('.') });
+  return await isUnexposedServer(root.at('image'), settings);
+}
+
+test('a built image without a port is a server, unless it or a setting says otherwise', async () => {
+  assert.equal(await isServer({}), true);
+  for (const config of [
+    { ExposedPorts: { '80/tcp': {} } },
+    { Env: ['LAMBDA_TASK_ROOT=/var/task'] },
+    { Entrypoint: ['python', '-m', 'awslambdaric'] },
+    { Cmd: ['./bootstrap'] },
+  ])
+    assert.equal(await isServer(config), false);
+  for (const settings of [{ image_mode: 'lambda' }, { args: '' }])
+    assert.equal(await isServer({}, settings), false);
+});
