@@ -35,7 +35,7 @@ user.write({
   'typescript/index.ts': `const keep = (value: unknown) => value;\n@keep class Row {}\n${NODE}`,
   'javascript/index.js': `const keep = (value) => value;\nkeep(class Row {});\n${NODE}`,
   'sdk/index.js': `new (require('@aws-sdk/client-s3').S3Client)({ region: 'local' });\n${NODE}`,
-  'sdk/package.json': '{"dependencies": {"@aws-sdk/client-s3": "3"}}',
+  'sdk/package.json': '{"dependencies": {"@aws-sdk/client-s3": "3.1194.0"}}',
 });
 const pip = ['install', '--quiet', '--disable-pip-version-check', '--no-compile', '--target', 'vendored'];
 execFileSync('pip', [...pip, ...PACKAGES], { cwd: user.directory });
