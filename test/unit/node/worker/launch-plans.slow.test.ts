@@ -111,7 +111,17 @@ test('each kind of workload gets its recorded launch plan in each runtime revisi
     if (!plan.ok) planned.reject(new Error(plan.error.message));
     else {
       const { program, environment, input, access, file, allowance, mayRemove } = plan.value;
-      planned.resolve({ program, environment, input, access, file, allowance, mayRemove });
+      // The contents of the entries include this machine's accounts.
+      const pending = access.pending && { pending: access.pending.map(([name]) => name) };
+      planned.resolve({
+        program,
+        environment,
+        input,
+        access: { ...access, ...pending },
+        file,
+        allowance,
+        mayRemove,
+      });
     }
     return notStarted('only the plan is wanted');
   });
