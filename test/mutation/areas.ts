@@ -487,7 +487,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   classes: {
     sources: ['node/llc/classes/!(root-group).ts', 'node/llc/traffic-limit.ts'],
-    moreTests: ['node/llc/classes-property.slow'],
+    moreTests: ['node/llc/{classes-property,kept-guarantees}.slow'],
   },
   partitions: {
     sources: [

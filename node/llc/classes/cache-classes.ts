@@ -109,14 +109,17 @@ export class CacheClasses implements Functions, MemberHost {
     claim.arrive(occupant, guarantee?.ways ?? 0);
     const { mount } = monitor;
     if (mount === null) return { claim, written: null };
-    const exclusive = mount.unowned.exclusiveWays(domain, this.#guaranteedGroup(member));
-    const fits = exclusive >= claim.need;
+    const group = this.#guaranteedGroup(member);
+    const exclusive = mount.unowned.exclusiveWays(domain, group);
+    const isMoving = mount.unowned.isMoving(domain, group);
+    const fits = exclusive >= claim.need && !isMoving;
     const hasGrown = claim.ways > before && before < mount.unowned.roomIn(domain);
     // Another class may hold a margin or an old peak that this class now needs.
     const mayGain = !fits && claim.ways >= claim.need && calls.claims.size > 1;
     // Between calls, a class keeps only its recent peak, which a way limit can hold far below its need.
     const isConfined = !fits && exclusive > 0 && exclusive < mount.unowned.sharedWays(domain);
-    if (hasGrown || mayGain || isConfined) void calls.waitFor(monitor.alone((held) => held.refit()));
+    if (hasGrown || mayGain || isConfined || isMoving)
+      void calls.waitFor(monitor.alone((held) => held.refit()));
     // Masks that exceed the claim are about to shrink.
     return { claim, written: fits && before >= claim.need ? null : calls.written };
   }

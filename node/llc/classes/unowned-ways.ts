@@ -1,4 +1,5 @@
 /** Keeps the root group and the cache classes on the cache ways that no lease owns. */
+
 import { allocatableMask } from '../allocation/domain.ts';
 import { type Span, spanMask } from '../allocation/spans.ts';
 import type { DomainState, Step } from '../allocation/types.ts';
@@ -6,9 +7,9 @@ import { type ClassGroup, ClassGroups, type ClassGroupsParts } from '../classes/
 import { type Claims, divideGuaranteed, type GuaranteedWays, regionOf } from '../classes/guaranteed-ways.ts';
 import { type BestEffortClass, type Curve, divideClasses, ownedMask, unownedSpan } from '../classes/plan.ts';
 import { Overlaps } from '../groups/overlaps.ts';
-import type { Masks } from '../groups/survey.ts';
 import { fullMask, intersect, popCount, unite, without } from '../masks.ts';
 import type { RootGroup } from './root-group.ts';
+import { orderWrites } from './write-order.ts';
 
 /** What the classes need to know of a run's lease. */
 export interface LeasedWays {
@@ -43,6 +44,9 @@ interface DomainPlan extends GuaranteedWays {
 
 const NO_DEMAND: CallDemand = { hasCalls: false, claims: new Map(), curves: [] };
 
+const plannedMask = ({ spans, shared }: DomainPlan, { key }: ClassGroup): number =>
+  spanMask(spans.get(key) ?? shared);
+
 export class UnownedWays {
   readonly root: RootGroup;
   readonly classes: ClassGroups;
@@ -56,6 +60,8 @@ export class UnownedWays {
   /** By domain, the ways that guaranteed classes have, and the most that they could have. */
   #taken: ReadonlyMap<number, number> = new Map();
   #room: ReadonlyMap<number, number> = new Map();
+  /** The plans that are being written. */
+  #writing: readonly DomainPlan[] = [];
 
   constructor(root: RootGroup, parts: ClassGroupsParts & { readonly functions: Functions }) {
     this.root = root;
@@ -109,6 +115,12 @@ export class UnownedWays {
     return intersect(mask, this.filledIn(domain, group)) === 0 ? popCount(mask) : 0;
   }
 
+  /** Whether writes in progress are about to change a class's mask. They were planned without any newer call. */
+  isMoving(domain: number, group: ClassGroup | null): boolean {
+    const plan = this.#writing.find((each) => each.domain.id === domain);
+    return plan !== undefined && group !== null && plannedMask(plan, group) !== group.masks.get(domain);
+  }
+
   /** The number of ways of the shared class on the domain. */
   sharedWays(domain: number): number {
     return popCount(this.classes.get('shared')?.masks.get(domain) ?? this.root.mask(domain));
@@ -158,6 +170,7 @@ export class UnownedWays {
       domains.map((domain) => [domain.id, regionOf(domain, ownedMask(domain, true)).count] as const),
     );
     const before = this.#taken;
+    this.#writing = plans;
     try {
       if (plans.some(({ domain, taken }) => without(taken, before.get(domain.id) ?? 0) !== 0)) {
         this.#taken = new Map(
@@ -174,6 +187,7 @@ export class UnownedWays {
       this.#taken = before;
       throw error;
     } finally {
+      this.#writing = [];
       this.#functions.onMasks();
     }
   }
@@ -182,9 +196,10 @@ export class UnownedWays {
   async #fitOthers(plans: readonly DomainPlan[], confineRuns: ConfineRuns): Promise<void> {
     const closed = new Map<DomainState, number>();
     const divided = new Map<number, Record<BestEffortClass, Span>>();
-    for (const { domain, owned, curves } of plans) {
+    for (const plan of plans) {
+      const { domain, owned, curves } = plan;
       const taken = this.#taken.get(domain.id) ?? 0;
-      const shared = unownedSpan(domain, fullMask(domain.ways), unite(owned, taken));
+      const shared = this.#openSpan(plan);
       closed.set(domain, unite(owned, taken));
       if (this.classes.all.length > 0) divided.set(domain.id, divideClasses(shared, domain, curves));
       await confineRuns(domain.id, taken === 0 ? null : shared);
@@ -200,35 +215,36 @@ export class UnownedWays {
     await this.root.fit(closed);
   }
 
-  /** Writes the guaranteed classes in an order in which none enters ways that another has yet to leave, if possible. */
   async #fitGuaranteed(plans: readonly DomainPlan[]): Promise<void> {
-    const pending = new Map(
-      this.classes.guaranteed.map((group) => {
-        const masks = plans.map(
-          ({ domain, spans, shared }) => [domain.id, spanMask(spans.get(group.key) ?? shared)] as const,
-        );
-        return [group, new Map(masks)];
-      }),
-    );
-    const isBlocked = ([group, masks]: readonly [ClassGroup, Masks]): boolean =>
-      pending
-        .entries()
-        .some(
-          ([other, later]) =>
-            other !== group &&
-            masks
-              .entries()
-              .some(
-                ([id, mask]) => intersect(mask, without(other.masks.get(id) ?? 0, later.get(id) ?? 0)) !== 0,
-              ),
-        );
-    while (pending.size > 0) {
-      const all = [...pending];
-      const [group, masks] = all.find((each) => !isBlocked(each)) ?? (all[0] as [ClassGroup, Masks]);
-      const before = group.masks;
-      pending.delete(group);
-      await this.classes.write(group, masks);
-      if (group.masks !== before) this.#functions.onMasks();
+    for (const plan of plans) {
+      const { id } = plan.domain;
+      const { claims } = this.demandOf(id);
+      const keys = [...claims.keys()];
+      // Only a claim that has just been renewed changes places with others, and its calls have not started yet.
+      const moves = this.classes.guaranteed
+        .filter(({ masks }) => masks.has(id))
+        .sort((a, b) => keys.indexOf(a.key) - keys.indexOf(b.key))
+        .map((group) => ({
+          group,
+          from: group.masks.get(id) ?? 0,
+          to: plannedMask(plan, group),
+          hasCalls: (claims.get(group.key)?.need ?? 0) > 0,
+        }));
+      for (const [group, mask] of orderWrites(moves, spanMask(this.#openSpan(plan)))) {
+        if (group.state === 'intact') await this.classes.write(group, new Map(group.masks).set(id, mask));
+        this.#functions.onMasks();
+      }
     }
+    // A new group has no threads yet, so one write serves all domains.
+    for (const group of this.classes.guaranteed.filter(({ masks }) => masks.size === 0))
+      await this.classes.write(
+        group,
+        new Map(plans.map((plan) => [plan.domain.id, plannedMask(plan, group)])),
+      );
+  }
+
+  /** The ways that nothing owns, and that no guaranteed class has taken or has yet to leave. */
+  #openSpan({ domain, owned }: DomainPlan): Span {
+    return unownedSpan(domain, fullMask(domain.ways), unite(owned, this.#taken.get(domain.id) ?? 0));
   }
 }

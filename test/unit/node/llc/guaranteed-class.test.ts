@@ -366,6 +366,32 @@ describe('a guaranteed class', () => {
     );
   });
 
+  test("keeps its calls exclusive while it moves into another tenant's expired claim", async () => {
+    for (const arrivesDuringMove of [false, true]) {
+      await using rig = new Rig();
+      let onWrite = (): void => {};
+      const node = await rig.node(
+        'node-a',
+        observed(rig, () => onWrite()),
+      );
+      const blue = await host(rig, node, guaranteed(2, 'blue'));
+      const red = await host(rig, node, guaranteed(2, 'red'));
+      await call(red);
+      await node.maintain();
+      let span = blue.member.beginCall();
+      await span;
+      if (arrivesDuringMove) {
+        (await span).end();
+        onWrite = () => {
+          onWrite = () => {};
+          span = blue.member.beginCall();
+        };
+      }
+      await node.maintain();
+      assert.deepEqual([(await span).end().class, await maskOf(rig, blue.pid)], ['guaranteed', 0x7]);
+    }
+  });
+
   test('best-effort runs and the pool leave its ways, and return to their own afterwards', async () => {
     await using rig = new Rig();
     const node = await rig.node('node-a', rig.fs);
