@@ -8,7 +8,6 @@ import {
   isBetter,
   mayFallBack,
   NOT_VERIFIED,
-  RELEASE_NOT_REPEATED,
   RELEASED_IN_VAIN,
 } from './deploy-fallback.ts';
 import type { DeployProgress, OnProgress, Prepared, VersionRequest } from './deploy-types.ts';
@@ -48,8 +47,8 @@ export async function draftFallback(
 }
 
 /**
- * Whether verification could have moved this server to the earlier revision. It is not started to find out, because
- * its start command may migrate a database.
+ * Whether verification could have moved this server to the earlier revision. It is not started to find out: on 0.4.0,
+ * such a deploy can precede the database or the secret that the server needs in production.
  */
 async function missesFallback(
   request: VersionRequest,
@@ -69,7 +68,10 @@ function failureOf(prepared: Answer<Prepared>): ApiFailure | null {
   return verification === 'failed' ? { code: 'UNPROCESSABLE', message: warnings.at(-1) ?? '' } : null;
 }
 
-/** The release command starts at most once. If both attempts fail, the result is that of the first. */
+/**
+ * The release command starts again only if it has reported a failure, as it would in the user's next deploy. If both
+ * attempts fail, the result is that of the first.
+ */
 export async function prepareWithFallback(
   request: VersionRequest,
   { attempt, onProgress }: { readonly attempt: Attempt; readonly onProgress: OnProgress | undefined },
@@ -80,7 +82,8 @@ export async function prepareWithFallback(
     steps.push(progress);
     onProgress?.(progress);
   };
-  const hasReleased = (): boolean => steps.some(({ stage, runId }) => stage === 'release' && runId !== null);
+  const releases = (): number =>
+    steps.filter(({ stage, runId }) => stage === 'release' && runId !== null).length;
   const latest = await draftVersion(request, deps);
   const isUnchecked = latest.ok && (await missesFallback(request, latest.value, deps));
   const first = await attempt(request, latest, report);
@@ -90,15 +93,19 @@ export async function prepareWithFallback(
   if (failure === null || (latest.ok && latest.value.previous !== undefined)) return first;
   const { stage, runId } = steps.at(-1) ?? { stage: 'inspect', runId: null };
   const state = deps.stateStore.run(runId ?? '')?.state;
-  if (state === 'cancelled' || state === 'lost') return first;
+  if (state === 'cancelled' || state === 'lost' || (stage === 'release' && state !== 'failed')) return first;
   const earlier = await draftFallback(request, stage, failure, deps);
   if (earlier === null) return first;
   if (latest.ok && !differBy(stage, latest.value, earlier, await readHerokuFiles(earlier.task, deps)))
     return first;
-  if (stage === 'release') return withHeadline(failure, [RELEASE_NOT_REPEATED]);
 
-  const skipsRelease = request.skipsRelease || hasReleased();
-  const second = await attempt({ ...request, skipsRelease }, succeed(earlier), report);
+  const released = releases();
+  // A deployment finds its release run by the job's id, so a second run needs another one.
+  const release =
+    stage === 'release'
+      ? { jobId: request.jobId && `${request.jobId} again` }
+      : { skipsRelease: request.skipsRelease || released > 0 };
+  const second = await attempt({ ...request, ...release }, succeed(earlier), report);
   // After a failover, the client must repeat the request.
   const counts = second.ok ? isBetter(stage, earlier, second.value) : deps.stopped.aborted;
   const unused = counts ? first : second;
@@ -106,5 +113,5 @@ export async function prepareWithFallback(
   if (counts) return second;
   // A failed deployment is recorded with the last stage that it reported.
   onProgress?.({ stage, runId });
-  return !skipsRelease && hasReleased() ? withHeadline(failure, [RELEASED_IN_VAIN]) : first;
+  return releases() > released ? withHeadline(failure, [RELEASED_IN_VAIN]) : first;
 }

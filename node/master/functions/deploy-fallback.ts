@@ -23,7 +23,6 @@ const STAND_INS = /\b(?:yarn|pnpm|poetry|uv|pipenv|pdm)\b/;
 const NOT_DEPLOYED =
   /, so (?:the function is unchanged|nothing was deployed \(--no-verify skips this check\))/;
 
-export const RELEASE_NOT_REPEATED = `if it worked with fsched 0.3.0, check what it has already changed, and add --runtime-revision ${FALLBACK_REVISION}, which runs it again`;
 export const NOT_VERIFIED = `the server was not started (--no-verify); if it fails but worked with fsched 0.3.0, deploy with --runtime-revision ${FALLBACK_REVISION}`;
 export const RELEASED_IN_VAIN = `runtime revision ${FALLBACK_REVISION} failed too, after it started the release command`;
 
@@ -84,5 +83,6 @@ export function fallbackWarnings({ task }: Draft, stage: Stage, { message }: Api
     ...(wasReleased
       ? [`the release command ran only at revision ${LATEST_REVISION}; "fsched exec" can repeat it`]
       : []),
+    ...(stage === 'release' ? ['the release command ran again: check what its failed run has changed'] : []),
   ];
 }

@@ -13,6 +13,8 @@ export interface DeployCase {
   /** The project file to deploy. @default the directory */
   readonly project?: string;
   readonly flags?: readonly string[];
+  /** The flags of an update that follows the deploy. */
+  readonly update?: readonly string[];
   /** The answer on each release that the case is deployed on, and for a new function if it differs from the last. */
   readonly answers: Readonly<Partial<Record<Release | 'new', string>>>;
 }
@@ -126,6 +128,14 @@ export const DEPLOY_CASES: Readonly<Record<string, DeployCase>> = {
   'failing-build': fromRevision3({ 'package.json': '{"scripts": {"build": "exit 1"}}' }),
   'failing-profile': fromRevision3({ '.profile': 'exit 1' }),
   'not-for-production': fromRevision3({}, "if (process.env.NODE_ENV === 'production') process.exit(1);"),
+  'failing-release': fromRevision3({ Procfile: 'web: node server.js\nrelease: test -z "$NODE_ENV"' }),
+  // Until its update, this looks like an unverified 'not-for-production'. So only one of the two can keep its answer.
+  'configured-later': {
+    ...fromRevision3({}, "if (process.env.NODE_ENV === 'production' && !process.env.KEY) process.exit(1);"),
+    flags: ['--no-verify'],
+    update: ['--env', 'KEY=1'],
+    answers: { '0.3.0': 'null', '0.4.0': 'production' },
+  },
   'stale-runtime': { files: { 'app.py': SEVEN, 'runtime.txt': 'python-3.6.9' }, answers: { '0.3.0': '7' } },
   'server-directory': {
     files: {

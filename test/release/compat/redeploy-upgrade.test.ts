@@ -18,7 +18,7 @@ const PROGRAMS = {
 
 /** Deploys the cases that have an answer in `column`, and compares it. */
 async function deployAll(t: TestContext, user: FunctionUser, column: Release | 'new', phase: string) {
-  for (const [name, { files, project, flags = [], answers }] of Object.entries(DEPLOY_CASES)) {
+  for (const [name, { files, project, flags = [], update, answers }] of Object.entries(DEPLOY_CASES)) {
     const expected =
       column === 'new' && answers.new === undefined ? Object.values(answers).at(-1) : answers[column];
     if (expected === undefined) continue;
@@ -31,6 +31,7 @@ async function deployAll(t: TestContext, user: FunctionUser, column: Release | '
       const command = ['deploy', join(name, project ?? ''), ...flags];
       if (expected === REFUSED) return assert.notEqual((await user.run(...command)).exitCode, 0);
       await user.ok(...command);
+      if (update) await user.ok('update', name, ...update);
       const answer = flags.includes('--entry')
         ? (await user.node.post('/submit?wait=120', { function_name: name })).json.result?.stdout
         : await resultOf(user.node, project === undefined ? name : `${name}-f`);

@@ -118,13 +118,44 @@ test('code that works at neither revision shows and records its first failure', 
   ]);
 });
 
-test('a release command runs once', async (t) => {
+test('a release command that succeeds runs once', async (t) => {
   const config = { ...FAILS_AT_4, release: 'migrate' };
   assert.deepEqual(await setUp(t).deploy(SERVER, config), [1, 'release']);
   assert.deepEqual(await setUp(t, 'build').deploy(BUILT, config), [1, 'build', 'release']);
+});
+
+test('a release command that fails runs again at revision 3, unless it was cut short', async (t) => {
+  for (const state of ['failed', 'timed_out', 'cancelled'] as const) {
+    const { deploy, script, runs, apply, live, said } = setUp(t);
+    script.isManual = true;
+    const deployed = deploy(SERVER, { release: 'migrate' }, { jobId: 'job' });
+    const { id } = await eventually('the release', () => runs[0]);
+    script.isManual = false;
+    apply({ ...finish(id, 1, 1), state });
+    assert.deepEqual(
+      await deployed,
+      state === 'failed' ? [1, 'release', 'release'] : ['UNPROCESSABLE', 'release'],
+    );
+    if (state !== 'failed') continue;
+    assert.equal(live().deployment?.revision, 3);
+    assert.match(said(), /ran again/);
+  }
+});
+
+test('a repeated request starts neither failed release run again', async (t) => {
   const { deploy, said } = setUp(t, 'release');
-  assert.deepEqual(await deploy(SERVER, config), ['UNPROCESSABLE', 'release']);
-  assert.match(said(), /--runtime-revision 3/);
+  const repeat = () => deploy(SERVER, { release: 'migrate' }, { jobId: 'job' });
+  assert.deepEqual(await repeat(), ['UNPROCESSABLE', 'release', 'release']);
+  assert.match(said(), /revision 3 failed too/);
+  assert.deepEqual(await repeat(), ['UNPROCESSABLE']);
+});
+
+test('a failed release command runs once if the revision cannot be its cause, or the function exists', async (t) => {
+  const { deploy } = setUp(t, 'release');
+  const python = { 'a.py': '', Procfile: 'web: python a.py' };
+  assert.deepEqual(await deploy(python, { release: 'migrate' }), ['UNPROCESSABLE', 'release']);
+  await deploy(SERVER, {});
+  assert.deepEqual(await deploy(SERVER, { release: 'migrate' }), ['UNPROCESSABLE', 'release']);
 });
 
 test('a deploy or an update names the variables that a profile script overrides', async (t) => {
