@@ -1,4 +1,5 @@
 /** Creates, changes and deletes aliases. Every change is a compare-and-set on the alias's revision. */
+
 import { isDeepStrictEqual } from 'node:util';
 import {
   ALIAS_NAME_RULE,
@@ -13,6 +14,7 @@ import {
 import { isHostLabel } from '../../../protocols/schema/function-url.ts';
 import { type Answer, badRequest, conflict, notFound, succeed } from '../../../protocols/schema/outcome.ts';
 import type { Clock, Random } from '../../base/lib/ports.ts';
+import { superseded } from '../../calls/routing/successor.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import type { LoadOptions } from '../budgets/version-loader.ts';
 import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
@@ -68,6 +70,12 @@ export function viewAlias(stateStore: Pick<StateStore, 'versionsOf'>, alias: Ali
     canary: canary ? { version: numberOf(canary.taskId), weight: canary.weight } : null,
   };
 }
+
+/** Whether an alias names the version, as its main one or its canary. */
+export const reaches = (
+  { taskId, canary }: Pick<Alias, 'taskId' | 'canary'>,
+  { id }: { readonly id: string },
+): boolean => id === taskId || id === canary?.taskId;
 
 export const unknownAlias = (key: AliasKey): Answer<never> =>
   unknownName('alias', { tenant: key.tenant, name: referenceOf(key) });
@@ -144,6 +152,12 @@ export class AliasService {
       );
     const target = this.#target(key, stored, change);
     if (!target.ok) return target;
+    const versions = stateStore.versionsOf(functionName, tenant);
+    const closed = versions.find((task) => reaches(target.value, task) && superseded(task, versions.at(-1)));
+    if (closed !== undefined)
+      return conflict(
+        `${functionName}@${closed.version} takes no calls, because only the newest version can use a volume; choose latest without a canary, or roll back`,
+      );
     const { description = stored?.description ?? '', url = stored?.url } = change;
     if (url !== 'none' && (stored === undefined || stored.url === 'none')) {
       const own = { kind: 'alias', name: referenceOf(key) } as const;

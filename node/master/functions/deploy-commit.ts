@@ -8,6 +8,7 @@ import { type Answer, type ApiFailure, fail, succeed } from '../../../protocols/
 import type { Task } from '../../../protocols/schema/task.ts';
 import { lineageOf, tenantOf } from '../../../protocols/schema/tenant.ts';
 import { Mutex } from '../../base/lib/mutex.ts';
+import { superseded } from '../../calls/routing/successor.ts';
 import { dependencyBlobs } from '../../cluster/state/blobs.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
 import { type FunctionKey, keyOfFunction, withEnvironment } from '../../cluster/state/task-versions.ts';
@@ -17,6 +18,7 @@ import { destinationWarnings } from '../async-events/check-destinations.ts';
 import { carryProfiles } from '../profiling/carry-over.ts';
 import { type Propose, unavailable } from '../propose.ts';
 import { missingForGuarantee } from '../sizing/guarantee-needs.ts';
+import { reaches } from './alias-service.ts';
 import { dropProducts } from './build-products.ts';
 import { lacksRevision } from './deploy-revision.ts';
 import type { Deployed, Pending, Prepared, WriteVersions } from './deploy-types.ts';
@@ -56,15 +58,22 @@ export function isUnchanged(
   return opened.ok && isDeepStrictEqual(opened.value, secrets);
 }
 
-/** Warns that an update or rollback does not reach the callers of aliases that point to other versions. */
-function pinnedAliases(stateStore: StateStore, task: Task): string[] {
+/** Warns of aliases that point to other versions: an update does not reach their callers, and a volume shuts them out. */
+function pinnedAliases(stateStore: StateStore, task: Task, isUpdate: boolean): string[] {
   const pinned = stateStore.aliases
     .ofFunction(task.name, tenantOf(task))
-    .filter(({ taskId }) => taskId !== null && taskId !== task.id)
-    .map(referenceOf);
-  if (pinned.length === 0) return [];
-  const remedy = `"fsched alias set ${pinned[0]} ${task.version}" moves it`;
-  return [`callers of ${pinned.join(', ')} keep an earlier version; ${remedy}`];
+    .filter(({ taskId }) => taskId !== null && taskId !== task.id);
+  const closed = stateStore.versionsOf(task.name, tenantOf(task)).filter((each) => superseded(each, task));
+  const refused = pinned.filter((alias) => closed.some((each) => reaches(alias, each))).map(referenceOf);
+  const kept = isUpdate ? pinned.map(referenceOf).filter((name) => !refused.includes(name)) : [];
+  const warn = (names: string[], fate: string, target: string): string[] =>
+    names.length === 0
+      ? []
+      : [`callers of ${names.join(', ')} ${fate}; "fsched alias set ${names[0]} ${target}" moves it`];
+  return [
+    ...warn(refused, 'now get 503, because only the newest version can use a volume', 'latest'),
+    ...warn(kept, 'keep an earlier version', String(task.version)),
+  ];
 }
 
 export class VersionCommitter {
@@ -218,7 +227,7 @@ export class VersionCommitter {
       stateStore.aliases.get({ tenant, functionName: name, name: alias }) !== undefined;
     warnings.push(...missingUrlAlias(task, hasAlias));
     warnings.push(...destinationWarnings(task, (other) => stateStore.taskNamed(other, tenant) !== undefined));
-    if ('changes' in pending.request) warnings.push(...pinnedAliases(stateStore, task));
+    warnings.push(...pinnedAliases(stateStore, task, 'changes' in pending.request));
     return succeed({ task, isNew, carryOver, build, commandRuns, verification, dropped, warnings });
   }
 }

@@ -1,11 +1,14 @@
 /** Verification, updates, rollbacks and commits of several functions. */
+
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { type AliasChange, AliasService } from '../../../../../node/master/functions/alias-service.ts';
 import type { UpdateRequest } from '../../../../../node/master/functions/deploy-types.ts';
 import { configOf, type SettingsPatch } from '../../../../../protocols/schema/function-config.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { secretVariable } from '../../../../../protocols/schema/secret.ts';
 import { aliasOf, profileOf } from '../../../../support/builders/entities.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
 import { setUp } from './deploy-fixture.ts';
 
 function atLevel4(t: TestContext) {
@@ -171,4 +174,38 @@ test('a deployment warns while its URL calls an alias that does not exist', asyn
   assert.equal(await updated({ time_limit_seconds: 3 }), null);
   assert.deepEqual(await updated({ url_alias: 'beta' }), ['alias set f@beta 3']);
   assert.equal(await updated({ url_alias: null }), null);
+});
+
+test('an alias of an earlier version with a volume is named by each deploy, and cannot be set', async (t) => {
+  const { deploy, answers, apply, stateStore } = setUp(t);
+  apply({ type: 'feature-level', level: 7, members: [] });
+  const key = { tenant: 'default', functionName: 'f', name: 'live' };
+  const aliases = new AliasService({
+    stateStore,
+    propose: async (command) => succeed(apply(command)),
+    statusCache: new Map(),
+    load: async () => {},
+    clock: new FakeClock(),
+    random: { id: () => 'revision' },
+  });
+  const set = async (change: AliasChange) => {
+    const answer = await aliases.put(key, change);
+    return answer.ok ? answer.value.version : answer.error.code;
+  };
+  const advised = async (seconds: number) => {
+    await deploy('', { config: { volumes: ['data:/data'], time_limit_seconds: seconds } });
+    return answers
+      .at(-1)
+      ?.warnings.join()
+      .match(/alias set \S+ \w+/g);
+  };
+  await deploy('');
+  assert.deepEqual([await set({ version: 1 }), await advised(2)], [1, null]);
+  await set({ canary: { version: 2, weight: 0.5 } });
+  assert.deepEqual(await advised(3), ['alias set f@live latest']);
+  assert.equal(await set({ version: 3 }), 'CONFLICT');
+  assert.equal(await set({ version: 2, canary: null }), 'CONFLICT');
+  assert.equal(await set({ version: 3, canary: null }), 3);
+  assert.deepEqual(await advised(4), ['alias set f@live latest']);
+  assert.deepEqual([await set({ version: 'latest' }), await advised(5)], [4, null]);
 });
