@@ -15,13 +15,14 @@ export interface Fixture extends Disposable {
   readonly responses: Readonly<Record<string, unknown>>;
   readonly services?: RecordedServices;
   readonly background?: RecordedBackground;
+  readonly hasVolumes?: boolean;
 }
 
 export function unpack(commit: string): Fixture {
   const scratch = mkdtempDisposableSync(join(tmpdir(), 'fsched-fixture-'));
   const dataDir = join(scratch.path, 'data');
   mkdirSync(dataDir, { mode: 0o700 });
-  execFileSync('tar', ['-xzof', join(import.meta.dirname, `fixtures/${commit}.tar.gz`), '-C', dataDir]);
+  execFileSync('tar', ['-xzf', join(import.meta.dirname, `fixtures/${commit}.tar.gz`), '-C', dataDir]);
   const recorded = JSON.parse(readFileSync(join(dataDir, 'recorded.json'), 'utf8'));
   return { ...recorded, dataDir, [Symbol.dispose]: scratch.remove };
 }

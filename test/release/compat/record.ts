@@ -2,11 +2,12 @@
  * Records a fixture with a real daemon of an earlier commit:
  *
  *     node test/release/compat/record.ts COMMIT [--interface] [--secret] [--snapshot] [--backup] [--handler] [--services]
- *       [--background]
+ *       [--background] [--volumes]
  *
  * With --services, the files are in an S3 store, and the fixture also has the functions of services.ts.
- * --background adds those of background.ts, and needs --services.
+ * --background and --volumes add those of the files with these names, and need --services.
  */
+
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempDisposable, readdir, writeFile } from 'node:fs/promises';
@@ -21,6 +22,7 @@ import { deployBackground } from './background.ts';
 import { build, checkOut } from './checkout.ts';
 import { listInterface } from './interface.ts';
 import { deployServices, serviceFlags, untilInBucket } from './services.ts';
+import { deployVolumes } from './volumes.ts';
 
 /** A synchronous call would block the S3 mock in this process. */
 const run = promisify(execFile);
@@ -34,6 +36,7 @@ const { values, positionals } = parseArgs({
     handler: flag,
     services: flag,
     background: flag,
+    volumes: flag,
   },
   allowPositionals: true,
 });
@@ -79,6 +82,7 @@ if (values.handler) {
   await run(process.execPath, deploy, { env: node.environment, cwd: user.directory });
   assert.equal((await node.post('/functions/double/invoke', { n: 1 })).json, 2);
 }
+if (values.volumes) await deployVolumes(node);
 const background = values.background && (await deployBackground(node));
 const services = bucket && (await deployServices(node, bucket));
 const responses: Record<string, unknown> = {};
@@ -91,6 +95,7 @@ const recorded = {
   responses,
   ...(services && { services }),
   ...(background && { background }),
+  hasVolumes: values.volumes,
 };
 await writeFile(join(node.dataDir, 'recorded.json'), JSON.stringify(recorded));
 
@@ -102,7 +107,8 @@ if (values.backup)
 // A graceful stop would remove the record of the handler's instance.
 await node.kill(values.handler ? 'SIGKILL' : 'SIGTERM');
 
-const stored = /^(log|log\.mark|.*-key|join-token|backup|function-logs|recorded\.json)$/;
+const stored =
+  /^(log|log\.mark|.*-key|join-token|backup|function-logs|volumes|(recent-functions|recorded)\.json)$/;
 // Without the local copies, the files can only come from the S3 store.
 const names = (await readdir(node.dataDir)).filter(
   (name) => stored.test(name) || (name === 'blobs' && !bucket),

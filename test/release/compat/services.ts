@@ -140,22 +140,23 @@ export async function callServices(node: DaemonProcess): Promise<Record<string, 
     const { status, json } = await node.post(`/functions/${name}/invoke`, { n });
     results[name] = [status, status === 200 ? json : json.message];
   }
-  const port = node.functionUrls?.split(':').at(-1);
-  for (const [name, path] of [
-    ['shop', '/items/a%20b?tag=1'],
-    ['web', '/page?q=1'],
-  ]) {
-    const request = get({
-      host: '127.0.0.1',
-      port,
-      path,
-      headers: { host: `${name}.localhost` },
-      agent: false,
-    });
-    const [response] = await once(request, 'response');
-    results[`${name}${path}`] = [response.statusCode, response.headers['content-type'], await text(response)];
-  }
+  for (const [name, path] of Object.entries({ shop: '/items/a%20b?tag=1', web: '/page?q=1' }))
+    results[`${name}${path}`] = await getUrl(node, name, path);
   return results;
+}
+
+/** Returns the status, content type and body. */
+export async function getUrl(node: DaemonProcess, name: string, path: string): Promise<unknown[]> {
+  const port = node.functionUrls?.split(':').at(-1);
+  const request = get({
+    host: '127.0.0.1',
+    port,
+    path,
+    headers: { host: `${name}.localhost` },
+    agent: false,
+  });
+  const [response] = await once(request, 'response');
+  return [response.statusCode, response.headers['content-type'], await text(response)];
 }
 
 export async function callImage(node: DaemonProcess): Promise<string> {

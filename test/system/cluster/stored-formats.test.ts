@@ -1,4 +1,5 @@
 /** Tests that this build serves the data that real daemons of earlier commits wrote (see compat/record.ts). */
+
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { rm } from 'node:fs/promises';
@@ -9,6 +10,7 @@ import { startAny } from '../../release/compat/any-daemon.ts';
 import { assertBackground } from '../../release/compat/background.ts';
 import { type Fixture, unpack } from '../../release/compat/fixture.ts';
 import { callImage, callServices, readServices, serviceFlags } from '../../release/compat/services.ts';
+import { assertVolumes } from '../../release/compat/volumes.ts';
 import { BUNDLE, type DaemonProcess, TestCluster } from '../../support/daemon-process.ts';
 import { useDummyKeys } from '../../support/dummy-aws-keys.ts';
 import { MockS3 } from '../../support/mock-s3.ts';
@@ -80,6 +82,7 @@ for (const commit of ['52570b05', '617ceed5', '4082e716'])
     assert.partialDeepStrictEqual(await readServices(node), recorded.state);
     assert.deepEqual(await callServices(node), recorded.results);
     if (fixture.background) await assertBackground(node, fixture.background);
+    if (fixture.hasVolumes) await assertVolumes(t, node);
     const skip =
       NO_SERVER_SANDBOX || (OWN_ARCHITECTURE !== recorded.architecture && 'the image is for another CPU');
     await t.test('and so does its image', { skip }, async () =>
