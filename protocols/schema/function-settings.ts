@@ -74,7 +74,7 @@ export const VERSION_SETTINGS = {
     flag: {
       usage: '--image-mode <mode>',
       kind: 'choice',
-      help: 'how the image runs (default: server if it exposes a port, else lambda)',
+      help: 'how the image runs (default: server if it exposes a port or deploy builds it without a Lambda runtime, else lambda)',
     },
     label: 'image mode',
     feature: 'images',

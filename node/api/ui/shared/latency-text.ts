@@ -31,10 +31,10 @@ export function phaseRows(split: Split): { label: string; time: string; share: n
 }
 
 export function describeSamples(split: Split | undefined, calls: number): string {
-  if (split === undefined) return 'unknown: no call was sampled (older releases sample none)';
+  if (split === undefined) return 'unknown: no call was sampled';
   const basis = `mean of ${plural(split.samples, 'sampled call')}`;
   if (split.calls >= COVERED * calls) return basis;
-  return `${basis}, standing for only about ${formatShare(split.calls / calls)} of the calls (older releases sample none)`;
+  return `${basis}, standing for only about ${formatShare(split.calls / calls)} of the calls`;
 }
 
 export function describeTarget(target: FunctionStats['target']): string {

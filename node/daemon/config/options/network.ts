@@ -110,7 +110,12 @@ export const NETWORK_OPTIONS: readonly NodeOption[] = [
     parseFile,
     { default: 'DATA-DIR/api-token' },
   ),
-  option('tlsCert', 'FILE', 'HTTPS certificate chain (PEM) for REST; reloaded on SIGHUP', parseFile),
+  option(
+    'tlsCert',
+    'FILE',
+    'HTTPS certificate chain (PEM) for REST and function URLs; reloaded on SIGHUP',
+    parseFile,
+  ),
   option('tlsKey', 'FILE', 'private key (PEM) of --tls-cert', parseFile),
   option(
     'allowedHost',
