@@ -10,14 +10,23 @@ import type { ImageVariant } from '../../protocols/schema/oci-image.ts';
 
 /** AWS's entrypoint script, its runtime interface clients, and custom runtimes. */
 const LAMBDA_PROGRAM = /lambda|(?:^|\/)bootstrap$/i;
+/** A CMD that names a handler reveals a runtime client that a script starts. */
+const HANDLER = /^\S+\.handler$/;
 
-const looksLikeLambda = ({
+function looksLikeLambda({
   entrypoint,
   command,
   environment,
-}: Pick<ImageVariant, 'entrypoint' | 'command' | 'environment'>): boolean =>
-  environment.some((each) => each.startsWith('LAMBDA_TASK_ROOT=')) ||
-  [...entrypoint, ...command].some((word) => LAMBDA_PROGRAM.test(word));
+}: Pick<ImageVariant, 'entrypoint' | 'command' | 'environment'>): boolean {
+  const hasVariable = (prefix: string) => environment.some((each) => each.startsWith(prefix));
+  // The Lambda Web Adapter runs an ordinary web server, also on Lambda's base images.
+  if (hasVariable('AWS_LWA_')) return false;
+  return (
+    hasVariable('LAMBDA_TASK_ROOT=') ||
+    HANDLER.test(command.join(' ')) ||
+    [...entrypoint, ...command].some((word) => LAMBDA_PROGRAM.test(word))
+  );
+}
 
 /** The master reports an archive that cannot be read. */
 export async function isUnexposedServer(archive: string, settings: FunctionConfig): Promise<boolean> {

@@ -68,6 +68,16 @@ test('a directory with a Dockerfile', { skip }, async (t) => {
     assert.equal((await user.json('task', 'show', 'bare')).settings.image_mode, 'program');
   });
 
+  await t.test(
+    'stays a server if it loses EXPOSE, and inherits no mode without --keep-settings',
+    async () => {
+      await user.ok('deploy', 'app', '--name', 'exposed');
+      await user.ok('deploy', 'bare', '--name', 'exposed', '--keep-settings');
+      await user.ok('deploy', 'bare');
+      for (const name of ['exposed', 'bare']) assert.equal(await user.ok('invoke', name, '{}'), '[1,2,3]');
+    },
+  );
+
   await t.test('is built on every save, and keeps its settings through a failed build', async () => {
     using watch = spawn(process.execPath, [BUNDLE, 'deploy', at('app'), '--watch', '--keep-settings'], {
       env,

@@ -4,13 +4,13 @@ import { test } from 'node:test';
 import { isUnexposedServer } from '../../../cli/deploy/built-mode.ts';
 import { scratch } from '../../support/builders/directories.ts';
 
-async function isServer(config: object, settings = {}) {
+async function isServer(config: object, settings = {}, architecture = 'arm64') {
   const rootfs = { type: 'layers', diff_ids: [`sha256:${'a'.repeat(64)}`] };
   using root = scratch({
     'manifest.json': '[{"Config": "config", "Layers": ["layer"]}]',
     config: JSON.stringify({
       os: 'linux',
-      architecture: 'arm64',
+      architecture,
       rootfs,
       config: { Cmd: ['node', 'bootstrap.js'], ...config },
     }),
@@ -27,8 +27,27 @@ test('a built image without a port is a server, unless it or a setting says othe
     { Env: ['LAMBDA_TASK_ROOT=/var/task'] },
     { Entrypoint: ['python', '-m', 'awslambdaric'] },
     { Cmd: ['./bootstrap'] },
+    { Cmd: ['bootstrap'] },
+    { Cmd: ['dotnet', 'Shop.Lambda.dll'] },
+    { Entrypoint: ['/entry.sh'], Cmd: ['app.handler'] },
   ])
-    assert.equal(await isServer(config), false);
+    assert.equal(await isServer(config), false, JSON.stringify(config));
   for (const settings of [{ image_mode: 'lambda' }, { args: '' }])
     assert.equal(await isServer({}, settings), false);
+});
+
+test('a server may resemble a Lambda runtime', async () => {
+  for (const config of [
+    { Cmd: ['/docker-bootstrap'] },
+    { Cmd: ['python', '-m', 'app.handler'] },
+    { Entrypoint: ['node'], Cmd: ['http.handler.js'] },
+    { Env: ['LAMBDA_NAME=resize'] },
+    { Env: ['LAMBDA_TASK_ROOT=/var/task', 'AWS_LWA_INVOKE_MODE=response_stream'] },
+  ])
+    assert.equal(await isServer(config, {}, 'amd64'), true, JSON.stringify(config));
+});
+
+test('an archive that cannot be read is left to the master', async () => {
+  using root = scratch({ image: 'text' });
+  assert.equal(await isUnexposedServer(root.at('image'), {}), false);
 });
