@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { readProcFile } from '../../../../node/base/os/procfs.ts';
 import { Freezer } from '../../../../node/worker/exec/resident/freezer.ts';
 import { readCpuUsage } from '../../../../node/worker/exec/resident/usage.ts';
+import { readProportionalMemory, readTreeMemory } from '../../../../node/worker/isolation/memory-usage.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { FakeClock, settled } from '../../../support/fake-clock.ts';
 
@@ -56,16 +57,51 @@ test('the checks of frozen processes share their wake-ups, and a thaw is announc
   assert.deepEqual([clock.pending(), wakes], [[], 3]);
 });
 
-test('an idle instance is charged for no mapped file, and once for what its processes share', async (t) => {
-  const script = `import mmap, os, sys
-data = b"a" * (64 << 20)
-file = mmap.mmap(os.open(sys.argv[1], os.O_RDONLY), 64 << 20, prot=mmap.PROT_READ)
+const PART_BYTES = 64 * 2 ** 20;
+
+/** Starts two processes that share one part each of anonymous memory, shared memory and a file. */
+async function forkedPair(t: TestContext): Promise<number[]> {
+  const script = `import mmap, os, sys, tempfile
+data = b"a" * ${PART_BYTES}
+shared = mmap.mmap(-1, len(data))
+shared.write(data)
+# /tmp may be a tmpfs, whose pages count as shared memory.
+stored = tempfile.TemporaryFile(dir="/var/tmp")
+stored.truncate(len(data))
+file = mmap.mmap(stored.fileno(), len(data), prot=mmap.PROT_READ)
 file[::4096]
-if child := os.fork(): print(child, flush=True)
+if os.fork() == 0:
+    shared[::4096]
+    print(os.getpid(), flush=True)
 sys.stdin.read()`;
-  const parent = spawn('python3', ['-c', script, process.execPath]);
+  const parent = spawn('python3', ['-c', script]);
   t.after(() => parent.stdin.end());
-  const pids = [parent.pid ?? assert.fail(), Number(await once(parent.stdout, 'data'))];
+  return [parent.pid ?? assert.fail(), Number(await once(parent.stdout, 'data'))];
+}
+
+for (const hasCgroup of [true, false])
+  test(`an idle instance is charged for no mapped file, and once for shared pages (cgroup: ${hasCgroup})`, async (t) => {
+    const pids = await forkedPair(t);
+    const clock = new FakeClock();
+    const dependencies = {
+      clock,
+      members: async () => pids,
+      setFrozen: () => hasCgroup,
+      onEscape: assert.fail,
+    };
+    const freezer = new Freezer(dependencies);
+    t.after(() => freezer.thaw());
+    const parts = () => Math.floor(freezer.memoryBytes / PART_BYTES);
+    freezer.freeze();
+    await settled();
+    assert.equal(parts(), 4);
+    await clock.pass(2000);
+    await eventually('the proportional size', () => parts() !== 4);
+    assert.equal(parts(), 2);
+  });
+
+test('a measurement that a call has interrupted does not change the charge', async (t) => {
+  const pids = await forkedPair(t);
   const clock = new FakeClock();
   const freezer = new Freezer({
     clock,
@@ -73,10 +109,15 @@ sys.stdin.read()`;
     setFrozen: () => true,
     onEscape: assert.fail,
   });
-  const copies = () => Math.floor(freezer.memoryBytes / 2 ** 26);
   freezer.freeze();
   await settled();
-  assert.equal(copies(), 2);
-  await clock.pass(2000);
-  await eventually('the proportional size', () => copies() === 1);
+  const charged = freezer.memoryBytes;
+  clock.advance(2000);
+  await settled();
+  assert.equal(freezer.isIdle, true);
+  freezer.thaw();
+  // This measurement starts later, and reads twice as much.
+  const processes = await readTreeMemory(pids);
+  await readProportionalMemory([...processes, ...processes]);
+  assert.equal(freezer.memoryBytes, charged);
 });
