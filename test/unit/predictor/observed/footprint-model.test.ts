@@ -10,6 +10,7 @@ import {
   refutesPressure,
 } from '../../../../predictor/observed/traits.ts';
 import { NOTHING_KNOWN } from '../../../../predictor/types.ts';
+import type { Footprint } from '../../../../protocols/schema/observation.ts';
 import { footprintOf, MIB } from '../../../support/builders/observation.ts';
 
 const CACHE = { ways: 16, wayBytes: 2 * MIB, l2Bytes: MIB / 2, inclusive: false };
@@ -100,4 +101,12 @@ test('a small program needs no more ways than hold it twice, unless something po
   assert.deepEqual([isFlatFrom(1), isFlatFrom(2)], [false, true]);
   for (const more of [{ peakBytes: 3 * MIB }, { hasUnseen: true }, { freedBytesPerSecond: 2e9 }])
     assert.equal(isFlatFrom(2, more), false);
+});
+
+test("a small program's bound is at least 4 MiB, rounded up to whole ways, and others have none", () => {
+  const cache = { ...CACHE, wayBytes: 0.75 * MIB };
+  const early = { samples: 3, readings: [{ cpuMs: 1, bytes: 1.6 * MIB }] };
+  const flatFrom = (footprint: Footprint) => model.predict(footprint, cache).curve.slowdown.indexOf(1) + 1;
+  assert.equal(flatFrom(footprintOf(1.6, early)), 6);
+  assert.equal(flatFrom(footprintOf(12)), cache.ways);
 });
