@@ -26,6 +26,8 @@ export function serverSettingsProblem(task: Task): string | null {
   if (hasWeb) return null;
   if (healthPath !== undefined) return 'health_path needs a web server: add --serve, or remove it';
   const hasOnlyWorkers = isUnbuilt ? scale.length > 0 : isServer(task);
+  if (task.deployment?.image !== undefined && types.length > 0)
+    return 'an image can have workers only beside its web server: use --image-mode server, or remove --process';
   if (!hasOnlyWorkers)
     return types.length === 0
       ? null

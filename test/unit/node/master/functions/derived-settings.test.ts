@@ -167,6 +167,15 @@ test('settings that need a web server, or a known process type, are refused by n
   );
 });
 
+test('workers of an image that is no server are refused with its mode', () => {
+  const { deployment = assert.fail(), ...task } = handlerTask('f');
+  const image = { sha256: task.sha256, variants: [] };
+  const problemOf = (config: FunctionConfig) =>
+    serverSettingsProblem({ ...task, deployment: { ...deployment, image }, settings: toSettings(config) });
+  assert.match(problemOf({ processes: { worker: 'work' }, scale: { worker: 1 } }) ?? '', /--image-mode/);
+  assert.equal(problemOf({}), null);
+});
+
 test('an update changes only the process types that it names', () => {
   const config = { serve: 'x', processes: { b: '1', a: '2' }, scale: { b: 1, a: 2 }, always_on: true };
   const task = { ...handlerTask('f'), settings: toSettings(config) };
