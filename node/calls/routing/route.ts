@@ -128,8 +128,11 @@ export class Route {
     const { id, name } = this.#task;
     if (stateStore.task(id) === undefined)
       this.refuse({ code: 'NOT_FOUND', message: `this version of ${name} was deleted` });
-    if (this.#task.settings?.volumes)
-      this.#superseded = superseded(this.#task, stateStore.taskNamed(name, tenantOf(this.#task)));
+    if (this.#task.settings?.volumes) {
+      const tenant = tenantOf(this.#task);
+      const aliases = stateStore.aliases.ofFunction(name, tenant);
+      this.#superseded = superseded(this.#task, stateStore.taskNamed(name, tenant), aliases);
+    }
     if (this.#superseded !== null) this.refuse(this.#superseded);
     this.#policy = policyOf(stateStore, this.#task);
     this.#balancer.update(this.#deps.blocksOf(id), this.#policy, hostedWork.warmSlots(id));

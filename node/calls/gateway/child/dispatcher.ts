@@ -13,7 +13,7 @@ import type { Tracing } from '../../../base/tracing/tracing.ts';
 import { tracedCall } from '../../../base/tracing/tracing.ts';
 import { sampleSizeInSteps } from '../../../code/runtimes/event-size.ts';
 import { callFor } from '../../routing/policy.ts';
-import type { Superseded } from '../../routing/successor.ts';
+import { successorOf } from '../../routing/successor.ts';
 import type { ResolvedTask } from '../../routing/types.ts';
 import type { SocketExchange } from '../clients/socket-exchange.ts';
 import type { Borrower } from '../loans/borrower.ts';
@@ -93,7 +93,7 @@ export class Dispatcher {
     caller.onClose(queued.abandon);
     const answer = (await queued.answer) as Answer<ExecutedCall>;
     if (answer.ok) this.#measure(task, call, caller, sinceMs, queued.record);
-    const successor = answer.ok || task.selection ? undefined : (answer.error as Superseded).successor;
+    const successor = answer.ok ? null : successorOf(task, answer.error);
     return successor
       ? this.#queue(successor, callFor(successor, call, this.#deps.node()), caller, sinceMs)
       : answer;

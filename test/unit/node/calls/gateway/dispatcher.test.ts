@@ -150,11 +150,16 @@ test('only a call with a target may pause other traffic, and only until its resu
 });
 
 test('a call that waited for a deploy follows the volume, unless its caller chose the version', async () => {
-  for (const isChosen of [false, true]) {
+  for (const qualifier of [null, 'live', '1']) {
     const { dispatcher, exchange, world, events } = setUp('queued');
-    const refusal = fail({ code: 'UNAVAILABLE', message: 'replaced', successor: TASK } as const);
+    const refusal = fail({
+      code: 'UNAVAILABLE',
+      message: 'replaced',
+      successor: TASK,
+      aliases: ['live'],
+    } as const);
     Object.defineProperty(world, 'refusal', { get: () => (events.length === 1 ? refusal : null) });
-    const task = isChosen ? { ...TASK, selection: { qualifier: '1', versions: [TASK] } } : TASK;
-    assert.equal((await dispatcher.invoke(task, A_CALL, exchange)).ok, !isChosen);
+    const task = qualifier ? { ...TASK, selection: { qualifier, versions: [TASK] } } : TASK;
+    assert.equal((await dispatcher.invoke(task, A_CALL, exchange)).ok, qualifier !== '1');
   }
 });

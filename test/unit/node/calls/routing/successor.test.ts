@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { superseded } from '../../../../../node/calls/routing/successor.ts';
+import { successorOf, superseded } from '../../../../../node/calls/routing/successor.ts';
+import { aliasOf } from '../../../../support/builders/entities.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { mounting, putVolume } from '../../../../support/builders/volumes.ts';
 import { cluster } from './fixture.ts';
@@ -26,4 +27,25 @@ test('a route refuses its queued calls once their version is replaced', async ()
   assert.equal(await within(600, queued), 'pending');
   apply({ type: 'task-create', task: mounting({ id: 'f2' }) });
   assert.equal(await within(600, queued), 'UNAVAILABLE');
+});
+
+test('a call of an alias follows only if the alias now leads to the newest version', () => {
+  const old = mounting();
+  const next = mounting({ id: 'f2' });
+  const called = { ...old, selection: { qualifier: 'live', versions: [old] } };
+  const followed = [null, next.id, old.id].map((taskId) => {
+    const refusal = superseded(old, next, [aliasOf(old.name, taskId)]);
+    return successorOf(called, refusal ?? assert.fail());
+  });
+  const moved = { ...next, selection: { qualifier: 'live', versions: [next] } };
+  assert.deepEqual(followed, [moved, moved, null]);
+});
+
+test('a route names the aliases that have moved', async () => {
+  const { apply, nodes } = cluster([mounting()]);
+  apply(putVolume());
+  apply({ type: 'task-create', task: mounting({ id: 'f2' }) });
+  apply({ type: 'alias-put', alias: aliasOf(mounting().name, 'f2'), replaces: null });
+  const answer = await nodes[0]?.invoke(mounting(), { requestId: 'call', event: Buffer.from('1') });
+  assert.partialDeepStrictEqual(answer, { error: { aliases: ['live'] } });
 });
