@@ -154,7 +154,8 @@ export class AliasService {
     if (!target.ok) return target;
     const versions = stateStore.versionsOf(functionName, tenant);
     const closed = versions.find((task) => reaches(target.value, task) && superseded(task, versions.at(-1)));
-    if (closed !== undefined)
+    const movesTraffic = change.version !== undefined || Boolean(change.canary);
+    if (closed !== undefined && movesTraffic)
       return conflict(
         `${functionName}@${closed.version} takes no calls, because only the newest version can use a volume; choose latest without a canary, or roll back`,
       );

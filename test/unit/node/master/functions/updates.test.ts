@@ -203,9 +203,22 @@ test('an alias of an earlier version with a volume is named by each deploy, and 
   assert.deepEqual([await set({ version: 1 }), await advised(2)], [1, null]);
   await set({ canary: { version: 2, weight: 0.5 } });
   assert.deepEqual(await advised(3), ['alias set f@live latest']);
+  assert.equal(await set({ url: 'none' }), 1);
+  assert.equal(await set({ canary: { version: 2, weight: 1 } }), 'CONFLICT');
   assert.equal(await set({ version: 3 }), 'CONFLICT');
   assert.equal(await set({ version: 2, canary: null }), 'CONFLICT');
   assert.equal(await set({ version: 3, canary: null }), 3);
   assert.deepEqual(await advised(4), ['alias set f@live latest']);
   assert.deepEqual([await set({ version: 'latest' }), await advised(5)], [4, null]);
+});
+
+test('an update does not advise a version number for an alias that a volume shuts out', async (t) => {
+  const { deploy, apply, functions, requestOf, live } = atLevel4(t);
+  apply({ type: 'feature-level', level: 7, members: [] });
+  await deploy('', { config: { volumes: ['data:/data'] } });
+  apply({ type: 'alias-put', alias: aliasOf('f', live().id), replaces: null });
+  const answer = await functions.service.deploy(requestOf({ time_limit_seconds: 2 }));
+  assert.deepEqual(answer.ok && answer.value.warnings.join().match(/alias set \S+ \w+/g), [
+    'alias set f@live latest',
+  ]);
 });
