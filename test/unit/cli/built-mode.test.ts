@@ -24,7 +24,7 @@ test('a built image without a port is a server, unless it or a setting says othe
   assert.equal(await isServer({}), true);
   for (const config of [
     { ExposedPorts: { '80/tcp': {} } },
-    { Env: ['LAMBDA_TASK_ROOT=/var/task'] },
+    { Env: ['LAMBDA_TASK_ROOT=/var/task', 'AWS_REGION=eu-west-1'] },
     { Entrypoint: ['python', '-m', 'awslambdaric'] },
     { Cmd: ['./bootstrap'] },
     { Cmd: ['bootstrap'] },
@@ -38,6 +38,7 @@ test('a built image without a port is a server, unless it or a setting says othe
 
 test('a server may resemble a Lambda runtime', async () => {
   for (const config of [
+    { Cmd: ['/webhook-handler'] },
     { Cmd: ['/docker-bootstrap'] },
     { Cmd: ['python', '-m', 'app.handler'] },
     { Entrypoint: ['node'], Cmd: ['http.handler.js'] },

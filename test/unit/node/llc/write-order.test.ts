@@ -18,6 +18,7 @@ for (const [title, moves, writes] of [
   ['idle classes swap ways directly', 'a 3 c, b c 3', 'a c, b 3'],
   ['of two classes with calls, the last makes room', 'A 3 c, B c 3', 'B c0, A c, B 3'],
   ['a class that loses its ways makes room', 'A 3 fc, B c 3', 'A c0, B 3, A fc'],
+  ['a class that had no ways of its own makes room', 'A fc 3, B 3 c', 'A c0, B c, A 3'],
   ['classes that have shared their ways make room', 'A c 1, B c 2, C 3 c', 'A c0, B c0, C c, A 1, B 2'],
   ['classes that will share their ways make room', 'A 1 c, B 2 c, C c 3', 'A c0, B c0, C 3, A c, B c'],
 ] as const)

@@ -150,6 +150,27 @@ test('a repeated request starts neither failed release run again', async (t) => 
   assert.deepEqual(await repeat(), ['UNPROCESSABLE']);
 });
 
+test('each deploy without a job id has its own second release run', async (t) => {
+  const { deploy } = setUp(t, 'release');
+  await deploy(SERVER, { release: 'migrate' });
+  assert.deepEqual(await deploy(SERVER, { release: 'migrate' }), ['UNPROCESSABLE', 'release', 'release']);
+});
+
+test('a second attempt that skips the release command does not claim to have run it', async (t) => {
+  for (const config of [FAILS, FAILS_AT_4]) {
+    const { deploy, said } = setUp(t);
+    await deploy(SERVER, { ...config, release: 'migrate' });
+    assert.doesNotMatch(said(), /ran again|started the release/);
+  }
+});
+
+test('a request that skips the release command does so at both revisions', async (t) => {
+  assert.deepEqual(
+    await setUp(t).deploy(SERVER, { ...FAILS_AT_4, release: 'migrate' }, { skipsRelease: true }),
+    [1],
+  );
+});
+
 test('a failed release command runs once if the revision cannot be its cause, or the function exists', async (t) => {
   const { deploy } = setUp(t, 'release');
   const python = { 'a.py': '', Procfile: 'web: python a.py' };
