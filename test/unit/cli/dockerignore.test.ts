@@ -39,3 +39,44 @@ test('the warning names only uploaded files, whole directories once, and documen
   );
   assert.deepEqual(dockerignoreWarnings(root.path, root.at('other')), []);
 });
+
+test("patterns have Go's syntax, and none of a shell's extensions", () => {
+  for (const [text, path, isExcluded] of [
+    ['*', '.hidden', true],
+    ['d/**', 'd', false],
+    ['d/**', 'd/a', true],
+    ['/!a', 'b', false],
+    ['/!a', '!a', true],
+    ['@(a|b)', 'a', false],
+    ['[ab]', 'a', true],
+    ['[ab].*', '[ab].js', false],
+    ['a\\*', 'a*', true],
+    ['a\\*', 'ab', false],
+    ['#a', '#a', false],
+  ] as const)
+    assert.equal(dockerignoreRules(text)(path), isExcluded, `${text} ${path}`);
+});
+
+function warningOf(files: Record<string, string>, excludes?: (path: string) => boolean): string {
+  using root = scratch(files);
+  return dockerignoreWarnings(root.path, root.at('Dockerfile'), excludes).join();
+}
+
+test('the warning names 30 files, and counts the rest', () => {
+  for (const [length, ending] of [
+    [30, /, 39;/],
+    [32, /, 39 and 2 more;/],
+  ] as const) {
+    const files = Object.fromEntries(Array.from({ length }, (_, at) => [10 + at, '']));
+    assert.match(warningOf({ ...files, '.dockerignore': '*' }), ending);
+  }
+});
+
+test('a single file, and the files of a partly excluded directory, are named one by one', () => {
+  const files = { 'a/1': '', 'b/1': '', 'b/2': '', 'b/3': '', c: '' };
+  assert.equal(warningOf(files), '');
+  assert.match(
+    warningOf({ ...files, '.containerignore': '*\n!b/3' }, (path) => path === 'c'),
+    /^\.containerignore .*: a\/1, b\/1, b\/2;/,
+  );
+});

@@ -53,3 +53,27 @@ test('the launcher does not get more entries than it has words for, however shor
   await addEntries(Array(2 ** 15).fill(['a', null]), plan, placeOf('/nonexistent', AbortSignal.abort()));
   assert.equal('pending' in plan.access, false);
 });
+
+test('a parent comes before its child, also after an entry in a directory that exists already', async () => {
+  using root = mkdtempDisposableSync(join(tmpdir(), 'fsched-entries-'));
+  await addEntries([['old', null]], { access: {} }, placeOf(root.path));
+  await addEntries(
+    [
+      ['old/a', ''],
+      ['new', null],
+      ['new/b', ''],
+    ],
+    { access: {} },
+    placeOf(root.path),
+  );
+  assert.deepEqual(readdirSync(root.path, { recursive: true }).sort(), ['new', 'new/b', 'old', 'old/a']);
+});
+
+test("names and contents both count towards the launcher's 512 KiB", async () => {
+  for (const excess of [0, 1]) {
+    const plan = { access: { pending: [] } };
+    const entry = ['a'.repeat(128 + excess), 'a'.repeat(2 ** 19 - 256)] as const;
+    await addEntries([entry], plan, placeOf('/nonexistent', AbortSignal.abort()));
+    assert.equal('pending' in plan.access, excess === 0);
+  }
+});

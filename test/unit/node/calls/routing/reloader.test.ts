@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Reloader, SAVE_MS } from '../../../../../node/calls/routing/reloader.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
-import { FakeClock } from '../../../../support/fake-clock.ts';
+import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
 const HOUR = 3_600_000;
 const TASKS = [
@@ -46,6 +46,7 @@ function setUp(text = '') {
       },
     });
     reloader.start();
+    await settled();
     await clock.pass(9000);
     return asked.splice(0);
   };
@@ -115,4 +116,42 @@ test('a damaged file is replaced', async () => {
     use('a');
     assert.deepEqual(await restart(), ['a']);
   }
+});
+
+test('a version is loaded until the last millisecond of its idle timeout', async () => {
+  for (const [ageMs, expected] of [
+    [59_999, ['brief']],
+    [60_000, []],
+  ] as const) {
+    const { restart, use } = setUp();
+    await restart();
+    use('brief');
+    assert.deepEqual(await restart(ageMs), expected);
+  }
+});
+
+test('a time of use is renewed after a tenth of the idle timeout, but not within the interval of saving', async () => {
+  for (const [name, renewalMs] of [
+    ['a', 2.5 * HOUR],
+    ['brief', SAVE_MS],
+  ] as const)
+    for (const gapMs of [renewalMs - 1, renewalMs]) {
+      const { clock, world, restart, use } = setUp();
+      await restart();
+      use(name);
+      const firstMs = clock.nowMs();
+      clock.advance(gapMs - 1);
+      use(name);
+      await restart();
+      assert.equal(JSON.parse(world.text)[0].atMs - firstMs, gapMs === renewalMs ? gapMs : 0);
+    }
+});
+
+test('a deleted version is forgotten, and the others load', async () => {
+  const { clock, world, restart } = setUp();
+  const kept = { id: idOf('a'), atMs: clock.nowMs() };
+  world.text = JSON.stringify([{ ...kept, id: handlerTask('deleted').id }, kept]);
+  assert.deepEqual(await restart(), ['a']);
+  await clock.pass(SAVE_MS);
+  assert.deepEqual(JSON.parse(world.text), [kept]);
 });

@@ -261,3 +261,43 @@ test('a server that the source shows is in the plan, and only one that the build
     assert.equal(said().includes('npm start'), files !== PACKAGE);
   }
 });
+
+test('a deploy that is not verified falls back, or is refused, if its code fails inspection', async (t) => {
+  const { deploy, live } = setUp(t);
+  assert.deepEqual(await deploy({ 'fsched.json': '{' }, {}, { verify: false }), ['BAD_REQUEST']);
+  assert.deepEqual([await deploy(STALE, {}, { verify: false }), live().deployment?.revision], [[1], 3]);
+});
+
+test('the warnings say what revision 3 lacks, and whether the release command ran before it', async (t) => {
+  for (const [files, config, lacks, ranBefore] of [
+    [STALE, {}, /without runtime\.txt/, false],
+    [SERVER, FAILS_AT_4, /without a derived build/, false],
+    [SERVER, { ...FAILS_AT_4, release: 'migrate' }, /without a derived build/, true],
+    [BUILT, { release: 'migrate' }, /without a derived build/, false],
+  ] as const) {
+    const { deploy, said } = setUp(t, 'build');
+    await deploy(files, config);
+    assert.match(said(), lacks);
+    assert.equal(said().includes('ran only at revision 4'), ranBefore);
+  }
+});
+
+test('a failed build is repeated if it uses a program that revision 4 replaces', async (t) => {
+  assert.deepEqual(await setUp(t, 'build').deploy(SERVER, { build: 'yarn' }), [
+    'UNPROCESSABLE',
+    'build',
+    'build',
+  ]);
+});
+
+test('a Python server falls back if it has programs in bin/, or is built with pip', async (t) => {
+  for (const [files, config] of [
+    [{ 'bin/tool': '' }, {}],
+    [{}, { build: 'pip install .' }],
+  ] as const) {
+    const { deploy, live, script } = setUp(t);
+    script.built = { 'a.py': '', ...files };
+    await deploy(script.built, { ...FAILS_AT_4, ...config, serve: 'python a.py' });
+    assert.equal(live().deployment?.revision, 3);
+  }
+});

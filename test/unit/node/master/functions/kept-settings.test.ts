@@ -186,3 +186,25 @@ test('a given command wins, even if it equals the one that was derived', async (
   await deploy(server('2'), given, KEEP);
   assert.partialDeepStrictEqual(config(), given);
 });
+
+test('an fsched.json that cannot be parsed is refused by name', async (t) => {
+  const { deploy, said } = setUp(t);
+  assert.deepEqual(await deploy({ ...HANDLER, 'fsched.json': '{' }, {}, KEEP), ['BAD_REQUEST']);
+  assert.match(said(), /fsched\.json/);
+});
+
+test('a chosen handler stays if detection finds another one in the same file, or none', async (t) => {
+  const chosen = 'def chosen(event):\n    pass\n';
+  for (const files of [{ 'app.py': CODE + chosen }, { 'app.py': chosen, 'main.py': '' }]) {
+    const { deploy, live } = setUp(t);
+    await deploy(files, { handler: 'app.chosen' });
+    assert.deepEqual([await deploy(files, {}, KEEP), live().deployment?.handler?.name], [[2], 'chosen']);
+  }
+});
+
+test('a variable that replaces no secret gets no warning', async (t) => {
+  const { deploy, said } = setUp(t);
+  await deploy(HANDLER, {}, { secrets: [secretVariable('A', '1')] });
+  assert.deepEqual(await deploy(HANDLER, { environment: { B: '1' } }, KEEP), [2]);
+  assert.doesNotMatch(said(), /is replaced/);
+});

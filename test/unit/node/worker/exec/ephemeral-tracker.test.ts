@@ -132,3 +132,49 @@ test('a scan of 100 ms is repeated after 20 s', async () => {
   await pass(1);
   assert.equal(state.scans, 2);
 });
+
+test('a file is listed once for each kind of writer, and exists while any such process has it', async () => {
+  const { tracker, target, end } = watched('a.db');
+  await end(true);
+  tracker.watch({ taskId: 't', writer: 'instance', target });
+  await tracker.watch({ taskId: 't', writer: 'command', target })(true);
+  assert.deepEqual(
+    (await tracker.list(['t'])).map(({ writer, exists }) => [writer, exists]),
+    [
+      ['instance', true],
+      ['command', false],
+    ],
+  );
+});
+
+test('a version lists at most 16 files, and no timer outlasts its processes', async () => {
+  const { state, existence, end, clock } = watched('a.db');
+  state.paths = Array.from({ length: 17 }, (_, at) => `${at}.db`);
+  await end(true);
+  assert.deepEqual([(await existence()).length, clock.pending()], [16, []]);
+});
+
+test('an idle process has no timer, and a request does not scan it again', async () => {
+  const { state, pass, existence, clock } = watched('a.db');
+  state.isIdle = true;
+  await pass(1);
+  assert.deepEqual([await existence(), state.scans, clock.pending()], [[true], 1, []]);
+});
+
+test('the first four directories of a version are logged, with whether their files still exist', async () => {
+  const { clock, target } = watched('');
+  const tracker = new EphemeralTracker({
+    clock,
+    scan: async ({ directory }) => [{ path: `${directory}/a.png`, directory }],
+  });
+  const logged: string[] = [];
+  tracker.onFound = (_, files) =>
+    logged.push(...files.map(({ directory, exists }) => `${directory} ${exists}`));
+  for (const directory of 'aabcde') {
+    const resident = { isIdle: () => directory === 'a', woken: new Signal() };
+    await tracker.watch({ taskId: 't', writer: 'instance', target: { ...target, directory }, resident })(
+      true,
+    );
+  }
+  assert.deepEqual(logged, ['a true', 'b false', 'c false', 'd false']);
+});
