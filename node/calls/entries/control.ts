@@ -15,6 +15,7 @@ import { type Authenticator, bearerTokenOf, type TrustOptions } from '../http/au
 import type { Exchange } from '../http/exchange.ts';
 import type { OpenResponses } from '../http/open-responses.ts';
 import type { RateCounter } from '../http/rate-limits.ts';
+import type { OnFollow } from '../routing/successor.ts';
 import type { Refusal, ResolvedTask } from '../routing/types.ts';
 import type { Authorizers } from './authorizers/authorizers.ts';
 import type { Retries } from './lambda/retry-guard.ts';
@@ -84,7 +85,7 @@ export interface Control<Own extends Exchange = Exchange> {
    */
   hold(exchange: Own, task: ResolvedTask): void;
   /** See `Invoker.invoke`. A queued call is dropped once its exchange has closed. @throws ApiError QUEUE_FULL */
-  invoke(task: ResolvedTask, call: Call, exchange: Own): Promise<Answer<ExecutedCall>>;
+  invoke(task: ResolvedTask, call: Call, exchange: Own, onFollow?: OnFollow): Promise<Answer<ExecutedCall>>;
   /** Counts a finished request in the metrics, and a refusal in its function's statistics. */
   observe(exchange: Exchange, served: Served): void;
   readonly tracing?: Tracing | undefined;

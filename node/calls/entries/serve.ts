@@ -45,6 +45,8 @@ export interface Entry {
    * @param task the version that was drawn
    */
   prepare(task: ResolvedTask): Promise<CallInput> | CallInput | null;
+  /** A newer version takes the prepared call, which has waited for a deploy. */
+  follow?(successor: ResolvedTask): void;
   respond(task: ResolvedTask, result: ExecutedCall): Promise<void> | void;
   refuse(error: ApiError): void;
 }
@@ -70,7 +72,7 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
       traceparent = span?.at ?? traceparent;
       const selected = await entry.select(principal);
       if (selected === null) break;
-      const task = drawVersion(selected, control.random);
+      let task = drawVersion(selected, control.random);
       const turn = control.charge(exchange, payerOf(task));
       isCharged = true;
       if (turn !== undefined) await turn;
@@ -88,7 +90,10 @@ export async function serve(open: OpenEntry, exchange: Exchange, control: Contro
       const plain: Call = { requestId, event, wantsLogTail, stream };
       const call = traceparent === null ? plain : { ...plain, traceparent };
       const unwatch = call.stream && principal?.tokenId ? watchCredentials(exchange, control) : null;
-      const invoked = control.invoke(task, call, exchange);
+      const invoked = control.invoke(task, call, exchange, (successor) => {
+        task = successor;
+        entry.follow?.(successor);
+      });
       const answer = await (unwatch === null ? invoked : invoked.finally(unwatch));
       if (!answer.ok && answer.error.code === 'NOT_FOUND') continue;
       const responded = entry.respond(task, unwrap(answer));

@@ -131,7 +131,11 @@ export class Route {
     if (this.#task.settings?.volumes) {
       const tenant = tenantOf(this.#task);
       const aliases = stateStore.aliases.ofFunction(name, tenant);
-      this.#superseded = superseded(this.#task, stateStore.taskNamed(name, tenant), aliases);
+      // A successor needs its number, which takes a scan of all tasks.
+      const isNewest = stateStore.taskNamed(name, tenant)?.id === id;
+      this.#superseded = isNewest
+        ? null
+        : superseded(this.#task, stateStore.versionsOf(name, tenant).at(-1), aliases);
     }
     if (this.#superseded !== null) this.refuse(this.#superseded);
     this.#policy = policyOf(stateStore, this.#task);

@@ -43,3 +43,6 @@ export function successorOf(
     ? { ...successor, selection: { qualifier, versions: [successor] } }
     : null;
 }
+
+/** Learns of the version that takes over a call, before the call starts there. */
+export type OnFollow = (successor: ResolvedTask) => void;

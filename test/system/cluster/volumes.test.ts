@@ -33,8 +33,9 @@ test('a SQLite application keeps its rows on three nodes', async (t) => {
     const replies: unknown[] = [];
     const callers = [home, other].map(async (node) => {
       while (!isDone) {
-        const { status, json } = await node.post('/functions/ledger/invoke', { note });
-        replies.push(status === 200 || json);
+        const { status, json, headers } = await node.post('/functions/ledger/invoke', { note });
+        const isMislabelled = note === 'deploy' && headers.get('fsched-version') !== json.version;
+        replies.push((status === 200 && !isMislabelled) || json);
       }
     });
     await action().finally(() => {

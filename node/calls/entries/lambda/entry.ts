@@ -69,7 +69,7 @@ export class LambdaEntry implements Entry {
   /** The key that this attempt has claimed from the retry guard, until it is settled. */
   #claimed: string | null = null;
   /** Set while the call may have started. */
-  #call: { readonly task: ResolvedTask; readonly stream: CollectedStream | EventStream } | null = null;
+  #call: { task: ResolvedTask; readonly stream: CollectedStream | EventStream } | null = null;
 
   constructor(request: LambdaRequest, exchange: Exchange, control: Control) {
     this.route = request.route;
@@ -131,6 +131,12 @@ export class LambdaEntry implements Entry {
       : new CollectedStream();
     this.#call = { task, stream };
     return { event, wantsLogTail, stream };
+  }
+
+  follow(successor: ResolvedTask): void {
+    if (this.#call === null) return;
+    this.#call.task = successor;
+    if (this.#call.stream instanceof EventStream) this.#call.stream.facts = this.#factsOf(successor);
   }
 
   respond(task: ResolvedTask, result: ExecutedCall): Promise<void> | void {

@@ -100,6 +100,7 @@ interface EventStreamOptions {
 /** InvokeWithResponseStream returns `PayloadChunk` events, and then `InvokeComplete` with any error. */
 export class EventStream extends HandlerOutput {
   beganAtMs: number | undefined;
+  facts: CallFacts;
   readonly #exchange: Exchange;
   readonly #options: EventStreamOptions;
 
@@ -107,6 +108,7 @@ export class EventStream extends HandlerOutput {
     super();
     this.#exchange = exchange;
     this.#options = options;
+    this.facts = options.facts;
   }
 
   attach(producer: StreamProducer): void {
@@ -124,25 +126,25 @@ export class EventStream extends HandlerOutput {
    * inside a character, because a client may decode each chunk by itself.
    */
   *complete(call: ExecutedCall): Steps<void> {
-    const { encode, facts } = this.#options;
+    const { encode } = this.#options;
     if (call.type === 'value' && this.state === 'new')
       for (const chunk of slicesOf(asBuffer(call.value), BULK_BYTES)) {
         this.write(chunk);
         if (chunk.length < call.value.length) yield;
       }
-    const completion = Buffer.from(JSON.stringify(completionOf(this.checked(call), facts)));
+    const completion = Buffer.from(JSON.stringify(completionOf(this.checked(call), this.facts)));
     this.#send(encode('InvokeComplete', 'application/json', completion));
     this.#exchange.end();
   }
 
   #send(event: Uint8Array): boolean {
     if (this.beganAtMs === undefined) {
-      const { facts, headers, clock } = this.#options;
+      const { headers, clock } = this.#options;
       this.beganAtMs = clock.monotonicMs();
       this.#exchange.begin(200, [
         ...Object.entries(headers),
         ['content-type', 'application/vnd.amazon.eventstream'],
-        ['x-amz-executed-version', facts.version],
+        ['x-amz-executed-version', this.facts.version],
         ['x-accel-buffering', 'no'],
       ]);
     }

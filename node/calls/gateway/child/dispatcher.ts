@@ -13,7 +13,7 @@ import type { Tracing } from '../../../base/tracing/tracing.ts';
 import { tracedCall } from '../../../base/tracing/tracing.ts';
 import { sampleSizeInSteps } from '../../../code/runtimes/event-size.ts';
 import { callFor } from '../../routing/policy.ts';
-import { successorOf } from '../../routing/successor.ts';
+import { type OnFollow, successorOf } from '../../routing/successor.ts';
 import type { ResolvedTask } from '../../routing/types.ts';
 import type { SocketExchange } from '../clients/socket-exchange.ts';
 import type { Borrower } from '../loans/borrower.ts';
@@ -50,14 +50,19 @@ export class Dispatcher {
   }
 
   /** See `Invoker.invoke`. A queued call is dropped once its caller has closed. */
-  invoke(task: ResolvedTask, call: Call, caller: Caller): Promise<Answer<ExecutedCall>> {
+  invoke(task: ResolvedTask, call: Call, caller: Caller, onFollow?: OnFollow): Promise<Answer<ExecutedCall>> {
     const endPause = caller.pace.account.isUrgent ? this.#deps.pauses.begin() : null;
-    const answer = this.#execute(task, call, caller);
+    const answer = this.#execute(task, call, caller, onFollow);
     if (endPause !== null) void answer.then(endPause, endPause);
     return answer;
   }
 
-  async #execute(task: ResolvedTask, given: Call, caller: Caller): Promise<Answer<ExecutedCall>> {
+  async #execute(
+    task: ResolvedTask,
+    given: Call,
+    caller: Caller,
+    onFollow?: OnFollow,
+  ): Promise<Answer<ExecutedCall>> {
     const { borrower, peers, reports, node, clock } = this.#deps;
     const call = callFor(task, given, node());
     const startedAtMs = clock.monotonicMs();
@@ -72,7 +77,7 @@ export class Dispatcher {
         );
     const result = local ?? (caller.isClosed ? null : await peers.invoke(task, call, isAbandoned));
     tally.count(-1, clock.monotonicMs());
-    if (result === null) return this.#queue(task, call, caller, sinceMs);
+    if (result === null) return this.#queue(task, call, caller, sinceMs, onFollow);
     reports.addPath(local === null ? 'sent' : 'borrowed');
     this.#measure(task, call, caller, sinceMs, (latencyMs) =>
       reports.of(task.id).groups.add(result, latencyMs),
@@ -85,6 +90,7 @@ export class Dispatcher {
     call: Call,
     caller: Caller,
     sinceMs: number,
+    onFollow?: OnFollow,
   ): Promise<Answer<ExecutedCall>> {
     const inputSize = await inTurns(sampleSizeInSteps(task, call.event), caller.pace);
     // The daemon could start the call before it learns that the client has gone.
@@ -94,9 +100,9 @@ export class Dispatcher {
     const answer = (await queued.answer) as Answer<ExecutedCall>;
     if (answer.ok) this.#measure(task, call, caller, sinceMs, queued.record);
     const successor = answer.ok ? null : successorOf(task, answer.error);
-    return successor
-      ? this.#queue(successor, callFor(successor, call, this.#deps.node()), caller, sinceMs)
-      : answer;
+    if (successor === null) return answer;
+    onFollow?.(successor);
+    return this.#queue(successor, callFor(successor, call, this.#deps.node()), caller, sinceMs, onFollow);
   }
 
   /** A streamed response counts until its head. Any other also counts the turns that it waits for until it is sent. */

@@ -85,8 +85,8 @@ export function createRemoteControl(dependencies: RemoteControlDependencies): Co
       dispatcher.reject(task);
       throw exchange.hasRoom ? overShare(holder, true) : overBudget();
     },
-    async invoke(task, call, exchange) {
-      const answer = await dispatcher.invoke(task, call, exchange);
+    async invoke(task, call, exchange, onFollow) {
+      const answer = await dispatcher.invoke(task, call, exchange, onFollow);
       // The call path resolves the name again, and must not find the deleted version in the cache.
       if (!answer.ok && answer.error.code === 'NOT_FOUND') answers.invalidate();
       return answer;

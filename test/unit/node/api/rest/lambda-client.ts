@@ -5,6 +5,7 @@ import type { Principal } from '../../../../../node/calls/http/principal.ts';
 import { succeed } from '../../../../../protocols/schema/outcome.ts';
 import { signedHeaders } from '../../../../support/lambda/sign.ts';
 import { FakeBackend } from './fake-backend.ts';
+import type { GatewayChanges } from './fake-gateways.ts';
 import { type Reply, startRest } from './harness.ts';
 
 export const SIGNER: Principal = {
@@ -34,11 +35,15 @@ export function sign(
   return { ...headers, 'content-length': String(Buffer.byteLength(body)) };
 }
 
-export async function startLambda(backend = new FakeBackend(), servesUrls = false) {
+export async function startLambda(
+  backend = new FakeBackend(),
+  servesUrls = false,
+  gateways: GatewayChanges = {},
+) {
   backend.accessKey = async () => succeed({ principal: SIGNER, secret: 'secret' });
   const clock = { ...systemClock, nowMs: () => NOW_MS };
   const options = servesUrls ? { functionUrls: { host: '127.0.0.1', port: 0, domain: 'fn.test' } } : {};
-  const rest = await startRest(options, backend, { clock });
+  const rest = await startRest(options, backend, { clock, gateways });
   const send = (method: string, url: string, body: object | string = '', headers: Headers = {}) => {
     const text = typeof body === 'string' ? body : JSON.stringify(body);
     return rest.call(method, url, text, sign(method, url, text, headers));

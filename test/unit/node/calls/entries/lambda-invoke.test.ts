@@ -1,9 +1,11 @@
 /** Signed requests to Invoke, InvokeWithResponseStream and GetCallerIdentity, over a scripted invoker. */
+
 import assert from 'node:assert/strict';
 import { request } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { EventStreamCodec } from '@smithy/core/event-streams';
+import type { GatewayDependencies } from '../../../../../node/calls/gateway/child/gateway.ts';
 import { MAX_RUN_EVENT_BYTES } from '../../../../../protocols/schema/async-event.ts';
 import { NODE_LOST } from '../../../../../protocols/schema/invocation.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
@@ -162,4 +164,17 @@ test('a response stream has one event for each chunk, and ends with the outcome 
   const refusals = ['NOT_FOUND' as const, 'QUEUE_FULL' as const];
   invoker.invoke = async () => fail({ code: refusals.shift() ?? assert.fail(), message: '' });
   assert.equal(outcomeOf(await rest.send('POST', STREAM)), '429 TooManyRequests');
+});
+
+test('a call that follows a deploy reports the version that executed it', async () => {
+  const dispatcher: GatewayDependencies['dispatcher'] = {
+    invoke(task, call, _, onFollow) {
+      onFollow?.({ ...task, version: 9 });
+      return rest.backend.invoker.invoke(task, call, () => false);
+    },
+    reject: () => assert.fail(),
+  };
+  await using rest = await startLambda(undefined, false, { overrides: { dispatcher } });
+  for (const path of [INVOKE, STREAM])
+    assert.equal((await rest.send('POST', path)).headers['x-amz-executed-version'], '9');
 });

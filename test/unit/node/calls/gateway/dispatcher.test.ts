@@ -160,6 +160,8 @@ test('a call that waited for a deploy follows the volume, unless its caller chos
     } as const);
     Object.defineProperty(world, 'refusal', { get: () => (events.length === 1 ? refusal : null) });
     const task = qualifier ? { ...TASK, selection: { qualifier, versions: [TASK] } } : TASK;
-    assert.equal((await dispatcher.invoke(task, A_CALL, exchange)).ok, qualifier !== '1');
+    const followed: string[] = [];
+    const { ok } = await dispatcher.invoke(task, A_CALL, exchange, ({ id }) => followed.push(id));
+    assert.deepEqual([ok, followed], qualifier === '1' ? [false, []] : [true, [TASK.id]]);
   }
 });

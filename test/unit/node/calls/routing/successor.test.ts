@@ -41,11 +41,11 @@ test('a call of an alias follows only if the alias now leads to the newest versi
   assert.deepEqual(followed, [moved, moved, null]);
 });
 
-test('a route names the aliases that have moved', async () => {
+test('a route names the successor by number, and the aliases that have moved', async () => {
   const { apply, nodes } = cluster([mounting()]);
   apply(putVolume());
   apply({ type: 'task-create', task: mounting({ id: 'f2' }) });
   apply({ type: 'alias-put', alias: aliasOf(mounting().name, 'f2'), replaces: null });
   const answer = await nodes[0]?.invoke(mounting(), { requestId: 'call', event: Buffer.from('1') });
-  assert.partialDeepStrictEqual(answer, { error: { aliases: ['live'] } });
+  assert.partialDeepStrictEqual(answer, { error: { successor: { version: 2 }, aliases: ['live'] } });
 });
