@@ -21,7 +21,10 @@ function matcherOf(pattern: string): PathTest {
     .replace(/^\/|\/$/g, '')
     .replace(/\\.|[()|"+]/g, (found) => (found.length === 1 ? `\\${found}` : found))
     .replace(/(^|\/)\*\*(?=[^/])/g, '$1**/*');
-  return glob === '' ? () => false : picomatch(glob, { ...GO_SYNTAX, literalBrackets: false });
+  if (glob === '') return () => false;
+  // picomatch's own matcher also accepts a path that equals the pattern, such as [id].
+  const expression = picomatch.makeRe(glob, { ...GO_SYNTAX, literalBrackets: false });
+  return (path) => expression.test(path);
 }
 
 /** Unlike in Git, patterns start at the root, and an exception also applies inside an excluded directory. */

@@ -49,6 +49,8 @@ test("patterns have Go's syntax, and none of a shell's extensions", () => {
     ['/!a', '!a', true],
     ['@(a|b)', 'a', false],
     ['[ab]', 'a', true],
+    ['[ab]', '[ab]', false],
+    ['a$^{b}', 'a$^{b}', true],
     ['[ab].*', '[ab].js', false],
     ['a\\*', 'a*', true],
     ['a\\*', 'ab', false],
