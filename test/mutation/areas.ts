@@ -32,8 +32,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
     partly: { sources: ['node/master/cluster/feature-level.ts'], mentioning: /conditionalChanges/ },
     moreTests: [
       'node/api/rest/{lambda-aliases.slow,lambda-errors.slow,lambda-functions.slow}',
-      'node/api/rest/{lambda-mappings.slow,lambda.slow}',
-      'node/calls/entries/{http-routes.slow,lambda-invoke}',
+      'node/api/rest/{lambda-event-configs,lambda-mappings.slow,lambda.slow}',
+      'node/calls/entries/{http-routes.slow,lambda-entry,lambda-invoke}',
     ],
   },
   volumes: {

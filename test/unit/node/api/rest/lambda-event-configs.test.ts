@@ -102,3 +102,14 @@ test('an Update creates a missing EventInvokeConfig, as scripts for 0.4.0 may ex
   await rest.send('POST', pathOf('f'), { MaximumRetryAttempts: 1 });
   assert.equal((await rest.json('GET', pathOf('f'))).MaximumRetryAttempts, 1);
 });
+
+test('an Update keeps the age and the destination that it does not name', async () => {
+  await using rest = await startManaged();
+  await rest.create();
+  const OnSuccess = { Destination: `${QUEUE}2` };
+  await rest.send('PUT', pathOf('f'), { MaximumEventAgeInSeconds: 90, DestinationConfig: { OnSuccess } });
+  assert.partialDeepStrictEqual(await rest.json('POST', pathOf('f'), onFailure(QUEUE)), {
+    MaximumEventAgeInSeconds: 90,
+    DestinationConfig: { OnSuccess, OnFailure: { Destination: QUEUE } },
+  });
+});

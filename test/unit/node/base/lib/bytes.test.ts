@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import {
+  asBuffer,
   checkUtf8,
   concat,
   decodeBase64,
@@ -20,6 +21,7 @@ import {
   piecesOf,
   SLICE_PASS,
   seeded,
+  yieldsOf,
 } from '../../../../support/steps.ts';
 
 const CHARACTERS = ['61', 'c3a9', 'e8aa9e', 'f09f9880'];
@@ -73,4 +75,36 @@ test('copying, checking and converting bytes takes a step for each slice', () =>
   assertYields(checkUtf8(bytes), BULK_PASS);
   assertYields(encodeBase64(Buffer.of(), bytes, Buffer.of()), BULK_PASS);
   for (const text of ['QUJD', ' ']) assertYields(decodeBase64(Buffer.from(large(text))), SLICE_PASS);
+});
+
+test('a view of bytes becomes a buffer over the same memory', () => {
+  const memory = Uint8Array.of(1, 2, 3, 4);
+  const buffer = asBuffer(memory.subarray(1, 3));
+  memory[1] = 9;
+  assert.deepEqual(buffer, Buffer.of(9, 3));
+  assert.equal(asBuffer(buffer), buffer);
+});
+
+test('slices have whole characters, and none is empty', () => {
+  const slices = (text: string) => [...slicesOf(Buffer.from(text), 4)].map(String);
+  assert.deepEqual(['', 'abcdefgh', 'abcé😀'].map(slices), [[], ['abcd', 'efgh'], ['abc', 'é', '😀']]);
+});
+
+test('bytes that fit one slice are handled without yielding', () => {
+  for (const [limit, work] of [
+    [BULK_BYTES, checkUtf8],
+    [BULK_BYTES, (bytes: Buffer) => concat([bytes])],
+    [3 * SLICE_BYTES, (bytes: Buffer) => encodeBase64(Buffer.of(), bytes, Buffer.of())],
+    [SLICE_BYTES, decodeBase64],
+  ] as const) {
+    assert.equal(yieldsOf(work(Buffer.alloc(limit, 'A'))), 0);
+    assertYields(work(Buffer.alloc(limit + 1, 'A')), 1);
+  }
+});
+
+test('the first and last character of each length may arrive byte by byte', () => {
+  const checker = new Utf8Checker();
+  for (const byte of Buffer.from('\0\x7f\x80\u07ff\u0800\uffff\u{10000}\u{10ffff}'))
+    checker.write(Buffer.of(byte));
+  assert.equal(checker.end(), true);
 });

@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { countElements, joinElements, membersOf, trimJson } from '../../../../../node/base/lib/json-parts.ts';
 import { memberSource } from '../../../../../node/base/lib/json-source.ts';
-import { parseString, unescapeString } from '../../../../../node/base/lib/json-strings.ts';
-import { finish, SLICE_BYTES, type Steps } from '../../../../../node/base/lib/steps.ts';
+import { escapeString, parseString, unescapeString } from '../../../../../node/base/lib/json-strings.ts';
+import { BULK_BYTES, finish, SLICE_BYTES, type Steps } from '../../../../../node/base/lib/steps.ts';
 import {
   assertYields,
   BULK_PASS,
@@ -14,6 +14,7 @@ import {
   piecesOf,
   SLICE_PASS,
   seeded,
+  yieldsOf,
 } from '../../../../support/steps.ts';
 
 const space = piecesOf('', '', ' ', '\n');
@@ -73,4 +74,37 @@ test('keys that must be parsed make the steps shorter', () => {
   const object = Buffer.from(`{${'"\\n":1,'.repeat(SLICE_BYTES / 8)}"a":1}`);
   assertYields(membersOf(object, ['a']), 5);
   assertYields(countElements(Buffer.from(`[${large('1,')}1]`)), SLICE_PASS);
+});
+
+test('a string that fits one slice is converted without yielding', () => {
+  const quoted = (bytes: number) => Buffer.from(`"${'x'.repeat(bytes - 2)}"`);
+  for (const [limit, work] of [
+    [BULK_BYTES, unescapeString],
+    [SLICE_BYTES + 1, parseString],
+    [SLICE_BYTES, (content: Buffer) => escapeString(Buffer.of(), content, Buffer.of())],
+  ] as const)
+    assert.deepEqual([yieldsOf(work(quoted(limit))), yieldsOf(work(quoted(limit + 1)))], [0, 1]);
+});
+
+test('trimming takes a step for each slice of white space at either end', () => {
+  const spaces = ' '.repeat(2.5 * SLICE_BYTES);
+  const yields = (text: string) => yieldsOf(trimJson(Buffer.from(text)));
+  assert.deepEqual([' 1 ', `${spaces}1`, `1${spaces}`, spaces].map(yields), [0, 2, 2, 2]);
+  assert.equal(finish(trimJson(Buffer.from(spaces))).length, 0);
+});
+
+test('converting many or long elements makes the steps shorter', () => {
+  const join = (count: number, length: number) =>
+    joinElements(Buffer.from(JSON.stringify(Array(count).fill('x'.repeat(length)))), parseString, '');
+  assert.equal(yieldsOf(join(10, 10)), 0);
+  assertYields(join(1000, 0), 8);
+  assertYields(join(60, 100), 5);
+  assert.equal(finish(join(60, 100)), 'x'.repeat(6000));
+});
+
+test('keys that are plain, too short or too long are skipped without shortening the steps', () => {
+  for (const key of ['abd', '\\n', '\\n'.repeat(10)]) {
+    const object = Buffer.from(`{${`"${key}":1,`.repeat(300)}"abc":1}`);
+    assert.equal(yieldsOf(membersOf(object, ['abc'])), 0, key);
+  }
 });

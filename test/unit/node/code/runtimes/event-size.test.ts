@@ -1,8 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { finish } from '../../../../../node/base/lib/steps.ts';
-import { type SizedTask, sampleSizeInSteps } from '../../../../../node/code/runtimes/event-size.ts';
+import { finish, SLICE_BYTES } from '../../../../../node/base/lib/steps.ts';
+import {
+  type SizedTask,
+  sampleSize,
+  sampleSizeInSteps,
+  sizeOf,
+  statedSizeOf,
+} from '../../../../../node/code/runtimes/event-size.ts';
 import { sizeCall } from '../../../../../node/master/inputs/input-size.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { assertYields, LARGE_BYTES, large, SLICE_PASS, seeded, yieldsOf } from '../../../../support/steps.ts';
@@ -48,4 +54,33 @@ test('a large size field is measured in steps, unless the event is over the limi
   }
   assert.equal(yieldsOf(sample('[1]')), 0);
   assert.equal(finish(sample(`"${large('x').repeat(2)}"`)), null);
+});
+
+test('a stated size is a safe integer that is not negative, or its digits', () => {
+  for (const size of [0, 7, Number.MAX_SAFE_INTEGER])
+    assert.deepEqual([statedSizeOf(size), statedSizeOf(String(size))], [size, size]);
+  for (const given of [-1, 1.5, 2 ** 53, String(2 ** 53), '', ' 7', '1e3', '0x10', true, null, [7]])
+    assert.equal(statedSizeOf(given), null, JSON.stringify(given));
+});
+
+test('a size field gives its rounded number, or else its length', () => {
+  assert.deepEqual([0, 2.6, Number.MAX_SAFE_INTEGER].map(sizeOf), [0, 3, Number.MAX_SAFE_INTEGER]);
+  assert.deepEqual(['0', '41.6', String(1e15 - 1)].map(sizeOf), [0, 42, 1e15 - 1]);
+  assert.deepEqual(['', 'abc', '-7', String(1e15), [], [5, [6, 7]]].map(sizeOf), [0, 3, 2, 16, 0, 2]);
+  for (const value of [-1, 2 ** 53, true, null, {}]) assert.equal(sizeOf(value), null, JSON.stringify(value));
+});
+
+test('an event is examined up to 256 KiB, and a number up to one slice', () => {
+  const size = (json: string) => sampleSize({ settings: { sizeFrom: 'n' } }, Buffer.from(json));
+  const padded = (bytes: number) => size('{"n":7}'.padEnd(bytes));
+  const precise = (bytes: number) => size(`{"n":${'7.'.padEnd(bytes, '0')}}`);
+  assert.deepEqual([padded(256 * 1024), padded(256 * 1024 + 1)], [7, null]);
+  assert.deepEqual([precise(SLICE_BYTES), precise(SLICE_BYTES + 1)], [7, null]);
+});
+
+test('a long path takes several steps, even if each of its objects fits one', () => {
+  const json = `${'{"n":'.repeat(6)}"${'x'.repeat(SLICE_BYTES / 2)}"${'}'.repeat(6)}`;
+  const sample = () => sampleSizeInSteps({ settings: { sizeFrom: 'n.n.n.n.n.n' } }, Buffer.from(json));
+  assert.equal(finish(sample()), SLICE_BYTES / 2);
+  assertYields(sample(), 3);
 });

@@ -68,3 +68,13 @@ test('the JSON syntax check takes a step for each slice, and one for a small tex
     assertYields(checkJson(Buffer.from(text)), SLICE_PASS, shape);
   assert.equal(yieldsOf(checkJson(Buffer.alloc(4096, '1'))), 0);
 });
+
+test('the JSON syntax check stops at the first slice with an error', () => {
+  assert.equal(yieldsOf(checkJson(Buffer.from(`]${LARGE_JSON.string}`))), 0);
+});
+
+test('the JSON syntax check finds a quote, a bad escape or a control character anywhere in a long string', () => {
+  for (const character of '"\\\n')
+    for (let at = 0; at < 60; at++)
+      assert.equal(isJson(Buffer.from(`"${'x'.repeat(at)}${character}${'x'.repeat(60 - at)}"`)), false);
+});

@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { encodeCall, FrameReader, SLICES } from '../../../../../node/code/runtimes/protocol.ts';
+import {
+  encodeCall,
+  encodeSignal,
+  FrameReader,
+  qualifierVariables,
+  SLICES,
+} from '../../../../../node/code/runtimes/protocol.ts';
 import { Session } from '../../../../../node/worker/process/session.ts';
 import { replayFrames } from '../../../../../node/worker/workspace/replay-frames.ts';
 import { escapedText, large, nearBorder, seeded } from '../../../../support/steps.ts';
@@ -159,4 +165,45 @@ test('the next slice is large inside a large frame, and small after many tiny fr
     ['a value 1\n1', 'a value 99999\n', `${'a data 1\nx'.repeat(50)}a data 1\n`].map(sliceAfter),
     [SLICES.fewFrames, SLICES.inFrame, SLICES.tinyFrames + 1],
   );
+  assert.deepEqual([READY.repeat(8), READY.repeat(9)].map(sliceAfter), [SLICES.fewFrames, SLICES.tinyFrames]);
+  assert.equal(sliceAfter('a data 5\nxx'), SLICES.fewFrames + 3);
+});
+
+test("a call's header is one line with its trace context and its qualifier", () => {
+  const encoded = (traceparent: string, qualifier?: string) =>
+    String(
+      encodeCall(
+        { id: 'a', event: Buffer.from('1'), traceparent, variables: qualifierVariables(qualifier) },
+        5,
+      ),
+    );
+  assert.equal(encoded('00-a b\né'), 'a 5 00-a_b__ 1\n1');
+  assert.equal(encoded('', 'live'), 'a 5 - 1 {"FSCHED_QUALIFIER":"live"}\n1');
+  assert.equal(String(encodeSignal('a', { kind: 'ack', bytes: 7 })), 'a ack 7 0\n');
+});
+
+test('a header and a body are accepted up to their limits', () => {
+  const accepts = (text: string) => new FrameReader().read(Buffer.from(text)).ok;
+  assert.deepEqual(['a'.repeat(512), 'a'.repeat(513)].map(accepts), [true, false]);
+  const limits = { ready: 0, end: 0, head: 1024, stdout: 65_536, stderr: 65_536, exception: 262_144 };
+  for (const [kind, limit] of Object.entries(limits))
+    assert.deepEqual([`a ${kind} ${limit}\n`, `a ${kind} ${limit + 1}\n`].map(accepts), [true, false], kind);
+});
+
+test('a reader is inside a frame from its first byte until its last', () => {
+  const reader = new FrameReader();
+  const states = ['', 'a da', 'ta 2', '\n', 'x', 'y'].map((text) => {
+    assert.ok(reader.read(Buffer.from(text)).ok);
+    return reader.isInsideFrame;
+  });
+  assert.deepEqual(states, [false, true, true, true, true, false]);
+});
+
+test("an exception's text stays whole up to its limit, and then keeps both ends", () => {
+  const exception = { type: 'a'.repeat(128) + 'z'.repeat(128), message: '', stack: '' };
+  const read = (type: string) => responseOf(frameOf('exception', JSON.stringify({ ...exception, type })));
+  assert.deepEqual(read(exception.type), { exception });
+  assert.deepEqual(read(`${exception.type}z`), {
+    exception: { ...exception, type: `${'a'.repeat(127)}…${'z'.repeat(127)}` },
+  });
 });
