@@ -1,0 +1,25 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { isPreamble, secureInbound, secureOutbound, ticketOf } from '../../../protocols/call-link/index.ts';
+import { memorySocket } from '../../support/builders/calls.ts';
+
+const PASS = { ticket: 'a'.repeat(32), key: Buffer.alloc(32, 1) };
+
+test('the host of a call link gets null if the connection closes or fails before the handshake', async () => {
+  for (const error of [undefined, new Error('reset')]) {
+    const socket = memorySocket(() => socket.destroy(error));
+    assert.equal(await secureInbound(socket, PASS.key), null);
+  }
+});
+
+test('the caller of a call link sends exactly one preamble, and fails if the host then closes', async () => {
+  let sent = '';
+  const socket = memorySocket((text) => {
+    sent += text;
+    socket.destroy();
+  });
+  await assert.rejects(secureOutbound(socket, PASS), { name: 'AbortError' });
+  assert.ok(isPreamble(Buffer.from(sent)));
+  const tickets = [sent, sent.slice(0, -1), `${sent}a`].map((text) => ticketOf(Buffer.from(text)));
+  assert.deepEqual(tickets, [PASS.ticket, null, null]);
+});
