@@ -241,3 +241,14 @@ test('a Maven function gets a build if one of its layers is built for Java', () 
 test("code outside the project does not belong to the project's Go module", () => {
   assert.equal(built(template('provided.al2', 'BuildMethod: go1.x', '../src'), { 'go.mod': '' }), undefined);
 });
+
+test('a layer stays as it is without a BuildMethod, with an unknown one, or as an archive', () => {
+  const tree = { has: () => true, isElf: () => false, text: () => 'a' };
+  for (const [path, build, more] of [
+    ['l', undefined, {}],
+    ['l', { logicalId: 'L' }, {}],
+    ['l', { logicalId: 'L', method: 'dotnet8' }, { skipped: 'dotnet8' }],
+    ['l.JAR', { logicalId: 'L', method: 'java21' }, {}],
+  ] as const)
+    assert.deepEqual(layerBuildOf({ path, origin: 'L', build }, tree), { path, subdirectory: '', ...more });
+});

@@ -471,6 +471,7 @@ test('a function from before Makefiles were run stays unbuilt, with a warning, u
       [{ task: old, stored: ['other'] }, build],
       [{ task: { ...old, settings: { build } } }, build],
       [{ task: { deployment: { runtime_revision: 3 } } }, build],
+      [{ task: { deployment: {} } }, build],
     ] as const) {
       const { project, stderr } = await deployed(files, { ...EXISTING, ...options });
       assert.deepEqual(

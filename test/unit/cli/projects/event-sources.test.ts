@@ -282,3 +282,22 @@ test('a deploy names the asynchronous settings that a notification does not use'
     'event_max_age_seconds',
   ]);
 });
+
+test('BisectBatchOnFunctionError is passed on only for a topic without a destination', () => {
+  const asked = { BisectBatchOnFunctionError: true };
+  const limited = {
+    MaximumRetryAttempts: 2,
+    DestinationConfig: { OnFailure: { Destination: 'kafka://dead' } },
+  };
+  for (const [shared, expected] of [
+    [asked, true],
+    [{ BisectBatchOnFunctionError: false }, undefined],
+    [{ ...asked, ...limited }, undefined],
+  ] as const)
+    for (const file of kafkaTemplates({}, shared))
+      assert.deepEqual(
+        planOf(file).sources?.map(({ kafka }) => kafka?.bisect),
+        [expected],
+      );
+  assert.deepEqual(planOf(sam('SQS', { Queue: ARN, ...asked })).sources?.[0]?.sqs, QUEUE);
+});

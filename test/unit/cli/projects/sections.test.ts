@@ -1,7 +1,15 @@
 /** Reading the values of a project file, whatever its format. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Data, joinText, ProjectError, Spelling } from '../../../../cli/projects/reading/document.ts';
+import {
+  type Data,
+  isList,
+  isMapping,
+  isScalar,
+  joinText,
+  ProjectError,
+  Spelling,
+} from '../../../../cli/projects/reading/document.ts';
 import { type Inputs, Reading } from '../../../../cli/projects/reading/reading.ts';
 import { Section } from '../../../../cli/projects/reading/section.ts';
 
@@ -88,4 +96,11 @@ test('a place keeps its first finding, and references have limits of depth and l
   const part = 'x'.repeat(1024 ** 2 / 2 - 1);
   assert.equal(joinText([part, part], ',').length, 1024 ** 2 - 1);
   assert.throws(() => joinText([part, part], ',,'), /expands to more/);
+});
+
+test('a value is a scalar, a list or a mapping, and an empty or absent one is none of them', () => {
+  const scalars = ['', 0, false, new Spelling('1.10', 1.1, null)];
+  const values: Data[] = [...scalars, [], {}, null, undefined];
+  assert.deepEqual(values.filter(isScalar), scalars);
+  assert.deepEqual([values.filter(isList), values.filter(isMapping)], [[[]], [{}]]);
 });

@@ -111,3 +111,11 @@ test('a number is no switch', () => {
   const text = sam(['Events: {T: {Type: Schedule, Properties: {Schedule: rate(1 day), Enabled: 1.0}}}']);
   assert.throws(() => planOf(text), refusal(/expected true or false/));
 });
+
+test('a value may be 64 levels deep and no deeper, also through an alias', () => {
+  const nested = (depth: number, value: string) => '['.repeat(depth) + value + ']'.repeat(depth);
+  const aliased = (depth: number) => `[&a ${nested(30, 'x')}, ${nested(depth - 31, '*a')}]`;
+  for (const text of [nested(64, 'x'), aliased(64)]) assert.ok(parse(text));
+  for (const text of [nested(65, 'x'), aliased(65)])
+    assert.throws(() => parse(text), refusal(/more than 64 levels/));
+});
