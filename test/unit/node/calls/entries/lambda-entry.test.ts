@@ -26,7 +26,9 @@ const NOT_FOUND = fail({ code: 'NOT_FOUND' as const, message: '' });
 const KEY = { principal: aPrincipal({ tenant: 'acme' }), secret: 'secret' };
 const FROM_SDK = { 'amz-sdk-invocation-id': 'a' };
 const pathOf = (name: string) => `/2015-03-31/functions/${name}/invocations`;
-const crash = () => Promise.reject(new Error('a fault of the node'));
+const crash = (): never => {
+  throw new Error('a fault of the node');
+};
 
 interface Request {
   readonly url?: string;
