@@ -251,7 +251,11 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/master/functions/ephemeral-*.ts',
       'node/worker/exec/ephemeral/{classify,tracker}.ts',
     ],
-    moreTests: ['node/calls/host/after-response', 'node/master/functions/kept-settings'],
+    moreTests: [
+      'node/calls/host/after-response',
+      'node/master/functions/kept-settings',
+      'node/worker/exec/ephemeral-scan',
+    ],
   },
   plans: {
     sources: [
