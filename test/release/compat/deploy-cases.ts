@@ -2,7 +2,7 @@
 import { wheel, wheelName } from '../../support/package-registry.ts';
 import { REVISION_CASES } from '../../support/revision-cases.ts';
 
-export const RELEASES = ['b2ef38a6', '0.2.0', '0.3.0', '0.4.0'] as const;
+export const RELEASES = ['b2ef38a6', '0.2.0', '0.3.0', '0.4.0', '0.5.0'] as const;
 export type Release = (typeof RELEASES)[number];
 
 /** The answer of a command that fails for a new function, as it has since 0.3.0. */
@@ -82,7 +82,7 @@ const fromRevision3 = (files: DeployCase['files'], head = ''): DeployCase => ({
         .listen(process.env.PORT, '127.0.0.1');`,
     ...files,
   },
-  answers: { '0.3.0': 'null' },
+  answers: { '0.3.0': 'null', '0.5.0': 'null' },
 });
 
 export const DEPLOY_CASES: Readonly<Record<string, DeployCase>> = {
@@ -136,7 +136,10 @@ export const DEPLOY_CASES: Readonly<Record<string, DeployCase>> = {
     update: ['--env', 'KEY=1'],
     answers: { '0.3.0': 'null', '0.4.0': 'production' },
   },
-  'stale-runtime': { files: { 'app.py': SEVEN, 'runtime.txt': 'python-3.6.9' }, answers: { '0.3.0': '7' } },
+  'stale-runtime': {
+    files: { 'app.py': SEVEN, 'runtime.txt': 'python-3.6.9' },
+    answers: { '0.3.0': '7', '0.5.0': '7' },
+  },
   'server-directory': {
     files: {
       'server.js': `require('http').createServer((_, response) => response.end(String(process.cwd() === __dirname)))

@@ -14,6 +14,7 @@ const PROGRAMS = {
   '0.2.0': release('FSCHED_0_2'),
   '0.3.0': release('FSCHED_0_3'),
   '0.4.0': release('FSCHED_0_4'),
+  '0.5.0': release('FSCHED_0_5'),
 };
 
 /** Deploys the cases that have an answer in `column`, and compares it. */

@@ -17,6 +17,7 @@ for (const [name, program, oldLevel, options] of [
   ['b2ef38a6', release('FSCHED_PREVIOUS'), 3, FROM_EARLY],
   ['0.3.0', release('FSCHED_0_3'), 5, {}],
   ['0.4.0', release('FSCHED_0_4'), 6, {}],
+  ['0.5.0', release('FSCHED_0_5'), 7, {}],
 ] as const)
   test(`three nodes of ${name} are upgraded under direct calls, and no call fails`, options, () =>
     roll(program, oldLevel),
