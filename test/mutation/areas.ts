@@ -585,7 +585,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
     moreTests: [
       'node/calls/host/{graceful-stop,local-scaling.slow}',
-      'node/calls/routing/{aliases,balancer,hosted-work,instance-usage,invocations,last-instance}',
+      'node/calls/routing/{aliases,balancer,ejection,hosted-work,instance-usage,invocations,last-instance}',
       'node/calls/routing/{loading,refusal-log,resolver,router,routing}',
       'node/master/budgets/scaling.slow',
       'node/master/sizing/call-evidence',
