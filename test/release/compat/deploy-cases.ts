@@ -129,12 +129,12 @@ export const DEPLOY_CASES: Readonly<Record<string, DeployCase>> = {
   'failing-profile': fromRevision3({ '.profile': 'exit 1' }),
   'not-for-production': fromRevision3({}, "if (process.env.NODE_ENV === 'production') process.exit(1);"),
   'failing-release': fromRevision3({ Procfile: 'web: node server.js\nrelease: test -z "$NODE_ENV"' }),
-  // Until its update, this looks like an unverified 'not-for-production'. So only one of the two can keep its answer.
+  // Until its update, this looks like an unverified 'not-for-production'. A fallback would change its answer.
   'configured-later': {
     ...fromRevision3({}, "if (process.env.NODE_ENV === 'production' && !process.env.KEY) process.exit(1);"),
     flags: ['--no-verify'],
     update: ['--env', 'KEY=1'],
-    answers: { '0.3.0': 'null', '0.4.0': 'production' },
+    answers: { '0.3.0': 'null', '0.4.0': '"production"' },
   },
   'stale-runtime': {
     files: { 'app.py': SEVEN, 'runtime.txt': 'python-3.6.9' },
