@@ -11,7 +11,7 @@ import type { OtlpLogs } from '../calls/logs/otlp-logs.ts';
 import { QUEUE_BYTES } from '../calls/logs/writer.ts';
 import { Invocations } from '../calls/routing/invocations.ts';
 import { peerTimeoutMs } from '../calls/routing/node-links.ts';
-import { Reloader } from '../calls/routing/reloader.ts';
+import { hasRoomToReload, Reloader } from '../calls/routing/reloader.ts';
 import { sampleSize } from '../code/runtimes/event-size.ts';
 import { createLocalStarts } from '../master/budgets/local-starts.ts';
 import { textOf, warnOfFiles } from '../master/functions/ephemeral-advice.ts';
@@ -57,6 +57,7 @@ export async function openInvocations(
   };
   const links = new LocalLinks(ports.clock);
   stack.defer(() => links.close());
+  const cpus = parts.topology.domains.reduce((sum, domain) => sum + domain.cpus.length, 0);
   const invocations = new Invocations(config, {
     callGateway: (address, taskId, call) => links.call(address, taskId, call),
     ...common,
@@ -70,7 +71,7 @@ export async function openInvocations(
     history,
     onUse: (taskId): void => reloader.noteUse(taskId),
     sites,
-    cpus: parts.topology.domains.reduce((sum, { cpus }) => sum + cpus.length, 0),
+    cpus,
     sizeOf: sampleSize,
     logger: log('invoke'),
   });
@@ -79,10 +80,13 @@ export async function openInvocations(
     ...common,
     file: { read: () => readFile(path, 'utf8'), write: (text) => writeDurably(path, text) },
     isCurrent: () => invocations.lease.wasCurrent && staleMs() !== null,
-    hasRoom: () => {
-      const { availableBytes, totalBytes } = readNodeMemory();
-      return invocations.hasSpareCpu && availableBytes > totalBytes / 4;
-    },
+    hasRoom: () =>
+      hasRoomToReload({
+        ...readNodeMemory(),
+        cpus,
+        callCpus: invocations.callCpus,
+        processes: parts.topology.domains.flatMap((domain) => parts.executor.processesOn(domain.cpus)),
+      }),
     callMaster: invocations.callMaster,
   });
   reloader.start();

@@ -175,8 +175,8 @@ export class Invocations implements DirectInvocations {
     return this.#host;
   }
 
-  get hasSpareCpu(): boolean {
-    return this.#work.mean < this.#work.cpus / 2;
+  get callCpus(): number {
+    return this.#work.mean;
   }
 
   get provisionalBlocks(): readonly BudgetBlock[] {

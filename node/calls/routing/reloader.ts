@@ -1,6 +1,7 @@
 /**
  * Remembers the versions that have worked on this node, and has the master load them again after a restart. They load
- * one at a time, and only while the node has CPU time and memory to spare.
+ * one at a time, and only while the node has CPU time and memory to spare. The process itself has the normal priority:
+ * a starved one would exceed its load time limit, and without privileges it could not be raised for its first call.
  */
 
 import Type from 'typebox';
@@ -14,6 +15,7 @@ import { pause } from '../../base/lib/pause.ts';
 import type { Clock } from '../../base/lib/ports.ts';
 import { TenantLru } from '../../base/lib/tenant-shares.ts';
 import type { StateStore } from '../../cluster/state/state-store.ts';
+import type { ManagedProcess } from '../../worker/isolation/priority/managed-process.ts';
 import type { CallMaster } from '../host/placed-site.ts';
 
 export const MAX_RELOADED = 1024;
@@ -34,6 +36,23 @@ export interface ReloaderDependencies {
   readonly hasRoom: () => boolean;
   readonly callMaster: CallMaster;
   readonly clock: Clock;
+}
+
+interface NodeUse {
+  readonly cpus: number;
+  /** The number of CPUs that calls want, queued calls included. */
+  readonly callCpus: number;
+  readonly processes: readonly Pick<ManagedProcess, 'work' | 'usedCpus' | 'isComputing'>[];
+  readonly availableBytes: number;
+  readonly totalBytes: number;
+}
+
+/** Best-effort work does not count, because one tenant's backlog would then leave all functions cold. */
+export function hasRoomToReload({ cpus, callCpus, processes, availableBytes, totalBytes }: NodeUse): boolean {
+  const reserved = processes.filter((each) => each.work === 'reserved' && each.isComputing());
+  // A measurement can be old, or from a time at which the process had to wait for a CPU.
+  const busyCpus = reserved.reduce((sum, { usedCpus }) => sum + Math.max(1, usedCpus), callCpus);
+  return busyCpus < cpus / 2 && availableBytes > totalBytes / 4;
 }
 
 const keptMsOf = ({ settings }: Task): number => lastIdleTimeoutMs(settings?.scaling ?? DEFAULT_SCALING);

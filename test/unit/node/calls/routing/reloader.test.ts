@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Reloader, SAVE_MS } from '../../../../../node/calls/routing/reloader.ts';
+import { hasRoomToReload, Reloader, SAVE_MS } from '../../../../../node/calls/routing/reloader.ts';
 import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { FakeClock, settled } from '../../../../support/fake-clock.ts';
 
@@ -154,4 +154,26 @@ test('a deleted version is forgotten, and the others load', async () => {
   assert.deepEqual(await restart(), ['a']);
   await clock.pass(SAVE_MS);
   assert.deepEqual(JSON.parse(world.text), [kept]);
+});
+
+test('a reload yields to calls and to reserved work that computes, and leaves a quarter of the memory', () => {
+  const idle = { cpus: 8, callCpus: 0, processes: [], availableBytes: 26, totalBytes: 100 };
+  const busy = { work: 'reserved', usedCpus: 4, isComputing: () => true } as const;
+  for (const [name, use, expected] of [
+    ['idle', {}, true],
+    ['little memory', { availableBytes: 25 }, false],
+    ['few calls', { callCpus: 3.9 }, true],
+    ['many calls', { callCpus: 4 }, false],
+    ['four threads', { processes: [busy] }, false],
+    ['three threads', { processes: [{ ...busy, usedCpus: 3 }] }, true],
+    [
+      'calls and a process that has just woken',
+      { callCpus: 3, processes: [{ ...busy, usedCpus: 0 }] },
+      false,
+    ],
+    ['a process that waits', { processes: [{ ...busy, isComputing: () => false }] }, true],
+    ['best-effort work', { processes: [{ ...busy, work: 'best-effort' }] }, true],
+    ['a call counts once', { callCpus: 3, processes: [{ ...busy, work: 'call' }] }, true],
+  ] as const)
+    assert.equal(hasRoomToReload({ ...idle, ...use }), expected, name);
 });
