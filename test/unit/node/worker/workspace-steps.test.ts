@@ -211,6 +211,44 @@ describe('a virtual environment', () => {
     }
   });
 
+  test('stands in for package managers in servers and build commands, from revision 4', async (t) => {
+    for (const [base, revision, isLinked] of [
+      [SERVER, 4, true],
+      [SERVER, 3, false],
+      [HANDLER, 4, false],
+      [{ ...HANDLER, build: { stage: 'build' } }, 4, true],
+    ] as const) {
+      const order = { ...base, deployment: { ...base.deployment, revision } };
+      const { created } = await prepare(t, virtualEnvironmentStep, order, { files: PACKAGES });
+      assert.equal(created.includes('venv/bin/poetry'), isLinked, JSON.stringify(order));
+    }
+  });
+
+  test('has the packages that a build command kept, from revision 4', async (t) => {
+    const kept = { 'code/.fsched-python/bin/gunicorn': '' };
+    const built = { sha256: 'a'.repeat(64) };
+    for (const [more, files, target] of [
+      [{ revision: 4, built }, kept, '/code/.fsched-python/bin/gunicorn'],
+      [{ revision: 4, built }, {}, undefined],
+      [{ revision: 3, built }, kept, undefined],
+      [{ revision: 4 }, kept, undefined],
+    ] as const) {
+      const order = { deployment: { ...HANDLER.deployment, ...more } };
+      const { plan, at } = await prepare(t, virtualEnvironmentStep, order, { files });
+      assert.equal(plan.virtualEnvironment && readlinkSync(at('run/venv/bin/gunicorn')), target);
+    }
+  });
+
+  test("hides the node's packages from a shell program's build command", async (t) => {
+    const order = {
+      command: 'sh',
+      build: { stage: 'build' },
+      deployment: { ...SCRIPT.deployment, revision: 4 },
+    };
+    const { at } = await prepare(t, virtualEnvironmentStep, order, { files: PACKAGES });
+    assert.match(readFileSync(at('run/venv/pyvenv.cfg'), 'utf8'), /site-packages = false/);
+  });
+
   test("hides the node's packages behind dependencies, unless those were built on top of them", async (t) => {
     for (const [files, isVisible] of [
       [{}, true],

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../../../../node/base/os/adapters.ts';
+import { clientOf } from '../../../../../node/calls/http/client.ts';
 import { clientAddress } from '../../../../../node/calls/http/trusted-proxies.ts';
 import { entryAtLevel } from '../../../../../node/cluster/state/audit-trail.ts';
 import { FakeBackend } from '../../api/rest/fake-backend.ts';
@@ -107,4 +108,23 @@ test("an audit entry has the client's address only from feature level 5", () => 
   const older = { atMs: 1, who: 'ci', tokenId: null, node: 'a', action: 'POST /tokens', subject: 'api' };
   const entry = { ...older, clientAddress: '198.51.100.7' };
   assert.deepEqual([entryAtLevel(entry, 4), entryAtLevel(entry, 5)], [older, entry]);
+});
+
+test('an IPv4 client of a dual-stack listener has its IPv4 address, and only a proxy can name another', () => {
+  const headers = { 'x-forwarded-for': '203.0.113.5' };
+  for (const [remoteAddress, address, isProxied] of [
+    ['::ffff:198.51.100.7', '198.51.100.7', false],
+    ['::ffff:10.0.0.1', '203.0.113.5', true],
+    ['::1', '::1', false],
+    [undefined, '', false],
+  ] as const) {
+    const socket = { remoteAddress };
+    assert.deepEqual(clientOf(socket, headers, { tls: null, trustedProxies: RANGES }, null), {
+      address,
+      isProxied,
+      isTls: false,
+      member: null,
+      socket,
+    });
+  }
 });

@@ -26,12 +26,19 @@ async function build(
   t: TestContext,
   files: FileContents,
   text: string,
-  { runtime = 'node', python = '', variables = {}, prepare = (_code: string) => {}, more = {} } = {},
+  {
+    runtime = 'node',
+    python = '',
+    variables = {},
+    prepare = (_code: string) => {},
+    more = {},
+    step = {},
+  } = {},
 ) {
   const work = directoryWith(t, { log: '', ...Object.fromEntries(PROGRAMS.map((name) => [name, RECORDER])) });
   for (const name of PROGRAMS) chmodSync(join(work, name), 0o755);
   const job = {
-    step: { runtime },
+    step: { runtime, ...step },
     codeDirectory: directoryWith(t, files),
     workDirectory: work,
     interpreter: '/jdk/bin/java',
@@ -58,6 +65,7 @@ async function build(
       line.replace(/ --no-audit.*/, '').replace(/(?<=--(?:python|target) )\S*\//g, ''),
     ),
     said: mock.calls.map((call) => call.arguments[0]).join('\n'),
+    read: (path: string) => String(execFileSync('tar', ['xOf', join(work, CODE_FILE), path])),
     packed: lines(execFileSync('tar', ['tvf', join(work, CODE_FILE)]))
       .filter((line) => line.startsWith('-'))
       .map((line) => line.split(' ').at(-1)),
@@ -166,4 +174,45 @@ test('only Java functions get JAVA_HOME, and only Python functions get pip', asy
   const seen = async (runtime: string) => (await build(t, { a: '' }, text, { runtime, python: 'uv' })).log;
   assert.deepEqual(await seen('java'), ['home=/jdk node npm npx']);
   assert.deepEqual(await seen('python'), ['home= node npm npx pip pip3']);
+});
+
+test("a site keeps only its directory, and is pruned only if that is the project's root", async (t) => {
+  const run = (site: string) =>
+    build(t, PACKAGE, 'mkdir node_modules dist; touch dist/index.html dist/.env', { step: { site } });
+  const { packed, log } = await run('dist');
+  assert.deepEqual([packed, log.length], [['dist/index.html'], 1]);
+  assert.match((await run('.')).log.join(), /prune --omit=dev/);
+  await assert.rejects(run('out'), /left no files in out: correct --static/);
+});
+
+test("development packages add commands and a pip module, but replace none of the environment's", async (t) => {
+  const THEN = 'mkdir -p "$6/bin"; for each in lint python3; do echo development > "$6/bin/$each"; done';
+  const text = `cd "$VIRTUAL_ENV"; cat bin/lint bin/python3; ls lib/*/site-packages; ls "\${PATH##*:}/.."`;
+  const variables = { VIRTUAL_ENV: environmentOf(t), THEN };
+  const { log } = await build(t, { 'requirements-dev.txt': '' }, text, {
+    runtime: 'python',
+    python: 'uv',
+    variables,
+  });
+  assert.deepEqual(log.slice(1), ['development', 'locked.py', 'zz-development.pth', 'bin', 'pip.py']);
+});
+
+test("a kept command runs with any environment's Python, whose version is recorded", async (t) => {
+  const installed = directoryWith(t, {
+    'bin/serve': '#!/build/venv/bin/python3\nserve()',
+    'lib/python3.12/site-packages/serve.dist-info/RECORD': '../../../bin/serve,,\n',
+  });
+  const { read } = await build(t, { a: '' }, 'cp -r "$INSTALLED/." "$VIRTUAL_ENV"', {
+    runtime: 'python',
+    python: 'uv',
+    more: { launcher: '/bin/sh' },
+    variables: { VIRTUAL_ENV: environmentOf(t), INSTALLED: installed },
+  });
+  assert.equal(read('.fsched-python/bin/serve'), '#!/usr/bin/env python3\nserve()');
+  assert.equal(read('.fsched-python/version'), '3.12');
+});
+
+test('no search path has an empty entry, which would stand for the working directory', async (t) => {
+  const { log } = await build(t, { a: '' }, 'printenv PATH PYTHONPATH || true');
+  assert.match(log.join('\n'), /^\/[^:\n]+(:\/[^:\n]+)+$/);
 });
