@@ -8,12 +8,13 @@ import _imp
 import marshal
 import os
 import sys
-from _frozen_importlib_external import SourceFileLoader, SourceLoader
+from _frozen_importlib_external import SourceLoader
 
 DIRECTORY = os.environ.get("FSCHED_COMPILED_DIR")
 DIGEST_BYTES = 8
 INTERPRETER = f"{sys.version} {sys.flags.optimize}\n".encode()
-COMPILERS = (compile, SourceLoader.source_to_code)
+PLAIN_COMPILE = compile
+PLAIN_SOURCE_TO_CODE = SourceLoader.source_to_code
 
 
 def digest(data: bytes) -> bytes:
@@ -39,13 +40,14 @@ def stored_code(source: bytes, path: str, open=open) -> object:
 
 
 def source_to_code(self, data, path, *more, **options):
-    # A function may replace either of these to transform its sources.
-    is_plain = not options and (compile, SourceLoader.source_to_code) == COMPILERS
+    # A function may replace `compile` to transform its sources.
+    is_plain = not options and compile is PLAIN_COMPILE
     code = stored_code(data, path) if is_plain else None
-    return code or super(SourceFileLoader, self).source_to_code(data, path, *more, **options)
+    return code or PLAIN_SOURCE_TO_CODE(self, data, path, *more, **options)
 
 
 if DIRECTORY and sys.version_info >= (3, 8):
     # Python leaves frames with this file name out of the traceback of a syntax error.
     source_to_code.__code__ = source_to_code.__code__.replace(co_filename="<frozen importlib._bootstrap_external>")
-    SourceFileLoader.source_to_code = source_to_code
+    # This class defines the method, so every override in a subclass still comes first.
+    SourceLoader.source_to_code = source_to_code

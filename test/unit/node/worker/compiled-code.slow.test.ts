@@ -150,6 +150,23 @@ ${target} = lambda *args, inner=${target}, **options: inner(*map(edit, args), **
     }
   });
 
+  test("a Python loader can borrow the standard loader's method, or replace it in a mixin", async () => {
+    const app = `import json
+from importlib.abc import SourceLoader
+from importlib.machinery import SourceFileLoader
+class Borrower: source_to_code = SourceFileLoader.source_to_code
+class Editor(SourceLoader):
+    def source_to_code(self, data, path): return super().source_to_code(data.replace(b"original", b"edited"), path)
+class Mixed(SourceFileLoader, Editor): pass
+edited = Mixed("library", __file__.replace("app.py", "library.py")).get_code("library")
+print(json.dumps({"edited": edited.co_consts[0], "names": Borrower().source_to_code(b"a", "a.py").co_names}))`;
+    await using node = await deployed({ 'app.py': app, 'library.py': LIBRARY }, {});
+    const expected = { edited: 'edited', names: ['a'], stderr: '' };
+    assert.deepEqual(await node.run(), expected);
+    await node.cache();
+    assert.deepEqual(await node.run(), expected);
+  });
+
   test('Python ignores bytecode that is outdated, damaged or gone', async () => {
     await using node = await deployed(VENDORED, { handler: server });
     const before = await node.run();
