@@ -185,7 +185,8 @@ const load: LoadHookSync = (url, context, next) => {
   usesCompileCache = true;
   if (TYPESCRIPT.test(path)) {
     const { format, source } = compile(sourceFileOf(path), declaresModule(path));
-    if (format === 'commonjs' && ![...context.conditions].includes('require')) keepForRequire(path, source);
+    const wasImported = compiledForImport.has(path) || ![...context.conditions].includes('require');
+    if (format === 'commonjs' && wasImported) keepForRequire(path, source);
     return { format, source, shortCircuit: true };
   }
   if (path.endsWith('.json')) return next(url, { ...context, importAttributes: { type: 'json' } });

@@ -114,6 +114,18 @@ describe('TypeScript', () => {
     assert.equal(await returnValue(files, { dependencies }), 1);
   });
 
+  test('an imported file that has changed is compiled again once it leaves require.cache', async () => {
+    const app = `exports.handler = async () => {
+      const path = require.resolve('./plugin.cts');
+      const { value } = await import(path);
+      require('node:fs').writeFileSync(path, 'export const value: number = 2');
+      delete require.cache[path];
+      return [value, require(path).value];
+    }`;
+    const files = { 'app.cjs': app, 'plugin.cts': 'export const value: number = 1' };
+    assert.deepEqual(await returnValue(files), [1, 2]);
+  });
+
   test('the TypeScript loader runs standard decorators, JSX and namespace calls, and keeps line numbers', async () => {
     const { exceptions } = await run({
       'app.ts': `import * as twice from './twice.cjs';\nimport { view } from './view';
