@@ -19,7 +19,7 @@ function matcherOf(pattern: string): PathTest {
   const glob = posix
     .normalize(pattern)
     .replace(/^\/|\/$/g, '')
-    .replace(/\\.|[()|"+]/g, (found) => (found.length === 1 ? `\\${found}` : found))
+    .replace(/\\.|[()|"+$]/g, (found) => (found.length === 1 ? `\\${found}` : found))
     .replace(/(^|\/)\*\*(?=[^/])/g, '$1**/*');
   if (glob === '') return () => false;
   // picomatch's own matcher also accepts a path that equals the pattern, such as [id].
