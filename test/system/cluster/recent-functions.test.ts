@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
-import { existsSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { readAllowedCpus } from '../../../node/llc/cpu-list.ts';
 import { TestCluster } from '../../support/daemon-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FunctionUser } from '../../support/function-user.ts';
@@ -34,4 +36,39 @@ test('after a restart, a used function is loaded before its next call, and an un
     const [loadedAtMs, calls] = await call('used');
     assert.deepEqual([loadedAtMs < calledAtMs, calls, await instances('unused')], [true, 1, []]);
   }
+});
+
+const cpus = ((await readAllowedCpus()) ?? []).slice(0, 2);
+
+test('a function is not loaded again until a worker stops computing on its reserved CPU', {
+  skip: cpus.length < 2 && 'needs two CPUs',
+}, async () => {
+  await using cluster = await TestCluster.create();
+  const node = await cluster.add([], undefined, ['taskset', '--cpu-list', cpus.join()]);
+  await cluster.untilVoters(1);
+  using user = new FunctionUser(node);
+  user.write({
+    'used/app.py': HANDLER,
+    'hung/app.py': `${HANDLER}time.sleep(600)`,
+    'busy/Procfile': 'worker: python3 spin.py',
+    'busy/spin.py': 'print("spinning", flush=True)\nwhile True: pass',
+  });
+  // The first function holds up the second until the worker has started.
+  const recent = [];
+  for (const name of ['hung', 'used']) recent.push(await user.json('deploy', name, '--no-verify'));
+  await node.kill('SIGTERM');
+  const atMs = Date.now();
+  const list = recent.map(({ task_id }) => ({ id: task_id, atMs }));
+  writeFileSync(join(node.dataDir, 'recent-functions.json'), JSON.stringify(list));
+  await node.start();
+  await user.ok('deploy', 'busy', '--scale', 'worker=1', '--cpus', '1', '--no-verify');
+  await eventually('the worker', async () =>
+    (await user.ok('logs', '--function', 'busy')).includes('spinning'),
+  );
+  await user.ok('task', 'delete', 'hung', '--force');
+  await sleep(3000);
+  const instances = async () => (await node.get('/functions/used/stats')).json.instances;
+  assert.deepEqual(await instances(), []);
+  await user.ok('task', 'delete', 'busy', '--force');
+  await eventually('an instance', async () => (await instances()).length > 0);
 });

@@ -171,6 +171,8 @@ test('a reload yields to calls and to reserved work that computes, and leaves a 
       { callCpus: 3, processes: [{ ...busy, usedCpus: 0 }] },
       false,
     ],
+    ['two processes', { processes: [2, 2].map((usedCpus) => ({ ...busy, usedCpus })) }, false],
+    ['an instance between calls', { processes: [{ ...busy, work: null }] }, true],
     ['a process that waits', { processes: [{ ...busy, isComputing: () => false }] }, true],
     ['best-effort work', { processes: [{ ...busy, work: 'best-effort' }] }, true],
     ['a call counts once', { callCpus: 3, processes: [{ ...busy, work: 'call' }] }, true],
