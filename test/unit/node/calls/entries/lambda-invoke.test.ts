@@ -177,4 +177,6 @@ test('a call that follows a deploy reports the version that executed it', async 
   await using rest = await startLambda(undefined, false, { overrides: { dispatcher } });
   for (const path of [INVOKE, STREAM])
     assert.equal((await rest.send('POST', path)).headers['x-amz-executed-version'], '9');
+  rest.backend.invoker.invoke = () => Promise.reject(new Error('the outcome is unknown'));
+  assert.equal((await rest.send('POST', INVOKE)).headers['x-amz-executed-version'], '9');
 });

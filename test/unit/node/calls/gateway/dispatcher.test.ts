@@ -149,19 +149,19 @@ test('only a call with a target may pause other traffic, and only until its resu
   assert.deepEqual(events, ['pause', 'borrowed', 'resume']);
 });
 
-test('a call that waited for a deploy follows the volume, unless its caller chose the version', async () => {
+test('a call that waited for two deploys follows the volume, unless its caller chose the version', async () => {
   for (const qualifier of [null, 'live', '1']) {
     const { dispatcher, exchange, world, events } = setUp('queued');
     const refusal = fail({
       code: 'UNAVAILABLE',
       message: 'replaced',
-      successor: TASK,
+      successor: { ...TASK, id: 'next' },
       aliases: ['live'],
     } as const);
-    Object.defineProperty(world, 'refusal', { get: () => (events.length === 1 ? refusal : null) });
+    Object.defineProperty(world, 'refusal', { get: () => (events.length <= 2 ? refusal : null) });
     const task = qualifier ? { ...TASK, selection: { qualifier, versions: [TASK] } } : TASK;
     const followed: string[] = [];
     const { ok } = await dispatcher.invoke(task, A_CALL, exchange, ({ id }) => followed.push(id));
-    assert.deepEqual([ok, followed], qualifier === '1' ? [false, []] : [true, [TASK.id]]);
+    assert.deepEqual([ok, followed], qualifier === '1' ? [false, []] : [true, ['next', 'next']]);
   }
 });

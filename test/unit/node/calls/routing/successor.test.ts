@@ -44,8 +44,8 @@ test('a call of an alias follows only if the alias now leads to the newest versi
 test('a route names the successor by number, and the aliases that have moved', async () => {
   const { apply, nodes } = cluster([mounting()]);
   apply(putVolume());
-  apply({ type: 'task-create', task: mounting({ id: 'f2' }) });
-  apply({ type: 'alias-put', alias: aliasOf(mounting().name, 'f2'), replaces: null });
+  for (const id of ['f2', 'f3']) apply({ type: 'task-create', task: mounting({ id }) });
+  apply({ type: 'alias-put', alias: aliasOf(mounting().name, 'f3'), replaces: null });
   const answer = await nodes[0]?.invoke(mounting(), { requestId: 'call', event: Buffer.from('1') });
-  assert.partialDeepStrictEqual(answer, { error: { successor: { version: 2 }, aliases: ['live'] } });
+  assert.partialDeepStrictEqual(answer, { error: { successor: { version: 3 }, aliases: ['live'] } });
 });
