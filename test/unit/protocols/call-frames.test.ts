@@ -86,3 +86,29 @@ test('a gathered frame is whole, and a truncated or oversized one is an error', 
   await assert.rejects(readerOf(large.subarray(0, -1)).gatheredFrame(MAX_FRAME_BYTES), { code: 'TRUNCATED' });
   await assert.rejects(readerOf(large).gatheredFrame(MAX_VALUE_BYTES - 1), { code: 'TOO_LARGE' });
 });
+
+test('the middle of a large payload is written without a copy', async (t) => {
+  const { stream } = setUp();
+  const { mock } = t.mock.method(stream, 'send');
+  const request = requestOf(3 * BATCH_BYTES);
+  const response = responseOf(3 * BATCH_BYTES);
+  batchWriter(stream, InvokeRequest, queueMicrotask)(request);
+  await settled();
+  batchWriter(stream, InvokeResponse, queueMicrotask)(response);
+  await settled();
+  const sent = mock.calls.map((call) => (call.arguments[0] as Uint8Array).buffer);
+  for (const { buffer } of [request.call.event, response.result.value])
+    assert.equal(sent.filter((each) => each === buffer).length, 2);
+});
+
+test('frames that exactly fill a write are followed by no empty one', async (t) => {
+  const { stream } = setUp();
+  const { mock } = t.mock.method(stream, 'send');
+  const overhead = frame(encode(InvokeRequest, requestOf(60_000))).length - 60_000;
+  batchWriter(stream, InvokeRequest, queueMicrotask)(requestOf(BATCH_BYTES - overhead));
+  await settled();
+  assert.deepEqual(
+    mock.calls.map((call) => call.arguments[0].length),
+    [BATCH_BYTES],
+  );
+});

@@ -18,8 +18,17 @@ test('the caller of a call link sends exactly one preamble, and fails if the hos
     sent += text;
     socket.destroy();
   });
-  await assert.rejects(secureOutbound(socket, PASS), { name: 'AbortError' });
+  const { name, cause } = await secureOutbound(socket, PASS).catch((error) => error);
+  assert.deepEqual([name, cause.name], ['AbortError', 'AbortError'], 'it does not wait for the timeout');
   assert.ok(isPreamble(Buffer.from(sent)));
   const tickets = [sent, sent.slice(0, -1), `${sent}a`].map((text) => ticketOf(Buffer.from(text)));
   assert.deepEqual(tickets, [PASS.ticket, null, null]);
+});
+
+test('the caller of a call link closes the connection to a host that stays silent', async (t) => {
+  const timeout = new AbortController();
+  t.mock.method(AbortSignal, 'timeout', () => timeout.signal);
+  const socket = memorySocket(() => timeout.abort());
+  await assert.rejects(secureOutbound(socket, PASS), { name: 'AbortError' });
+  assert.ok(socket.destroyed);
 });

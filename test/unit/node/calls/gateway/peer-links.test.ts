@@ -1,10 +1,12 @@
 /** How a gateway's links to several nodes affect each other. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { test } from 'node:test';
 import { PeerLinks, UNUSED_LINK_MS } from '../../../../../node/calls/gateway/peers/peer-links.ts';
 import { secureInbound } from '../../../../../protocols/call-link/index.ts';
+import { NODE_UNREACHABLE } from '../../../../../protocols/schema/invocation.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
 import { aPace } from '../../../../support/builders/calls-gateway.ts';
 import { eventually } from '../../../../support/eventually.ts';
@@ -57,4 +59,16 @@ test('one timer looks for unused links until the last link has closed', async ()
   assert.deepEqual(clock.pending(), []);
   await want('c');
   assert.deepEqual(clock.pending(), [UNUSED_LINK_MS / 2]);
+});
+
+test('a call does not start on a link that is missing or still opening', async () => {
+  using world = await setUp('a');
+  const opening = world.want('a');
+  const call = { requestId: 'r', event: Buffer.from('1') };
+  for (const node of ['a', 'b'])
+    assert.equal(
+      await world.links.call(node, { tenant: 'default', hasTarget: false }, 'task', call),
+      NODE_UNREACHABLE,
+    );
+  await opening;
 });
