@@ -157,3 +157,20 @@ test('a cluster that is being upgraded gets the project without these settings, 
     ],
   );
 });
+
+test('a parameter replaces a function as the destination, but only with a queue', () => {
+  const given = (value: string) =>
+    outcomeOf(sam(onFailure({ Destination: arn('Next') })), {
+      answers: { 'queue:shop-work-on-failure': value },
+    });
+  assert.deepEqual(given(URL).settings, { on_failure: URL });
+  assert.match(given('other').listed.join(), /not applied; name an SQS queue with \S+ \S+=QUEUE_URL$/);
+});
+
+test('a queue needs both credentials', () => {
+  const file = sam({
+    ...onFailure({ Destination: QUEUE }),
+    Environment: { Variables: { AWS_ACCESS_KEY_ID: 'id' } },
+  });
+  assert.match(outcomeOf(file).listed.join(), /--secret-env$/);
+});

@@ -61,3 +61,20 @@ test('a scheduled event contains its due time, and has the same id on every mast
   assert.equal(eventAt(60_000).id, eventAt(60_000).id);
   assert.notEqual(eventAt(60_000).id, eventAt(120_000).id);
 });
+
+test('a refused expression names its mistake', () => {
+  for (const [expression, message] of [
+    ['@daily', /write rate\(\.\.\.\) or cron/],
+    ['cron(0 12 * * ? * *)', /needs six fields/],
+    ['cron(0/0 12 * * ? *)', /0\/0 is not a valid minute/],
+    ['cron(MON 12 * * ? *)', /MON is not supported as the minute/],
+    ['cron(0 12 0 * ? *)', /day of the month, which is 1 to 31/],
+    ['cron(0 12 ? * 8 *)', /day of the week, which is 1 to 7/],
+  ] as const)
+    assert.throws(() => translateSchedule(expression), { name: 'ProjectError', message });
+});
+
+test('a range that wraps around stops at its end, and a nearest weekday keeps both digits', () => {
+  assert.equal(translateSchedule(' cron(0 22-3/2 30-2 * ? *) '), '0 22,0,2 30,31,1,2 * *');
+  assert.equal(translateSchedule('cron(0 0 15W * ? *)'), '0 0 15W * *');
+});

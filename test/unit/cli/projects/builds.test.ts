@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { buildCommand, runsMake } from '../../../../cli/projects/packaging/build-script.ts';
 import { buildSettingOf, bundleCode } from '../../../../cli/projects/packaging/bundles.ts';
 import { layerBuildOf } from '../../../../cli/projects/packaging/layer-builds.ts';
 import { gradleRecipe, mavenRecipe } from '../../../../cli/projects/packaging/recipes.ts';
@@ -251,4 +252,62 @@ test('a layer stays as it is without a BuildMethod, with an unknown one, or as a
     ['l.JAR', { logicalId: 'L', method: 'java21' }, {}],
   ] as const)
     assert.deepEqual(layerBuildOf({ path, origin: 'L', build }, tree), { path, subdirectory: '', ...more });
+});
+
+test('a recipe has only the options and steps that its function needs, and keeps a custom runtime', () => {
+  for (const [text, file, unwanted] of [
+    [template('provided.al2', 'BuildMethod: go1.x'), 'src/go.mod', /trimpath|al2023/],
+    [template('provided.al2', 'BuildMethod: rust-cargolambda'), 'src/Cargo.toml', /--bin/],
+    [template('go1.x').replace('hello', 'bootstrap'), 'src/bootstrap', /ln -s/],
+  ] as const) {
+    const plan = planOf(text, { files: { [file]: '' } });
+    assert.ok(recipeIn(plan));
+    assert.doesNotMatch(JSON.stringify(plan), unwanted);
+  }
+});
+
+test('nothing is built without a build file that produces the code', () => {
+  const Makefile = 'build:\n\tgo build -o other ./a\n\tgo build -o hello ./b\n';
+  assert.equal(built(template('provided.al2'), { 'src/Makefile': 'all:' }), undefined);
+  assert.equal(built(template('java21', '', 'target/a.jar'), {}), undefined);
+  assert.throws(
+    () => built(template('go1.x', 'SkipBuild: true'), { Makefile, 'go.mod': '' }),
+    /no runtime go1/,
+  );
+  assert.equal(
+    built(template('go1.x', 'SkipBuild: true', '.'), { Makefile, 'go.mod': '' }),
+    'make build in .',
+  );
+});
+
+test('a Maven project that stands alone gets a recipe if it is a server', () => {
+  for (const change of [
+    { serve: 'java App' },
+    { environment: { AWS_LAMBDA_EXEC_WRAPPER: '/opt/bootstrap', AWS_LWA_PORT: '80' } },
+  ]) {
+    const plan = planOf(template('java21'), {
+      files: { 'src/pom.xml': '' },
+      amend: (each) => ({ ...each, config: { ...each.config, ...change } }),
+    });
+    assert.equal(recipeIn(plan)?.title, 'mvn install');
+  }
+});
+
+test('a build cannot reach outside its directory by an absolute path', () => {
+  const text = template('provided.al2', 'BuildMethod: makefile, ContextPath: /other');
+  assert.throws(() => built(text, { '/other/Makefile': '' }), refusal(/name them by relative paths/));
+});
+
+test('only a generated command with make counts as having run a Makefile', () => {
+  const commandWith = (tool: string) =>
+    buildCommand({
+      layers: [],
+      own: undefined,
+      recipe: { title: '', root: '.', patterns: [], script: '', tools: [tool] },
+    });
+  assert.deepEqual([commandWith('make'), commandWith('go'), 'command -v make && make'].map(runsMake), [
+    true,
+    false,
+    false,
+  ]);
 });

@@ -482,3 +482,78 @@ test('a function from before Makefiles were run stays unbuilt, with a warning, u
     }
   }
 });
+
+test('a missing value is named before any code is looked for, also if there is no plan without it', async () => {
+  for (const text of [
+    serverless(['package: {artifact: absent.zip}', 'environment:', `  A: \${param:a}`]),
+    `service: shop\nprovider: \${ssm:/a}`,
+  ]) {
+    const { error } = await deployed({ 'serverless.yml': text }, { flags: { dryRun: true } });
+    assert.match(String(error), /needs 1 more value/);
+  }
+});
+
+test('a repeated deploy does not list the open routes again', async () => {
+  assert.doesNotMatch((await deployed(SHOP, EXISTING)).stderr, /open without/);
+  assert.equal(
+    JSON.parse((await deployed(SHOP, { ...EXISTING, flags: { json: true } })).stdout).open,
+    undefined,
+  );
+});
+
+test('a variable of fsched.json that the command line seals is not also sent as plain text', async () => {
+  const files = {
+    'fsched.json': '{"environment": {"A": "a", "B": "b"}, "functions": {"f": {}}}',
+    'app.py': '',
+  };
+  const { project } = await deployed(files, { fields: { secret_environment: { A: 'sealed' } } });
+  assert.deepEqual(project?.functions[0]?.environment, { B: 'b' });
+});
+
+test("the cluster's refusal keeps its code, names its function and is not retried", async () => {
+  const { error, steps } = await deployed(SHOP, {
+    ...EXISTING,
+    plan: [409, { code: 'CONFLICT', message: 'busy' }],
+  });
+  assert.partialDeepStrictEqual({ ...error }, { code: 'CONFLICT', functionName: 'shop-a' });
+  assert.deepEqual(steps.slice(steps.indexOf(PLAN)), [PLAN]);
+});
+
+test('below feature level 5, a route loses its authorizer and needs a token', async () => {
+  const authorizers = { own: { type: 'token', function_name: 'f' } };
+  const functions = { f: { routes: [{ path: '/a', authorizer: 'own' }, { path: '/b' }] } };
+  const files = { 'fsched.json': JSON.stringify({ authorizers, functions }), 'app.py': '' };
+  for (const [level, authorizer] of [
+    [4, undefined],
+    [5, 'own'],
+  ] as const) {
+    const { project, stderr } = await deployed(files, { level });
+    const [route] = project?.http?.routes ?? [];
+    assert.deepEqual(
+      [route?.access, route?.authorizer, stderr.includes('upgraded')],
+      ['token', authorizer, level === 4],
+    );
+  }
+});
+
+test('only a use of the alias itself keeps it from being left out', async () => {
+  const warningsWith = async (a: object) => {
+    const functions = { a: { alias: 'live', ...a }, b: { routes: [{ path: '/' }] } };
+    const files = { 'fsched.json': JSON.stringify({ functions }), 'app.py': '' };
+    return (await deployed(files, { triggers: [], aliases: [] })).stderr;
+  };
+  assert.match(await warningsWith({}), /left out: a@live\n/);
+  assert.doesNotMatch(await warningsWith({ url: 'token', url_alias: 'live' }), /left out/);
+});
+
+test('of two plain functions, only the refused one is left out', async () => {
+  const plain = (id: string) =>
+    `  ${id}: {Type: AWS::Lambda::Function, Properties: {Runtime: python3.13, Handler: index.a, Code: {ZipFile: a}}}\n`;
+  const files = { 'template.yaml': sam(['InlineCode: pass'], plain('A') + plain('B')) };
+  const refusing = {
+    only: 'shop-b',
+    plan: [400, { code: 'BAD_REQUEST', message: 'no' }],
+    triggers: [],
+  } as const;
+  assert.equal((await deployed(files, refusing)).stdout, 'shop-fn@7\nshop-a@7\n');
+});

@@ -301,3 +301,31 @@ test('BisectBatchOnFunctionError is passed on only for a topic without a destina
       );
   assert.deepEqual(planOf(sam('SQS', { Queue: ARN, ...asked })).sources?.[0]?.sqs, QUEUE);
 });
+
+test("a Kafka event's timestamp counts only with AT_TIMESTAMP", () => {
+  const kafkaOf = (StartingPosition: string) =>
+    JSON.stringify(
+      planOf(
+        sam('SelfManagedKafka', {
+          ...TOPIC,
+          KafkaBootstrapServers: ['b:9092'],
+          StartingPosition,
+          StartingPositionTimestamp: 86_400,
+        }),
+      ).sources?.[0]?.kafka,
+    );
+  assert.match(kafkaOf('AT_TIMESTAMP'), /1970-01-02/);
+  assert.match(kafkaOf('LATEST'), /"latest"/);
+});
+
+test('a Kafka event with a client certificate needs the certificate and its key', () => {
+  const SourceAccessConfigurations = [{ Type: 'VPC_SUBNET' }, { Type: 'CLIENT_CERTIFICATE_TLS_AUTH' }];
+  const file = (variables: object) =>
+    sam(
+      'SelfManagedKafka',
+      { ...TOPIC, KafkaBootstrapServers: ['b:9092'], SourceAccessConfigurations },
+      variables,
+    );
+  assert.match(effectOf(file({ KAFKA_CLIENT_KEY: 'k' })), /KAFKA_CLIENT_CERTIFICATE and KAFKA_CLIENT_KEY/);
+  assert.equal(planOf(file({ KAFKA_CLIENT_KEY: 'k', KAFKA_CLIENT_CERTIFICATE: 'c' })).sources?.length, 1);
+});

@@ -129,3 +129,18 @@ test('with a command, a JSON file is a project only by its name or its functions
   assert.deepEqual(projects(true), ['shop.json', 'template.json']);
   assert.deepEqual(projects(), Object.keys(files));
 });
+
+test('a link into a directory that is being copied, or below its mount point, becomes relative', () => {
+  using top = scratch({ 'src/d/a': '', 'shared/b': '', outer: 'outer' });
+  symlinkSync(top.at('src'), top.at('src/self'));
+  symlinkSync(top.at('mount/d/a'), top.at('src/mounted'));
+  symlinkSync('../shared', top.at('src/shared'));
+  symlinkSync('../outer', top.at('shared/outer'));
+  symlinkSync('../mounted', top.at('src/d/up'));
+  copyInto(top.at('src'), top.at('copy'), { mountedAt: top.at('mount') });
+  assert.deepEqual(
+    ['self', 'mounted', 'd/up'].map((path) => readlinkSync(top.at('copy', path))),
+    ['.', 'd/a', '../mounted'],
+  );
+  assert.equal(readFileSync(top.at('copy/shared/outer'), 'utf8'), 'outer');
+});

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { describePlan, eventFieldsOf } from '../../../../cli/projects/deploy/plan-view.ts';
+import { describePlan, eventFieldsOf, openEndpointsOf } from '../../../../cli/projects/deploy/plan-view.ts';
 import type { ProjectPlan } from '../../../../cli/projects/reading/plan.ts';
 import { aRoute } from '../../../support/builders/routes.ts';
 import { planOf, sam } from './read.ts';
@@ -58,4 +58,23 @@ test("a dry run lists a function's own triggers, and marks the paused ones", () 
     { ...source, name: 'c', function_name: 'other' },
   ];
   assert.match(linesOf({ sources }, 'trigger').join('|'), /^trigger a: [^|,]+\|trigger b: [^|]+, paused$/);
+});
+
+test('the open endpoints are public routes, routes with an authorizer and public URLs', () => {
+  const routes = [
+    route,
+    aRoute('GET /a', { access: 'token' }),
+    aRoute('GET /b', { access: 'token', authorizer: 'jwt' }),
+  ];
+  const withUrl = (type: string) => planOf(sam([`FunctionUrlConfig: {AuthType: ${type}}`]));
+  assert.deepEqual(openEndpointsOf({ ...withUrl('AWS_IAM'), http: { routes } }), [
+    'GET / (public)',
+    'GET /b (jwt)',
+  ]);
+  assert.deepEqual(openEndpointsOf(withUrl('NONE')), ['the URL of shop-fn']);
+});
+
+test('a dry run does not mark an active schedule', () => {
+  const schedules = [{ name: 's', functionName, cron: '@daily', timezone: 'UTC', event: {}, paused: false }];
+  assert.deepEqual(linesOf({ schedules }, 'schedule'), ['schedule s: @daily UTC']);
 });

@@ -5,6 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { answersOf, flagFor, prompt } from '../../../../cli/projects/deploy/questions.ts';
 import { scratch } from '../../../support/builders/directories.ts';
 import { settled } from '../../../support/fake-clock.ts';
+import { deployed } from './fake-cluster.ts';
 import { loadService } from './on-disk.ts';
 import { serverless } from './read.ts';
 
@@ -59,4 +60,25 @@ test('a flag is quoted for the shell if its key needs that, and a value may cont
   );
   assert.deepEqual([...(await answersOf({ param: ['a=b=c'] }))], [['a', { value: 'b=c', secret: false }]]);
   await assert.rejects(answersOf({ param: ['=b'] }), /KEY=VALUE/);
+});
+
+test('a deploy asks before it drops a setting only at a terminal, and not with --yes or --json', async (t) => {
+  const files = { 'serverless.yml': serverless([]), 'app.py': '' };
+  const plan = [200, { name: 'f', replaces: 1, dropped: ['variable OLD'] }] as const;
+  for (const [terminals, flags, asks] of [
+    ['stdin stderr', {}, true],
+    ['stdin stderr', { yes: true }, false],
+    ['stdin stderr', { json: true }, false],
+    ['stdin', {}, false],
+    ['stderr', {}, false],
+  ] as const) {
+    const mocks = (['stdin', 'stderr'] as const).map((name) => {
+      const stream = Object.assign(new PassThrough(), { isTTY: terminals.includes(name) });
+      if (name === 'stdin') stream.write('n\n');
+      return t.mock.getter(process, name, () => stream);
+    });
+    const { error } = await deployed(files, { plan, flags });
+    for (const { mock } of mocks) mock.restore();
+    assert.equal(error?.message, asks ? 'nothing was deployed' : undefined);
+  }
 });

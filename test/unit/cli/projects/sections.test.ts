@@ -104,3 +104,13 @@ test('a value is a scalar, a list or a mapping, and an empty or absent one is no
   assert.deepEqual(values.filter(isScalar), scalars);
   assert.deepEqual([values.filter(isList), values.filter(isMapping)], [[[]], [{}]]);
 });
+
+test('an inherited property is no key', () => {
+  assert.equal(sectionOf({}).get('constructor').isSet, false);
+});
+
+test('references expand a million times at most', () => {
+  const { reading } = sectionOf({});
+  for (let count = 0; count < 1_000_000; count++) reading.step(Boolean);
+  assert.throws(() => reading.step(Boolean), /expand more than/);
+});

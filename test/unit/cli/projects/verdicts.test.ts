@@ -3,7 +3,14 @@ import { test } from 'node:test';
 import type { Data } from '../../../../cli/projects/reading/document.ts';
 import { type Inputs, Reading } from '../../../../cli/projects/reading/reading.ts';
 import { Section } from '../../../../cli/projects/reading/section.ts';
-import { judge, keys, listed, refused, TRANSLATED } from '../../../../cli/projects/reading/verdicts.ts';
+import {
+  judge,
+  keys,
+  listed,
+  refused,
+  TRANSLATED,
+  warned,
+} from '../../../../cli/projects/reading/verdicts.ts';
 import { planOf, read, refusal, serverless } from './read.ts';
 
 const TABLE = keys({ fn: keys({ role: listed('no role'), unread: TRANSLATED, disk: refused('no disk') }) });
@@ -48,4 +55,30 @@ test('a transformer is accepted on an event or a target that is not deployed', (
     Type: AWS::Events::Rule
     Properties: {ScheduleExpression: rate(1 day), Targets: [Arn: !GetAtt Fn.Arn, {Arn: other, InputPath: $.a}]}`;
   assert.equal(planOf(rule).schedules.length, 1);
+});
+
+test('an unread key is listed in any form, unless it is empty or a question is open', () => {
+  const nested = keys({ a: TRANSLATED });
+  for (const [key, verdict, hasQuestion, expected] of [
+    ['a', TRANSLATED, false, ['not applied']],
+    ['a', TRANSLATED, true, []],
+    ['short', nested, false, ['not applied']],
+    ['?', nested, false, ['not applied']],
+    ['??', warned('advice'), false, ['advice']],
+    [{ a: 1 }, warned('advice'), false, ['advice']],
+    [{}, warned('advice'), false, []],
+    [[], refused('advice'), false, []],
+  ] as const) {
+    const reading = new Reading({ answers: new Map() } as unknown as Inputs);
+    if (hasQuestion) reading.ask('other', '');
+    // "?" resolves to a placeholder, and "??" cannot be resolved without the answer.
+    const resolve = (data: Data) =>
+      data === '?' ? reading.ask('a', '') : data === '??' ? reading.settled(reading.ask('a', '')) : data;
+    judge(new Section({ key }, '', reading, resolve), keys({ key: verdict }));
+    assert.deepEqual(
+      reading.findings.map(({ effect }) => effect),
+      expected,
+      JSON.stringify(key),
+    );
+  }
 });

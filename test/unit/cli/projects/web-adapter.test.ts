@@ -148,3 +148,26 @@ test('with --image-mode server, an unsupported variable of the adapter is a warn
   });
   assert.equal(findings[0]?.warning, true);
 });
+
+test('a script of a custom runtime is a server only with the wrapper, and the layer suffices for any handler', () => {
+  for (const [properties, variables, expected] of [
+    ['Runtime: provided, Handler: run.sh', WRAPPER, ['Lambda Web Adapter']],
+    ['Runtime: provided, Handler: run.sh', '', []],
+    ['Runtime: provided, Handler: app', WRAPPER, []],
+    [`Runtime: java21, Handler: app, ${LAYER}`, WRAPPER, ['Lambda Web Adapter']],
+  ] as const)
+    assert.deepEqual(listed(properties, variables), expected, properties);
+});
+
+test("PORT is exported only if it differs from the adapter's port", () => {
+  for (const variable of ['PORT: 3000', 'AWS_LWA_PORT: 3000'])
+    assert.doesNotMatch(configOf(SCRIPT, `${WRAPPER}, ${variable}`).serve ?? assert.fail(), /PORT/);
+});
+
+test("a base path conflicts only with the function's own routes", () => {
+  const file = `${template('Runtime: python3.13, Handler: a.b')}
+  Web:
+    Type: AWS::Serverless::Function
+    Properties: {${SCRIPT}, Environment: {Variables: {${WRAPPER}, REMOVE_BASE_PATH: /v1}}}`;
+  assert.equal(planOf(file).functions[1]?.config.port, 8080);
+});

@@ -119,3 +119,22 @@ test('a value may be 64 levels deep and no deeper, also through an alias', () =>
   for (const text of [nested(65, 'x'), aliased(65)])
     assert.throws(() => parse(text), refusal(/more than 64 levels/));
 });
+
+test('a file that is not text is refused, and a broken JSON file is explained as JSON', () => {
+  assert.throws(
+    () => parseYaml(Buffer.from('a: größe', 'latin1'), 'a.yaml', '1.1'),
+    refusal(/^a\.yaml .*UTF-8/),
+  );
+  assert.throws(() => parseYaml(Buffer.from('{"a": 1'), 'a.json', '1.1'), refusal(/^a\.json .*JSON/));
+});
+
+test('wrong indentation outside brackets is not repaired, and a bad key is named by its own line', () => {
+  assert.throws(() => parse('a:\n    b:\n  c: 1'), refusal(/must start at the same column/));
+  assert.throws(() => parse('a: 1\n[b]: 2'), refusal(/line 2: a key must be text/));
+});
+
+test("an alias is as deep as its anchor's deepest part, whatever precedes the anchor", () => {
+  const nested = (value: string) => '{a: '.repeat(40) + value + '}'.repeat(40);
+  assert.ok(parse(`[${nested('x')}, &a x, ${nested('*a')}]`));
+  assert.throws(() => parse(`[&a [${nested('x')}, x], ${nested('*a')}]`), refusal(/more than 64 levels/));
+});
