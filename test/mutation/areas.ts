@@ -362,7 +362,11 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/master/projects/*.ts',
     ],
     partly: { sources: ['node/cluster/state/registry.ts'], mentioning: /put\(project\)/ },
-    moreTests: ['cli/projects/layers.slow', 'node/cluster/state/projects'],
+    moreTests: [
+      'cli/projects/layers.slow',
+      'node/cluster/state/{domains,projects}',
+      'node/master/functions/{deployments.slow,release}',
+    ],
   },
   layers: {
     sources: [

@@ -123,3 +123,26 @@ test('a project is refused whole at the limit of aliases or of projects', () => 
   for (let count = 1; count < MAX_PROJECTS_PER_TENANT; count++) put({}, { name: `p${count}` });
   assert.deepEqual([put({}, { name: 'more' }), put()], ['FULL', 'OK']);
 });
+
+test('a project needs feature level 4, and versions that do not exist yet', () => {
+  assert.deepEqual([setUp(3).put(), setUp().put({ tasks: [TASK] })], ['STALE', 'EXISTS']);
+});
+
+test('deleting a project detaches the domain of its routes', () => {
+  const { put, grant, add, names, run } = setUp();
+  put({ routeSet: routesTo('sort') });
+  grant('a.test');
+  add('a.test', 'routes:shop');
+  run({ type: 'project-delete', tenant: 'default', name: 'shop' });
+  assert.deepEqual(names(), ['a.test detached']);
+});
+
+test('a snapshot restores projects', () => {
+  const { put, stateStore } = setUp();
+  put();
+  const copy = setUp();
+  const restoration = copy.stateStore.restore();
+  for (const chunk of stateStore.snapshot()) restoration.take(chunk);
+  restoration.finish();
+  assert.partialDeepStrictEqual(copy.stateStore.projects.all(), [{ name: 'shop', revision: 'r' }]);
+});

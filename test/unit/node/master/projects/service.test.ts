@@ -1,11 +1,8 @@
-/** Tests the project service with a real state store. Functions are prepared immediately. */
-
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { failureToError } from '../../../../../node/calls/http/errors.ts';
 import { CLUSTER_LIMITS } from '../../../../../node/master/access/cluster-limits.ts';
 import { RouteService } from '../../../../../node/master/functions/route-service.ts';
-import { ProjectService } from '../../../../../node/master/projects/project-service.ts';
 import type { ProjectRequest } from '../../../../../node/master/projects/types.ts';
 import type { Command } from '../../../../../protocols/schema/command.ts';
 import { fail, succeed } from '../../../../../protocols/schema/outcome.ts';
@@ -16,96 +13,7 @@ import { handlerTask } from '../../../../support/builders/handler-task.ts';
 import { aRoute, aRouteSet } from '../../../../support/builders/routes.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { SQS, settingsOf } from '../../calls/sources/fixtures.ts';
-import { stateWithTask } from '../../cluster/state/fixtures.ts';
-
-const OWNER = { tenant: 'default', name: 'shop' };
-const ROUTE = { method: 'GET', path: '/', functionName: 'a@live', payload: '2.0', access: 'public' } as const;
-const TICK = {
-  name: 'tick',
-  functionName: 'b',
-  cron: 'rate(7 minutes)',
-  timezone: 'UTC',
-  parameters: null,
-  paused: false,
-};
-
-/**
- * Returns a deploy request for the functions a and b, which get task ids of the form NAME-RELEASE. Preparing b fails
- * if the release is "broken".
- */
-const requestOf = (release: string, changes: Partial<ProjectRequest> = {}): ProjectRequest => ({
-  ...OWNER,
-  by: 'ann',
-  upgrade: false,
-  functions: ['a', 'b'].map((name) => ({
-    name,
-    alias: name === 'a' ? 'live' : null,
-    sha256: '',
-    fileName: release,
-    config: {},
-    secrets: [],
-  })),
-  schedules: [TICK],
-  http: { routes: [ROUTE] },
-  ...changes,
-});
-
-function setUp(level = 4) {
-  const { stateStore, apply } = stateWithTask();
-  apply({ type: 'feature-level', level, members: [] });
-  const proposed: Command[] = [];
-  const disposed: string[] = [];
-  const race: Command[] = [];
-  let ids = 0;
-  const service = new ProjectService({
-    sources: { problemOf: async () => 'it is down' },
-    stateStore,
-    clock: new FakeClock(),
-    statusCache: { get: () => undefined },
-    random: { id: () => `r${++ids}` },
-    propose: async (command) => {
-      for (const earlier of race.splice(0)) assert.ok(apply(earlier).ok);
-      proposed.push(command);
-      return succeed(apply(command));
-    },
-    deploys: {
-      prepare: async (request) => {
-        assert.ok('config' in request);
-        const { name = '' } = request.config;
-        const { deployment, ...program } = { ...handlerTask(name), id: `${name}-${request.fileName}` };
-        const { url } = request.config;
-        const task = {
-          ...program,
-          ...(program.id !== 'a-program' && { deployment }),
-          ...(url && { settings: { url } }),
-        };
-        if (task.id === 'b-broken') return fail({ code: 'UNPROCESSABLE', message: 'it fails to load' });
-        const dispose = async () => void disposed.push(task.id);
-        return succeed({
-          task,
-          isNew: !stateStore.task(task.id),
-          pending: { request, secrets: [], previous: undefined, profiles: null, sequence: 0 },
-          dropped: [],
-          warnings: [],
-          build: 'none',
-          commandRuns: [],
-          verification: 'skipped',
-          [Symbol.asyncDispose]: dispose,
-        });
-      },
-      commit: async (prepared, write) => {
-        const written = await write?.(prepared.flatMap(({ task, isNew }) => (isNew ? [task] : [])));
-        return written?.ok === false ? written : succeed([]);
-      },
-    },
-  });
-  const deploy = async (release: string, changes?: Partial<ProjectRequest>) => {
-    const answer = await service.deploy(requestOf(release, changes));
-    return answer.ok ? 'ok' : answer.error.code;
-  };
-  const live = () => ['a', 'b', 'a@live'].map((name) => stateStore.taskNamed(name, 'default')?.id);
-  return { stateStore, apply, service, deploy, live, proposed, disposed, race };
-}
+import { OWNER, ROUTE, requestOf, setUp, TICK } from './fixtures.ts';
 
 test('a project deployment commits versions, aliases, schedules and routes in one log entry, and removes omitted ones', async () => {
   const { stateStore, deploy, live, proposed } = setUp();
@@ -405,13 +313,15 @@ test("a project's schedule belongs to its tenant, and cannot replace one that wa
 });
 
 test('a project fails if its entry is too large, or the cluster has no room for its schedules', async () => {
-  const { deploy, proposed } = setUp();
+  const { deploy, said, proposed } = setUp();
   const many = (count: number, more = {}) =>
     Array.from({ length: count }, (_, at) => ({ ...TICK, name: `s${at}`, ...more }));
   assert.equal(
     await deploy('1', { schedules: many(20, { parameters: `"${'x'.repeat(60_000)}"` }) }),
     'TOO_LARGE',
   );
+  const parameters = `"${'x'.repeat(15_000)}"`;
+  assert.match(await said('1', { schedules: many(70, { parameters }) }), /exceed 1 MB; split the project/);
   assert.equal(await deploy('1', { schedules: many(CLUSTER_LIMITS.schedules + 1) }), 'CONFLICT');
   assert.deepEqual(proposed, []);
 });
