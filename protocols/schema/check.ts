@@ -20,7 +20,9 @@ interface Shape {
   readonly maximum?: number;
   readonly minLength?: number;
   readonly maxLength?: number;
+  readonly minItems?: number;
   readonly maxItems?: number;
+  readonly uniqueItems?: boolean;
   readonly pattern?: string;
   readonly 'x-expected'?: string;
 }
@@ -152,10 +154,16 @@ export function expected(shape: Shape): string {
     case 'boolean':
       return 'true or false';
     case 'array':
-      return shape.maxItems === undefined ? 'a list' : `a list of at most ${shape.maxItems}`;
+      return `a list${length(shape)}${shape.uniqueItems ? ' without duplicates' : ''}`;
     default:
       return 'an object';
   }
+}
+
+function length({ minItems = 0, maxItems }: Shape): string {
+  if (maxItems === undefined) return minItems === 0 ? '' : ` of at least ${minItems}`;
+  if (minItems === maxItems) return ` of exactly ${maxItems}`;
+  return minItems === 0 ? ` of at most ${maxItems}` : ` of ${minItems} to ${maxItems}`;
 }
 
 function range({ minimum, exclusiveMinimum, maximum }: Shape): string {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import Type, { type TSchema } from 'typebox';
 import { Compile } from 'typebox/schema';
-import { isValid } from '../../../protocols/schema/check.ts';
+import { explain, isValid } from '../../../protocols/schema/check.ts';
 
 const tagged = (type: string, fields = {}) => Type.Object({ type: Type.Literal(type), ...fields });
 
@@ -28,4 +28,18 @@ test("a tagged union compiles only the value's variant", () => {
   const union = Type.Union([tagged('a'), uncompilable]);
   assert.ok(isValid(union, { type: 'a' }));
   assert.throws(() => isValid(union, { type: 'b' }), SyntaxError);
+});
+
+test('the error for a list names every rule that it can break', () => {
+  for (const [rules, ids, expected] of [
+    [{}, 1, 'a list'],
+    [{ minItems: 1 }, [], 'a list of at least 1'],
+    [{ maxItems: 1 }, [1, 2], 'a list of at most 1'],
+    [{ minItems: 1, maxItems: 1 }, [], 'a list of exactly 1'],
+    [{ minItems: 1, maxItems: 32 }, [], 'a list of 1 to 32'],
+    [{ uniqueItems: true }, [1, 1], 'a list without duplicates'],
+  ] as const) {
+    const schema = Type.Object({ ids: Type.Array(Type.Number(), rules) });
+    assert.equal(explain(schema, { ids }), `"ids" must be ${expected}`);
+  }
 });
