@@ -105,7 +105,10 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/calls/entries/revocation.ts',
       'node/calls/http/open-responses.ts',
     ],
-    moreTests: ['node/api/rest/{events.slow,long-requests.slow}', 'node/calls/http/connection-shares.slow'],
+    moreTests: [
+      'node/api/rest/{events.slow,long-requests.slow,token-lease}',
+      'node/calls/http/connection-shares.slow',
+    ],
   },
   latency: {
     sources: [

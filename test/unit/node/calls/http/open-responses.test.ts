@@ -5,10 +5,10 @@ import { ApiError } from '../../../../../node/calls/http/errors.ts';
 import { OpenResponses, RECHECK_MS } from '../../../../../node/calls/http/open-responses.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 
-function setUp() {
+function setUp(more = {}) {
   const clock = new FakeClock();
   const seen = { checks: 0, aborts: 0, errors: 0 };
-  const responses = new OpenResponses({ clock, logger: { error: () => void seen.errors++ } });
+  const responses = new OpenResponses({ ...more, clock, logger: { error: () => void seen.errors++ } });
   const watch = (isAllowed: boolean) =>
     responses.watch({
       abort: () => seen.aborts++,
@@ -61,4 +61,15 @@ test('a stream ends if its node is cut off, and outlives any other failure of th
     await responses.check();
     assert.deepEqual([seen.aborts, seen.errors], [aborts, errors], error.message);
   }
+});
+
+test('no response is checked until the preparation of the check has ended', async () => {
+  const prepared = Promise.withResolvers<void>();
+  const { clock, seen, watch } = setUp({ beforeCheck: () => prepared.promise });
+  watch(false);
+  await clock.pass(RECHECK_MS);
+  assert.equal(seen.checks, 0);
+  prepared.resolve();
+  await clock.pass(1);
+  assert.equal(seen.aborts, 1);
 });
