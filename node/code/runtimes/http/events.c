@@ -98,9 +98,11 @@ static struct result post(const struct call *call, bool may_decline) {
   FILE *connection = take_connection();
   if (connection == NULL) {
     retire();
-    if (may_decline) return (struct result){.is_declined = true};
+    // A server that never takes a request fails its first call. Otherwise it would be started again and again.
+    if (may_decline && has_taken_request()) return (struct result){.is_declined = true};
     return broken("the server no longer listens on its port; see its logs");
   }
+  note_request();
   send_request(fileno(connection), call);
   struct message response = {0};
   bool is_complete = read_response(connection, &response);
@@ -146,8 +148,7 @@ static void *serve_calls(void *unused) {
       start_thread(serve_calls, NULL);
     }
     pthread_mutex_unlock(&reading);
-    // A server that never takes a request fails its first call. Otherwise it would be started again and again.
-    struct result result = profile_path ? profile(call, profile_path) : post(call, has_served());
+    struct result result = profile_path ? profile(call, profile_path) : post(call, true);
     free_threads++;
     if (result.is_declined) send_frame(call->id, "retire", (struct text){0});
     if (result.body.bytes != NULL) send_frame(call->id, result.has_failed ? "exception" : "value", result.body);

@@ -7,6 +7,7 @@
 #include "server.h"
 
 #include <errno.h>
+#include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdatomic.h>
@@ -24,7 +25,11 @@ static bool is_resident, is_worker;
 static pid_t child;
 static double grace_seconds;
 static atomic_int exchanges;
-static atomic_bool is_ready, is_retired, is_stopping, is_terminated, has_exited, has_exchanged, last_call_failed;
+static atomic_bool is_stopping, is_terminated, has_exited, has_request, last_call_failed;
+
+/* What the node has been told. The lock is held while the frame is sent, so that no thread sees the two disagree. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static bool is_ready, is_retired;
 
 double monotonic_seconds(void) {
   struct timespec now;
@@ -32,19 +37,23 @@ double monotonic_seconds(void) {
   return now.tv_sec + now.tv_nsec / 1e9;
 }
 
-void count_exchange(int change) {
-  exchanges += change;
-  if (change < 0) has_exchanged = true;
-}
+void count_exchange(int change) { exchanges += change; }
 
-bool has_served(void) { return has_exchanged; }
+void note_request(void) { has_request = true; }
+
+bool has_taken_request(void) { return has_request; }
 
 bool has_server_exited(void) { return has_exited; }
 
 bool is_server_exiting(void) { return !has_exited && (read_status(child).flags & PF_EXITING) != 0; }
 
 void retire(void) {
-  if (is_resident && !atomic_exchange(&is_retired, true)) send_frame("-", "retire", (struct text){0});
+  pthread_mutex_lock(&lock);
+  if (is_resident && is_ready && !is_retired) {
+    send_frame("-", "retire", (struct text){0});
+    is_retired = true;
+  }
+  pthread_mutex_unlock(&lock);
 }
 
 void stop_server(bool has_failed) {
@@ -57,8 +66,10 @@ void stop_server(bool has_failed) {
 }
 
 static void announce(void) {
+  pthread_mutex_lock(&lock);
   send_frame("-", "ready", (struct text){0});
   is_ready = true;
+  pthread_mutex_unlock(&lock);
 }
 
 static void *serve(void *unused) {
@@ -94,6 +105,7 @@ static int conclude(int status) {
     if (ended > 0 && is_worker && WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM) status = below;
   }
   if (is_stopping) return last_call_failed;
+  pthread_mutex_lock(&lock);
   if (!is_ready && WIFEXITED(status)) {
     char message[256];
     snprintf(message, sizeof message, "the server exited with status %d before it %s on port %s; %s",
@@ -103,8 +115,9 @@ static int conclude(int status) {
                                         : "see its output");
     fail_to_start("Runtime.ExitError", message);
   }
+  pthread_mutex_unlock(&lock);
   /* A retired process would be stopped, which would hide a worker's own exit status. */
-  if (is_ready && !is_worker) retire();
+  if (!is_worker) retire();
   for (double end = monotonic_seconds() + DRAIN_SECONDS; exchanges > 0 && monotonic_seconds() < end;) usleep(1000);
   return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }

@@ -69,6 +69,7 @@ static void pump(struct end *from) {
     if (is_empty) from->is_readable = !is_blocked && (count == BUFFER_BYTES || from->is_closing);
     if (is_blocked) break;
     if (count < 0 && errno == ECONNREFUSED) retire();
+    if (!is_empty && count > 0 && from->is_caller) note_request();
     if (!is_empty && count < 0) to->is_unwritable = true;
     else if (!is_empty) from->sent += count;
     else if (count > 0) from->sent = 0, from->filled = count;

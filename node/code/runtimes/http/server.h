@@ -9,12 +9,13 @@
 double monotonic_seconds(void);
 /* Adjusts the count of requests in progress. Their responses are still delivered when the server exits. */
 void count_exchange(int change);
-/* Whether any request has ended. */
-bool has_served(void);
+/* Records that the server has taken a request. Call it before the node can see the response. */
+void note_request(void);
+bool has_taken_request(void);
 bool has_server_exited(void);
 /* Whether the server's process has begun to exit, and has not yet been reaped. */
 bool is_server_exiting(void);
-/* Tells the node to send no more calls. */
+/* Tells the node to send no more calls. On return the frame has been sent, if only by another thread. */
 void retire(void);
 _Noreturn void fail_to_start(const char *type, const char *message);
 /* Ends the server and then the bridge. */

@@ -1,116 +1,18 @@
 /** The bridge to a web server as a process. It runs without a sandbox, so the network is shared. */
 
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Duplex } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { test } from 'node:test';
-import { SOCKET_NAME, serverCommand } from '../../../../../node/code/runtimes/http/runtime.ts';
-import {
-  CALLS_DESCRIPTOR,
-  type HandlerResponse,
-  RESPONSES_DESCRIPTOR,
-} from '../../../../../node/code/runtimes/protocol.ts';
-import { dial } from '../../../../../node/worker/exec/resident/server-port.ts';
-import { Session } from '../../../../../node/worker/process/session.ts';
-import type { HandlerException } from '../../../../../protocols/schema/function.ts';
+import { SOCKET_NAME } from '../../../../../node/code/runtimes/http/runtime.ts';
 import { eventually } from '../../../../support/eventually.ts';
-
-/** The event selects the response. `raw` is written to the socket as Latin-1. */
-const SERVER = `
-const waiting = [];
-const server = require('node:http').createServer(async (request, response) => {
-  if (request.url === '/echo') return request.pipe(response);
-  if (request.url === '/forever') return response.on('close', () => console.log('closed')).write('first');
-  const { raw, size, group, stop, exit } = await require('node:stream/consumers').json(request);
-  if (exit) process.exit(exit);
-  if (stop) server.close(), setInterval(() => {}, 1000), response.setHeader('connection', 'close');
-  if (raw !== undefined) return request.socket.end(raw, 'latin1');
-  if (size) return response.end('1'.repeat(size));
-  if (group) return waiting.push(response) === group && waiting.splice(0).forEach((each, n) => each.end(String(n)));
-  const { method, url, headers, socket } = request;
-  response.end(JSON.stringify({ method, url, headers, port: socket.localPort, peer: socket.remotePort }));
-}).listen(process.env.PORT, '127.0.0.1');
-`;
-const TRACE = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
-
-const connectTo = (directory: string) =>
-  dial({ path: join(directory, SOCKET_NAME), uid: process.getuid?.() ?? 0 });
-
-function start(source = SERVER, program = process.execPath, env = {}, options = {}) {
-  const directory = mkdtempSync(join(tmpdir(), `fsched-${'long'.repeat(30)}-`));
-  writeFileSync(join(directory, 'server.cjs'), source);
-  const command = serverCommand(
-    {
-      runDirectory: directory,
-      codeDirectory: directory,
-      environmentDirectory: null,
-      interpreter: null,
-      responsePath: null,
-      isNetworkShared: true,
-      handler: { runtime: 'http', file: 'server.cjs', name: 'server', eventPath: '/events?a=1' },
-      function: { name: 'f', version: 1, memoryBytes: null },
-      ...options,
-    },
-    [program, 'server.cjs'],
-  );
-  assert.ok(command.ok);
-  const [bridge, ...words] = command.value.words;
-  const stdio = ['ignore', 'pipe', 'ignore', 'ignore', 'ignore', 'pipe', 'pipe'] as const;
-  const child = spawn(bridge, words, { cwd: directory, detached: true, env, stdio: [...stdio] });
-  const started = Promise.withResolvers<HandlerException | null>();
-  const retired = Promise.withResolvers<void>();
-  const session = new Session({
-    onReady: () => started.resolve(null),
-    onFault: ({ error }) => started.resolve(error),
-    onRetire: retired.resolve,
-    onOutput() {},
-  });
-  const calls = (child.stdio.at(CALLS_DESCRIPTOR) as Duplex).on('error', () => {}).resume();
-  session.connect({ send: (frame) => calls.write(frame), drainOutput() {}, unreadBytes: () => 0 });
-  child.stdio.at(RESPONSES_DESCRIPTOR)?.on('data', (bytes) => session.onResponse(bytes));
-  const closed = once(child, 'close').finally(() => session.close());
-  const connect = () => connectTo(directory);
-  let count = 0;
-  return {
-    directory,
-    connect,
-    closed,
-    stdout: child.stdout as Duplex,
-    started: started.promise,
-    retired: retired.promise,
-    /** Returns the call's value, the type of its exception, `lost` or `unread`. */
-    async call(event: object) {
-      const { promise, resolve } = Promise.withResolvers<HandlerResponse | string>();
-      session.submit({
-        id: `c${count++}`,
-        event: Buffer.from(JSON.stringify(event)),
-        traceparent: TRACE,
-        onSend: () => 1234,
-        onOutput() {},
-        onLost: resolve,
-        onResponse: resolve,
-      });
-      const response = await promise;
-      if (typeof response === 'string') return response === 'read' ? 'lost' : response;
-      return 'value' in response
-        ? JSON.parse(Buffer.from(response.value).toString())
-        : response.exception.type;
-    },
-    async [Symbol.asyncDispose]() {
-      if (child.pid && child.exitCode === null) process.kill(-child.pid, 'SIGKILL');
-      await closed;
-      rmSync(directory, { recursive: true });
-    },
-  };
-}
+import { connectTo, SERVER, start, TRACE } from './server-bridge-rig.ts';
 
 test('the bridge delivers events and relays connections to a web server', async (t) => {
   await using server = start();
@@ -192,6 +94,28 @@ test("the bridge sends no traffic to another process that takes the server's por
   assert.equal(await text(server.connect().end()), '');
   assert.equal(connections, 0);
   await server.retired;
+});
+
+test('a server that stops listening during its first call declines the next one', async () => {
+  await using server = start(`const server = require('node:http').createServer(() => {
+  server.close();
+  console.log('closed');
+}).listen(process.env.PORT, '127.0.0.1');`);
+  void server.call({});
+  await once(server.stdout, 'data');
+  assert.equal(await server.call({}), 'unread');
+});
+
+test('a server that stops listening while a relayed connection is open declines the next call', async () => {
+  await using server = start(`const server = require('node:http').createServer((request, response) => {
+  server.close();
+  response.write('first');
+}).listen(process.env.PORT, '127.0.0.1');`);
+  await server.started;
+  await using socket = server.connect();
+  socket.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
+  await once(socket, 'data');
+  assert.equal(await server.call({}), 'unread');
 });
 
 test('a server that stops listening before its first request fails that call', async () => {
