@@ -9,7 +9,7 @@ import { text } from 'node:stream/consumers';
 import { after, before, describe, test } from 'node:test';
 import { compileProgram } from '../../../../../node/worker/launcher/compile.ts';
 import { WITHOUT_COMPILER } from '../../../../support/hung-disk.ts';
-import { SERVER, start } from './server-bridge-rig.ts';
+import { IDLE_SERVER, SERVER, start } from './server-bridge-rig.ts';
 
 const RUNTIMES = join(import.meta.dirname, '../../../../../node/code/runtimes');
 
@@ -59,20 +59,11 @@ describe('a bridge with a stalled thread', { skip: WITHOUT_COMPILER }, () => {
   });
 
   test('retires before it fails a call, so that the node sends it no further call', async () => {
-    const source = `const server = require('node:net').createServer((socket) => socket.destroy());
-server.listen(process.env.PORT, '127.0.0.1');
-process.on('SIGUSR2', () => server.close(() => console.log('closed')));
-console.log(process.pid);
-setInterval(() => {}, 1000);`;
-    await using server = startStalled(source, { STALL_BEFORE: 'retire' });
-    const [pid] = await once(server.stdout, 'data');
-    await server.started;
-    process.kill(Number(pid), 'SIGUSR2');
-    await once(server.stdout, 'data');
+    await using server = startStalled(IDLE_SERVER, { STALL_BEFORE: 'retire' });
+    await server.stopListening();
     const relayed = text(server.connect().end());
     await once(server.stdout, 'data');
-    const call = server.call({});
-    assert.equal(await Promise.race([server.retired.then(() => 'retired'), call]), 'retired');
-    assert.deepEqual([await call, await relayed], ['Server.ConnectionError', '']);
+    assert.deepEqual([await server.call({}), server.isRetired()], ['Server.ConnectionError', true]);
+    assert.equal(await relayed, '');
   });
 });

@@ -33,6 +33,12 @@ const server = require('node:http').createServer(async (request, response) => {
   response.end(JSON.stringify({ method, url, headers, port: socket.localPort, peer: socket.remotePort }));
 }).listen(process.env.PORT, '127.0.0.1');
 `;
+/** Takes no request. See `stopListening`. */
+export const IDLE_SERVER = `const server = require('node:net').createServer((socket) => socket.destroy());
+server.listen(process.env.PORT, '127.0.0.1');
+process.on('SIGUSR2', () => server.close(() => console.log('closed')));
+console.log(process.pid);
+setInterval(() => {}, 1000);`;
 export const TRACE = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
 
 export const connectTo = (directory: string) =>
@@ -69,6 +75,7 @@ export function start(source = SERVER, program = process.execPath, env = {}, opt
   });
   const started = Promise.withResolvers<HandlerException | null>();
   const retired = Promise.withResolvers<void>();
+  let isRetired = false;
   const faults: string[] = [];
   const session = new Session({
     onReady: () => started.resolve(null),
@@ -76,7 +83,10 @@ export function start(source = SERVER, program = process.execPath, env = {}, opt
       faults.push(error.type);
       started.resolve(error);
     },
-    onRetire: retired.resolve,
+    onRetire() {
+      isRetired = true;
+      retired.resolve();
+    },
     onOutput() {},
   });
   const calls = (child.stdio.at(CALLS_DESCRIPTOR) as Duplex).on('error', () => {}).resume();
@@ -93,6 +103,14 @@ export function start(source = SERVER, program = process.execPath, env = {}, opt
     stdout: child.stdout as Duplex,
     started: started.promise,
     retired: retired.promise,
+    isRetired: () => isRetired,
+    /** Makes `IDLE_SERVER` close its port once it is ready. */
+    async stopListening() {
+      const [pid] = await once(this.stdout, 'data');
+      assert.equal(await started.promise, null);
+      process.kill(Number(pid), 'SIGUSR2');
+      await once(this.stdout, 'data');
+    },
     /** Returns the call's value, the type of its exception, `lost` or `unread`. */
     async call(event: object) {
       const { promise, resolve } = Promise.withResolvers<HandlerResponse | string>();

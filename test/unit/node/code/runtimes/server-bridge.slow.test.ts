@@ -12,7 +12,7 @@ import { buffer, text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { SOCKET_NAME } from '../../../../../node/code/runtimes/http/runtime.ts';
 import { eventually } from '../../../../support/eventually.ts';
-import { connectTo, SERVER, start, TRACE } from './server-bridge-rig.ts';
+import { connectTo, IDLE_SERVER, SERVER, start, TRACE } from './server-bridge-rig.ts';
 
 test('the bridge delivers events and relays connections to a web server', async (t) => {
   await using server = start();
@@ -77,6 +77,7 @@ test('the bridge delivers events and relays connections to a web server', async 
     async () => {
       assert.match(await server.call({ exit: 7 }), /^(lost|Server\.ConnectionError)$/);
       assert.deepEqual(await server.closed, [7, null]);
+      assert.ok(server.isRetired());
     },
   );
 });
@@ -107,28 +108,44 @@ test('a server that stops listening during its first call declines the next one'
 });
 
 test('a server that stops listening while a relayed connection is open declines the next call', async () => {
-  await using server = start(`const server = require('node:http').createServer((request, response) => {
+  await using server = start(`const server = require('node:http').createServer(() => {
   server.close();
-  response.write('first');
+  console.log('closed');
 }).listen(process.env.PORT, '127.0.0.1');`);
   await server.started;
   await using socket = server.connect();
   socket.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
-  await once(socket, 'data');
+  await once(server.stdout, 'data');
+  // The relay has one thread, so it has noted the request by the time that it refuses a connection.
+  await text(server.connect().end());
   assert.equal(await server.call({}), 'unread');
 });
 
 test('a server that stops listening before its first request fails that call', async () => {
-  await using server = start(`const server = require('node:net').createServer((socket) => socket.destroy());
-server.listen(process.env.PORT, '127.0.0.1');
-process.on('SIGUSR2', () => server.close(() => console.log('closed')));
-console.log(process.pid);
-setInterval(() => {}, 1000);`);
-  const [pid] = await once(server.stdout, 'data');
-  await server.started;
-  process.kill(Number(pid), 'SIGUSR2');
-  await once(server.stdout, 'data');
+  await using server = start(IDLE_SERVER);
+  await server.stopListening();
   assert.equal(await server.call({}), 'Server.ConnectionError');
+});
+
+test('a relayed request that a private port refuses does not count as taken', async () => {
+  // This bridge keeps the port reserved.
+  await using holder = start();
+  const { port } = await holder.call({ stop: true });
+  const handler = { runtime: 'http', file: 'server.cjs', name: 'server', port } as const;
+  await using server = start(IDLE_SERVER, process.execPath, {}, { isNetworkShared: false, handler });
+  await server.stopListening();
+  assert.equal(await text(server.connect().end('GET / HTTP/1.0\r\n\r\n')), '');
+  assert.equal(await server.call({}), 'Server.ConnectionError');
+});
+
+test('a benchmark keeps its result if the server stops listening between repetitions', async () => {
+  await using server = start(SERVER, process.execPath, { FSCHED_PROFILE_FILE: 'calls' });
+  assert.equal((await server.call({ stop: true })).method, 'POST');
+});
+
+test('a server that is killed before it is ready causes no protocol error', async () => {
+  await using server = start('kill -KILL $$', '/bin/sh');
+  assert.deepEqual([await server.closed, server.faults], [[137, null], []]);
 });
 
 test("the bridge repeats a benchmark's call and times each repetition", async () => {
@@ -195,6 +212,7 @@ setInterval(() => {}, 1000);`;
 test('a worker is ready without a port, and its bridge ends with its status', async () => {
   await using worker = start('process.exit(3)', process.execPath, {}, { processType: 'worker' });
   assert.deepEqual([await worker.started, (await worker.closed)[0]], [null, 3]);
+  assert.ok(!worker.isRetired());
 });
 
 test('a stopping worker finishes below a shell or a launcher, and its pool processes get no signal', async () => {
