@@ -71,7 +71,9 @@ class Server:
                 self._execute(request_id, int(deadline_ms), event)
         while self._unanswered:
             time.sleep(0.01)
-        return self._status
+        # Another thread may still be writing the last response.
+        with self._lock:
+            return self._status
 
     def call(self, request_id: str, deadline_ms: int, event: bytes) -> Any:
         value = fsched_json.decode(event.strip())
@@ -101,9 +103,11 @@ class Server:
         # A forked child that returns from the handler must not respond too.
         if os.getpid() != self.pid:
             os._exit(0)
-        self.send(request_id, kind, body)
-        self._status = int(kind == "exception")
-        self._unanswered.pop(request_id, None)
+        with self._lock:
+            self._status = int(kind == "exception")
+            # A retry has the same id, and may arrive as soon as the response is sent.
+            self._unanswered.pop(request_id, None)
+            self.send(request_id, kind, body)
 
     def _execute(self, request_id: str, deadline_ms: int, event: bytes) -> None:
         try:

@@ -31,6 +31,8 @@ interface Options {
   readonly isResident?: boolean;
   /** How many calls a resident process receives at once. @default 1 */
   readonly concurrency?: number;
+  /** The id of every call, as for the attempts of one run. By default, each call has its own. */
+  readonly callId?: string;
   readonly name?: string;
   readonly dependencies?: Files;
   readonly environment?: Readonly<Record<string, string>>;
@@ -97,6 +99,7 @@ export async function run(
     dependencies,
     environment,
     isScript,
+    callId,
     callVariables,
     revision = 2,
   }: Options = {},
@@ -131,7 +134,7 @@ export async function run(
       timeout: HANG_MS,
     });
     const calls = events.map((event, index) => ({
-      id: `call-${index}`,
+      id: callId ?? `call-${index}`,
       event: Buffer.from(event ?? '{}'),
       traceparent: index ? undefined : 'trace',
       variables: index ? undefined : callVariables,
@@ -143,7 +146,8 @@ export async function run(
       text(child.stderr as Readable),
       once(child, 'close'),
     ]);
-    if (responsePath !== null) responses.push(await replayFrames([readFileSync(responsePath)], 'call-0'));
+    if (responsePath !== null)
+      responses.push(await replayFrames([readFileSync(responsePath)], callId ?? 'call-0'));
     return {
       stdout,
       stderr,

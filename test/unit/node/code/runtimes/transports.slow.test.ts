@@ -63,3 +63,26 @@ test('the Python runtime finishes a call that is running on a thread when its in
   );
   assert.deepEqual([values, status], [['null'], 0]);
 });
+
+test('the Python runtime finishes writing a response when its input ends', async () => {
+  const source = `import os, time
+write = os.write
+os.write = lambda *args: time.sleep(0.1) or write(*args)
+def handler(e): return 1`;
+  const { values } = await run({ 'app.py': source }, { environment: { FSCHED_CONCURRENCY: '2' } });
+  assert.deepEqual(values, ['1']);
+});
+
+test('the Python runtime serves a retry that overtakes the thread of the previous attempt', async () => {
+  // Threads stall after each frame, and for longer when they start.
+  const source = `import os, threading, time
+write, run = os.write, threading.Thread.run
+os.write = lambda *args: (write(*args), time.sleep(0.2))[0]
+threading.Thread.run = lambda self: time.sleep(0.4) or run(self)
+def handler(event, context): return event`;
+  const { values, exceptions } = await run(
+    { 'app.py': source },
+    { events: ['1', '2'], callId: 'run', environment: { FSCHED_CONCURRENCY: '2' } },
+  );
+  assert.deepEqual([values, exceptions], [['1', '2'], []]);
+});
