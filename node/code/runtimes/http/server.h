@@ -15,7 +15,7 @@ bool has_taken_request(void);
 bool has_server_exited(void);
 /* Whether the server's process has begun to exit, and has not yet been reaped. */
 bool is_server_exiting(void);
-/* Tells the node to send no more calls. On return the frame has been sent, if only by another thread. */
+/* Tells the node to send no more calls. If another thread is already doing so, this waits for it. */
 void retire(void);
 _Noreturn void fail_to_start(const char *type, const char *message);
 /* Ends the server and then the bridge. */
