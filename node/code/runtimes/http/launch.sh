@@ -19,15 +19,15 @@ launch.sh)
       done
       if [ -n "$BASH_VERSION" ]; then
         shopt -s expand_aliases
-        alias {.,source}="builtin . $(printf %q "$fsched_reader")"
+        alias {.,source}="builtin . $(printf %q "$fsched_reader") \$# \"\$@\""
       fi
       for fsched_file in .profile.d/*.sh .profile; do
         [ -f "$fsched_file" ] || continue
-        set -- "./$fsched_file"
+        set -- 0 "./$fsched_file"
         \. "$fsched_reader"
       done
       HOME=$fsched_home
-      unset fsched_file fsched_source fsched_text
+      unset fsched_file fsched_count fsched_source fsched_text
       eval "$fsched_command"' sh "${0%/*}/source-text.sh" "$@"
   done
   exec "$@"

@@ -1,9 +1,19 @@
-# Sources the file "$1" without what an editor has added to it. A shell would take a byte order mark for a part of the
+# Sources a file without what an editor has added to it. A shell would take a byte order mark for a part of the
 # first command, keep a carriage return in every value, and refuse UTF-16.
 #
-# This is a sourced file and no function, because a function would end the variables that "$1" sets with `declare`.
-fsched_source=$1
+# This is a sourced file and no function, because a function would end the variables that the file sets with `declare`.
+# The arguments are the number of the caller's own arguments, those arguments, the file, and the file's arguments. A
+# file without arguments gets the caller's.
+fsched_count=$1
 shift
+eval "fsched_source=\${$((fsched_count + 1))-}"
+if [ $# -gt $((fsched_count + 1)) ]; then
+  shift $((fsched_count + 1))
+elif [ "$fsched_count" = 0 ]; then
+  set --
+else
+  eval 'set -- "${@:1:fsched_count}"'
+fi
 if fsched_text=$(
   [ -f "$fsched_source" ] || exit
   export LC_ALL=C PATH="${fsched_path-$PATH}"

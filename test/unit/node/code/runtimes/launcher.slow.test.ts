@@ -123,6 +123,9 @@ test('a profile script behaves as in a login shell', () => {
     const files = { '.profile': 'set -- x; . lib/own y z; export B="$? $*"', 'lib/own': own };
     assert.equal(printed(files), 'lib/own y z\n3 x\n', 'name, arguments and status');
   }
+  const caller = 'f() { . ./b; }; f "x y" z';
+  for (const b of ['export A=$1 B=$#', 'export A=$1 B=$#\r\n'])
+    assert.equal(printed({ '.profile': caller, b }), 'x y\n2\n', "the caller's arguments");
   assert.equal(printed({ '.profile': 'source <(echo export A=1 B=2)' }), '1\n2\n', 'a pipe');
   const leaked = printed({ '.profile': 'set -a; . ./a', a: 'A=1\r\n' }, 'printenv');
   assert.doesNotMatch(String(leaked), /^fsched_/m);
