@@ -22,6 +22,9 @@ export function tableAt(value: unknown, ...keys: string[]): Table {
 
 export const listOf = (value: unknown): unknown[] => [value ?? []].flat();
 
+/** `String` throws on a table that has the key `toString`. */
+export const stringOf = (value: unknown): string => (typeof value === 'object' ? '' : String(value ?? ''));
+
 export const pick = (table: Table, keys: readonly string[]): Table =>
   Object.fromEntries(keys.filter((key) => key in table).map((key) => [key, table[key]]));
 

@@ -1,7 +1,7 @@
 /** The build and start commands of Go, Rust and Maven projects. */
 import { basename, dirname, normalize } from 'node:path';
 import { directRequirements, modulePath } from '../manifests/go-mod.ts';
-import { listOf, tableAt } from '../manifests/inputs.ts';
+import { listOf, stringOf, tableAt } from '../manifests/inputs.ts';
 import { parsePom } from '../manifests/pom.ts';
 import { wordsOf } from '../runtimes/http/start-file.ts';
 import { embeddedBuilds, isLibrary, isProgram, programName } from './go-packages.ts';
@@ -83,7 +83,7 @@ export async function rust(project: Project): Promise<readonly Finding[]> {
   if (dependencies.lambda_runtime ?? dependencies.lambda_http)
     return asLambda('Cargo.toml', 'cargo build --release && cp target/release/NAME bootstrap');
   const listed = listOf(manifest.bin).map((each) => tableAt(each));
-  const paths = new Set(listed.map(({ path }) => normalize(String(path))));
+  const paths = new Set(listed.map(({ path }) => normalize(stringOf(path))));
   const discovered = project.paths
     .filter((path) => own.autobins !== false && !paths.has(path))
     .flatMap((path) =>
@@ -91,7 +91,7 @@ export async function rust(project: Project): Promise<readonly Finding[]> {
     );
   const all = [...discovered, ...listed.map(({ name }) => name)].filter((name) => name !== undefined);
   const names = new Set(own['default-run'] ? [own['default-run']] : all);
-  const programs = [...names].map(String).filter((name) => /^[\w-]{1,64}$/.test(name));
+  const programs = [...names].map(stringOf).filter((name) => /^[\w-]{1,64}$/.test(name));
   if (programs.length === 0) return [{ problem: 'Cargo.toml has no program of its own' }];
   const port = dependencies.rocket === undefined ? '' : 'ROCKET_PORT=$PORT ';
   return programs.map((name) => ({

@@ -1,6 +1,6 @@
 /** The build and start commands of a Node project. */
 import { normalize } from 'node:path';
-import { type Table, tableAt } from '../manifests/inputs.ts';
+import { stringOf, type Table, tableAt } from '../manifests/inputs.ts';
 import { type Choice, type Finding, NO_TARGET, type Project } from './project.ts';
 import { isPublished, startAfterBuild } from './published.ts';
 import { packagesOf, scriptOf } from './scripts.ts';
@@ -24,7 +24,7 @@ const RESULTS = ['dist', 'build', '.next', '.output', 'node_modules'];
 const OWN_INSTALL = 'give a --build that installs the packages, or add a package-lock.json';
 
 export function managerOf(project: Pick<Project, 'has'>, json: Table): 'npm' | 'pnpm' {
-  const named = String(json.packageManager).startsWith('pnpm@') || project.has('pnpm-workspace.yaml');
+  const named = stringOf(json.packageManager).startsWith('pnpm@') || project.has('pnpm-workspace.yaml');
   return named || (project.has('pnpm-lock.yaml') && !project.has('package-lock.json')) ? 'pnpm' : 'npm';
 }
 
@@ -69,7 +69,7 @@ export function buildOf(project: Project, json: Table): Choice | undefined {
 
 async function startOf(project: Project, json: Table): Promise<Pick<Finding, 'serve' | 'problem'>> {
   const { start } = tableAt(json, 'scripts');
-  const isDevelopment = DEVELOPMENT_SERVER.test(String(start));
+  const isDevelopment = DEVELOPMENT_SERVER.test(stringOf(start));
   const command =
     (isPublished(project, json) && startAfterBuild(json)) || `${managerOf(project, json)} start`;
   if (start && !isDevelopment) return { serve: { command, source: START_SCRIPT } };
@@ -78,7 +78,7 @@ async function startOf(project: Project, json: Table): Promise<Pick<Finding, 'se
     return { problem: `${FILE} has ${framework[0]}, but neither a build nor a start script` };
   if (framework) return { serve: { command: framework[1], source: `${framework[0]} in ${FILE}` } };
   if (isDevelopment) return { problem: ONLY_DEVELOPMENT };
-  for (const file of [json.main, 'server.js', 'index.js', 'app.js'].map((each) => normalize(String(each))))
+  for (const file of [json.main, 'server.js', 'index.js', 'app.js'].map((each) => normalize(stringOf(each))))
     if (project.paths.includes(file) && (await project.text(file)).includes('.listen('))
       return { serve: { command: `node ${file}`, source: file } };
   return {};
@@ -93,7 +93,7 @@ export async function node(project: Project): Promise<readonly Finding[]> {
   const own = buildOf(project, json);
   const { node: wanted } = tableAt(json, 'engines');
   const notes =
-    wanted === undefined || String(wanted).startsWith('>')
+    wanted === undefined || stringOf(wanted).startsWith('>')
       ? []
       : [
           `engines.node in ${FILE} selects no version of Node: to choose one, add --runtime, such as nodejs22.x`,

@@ -3,7 +3,7 @@ import { parse, TomlError } from 'smol-toml';
 import { orNull } from '../../base/lib/or-null.ts';
 import { decodeText } from '../bundle/text.ts';
 import type { BundleFiles } from '../bundle/types.ts';
-import { type Table, tableAt } from '../manifests/inputs.ts';
+import { stringOf, type Table, tableAt } from '../manifests/inputs.ts';
 
 const MAX_BYTES = 256 * 1024;
 /** Only such paths become words of a command, so that none needs quotes. */
@@ -83,7 +83,7 @@ export class Project {
     const listed = [tableAt(file, 'build').env, tableAt(file, 'io', 'buildpacks', 'build').env].flat();
     const written = listed.map((each) => tableAt(each)).find(({ name }) => name === 'GOOGLE_FUNCTION_TARGET');
     const given = this.variables.FUNCTION_TARGET ?? this.variables.GOOGLE_FUNCTION_TARGET;
-    const name = String(given ?? written?.value ?? '');
+    const name = stringOf(given ?? written?.value);
     if (!/^[\w.-]{1,255}$/.test(name)) return null;
     return { name, source: given === undefined ? 'project.toml' : 'the variable FUNCTION_TARGET' };
   }

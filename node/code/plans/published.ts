@@ -1,6 +1,6 @@
 /** Recognizes a published npm package, which has the output of its build script but not the input. */
 import { normalize } from 'node:path';
-import { listOf, type Table } from '../manifests/inputs.ts';
+import { listOf, stringOf, type Table } from '../manifests/inputs.ts';
 import type { Project } from './project.ts';
 import { programsOf, scriptOf } from './scripts.ts';
 
@@ -13,7 +13,7 @@ const SOURCE = /\.(?:[cm]?[jt]sx?|vue|svelte|html)$|tsconfig[\w.]{0,32}\.json$/;
 
 /** Whether the script `build` has nothing to compile. */
 export function isPublished(project: Project, json: Table): boolean {
-  const listed = listOf(json.files).map((each) => /^(?:\.?\/)?(\w+)/.exec(String(each))?.[1]);
+  const listed = listOf(json.files).map((each) => /^(?:\.?\/)?(\w+)/.exec(stringOf(each))?.[1]);
   const outputs = OUTPUTS.filter((name) => listed.includes(name) && project.hasDirectory(name));
   const isOutput = (path: string): boolean => outputs.includes(normalize(path).split('/', 1)[0] ?? '');
   const [words = []] = programsOf(json, 'npm run build').filter(

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { go, java, rust } from '../../../../../node/code/plans/compiled.ts';
 import { Project } from '../../../../../node/code/plans/project.ts';
 import { django, pythonApplication } from '../../../../../node/code/plans/python.ts';
+import { detectIn } from '../../../../support/detection.ts';
 import { memoryFiles } from '../../../../support/memory-files.ts';
 
 type Files = Record<string, string>;
@@ -98,3 +99,22 @@ table('pom.xml and Cargo.toml are parsed', {}, [
   ],
   [{ 'Cargo.toml': '[package]\nautobins = false', 'src/bin/a.rs': '' }, /no program/],
 ]);
+
+test('a table in place of a string is no exception', async () => {
+  const odd = { toString: 1 };
+  const json = {
+    main: odd,
+    packageManager: odd,
+    files: [odd],
+    engines: { node: odd },
+    scripts: { start: odd },
+  };
+  const files = {
+    'package.json': JSON.stringify(json),
+    'Cargo.toml': '[package]\nname = {toString = 1}\n[[bin]]\npath = {toString = 1}\nname = {toString = 1}',
+    'project.toml': '[[build.env]]\nname = "GOOGLE_FUNCTION_TARGET"\nvalue = {toString = 1}',
+    'a.py': 'def handler(event, context): pass',
+  };
+  const found = await detectIn(memoryFiles(files));
+  assert.equal(found.ok && found.value.chosen?.kind, 'handler');
+});
