@@ -272,7 +272,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   probes: {
     sources: [
       'cli/deploy/probe-report.ts',
-      'node/calls/entries/urls/probe.ts',
+      'node/calls/entries/urls/{front-page,probe}.ts',
       'node/calls/routing/unanswered.ts',
       'node/master/functions/{deploy-probe,probe-report}.ts',
       'protocols/schema/candidates.ts',

@@ -84,7 +84,7 @@ export async function beginProbe(
   const before = async (): Promise<Previous> => early ?? (protects ? askPrevious(protects, deps) : SILENT);
   return async () => {
     const probe = await deps.probe(task, deps.stopped);
-    const { status, problem } = probe;
+    const { status, problem, flaw } = probe;
     const old = problem !== null || (status === 404 && isOtherStart) ? await before() : SILENT;
     if (deps.stopped.aborted) return DEPLOY_INTERRUPTED;
     const details = explainProbe(probe, secrets);
@@ -92,12 +92,13 @@ export async function beginProbe(
       return refuse(`the new version of ${task.name} does not answer (${problem})`, details);
     if (status === 404 && old.status !== null && old.status < 400)
       return refuse(`the start command of ${task.name} has changed, and GET / now returns 404`, []);
-    const candidates = problem !== null || status === 404 ? others : [];
+    const complaint = problem === null ? flaw?.summary : `does not answer: ${problem}`;
+    const candidates = complaint !== undefined || status === 404 ? others : [];
     const report =
-      problem === null
+      complaint === undefined
         ? `GET / of ${task.name} returned 404, which is normal for an API`
-        : [`${task.name} is live, but does not answer: ${problem}`, ...details].join('\n');
-    const hasReport = problem !== null || candidates.length > 0;
+        : [`${task.name} is live, but ${complaint}`, ...details].join('\n');
+    const hasReport = complaint !== undefined || candidates.length > 0;
     return succeed({
       status,
       answered: problem === null,

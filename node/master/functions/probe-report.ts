@@ -1,9 +1,9 @@
-/** Turns the untrusted text of a server that did not answer into a few printable lines. Pure. */
+/** Turns the untrusted text that a probe has got from a server into a few printable lines. Pure. */
 import type { Secret } from '../../../protocols/schema/secret.ts';
 import { printableLines } from '../../../protocols/schema/text.ts';
 import type { Probe } from '../../calls/entries/urls/probe.ts';
 
-export const REPORT_LIMITS = { lines: 40, lineCharacters: 300, frames: 4 };
+export const REPORT_LIMITS = { lines: 40, lineCharacters: 300, frames: 4, addresses: 4 };
 /** Bounds the search for secrets. */
 const MAX_OUTPUT_CHARACTERS = 64 * 1024;
 /** A shorter value is more likely to be an ordinary word or number. */
@@ -54,7 +54,7 @@ function lastLines(output: string): string[] {
 
 /** Returns the lines that follow the headline. Debug pages and tracebacks may quote the values of `secrets`. */
 export function explainProbe(
-  { body, output }: Pick<Probe, 'body' | 'output'>,
+  { body, output, flaw }: Pick<Probe, 'body' | 'output' | 'flaw'>,
   secrets: readonly Pick<Secret, 'value'>[],
 ): string[] {
   const hidden = secrets
@@ -75,6 +75,7 @@ export function explainProbe(
     .trim();
   const lines = lastLines(cleaned(output.slice(-MAX_OUTPUT_CHARACTERS)));
   return [
+    ...(flaw?.addresses ?? []).slice(0, REPORT_LIMITS.addresses).map(cleaned).map(shortened),
     ...(excerpt === '' ? [] : [`its response began with: ${shortened(excerpt)}`]),
     ...(lines.length === 0 ? [] : ['its output ended with:', ...lines.map(shortened)]),
   ].map(printableLines);

@@ -43,6 +43,21 @@ test('a detected server', async (t) => {
   });
 });
 
+test('a server whose front page lacks a script says so last', async () => {
+  await using cluster = await TestCluster.of(1, ['--function-urls', '127.0.0.1:0']);
+  using user = new FunctionUser(cluster.first);
+  const server = `require('node:http').createServer(({ url }, response) => {
+    if (url === '/') return response.writeHead(302, { location: '/login' }).end();
+    if (url === '/app.js') return response.writeHead(404).end();
+    response.setHeader('content-type', url === '/login' ? 'text/html' : 'text/css');
+    response.end('<link rel=stylesheet href=app.css><script src=app.js></script>');
+  }).listen(process.env.PORT, '127.0.0.1');`;
+  user.write({ 'shop/package.json': '{"scripts": {"start": "node main.js"}}', 'shop/main.js': server });
+  const { exitCode, stderr } = await user.run('deploy', 'shop', '--url', 'public');
+  assert.equal(exitCode, 0, stderr);
+  assert.match(stderr, /warning: shop is live, but .* lacks 1 of its 2 .*\n.*\/app\.js \(404\)\n$/);
+});
+
 test('a site with scripts that look like handlers is a site, and stays one', async () => {
   await using cluster = await TestCluster.of(1, ['--function-urls', '127.0.0.1:0']);
   using user = new FunctionUser(cluster.first);

@@ -72,7 +72,7 @@ export const DeployAnswer = documented('Deployment', {
       Type.Object(
         {
           status: nullable(integer('Null if no response began.')),
-          answered: flag('Whether the status is 501, or below 500.'),
+          answered: flag('Whether the status, after any redirects within the server, is 501 or below 500.'),
           warning: nullable(text("The entry of `warnings` with the server's output and the candidates.")),
           candidates: Candidates,
         },

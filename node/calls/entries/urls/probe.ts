@@ -1,4 +1,4 @@
-/** Sends a web server `GET /` as a visitor would. The request takes the usual route, but counts in no call statistics. */
+/** Sends a web server `GET /` as a visitor would. The requests take the usual route, but count in no call statistics. */
 import { Readable } from 'node:stream';
 import type {
   CallStream,
@@ -14,11 +14,16 @@ import { shortLine } from '../../host/site-health.ts';
 import type { ClusterActivity } from '../../routing/activity.ts';
 import type { Invoker } from '../../routing/types.ts';
 import type { UnansweredVersions } from '../../routing/unanswered.ts';
+import { type Flaw, flawOf, follow, isHtml, type Page, type Response, type Visit } from './front-page.ts';
 
 /** The usual patience of a reverse proxy. A first request may compile templates or load a model. */
 export const HEAD_LIMIT_MS = 60_000;
+/** For all of a page's scripts and style sheets. Those that take longer are not judged. */
+export const ASSETS_LIMIT_MS = 10_000;
 export const BODY_LIMIT_MS = 2_000;
 export const MAX_BODY_BYTES = 32 * 1024;
+/** Scripts are often at the end of a page. */
+const MAX_PAGE_BYTES = 128 * 1024;
 /** Many servers listen before they are ready, and respond with one of these until then. */
 const NOT_READY = [502, 503];
 /** A server that takes only POST may respond with this, as Python's http.server does. */
@@ -28,7 +33,7 @@ export const REPEAT_AFTER_MS = [1_000, 4_000, 10_000];
 const OUTPUT_WAIT_MS = LATE_OUTPUT_MS + 200;
 
 export interface Probe {
-  /** Null if no response began. */
+  /** That of `/` itself. Null if no response began. */
   readonly status: number | null;
   /** A clause such as `GET / returned 500`. Null if the server answered, which is 501 or any status below 500. */
   readonly problem: string | null;
@@ -37,6 +42,7 @@ export interface Probe {
   /** The start of a 5xx response, and the server's recent output if it did not answer. Both are untrusted. */
   readonly body: string;
   readonly output: string;
+  readonly flaw?: Flaw | null;
 }
 
 export interface ProbeDependencies {
@@ -58,7 +64,11 @@ interface Log {
   >[];
 }
 
-type Reply = Omit<Probe, 'output'>;
+interface Reply extends Response, Pick<Probe, 'wasSent'> {
+  /** The predicate of a clause, such as `returned 500`. Null if the server answered. */
+  readonly failure: string | null;
+  readonly requestId: string;
+}
 
 /** @param stored a version that has loaded, and may still be staged */
 export async function probeServer(
@@ -66,21 +76,36 @@ export async function probeServer(
   signal: AbortSignal,
   deps: ProbeDependencies,
 ): Promise<Probe> {
-  const { invocations, clock, random } = deps;
+  const { invocations, clock, urlOf } = deps;
   // The route outlives the probe, and must then treat the version as a live one.
   const { staged: _, ...task } = stored;
   const sinceMs = stored.staged ? stored.createdAtMs : clock.nowMs();
-  let requestId = random.id();
-  let reply = await request(task, requestId, signal, deps);
+  const url = URL.parse((task.settings?.url && urlOf(task)) ?? '');
+  let status: number | null = null;
+  const start: Visit = { url: new URL('/', url ?? 'http://localhost'), cookie: '', isAsset: false };
+  const visit = (): Promise<Page<Reply>> =>
+    follow(start, async (each) => {
+      const reply = await request(task, each, HEAD_LIMIT_MS, signal, deps);
+      if (each === start) status = reply.status;
+      return reply;
+    });
+  let page = await visit();
   for (const waitMs of REPEAT_AFTER_MS) {
-    if (!NOT_READY.includes(reply.status ?? 0)) break;
+    if (!NOT_READY.includes(page.reply.status ?? 0)) break;
     await pause(clock, waitMs, signal);
-    requestId = random.id();
-    reply = await request(task, requestId, signal, deps);
+    page = await visit();
   }
-  if (!reply.wasSent) return { ...reply, output: '' };
-  invocations.unanswered.record(task.id, reply.problem);
-  if (reply.problem === null) return { ...reply, output: '' };
+  const { failure, wasSent, requestId } = page.reply;
+  const problem = failure && `GET /${page.isRedirected ? ' redirects to a page that' : ''} ${failure}`;
+  const reply = { status, problem, wasSent, body: problem ? page.reply.body : '' };
+  if (!wasSent) return { ...reply, output: '' };
+  invocations.unanswered.record(task.id, problem);
+  if (problem === null) {
+    const endMs = clock.monotonicMs() + ASSETS_LIMIT_MS;
+    const get = (each: Visit): Promise<Reply> =>
+      request(task, each, Math.max(0, endMs - clock.monotonicMs()), signal, deps);
+    return { ...reply, output: '', flaw: await flawOf(page, get) };
+  }
   await pause(clock, OUTPUT_WAIT_MS, signal);
   const { entries } = await invocations.activity.logs(task, {});
   const own = entries.filter(
@@ -91,55 +116,56 @@ export async function probeServer(
   return { ...reply, output: (own.length > 0 ? own : linked).map(({ text }) => text).join('') };
 }
 
-function headOf(url: URL, requestId: string): RequestHead {
+function headOf({ url, cookie, isAsset }: Visit, requestId: string): RequestHead {
   const scheme = url.protocol.slice(0, -1);
   const headers = Object.entries({
     Host: url.host,
     'User-Agent': 'fsched-deploy',
-    Accept: 'text/html,*/*;q=0.8',
+    Accept: isAsset ? '*/*' : 'text/html,*/*;q=0.8',
+    ...(cookie !== '' && { Cookie: cookie }),
     'X-Forwarded-For': '127.0.0.1',
     'X-Forwarded-Proto': scheme,
     'X-Forwarded-Port': url.port || (scheme === 'https' ? '443' : '80'),
     'X-Forwarded-Host': url.host,
     'X-Request-Id': requestId,
   });
-  return { method: 'GET', target: '/', headers, input: 'none' };
+  return { method: 'GET', target: url.pathname + url.search, headers, input: 'none' };
 }
 
 async function request(
   task: Task,
-  requestId: string,
+  visit: Visit,
+  limitMs: number,
   signal: AbortSignal,
-  { invocations, urlOf, clock }: ProbeDependencies,
+  { invocations, clock, random }: ProbeDependencies,
 ): Promise<Reply> {
-  const unsent = (why: string): Reply => ({
-    status: null,
-    problem: `GET / could not be sent: ${why}`,
-    wasSent: false,
-    body: '',
-  });
+  const requestId = random.id();
+  using stream = new ProbeStream(headOf(visit, requestId));
+  const replyWith = (failure: string | null, wasSent = true): Reply => {
+    const { status, headers, body } = stream;
+    return { status, headers, body, failure, wasSent, requestId };
+  };
+  const unsent = (why: string): Reply => replyWith(`could not be sent: ${why}`, false);
   if (signal.aborted) return unsent('the master has stopped');
-  const url = URL.parse((task.settings?.url && urlOf(task)) ?? '') ?? new URL('http://localhost');
-  using stream = new ProbeStream(headOf(url, requestId));
   const call = { requestId, event: Buffer.from('{}'), stream };
   const invoked = invocations.invokeUncounted(task, call, () => stream.closed.aborted);
-  const waitFor = (event: Promise<void>, limitMs: number) =>
-    Promise.race([invoked, event, pause(clock, limitMs, AbortSignal.any([signal, stream.closed]))]);
-  const result = await waitFor(stream.begun.promise, HEAD_LIMIT_MS);
+  const waitFor = (event: Promise<void>, forMs: number) =>
+    Promise.race([invoked, event, pause(clock, forMs, AbortSignal.any([signal, stream.closed]))]);
+  const result = await waitFor(stream.begun.promise, limitMs);
   const { status } = stream;
-  if (status !== null && (status < 500 || status === NOT_IMPLEMENTED))
-    return { status, problem: null, wasSent: true, body: '' };
   if (status !== null) {
-    await waitFor(stream.filled.promise, BODY_LIMIT_MS);
-    return { status, problem: `GET / returned ${status}`, wasSent: true, body: stream.body };
+    const hasAnswered = status < 500 || status === NOT_IMPLEMENTED;
+    // A client that disconnects makes many servers log an error, so an asset is read too.
+    if (!hasAnswered || visit.isAsset || isHtml(stream)) await waitFor(stream.filled.promise, BODY_LIMIT_MS);
+    return replyWith(hasAnswered ? null : `returned ${status}`);
   }
   if (result?.ok === false) return unsent(result.error.message);
   if (result === undefined && !stream.isAttached) return unsent('no instance was free');
-  const problem =
+  return replyWith(
     result?.ok && result.value.type === 'error'
-      ? `GET / failed: ${shortLine(result.value.error.message)}`
-      : `GET / got no response within ${HEAD_LIMIT_MS / 1000} s`;
-  return { status, problem, wasSent: true, body: '' };
+      ? `failed: ${shortLine(result.value.error.message)}`
+      : `got no response within ${limitMs / 1000} s`,
+  );
 }
 
 /** A client that reads the start of a response, and disconnects when it is disposed. */
@@ -148,6 +174,7 @@ class ProbeStream implements CallStream, Disposable {
   readonly begun = Promise.withResolvers<void>();
   readonly filled = Promise.withResolvers<void>();
   status: number | null = null;
+  headers: ResponseHead['headers'] = [];
   readonly #closed = new AbortController();
   #body = Buffer.alloc(0);
   #producer: StreamProducer | null = null;
@@ -179,13 +206,14 @@ class ProbeStream implements CallStream, Disposable {
     return Readable.from([]);
   }
 
-  begin({ status }: ResponseHead): void {
+  begin({ status, headers }: ResponseHead): void {
+    this.headers = headers;
     this.status = status;
     this.begun.resolve();
   }
 
   write(chunk: Uint8Array): boolean {
-    const room = MAX_BODY_BYTES - this.#body.length;
+    const room = (this.status === 200 ? MAX_PAGE_BYTES : MAX_BODY_BYTES) - this.#body.length;
     if (room > 0) this.#body = Buffer.concat([this.#body, chunk.subarray(0, room)]);
     if (chunk.length >= room) this.filled.resolve();
     return true;

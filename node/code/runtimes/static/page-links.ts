@@ -16,31 +16,48 @@ const ADDRESS = /\s(?:src|href) ?= ?(?:"([^"]*)|'([^']*)|(\S+))/i;
 const CSS_COMMENT = /\/\*[\s\S]*?(?:\*\/|$)/g;
 const CSS_ADDRESS = /url\( ?["']?([^"'()]{1,1024})/g;
 const TEMPLATE = /[{}$]|%[A-Z_]{3}/;
+/** Template engines escape `/`, `=` and `&` in this way. */
+const ENTITY = /&(?:amp|#(x[\da-f]{2}|\d{2,3}));/gi;
+
+const characterOf = (_entity: string, code = '38'): string => String.fromCharCode(Number(`0${code}`));
 
 export const hasLinks = (path: string): boolean => /\.(?:html?|css)$/i.test(path);
 
-/** @param page the file's path in the site */
-export function linksIn(page: string, text: string): Link[] {
-  let base = `${ORIGIN}/${page.split('/').map(encodeURIComponent).join('/')}`;
-  const linkTo = (address: string, isEssential: boolean): Link[] => {
-    const url =
-      TEMPLATE.test(address) || address.length > MAX_ADDRESS_LENGTH ? null : URL.parse(address, base);
-    const path = url?.origin === ORIGIN ? orNull(() => decodeURIComponent(url.pathname.slice(1))) : null;
-    return path && !path.includes('\0') ? [{ path, isEssential }] : [];
-  };
-  if (/\.css$/i.test(page))
-    return [...text.replace(CSS_COMMENT, '').matchAll(CSS_ADDRESS)].flatMap(([, address = '']) =>
-      linkTo(address, false),
-    );
+interface Address extends Pick<Link, 'isEssential'> {
+  readonly url: URL;
+}
+
+function resolved(address: string, base: string, isEssential: boolean): Address[] {
+  const url = TEMPLATE.test(address) || address.length > MAX_ADDRESS_LENGTH ? null : URL.parse(address, base);
+  return url === null ? [] : [{ url, isEssential }];
+}
+
+/** Returns the addresses in the HTML of the page at the URL `page`. */
+export function addressesIn(page: string, text: string): Address[] {
+  const bounded = (url: string): string => (url.length > MAX_ADDRESS_LENGTH ? 'http://other.invalid' : url);
+  let base = bounded(page);
   return [...text.replace(UNUSED, '$1').matchAll(TAG)].flatMap(([, name = '', attributes = '']) => {
-    const address = ADDRESS.exec(attributes)?.slice(1).join('');
+    const address = ADDRESS.exec(attributes)?.slice(1).join('').replace(ENTITY, characterOf);
     if (!address) return [];
     const tag = name.toLowerCase();
-    if (tag !== 'base')
-      return linkTo(address, tag === 'script' || (tag === 'link' && /\bstylesheet\b/i.test(attributes)));
-    const moved = URL.parse(address, base)?.href ?? base;
+    const isEssential = tag === 'script' || (tag === 'link' && /\bstylesheet\b/i.test(attributes));
+    if (tag !== 'base') return resolved(address, base, isEssential);
     // Every later link is resolved against it.
-    base = moved.length > MAX_ADDRESS_LENGTH ? 'http://other.invalid' : moved;
+    base = bounded(URL.parse(address, base)?.href ?? base);
     return [];
+  });
+}
+
+/** @param page the file's path in the site */
+export function linksIn(page: string, text: string): Link[] {
+  const base = `${ORIGIN}/${page.split('/').map(encodeURIComponent).join('/')}`;
+  const addresses = /\.css$/i.test(page)
+    ? [...text.replace(CSS_COMMENT, '').matchAll(CSS_ADDRESS)].flatMap(([, address = '']) =>
+        resolved(address, base, false),
+      )
+    : addressesIn(base, text);
+  return addresses.flatMap(({ url, isEssential }) => {
+    const path = url.origin === ORIGIN ? orNull(() => decodeURIComponent(url.pathname.slice(1))) : null;
+    return path && !path.includes('\0') ? [{ path, isEssential }] : [];
   });
 }

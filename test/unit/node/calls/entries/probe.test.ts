@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
+  ASSETS_LIMIT_MS,
   BODY_LIMIT_MS,
   HEAD_LIMIT_MS,
   MAX_BODY_BYTES,
@@ -73,6 +74,41 @@ test("the request is one GET / for the function's URL, and a redirect is an answ
   assert.equal(task.staged, undefined);
   const withoutUrl = await probe([responding(200)], { task: TASK });
   assert.equal(new Map(withoutUrl.calls[0]?.stream.request?.headers).get('Host'), 'localhost');
+});
+
+const sending =
+  (status: number, headers: Record<string, string>, body = ''): Server =>
+  (stream) => {
+    stream.begin({ status, headers: Object.entries(headers) });
+    stream.write(Buffer.from(body));
+    stream.end();
+    return succeed({ type: 'value', value: STREAMED_VALUE, durationMs: 1 });
+  };
+const HTML = { 'Content-Type': 'text/html' };
+
+test('a redirect to a page that fails is no answer', async () => {
+  const redirect = sending(302, { Location: '/login?next=/', 'Set-Cookie': 'a=1; Path=/' });
+  const { calls, ...found } = await probe([redirect, responding(500, 'no table')]);
+  const problem = 'GET / redirects to a page that returned 500';
+  assert.partialDeepStrictEqual(found, { status: 302, problem, body: 'no table', recorded: [problem] });
+  const { target, headers } = calls[1]?.stream.request ?? assert.fail();
+  assert.equal(target, '/login?next=/');
+  assert.equal(new Map(headers).get('Cookie'), 'a=1');
+});
+
+test('a script at the end of a long page is requested, and its absence leaves the server answering', async () => {
+  const page = sending(200, HTML, `${' '.repeat(2 * MAX_BODY_BYTES)}<script src=a.js></script>`);
+  const { calls, problem, flaw, recorded } = await probe([page, responding(404)]);
+  assert.deepEqual({ problem, recorded }, { problem: null, recorded: [null] });
+  assert.deepEqual(flaw?.addresses, ['/a.js (404)']);
+  assert.equal(new Map(calls[1]?.stream.request?.headers).get('Accept'), '*/*');
+});
+
+test('the scripts of a page share one time limit', async () => {
+  const page = sending(200, HTML, '<script src=a.js></script><script src=b.js></script>'.repeat(2));
+  const { flaw, tookMs } = await probe([page, responding(200, '', false), () => null]);
+  assert.equal(flaw, null);
+  assert.ok(tookMs >= ASSETS_LIMIT_MS && tookMs < ASSETS_LIMIT_MS + BODY_LIMIT_MS, String(tookMs));
 });
 
 test('a stream that has begun is an answer, and is closed', async () => {

@@ -156,6 +156,20 @@ test('candidates are offered after 404 and 5xx, and a 404 without any is not rep
   assert.deepEqual(await findings(404, { ...GUESS, others: [] }), { candidates: [], warns: null });
 });
 
+test('a page that lacks its scripts goes live with a warning, without secrets, and with the candidates', async () => {
+  const flaw = { summary: 'it lacks scripts', addresses: ['/hunter22/a.js (404)', 'b', 'c', 'd', 'e'] };
+  const probe = async () => ({ status: 200, problem: null, wasSent: true, body: '', output: '', flaw });
+  const secrets = [{ name: 'PREFIX', value: Buffer.from('hunter22') }];
+  const deps = { load: () => assert.fail(), probe, stopped };
+  const found = await (await beginProbe(SERVER, GUESS, { previous: TASK, secrets }, deps))();
+  assert.ok(found.ok);
+  assert.partialDeepStrictEqual(found.value, { answered: true, candidates: GUESS.others });
+  assert.match(
+    found.value.warning ?? '',
+    /live, but it lacks scripts\n\/\[secret]\/a\.js \(404\)\nb\nc\nd\nor deploy/,
+  );
+});
+
 test('a server that does not start is offered its fixed port, and then the other candidates', async () => {
   const offered = async (result: LoadResult) => {
     const verdict = await verifyVersion(
