@@ -12,7 +12,7 @@ import { orNull } from '../node/base/lib/or-null.ts';
 import { readSmallFileSync } from '../node/base/os/small-file.ts';
 import { CLI_ACCEPT } from '../node/calls/http/http-headers.ts';
 import { explainProxyError } from '../node/calls/http/proxy-errors.ts';
-import { isCandidate, type OfferedCandidate } from '../protocols/schema/candidates.ts';
+import { isCandidate } from '../protocols/schema/candidates.ts';
 import {
   type AnyRequest,
   Encoded,
@@ -93,7 +93,6 @@ export class ApiFailure extends CliError {
   /** Why a deployment failed, such as `START_FAILED`. */
   readonly reason: unknown;
   /** The other ways to start the project of a failed deployment. */
-  candidates: readonly OfferedCandidate[] = [];
   constructor(status: number, code: unknown, message: string, functionName?: unknown, reason?: unknown) {
     super(exitCodeOf(status, code), message);
     this.code = code;

@@ -1,3 +1,4 @@
+import type { OfferedCandidate } from '../protocols/schema/candidates.ts';
 import type { OfferedCommand } from './output.ts';
 
 /** The exit codes of `fsched`. Scripts rely on them, so their meanings never change. */
@@ -41,6 +42,8 @@ export const EXIT_HELP = `Exit codes:
 export class CliError extends Error {
   override readonly name = 'CliError';
   readonly exitCode: ExitCode;
+  /** The other ways to start a project, from which `deploy` makes `commands`. */
+  candidates: readonly OfferedCandidate[] = [];
   /** The commands to try instead, which are printed after the message. */
   commands: readonly OfferedCommand[] = [];
   constructor(exitCode: ExitCode, message: string, options?: ErrorOptions) {

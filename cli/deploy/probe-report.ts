@@ -3,10 +3,12 @@ import type { Deployment } from '../../client/index.ts';
 import { shellLine } from '../../node/base/lib/shell-quote.ts';
 import type { Environment } from '../../node/daemon/config/config.ts';
 import { describeCandidates, type OfferedCandidate } from '../../protocols/schema/candidates.ts';
-import { ApiFailure } from '../api-client.ts';
+import { CliError } from '../exit-codes.ts';
 import { noteCommands, noteLines, type OfferedCommand } from '../output.ts';
 
 const CREDENTIAL = /secret|pass|token|key|credential|:\/\/[^/@]*:[^/@]*@/i;
+/** The flags that select what to start. Each takes a value. */
+const STARTS = ['--serve', '--handler', '--entry', '--static', '--static-fallback', '--dockerfile'];
 
 /**
  * The values of secrets are in files, and never in a command. But the shell may have expanded a credential into
@@ -24,18 +26,39 @@ function typed(word: string, environment: Environment): string {
   return holder === undefined ? shellLine([word]) : `${assignment}"$${holder}"`;
 }
 
-/** Returns the user's command for each candidate. Its flags come last, and so replace the user's of the same name. */
+/** Drops those of the user's options that a candidate's flags replace, each with its value. */
+function withoutReplaced(options: readonly string[], flags: string): string[] {
+  const own: readonly string[] = flags.replace(/'[^']*'/g, '').match(/(?<!\S)--[a-z-]+/g) ?? [];
+  // A port alone corrects the user's command, and --dockerfile is refused beside a build.
+  const replaced = [
+    ...own,
+    ...(own.some((flag) => STARTS.includes(flag)) ? STARTS : []),
+    ...(own.includes('--dockerfile') ? ['--build'] : []),
+  ];
+  const kept: string[] = [];
+  for (let at = 0; at < options.length; at++) {
+    const word = options[at] ?? '';
+    if (replaced.includes(word)) at++;
+    else if (!replaced.includes(word.split('=', 1)[0] ?? '')) kept.push(word);
+  }
+  return kept;
+}
+
+/** Returns the user's command for each candidate. */
 export function commandsFor(
   candidates: readonly OfferedCandidate[],
   words: readonly string[] = process.argv.slice(2),
   environment: Environment = process.env,
 ): OfferedCommand[] {
-  const all = words.map((word) => typed(word, environment));
   const end = words.includes('--') ? words.indexOf('--') : words.length;
-  return candidates.map((each) => ({
-    ...each,
-    command: ['fsched', ...all.slice(0, end), each.flags, ...all.slice(end)].join(' '),
-  }));
+  const line = (some: readonly string[]): string[] => some.map((word) => typed(word, environment));
+  return candidates.map((each) => {
+    const options = withoutReplaced(words.slice(0, end), each.flags);
+    return {
+      ...each,
+      command: ['fsched', ...line(options), each.flags, ...line(words.slice(end))].join(' '),
+    };
+  });
 }
 
 /** Adds the commands to a result. */
@@ -46,7 +69,7 @@ export const withCommands = (deployed: Deployment) =>
 
 /** Replaces the flags at the end of a failure's message with commands. */
 export function offerCommands(error: unknown): unknown {
-  if (!(error instanceof ApiFailure)) return error;
+  if (!(error instanceof CliError) || error.candidates.length === 0) return error;
   error.message = withoutFlags(error.message, error.candidates);
   error.commands = commandsFor(error.candidates);
   return error;
@@ -58,6 +81,7 @@ const withoutFlags = (message: string, candidates: readonly OfferedCandidate[]):
 export function noteProbe({ probe }: Pick<Deployment, 'probe'>): void {
   if (!probe?.warning) return;
   const report = withoutFlags(probe.warning, probe.candidates);
-  if (!probe.answered) noteLines(`warning: ${report}`);
-  noteCommands(commandsFor(probe.candidates), probe.answered ? `${report}; ` : '');
+  const isNormal = probe.status === 404;
+  if (!isNormal) noteLines(`warning: ${report}`);
+  noteCommands(commandsFor(probe.candidates), isNormal ? `${report}; ` : '');
 }

@@ -81,6 +81,13 @@ export async function uploadSource(
     if (why !== undefined) report(`using ${name}, because ${why}`);
     return uploadBuild(client, { path, file }, fields, report);
   };
+  /** A failed build prints much, so its failure ends with the candidates of the source code. */
+  const insteadOf = ({ candidates }: CliError, why: string): Promise<Uploaded> =>
+    asImage(why).catch((error: unknown) => {
+      if (error instanceof CliError)
+        error.candidates = candidates.filter(({ flags }) => !flags.startsWith('--dockerfile '));
+      throw error;
+    });
   if (dockerfile !== undefined) return asImage();
   const previous = await findPrevious(client, nameOf(path, settings));
   const why = whyDockerfile(name, settings, previous);
@@ -106,7 +113,7 @@ export async function uploadSource(
       report(error.message);
       await discardUpload(client, body.sha256);
       const warning = `the derived commands failed, so this and later deploys build ${name}; --no-dockerfile tries the source code again`;
-      const image = await asImage('the derived commands failed');
+      const image = await insteadOf(error, 'the derived commands failed');
       return { ...image, warnings: [warning, ...image.warnings] };
     };
     const warnings = [unused, ...dockerignoreWarnings(path, file, excludes), ...code.warnings];
@@ -118,7 +125,7 @@ export async function uploadSource(
     // An edit that hides the handler must not turn the function into an image.
     if (!hasReason(error, 'NOTHING_DETECTED') || previous?.isImage === false)
       throw withUnused(error, name, remedy);
-    return asImage(`nothing else is detected: ${error.message}`);
+    return insteadOf(error, `the source code has no evident start: ${error.message}`);
   }
 }
 

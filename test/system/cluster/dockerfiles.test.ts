@@ -118,6 +118,16 @@ test('a directory with a Dockerfile', { skip }, async (t) => {
     assert.equal(await invoke(), '5');
   });
 
+  await t.test('that fails to build leaves the other candidates as the last lines', async () => {
+    user.write({
+      'two/a/app.py': 'from flask import Flask\napp = Flask(__name__)',
+      'two/b/app.py': 'from flask import Flask\napp = Flask(__name__)',
+      'two/Dockerfile': 'FROM scratch\nCOPY missing /',
+    });
+    const [, commands] = (await user.run('deploy', 'two')).stderr.split(/with buildah.*other candidates:\n/s);
+    assert.match(commands ?? '', /^ {2}# a\/app\.py\n {2}fsched deploy two .* b\.app:app'\n$/s);
+  });
+
   await t.test('does not take a Node server out of production mode', async () => {
     user.write({
       'development/package.json': JSON.stringify({ scripts: { start: 'exit 1' } }),

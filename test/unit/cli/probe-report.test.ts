@@ -39,6 +39,19 @@ test("a shell reads a command as the user's own words, followed by the candidate
   ]);
 });
 
+test("a candidate's flags replace the user's choice of a start, and nothing else", () => {
+  const command = (flags: string, options: string) =>
+    commandsFor([{ flags, source: '' }], ['deploy', ...options.split(' ')])[0]?.command.slice(14);
+  assert.equal(
+    command('--serve b', '--serve a --static=. --build m --port 1'),
+    '--build m --port 1 --serve b',
+  );
+  assert.equal(command('--build n --serve b', '--build m --handler h'), '--build n --serve b');
+  assert.equal(command('--port 2', '--serve a --port 1'), '--serve a --port 2');
+  assert.equal(command("--serve 'b --url x'", '--url public'), "--url public --serve 'b --url x'");
+  assert.equal(command('--dockerfile D', '--build m --serve a -y'), '-y --dockerfile D');
+});
+
 test('a credential from the environment is written as its variable', () => {
   const env = { CI_TOKEN: 'hunter 2', DB: 'postgres://a:hunter3@db/x', SHLVL: '1' };
   const words = ['--env', 'API_KEY=hunter 2', `--env=DATABASE_URL=${env.DB}`, '--env', 'USE_KEYS=1'];
@@ -82,6 +95,12 @@ test('a 404 gets one line before its commands, and no warning', async (t) => {
   const { stderr } = await deploy(t, [200, { ...UNANSWERED, warnings: [probe.warning], probe }]);
   assert.ok(stderr.endsWith(`fsched: 404; other candidates:\n  # b.js\n  ${COMMAND}\n`), stderr);
   assert.doesNotMatch(stderr, /warning/);
+});
+
+test('a flaw of a server that answers is a warning, also without candidates', async (t) => {
+  const probe = { status: 200, answered: true, warning: 'app lacks scripts', candidates: [] };
+  const { stderr } = await deploy(t, [200, { ...UNANSWERED, warnings: [probe.warning], probe }]);
+  assert.ok(stderr.endsWith('fsched: warning: app lacks scripts\n'), stderr);
 });
 
 test('--json has the same facts', async (t) => {
