@@ -119,6 +119,34 @@ STATIC_URL, STATIC_ROOT, STATICFILES_DIRS = "/static/", "collected", ["assets"]
   await user.fails(1, 'exec', 'django', '--', 'python', '-c', 'import cowsay');
 });
 
+test('a Django project without WhiteNoise is told of its missing style sheet, and the printed command serves it', async () => {
+  const files = {
+    'requirements.txt': 'django\n',
+    'site_app/settings.py': `from django.http import HttpResponse
+from django.urls import path
+SECRET_KEY, ALLOWED_HOSTS, ROOT_URLCONF = "x", ["*"], "site_app.settings"
+urlpatterns = [path("", lambda _: HttpResponse('<link rel="stylesheet" href="/static/site.css">'))]
+INSTALLED_APPS = ["django.contrib.staticfiles"]
+STATIC_URL, STATICFILES_DIRS = "static/", ["assets"]
+STATIC_ROOT = "collected"
+`,
+    'site_app/wsgi.py':
+      'from django.core.wsgi import get_wsgi_application\napplication = get_wsgi_application()\n',
+    'manage.py':
+      'import sys\nfrom django.core.management import execute_from_command_line as run\nrun(sys.argv)\n',
+    'assets/site.css': 'body {}',
+  };
+  const flags = ['--env', 'DJANGO_SETTINGS_MODULE=site_app.settings'];
+  await deploy('unstyled', files, ...flags);
+  const { probe } = await user.json('deploy', 'unstyled', '--url', 'public', ...flags);
+  assert.match(probe.warning, /\/static\/site\.css \(404\)/);
+  const copied = execFileSync('sh', ['-c', `printf '%s\\0' ${probe.candidates[0].flags}`], {
+    encoding: 'utf8',
+  });
+  const { get } = await deploy('unstyled', files, ...flags, ...copied.split('\0').slice(0, -1));
+  assert.equal(await get('/static/site.css'), 'body {}');
+});
+
 for (const manager of ['npm', 'pnpm'])
   test(`with ${manager}, development packages are present in the build and absent afterwards`, async () => {
     const json = {

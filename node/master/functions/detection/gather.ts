@@ -166,9 +166,11 @@ export async function gather(subject: Subject, onlyHandlers: boolean): Promise<F
   const handlers: Candidate[] = [];
   for (const each of own.candidates) handlers.push(await weighed(subject, each, others));
   return {
-    // A given build command replaces the candidates' own.
+    // A given build command replaces the candidates' own, except of a server that is only offered.
     candidates: ranked([...handlers, ...others]).map((each) =>
-      config.build === undefined ? each : { ...each, builds: [] },
+      config.build === undefined || (each.kind === 'server' && !isLive(each))
+        ? each
+        : { ...each, builds: [] },
     ),
     problem: problem === undefined ? own.problem : `the code has no handler, and ${problem}`,
   };
