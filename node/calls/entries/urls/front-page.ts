@@ -48,7 +48,9 @@ const isOwn = (url: URL, own: URL): boolean =>
 
 function targetOf(reply: Response, from: URL): URL | null {
   const [location] = valuesOf(reply, 'location');
-  return REDIRECTS.includes(reply.status ?? 0) && location !== undefined ? URL.parse(location, from) : null;
+  return REDIRECTS.includes(reply.status ?? 0) && location !== undefined
+    ? URL.parse(location, from.href)
+    : null;
 }
 
 /** Follows the redirects that stay on the server. It never requests another host. */
