@@ -10,7 +10,7 @@ import { whole } from './fields.ts';
  */
 export const BASE_LEVEL = 1;
 /** The highest level that this build supports. */
-export const SUPPORTED_LEVEL = 7;
+export const SUPPORTED_LEVEL = 8;
 
 export const FeatureLevel = whole({ minimum: BASE_LEVEL, maximum: 0xffff });
 
@@ -74,6 +74,9 @@ export const FEATURES = {
   staticSites: { level: 7, title: 'static sites' },
   reloads: { level: 7, title: 'loading functions again after a restart' },
   volumes: { level: 7, title: 'volumes' },
+  scheduledBackups: { level: 8, title: 'scheduled backups' },
+  volumeHistory: { level: 8, title: 'checks that a volume has not gone back in time' },
+  currentEvents: { level: 8, title: 'events that run on the version that has the volume' },
 } as const;
 export type Feature = keyof typeof FEATURES;
 
