@@ -5,6 +5,7 @@ import { lineageOf, tenantOf } from '../../protocols/schema/tenant.ts';
 import { readSpace } from '../base/os/disk-space.ts';
 import type { Topology } from '../llc/types.ts';
 import type { Standing } from '../worker/volumes/access-queue.ts';
+import { freezeWith } from '../worker/volumes/freeze.ts';
 import { NodeVolumes } from '../worker/volumes/node-volumes.ts';
 import { sandboxedTools } from '../worker/volumes/tools.ts';
 import { VolumeJobs } from '../worker/volumes/volume-jobs.ts';
@@ -41,6 +42,7 @@ export function openVolumes(context: Context, parts: StorageParts & ClusterParts
     named: (name) => stateStore.volumes.named(name),
     standingOf,
     runTool,
+    whileFrozen: freezeWith(() => executor.launcherPath),
     clock,
   });
   const jobs = new VolumeJobs({

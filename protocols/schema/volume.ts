@@ -90,6 +90,8 @@ export const VolumeRequest = Type.Object({
     variant('remove', {}),
     variant('usage', {}),
     variant('pack', {}),
+    /** Like `pack`, but the function keeps running. Needs the feature `scheduledBackups`. */
+    variant('snapshot', {}),
     variant('read', { offset: whole() }),
     variant('write', { offset: whole(), chunk: bytes(ARCHIVE_CHUNK_BYTES) }),
     variant('unpack', {}),
@@ -109,6 +111,7 @@ export type VolumeUsage = Value<typeof VolumeUsage>;
 export const VolumeResult = Type.Object({
   usage: Type.Optional(VolumeUsage),
   archiveBytes: Type.Optional(whole()),
+  frozenMs: Type.Optional(whole()),
   chunk: Type.Optional(bytes(ARCHIVE_CHUNK_BYTES)),
 });
 export type VolumeResult = Value<typeof VolumeResult>;

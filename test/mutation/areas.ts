@@ -45,7 +45,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       'node/master/volumes/*.ts',
       'node/worker/handlers/{joined-runs,volume-user}.ts',
       'node/worker/isolation/volume-paths.ts',
-      'node/worker/volumes/{access-queue,node-volumes,polled-directory,volume-jobs}.ts',
+      'node/worker/volumes/{access-queue,live-copy,node-volumes,polled-directory,volume-jobs}.ts',
       'protocols/schema/volume.ts',
     ],
     moreTests: ['node/cluster/state/volumes', 'node/master/runs/scheduling-volumes'],

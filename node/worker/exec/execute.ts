@@ -76,6 +76,7 @@ async function start(
   const started = await driver.start({ ...spec.value, mayRemove, onExit }, kill);
   if (!started.ok) return started;
   onFailure.move();
+  spec.value.onStarted?.(started.value.pid);
   const ended = started.value.ended.then((end) => end && { ...end, collected, ...(removal && { removal }) });
   return succeed({ ...started.value, ended, exited: Promise.race([exit.promise, ended]) });
 }

@@ -183,6 +183,10 @@ export class ProcessExecutor implements Executor {
     this.#ready?.isolator.priority.moveToBackground(pid);
   }
 
+  get launcherPath(): string | undefined {
+    return this.#ready?.isolator.launcher?.path;
+  }
+
   get sandboxed(): boolean {
     return this.#ready?.isolator.sandboxed ?? false;
   }

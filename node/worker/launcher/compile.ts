@@ -21,6 +21,7 @@ export const SOURCES = [
   'layers.c',
   'private-ports.c',
   'volumes.c',
+  'freeze.c',
 ];
 export const HEADERS = ['launcher.h', 'runs.h'];
 /** Static linking is tried first. Without a static C library, the program is linked dynamically. */

@@ -132,7 +132,7 @@ export type LauncherMessage =
   | { readonly kind: 'ended'; readonly id: number; readonly ending: ProgramExit };
 
 /** The protocol version. It must equal VERSION in `launcher.c`. */
-export const VERSION = 12;
+export const VERSION = 13;
 
 const STEPS = {
   f: 'fork',

@@ -30,7 +30,7 @@
 #include <unistd.h>
 
 /* The protocol version. It must equal VERSION in frames.ts. */
-#define VERSION 12
+#define VERSION 13
 #define MAX_FRAME (4 << 20)
 /* How often to poll for init processes that are about to exit. */
 #define REAP_POLL_MS 20
@@ -123,7 +123,8 @@ static void handle_frame(void) {
   munmap(frame, length);
 }
 
-int main(void) {
+int main(int count, char **words) {
+  if (count > 1 && strcmp(words[1], "--freeze") == 0) return freeze_programs(count - 2, words + 2);
   struct stat channel;
   if (fstat(CHANNEL_FD, &channel) < 0 || !S_ISSOCK(channel.st_mode)) {
     fputs("This is an internal helper of fsched; see fsched start --help.\n", stderr);

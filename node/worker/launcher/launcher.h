@@ -109,6 +109,9 @@ int open_volume(const char *source, int is_read_only, const char *user);
 /* Creates the directory `path` as `user`. It follows no link, because the path leads through a tenant's files. */
 void make_mount_point(const char *path, const char *user);
 
+/* freeze.c: a mode of its own. Returns the exit status. */
+int freeze_programs(int count, char **pids);
+
 /* private-ports.c. `group` is a descriptor of the cgroup.procs file to join, or -1. */
 void start_port_supervisor(const struct spec *spec, int group, int settings);
 

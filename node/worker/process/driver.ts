@@ -37,6 +37,7 @@ export interface ProcessSpec {
   readonly access: RunAccess;
   /** See `VolumeLease`. */
   readonly overflows?: readonly AbortSignal[];
+  readonly onStarted?: (pid: number) => void;
   /** A file for the driver to copy into the run directory. */
   readonly file: { readonly source: string; readonly name: string } | null;
   /** Bytes that the node put into the run directory. */

@@ -23,6 +23,8 @@ export interface VolumeLease {
   readonly access: 'write' | 'read' | 'delete';
   /** Aborts, with the reason as text, if the process must be killed because the volume grows beyond its size. */
   readonly overflow: AbortSignal;
+  /** Call this with the program's pid once it runs. */
+  started(pid: number): void;
   /** Call this once the process is dead. */
   release(): void;
 }

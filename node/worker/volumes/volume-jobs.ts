@@ -11,10 +11,11 @@ import {
   type VolumeUsage,
 } from '../../../protocols/schema/volume.ts';
 import { formatBytes } from '../../base/lib/format.ts';
-import { Mutex } from '../../base/lib/mutex.ts';
+import { KeyedMutex, Mutex } from '../../base/lib/mutex.ts';
 import { pause } from '../../base/lib/pause.ts';
 import type { Cancel, Clock } from '../../base/lib/ports.ts';
 import { removeTree } from '../../base/os/remove-tree.ts';
+import { copyLive } from './live-copy.ts';
 import type { NodeVolumes } from './node-volumes.ts';
 import { fileOwner } from './storage.ts';
 import { ARCHIVE, maxArchiveBytes, type RunTool } from './tools.ts';
@@ -27,7 +28,7 @@ const { O_WRONLY, O_RDONLY, O_CREAT, O_NOFOLLOW } = constants;
 
 export interface VolumeJobsDependencies {
   readonly store: Omit<VolumeStore, 'directory' | 'ids' | 'start' | 'stop'>;
-  readonly volumes: Pick<NodeVolumes, 'exclusively'>;
+  readonly volumes: Pick<NodeVolumes, 'exclusively' | 'whileFrozen'>;
   readonly runTool: RunTool;
   /** The free space above the node's reserve. */
   readonly spareBytes: () => Promise<number>;
@@ -50,6 +51,8 @@ export class VolumeJobs {
   readonly #deps: VolumeJobsDependencies;
   readonly #jobs = new Map<string, Job>();
   readonly #allocating = new Mutex();
+  /** By volume id. Growing gives up the loop device that a snapshot reads, and another volume could get it. */
+  readonly #copying = new KeyedMutex<string>();
   /** The space that steps in progress may still take. */
   #reservedBytes = 0;
 
@@ -97,7 +100,7 @@ export class VolumeJobs {
   async #carryOut(job: Job, { job: id, volume, step }: VolumeRequest): Promise<VolumeResult> {
     const { store, volumes, runTool } = this.#deps;
     const kill = job.stop.signal;
-    if (step.type === 'pack' || (step.type === 'write' && step.offset === 0))
+    if (step.type === 'pack' || step.type === 'snapshot' || (step.type === 'write' && step.offset === 0))
       job.directory = await store.makeTemporary(id);
     switch (step.type) {
       case 'create':
@@ -107,15 +110,19 @@ export class VolumeJobs {
         });
         return {};
       case 'grow':
-        await volumes.exclusively(volume, kill, async () => {
-          using _space = await this.#reserve(volume.sizeBytes, await this.#promisedBesides(volume));
-          await store.grow(volume, (from, to) => runTool('copy', { volume, from, to, kill }));
-        });
+        await this.#copying.take(volume.id, () =>
+          volumes.exclusively(volume, kill, async () => {
+            using _space = await this.#reserve(volume.sizeBytes, await this.#promisedBesides(volume));
+            await store.grow(volume, (from, to) => runTool('copy', { volume, from, to, kill }));
+          }),
+        );
         return {};
       case 'remove':
         return this.#remove(job);
       case 'pack':
         return this.#pack(job);
+      case 'snapshot':
+        return this.#copying.take(volume.id, () => this.#snapshot(job, id));
       case 'read': {
         await using file = await open(join(directoryOf(job), ARCHIVE), O_RDONLY | O_NOFOLLOW);
         const { buffer, bytesRead } = await file.read(Buffer.alloc(ARCHIVE_CHUNK_BYTES), {
@@ -186,6 +193,35 @@ export class VolumeJobs {
       runTool('pack', { volume, from: (await store.open(volume)).source, to: directoryOf(job), kill }),
     );
     return { archiveBytes: (await stat(join(directoryOf(job), ARCHIVE))).size };
+  }
+
+  /** Makes the same archive as `#pack`, from a copy. */
+  async #snapshot(job: Job, id: string): Promise<VolumeResult> {
+    const { store, volumes, runTool, clock } = this.#deps;
+    const { usedBytes } = await this.#usage(job.volume);
+    const volume = { ...job.volume, sizeBytes: Math.max(usedBytes, job.volume.sizeBytes) };
+    const kill = job.stop.signal;
+    using _space = await this.#reserve(2 * usedBytes);
+    await using cleanup = new AsyncDisposableStack();
+    const to = cleanup.adopt(await store.makeTemporary(`${id}-copy`), removeTree);
+    const { source: from } = await store.open(volume);
+    const frozenMs = await copyLive(kill, {
+      copy: ({ sinceMs, isFrozen }) =>
+        runTool(isFrozen ? 'mirrorFrozen' : 'mirrorRunning', {
+          volume,
+          from,
+          to,
+          kill,
+          argument: sinceMs === null ? '' : (sinceMs / 1000).toFixed(3),
+          isBackground: !isFrozen,
+        }),
+      whileFrozen: (work) => volumes.whileFrozen(volume, kill, work),
+      fileTimeMs: Date.now,
+      clock,
+    });
+    await runTool('pack', { volume, from: to, to: directoryOf(job), kill, isBackground: true });
+    const { size } = await stat(join(directoryOf(job), ARCHIVE));
+    return { archiveBytes: size, frozenMs: Math.round(frozenMs) };
   }
 
   async #write(job: Job, offset: number, chunk: Uint8Array): Promise<VolumeResult> {

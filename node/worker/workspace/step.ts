@@ -121,6 +121,7 @@ export interface LaunchPlan {
   layers?: Layers;
   /** See `VolumeLease`. */
   overflows?: readonly AbortSignal[];
+  onStarted?: (pid: number) => void;
   /** The container image that is the run's root, or null if there is none. */
   image: ImagePlan | null;
   file: ProcessSpec['file'];

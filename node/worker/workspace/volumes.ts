@@ -91,6 +91,9 @@ export const volumesStep: StepFactory = (run, { isolator, acquireVolume }) => {
         ? 0
         : Math.max(access.fileBytes ?? 0, ...leases.map(({ sizeBytes }) => sizeBytes));
       plan.overflows = leases.map(({ overflow }) => overflow);
+      plan.onStarted = (pid) => {
+        for (const lease of leases) lease.started(pid);
+      };
       return PREPARED;
     },
     cleanup() {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { NodeVolumes, STATE_LAG_MS } from '../../../../../node/worker/volumes/node-volumes.ts';
+import { REVIEW_MS } from '../../../../../node/worker/volumes/access-queue.ts';
+import { NodeVolumes, START_WAIT_MS, STATE_LAG_MS } from '../../../../../node/worker/volumes/node-volumes.ts';
 import { attemptWorkload, type Workload } from '../../../../../node/worker/workload.ts';
 import { DEFAULT_SCALING } from '../../../../../protocols/schema/function.ts';
 import { unexpected } from '../../../../support/builders/calls.ts';
@@ -21,6 +22,10 @@ function setUp() {
     standingOf: () => 'newest',
     named: ({ tenant }) => rows.find((each) => each.tenant === tenant),
     runTool: async (tool, { from, to }) => void events.push(`${tool} ${from} ${to}`),
+    whileFrozen: async (pids, work) => {
+      events.push(`freeze ${pids}`);
+      await work();
+    },
     store: {
       initialize: (_volume, fill) => fill(),
       open: async ({ id }) => ({
@@ -92,4 +97,34 @@ test('a node whose state lags waits for the volume, but mounts none that is else
   rows.push(aVolume());
   await clock.pass(100);
   assert.ok(await granted(early));
+});
+
+test("a freeze waits for starting processes, takes only the volume's own, and keeps new ones out", async () => {
+  const { acquire, volumes, events, clock, signal } = setUp();
+  const command = attemptWorkload(dispatchOf());
+  const worker = { job: { ...command.job, kind: 'command', argv: ['a'] } } as Partial<Workload>;
+  const ended = await granted(acquire(worker));
+  ended?.started(5);
+  ended?.release();
+  (await granted(acquire(worker)))?.started(7);
+  const starting = await granted(acquire(worker));
+  const copy = Promise.withResolvers<void>();
+  const frozen = volumes.whileFrozen(aVolume(), signal, () => copy.promise);
+  await volumes.whileFrozen(aVolume({ tenant: 'red' }), signal, async () => undefined);
+  starting?.started(8);
+  clock.advance(REVIEW_MS);
+  const later = acquire(worker);
+  assert.equal(await granted(later), undefined);
+  assert.deepEqual(events, ['release', 'freeze ', 'freeze 7,8']);
+  copy.resolve();
+  await frozen;
+  assert.ok(await granted(later));
+});
+
+test('a process that never starts fails the freeze', async () => {
+  const { acquire, volumes, clock, signal } = setUp();
+  await granted(acquire());
+  const failed = assert.rejects(volumes.whileFrozen(aVolume(), signal, unexpected), /starting/);
+  for (let ms = 0; ms <= START_WAIT_MS; ms += REVIEW_MS) await settled().then(() => clock.advance(REVIEW_MS));
+  await failed;
 });

@@ -45,7 +45,10 @@ function setUp(t: TestContext) {
       events.push(tool);
       await node.tool(order);
     },
-    volumes: { exclusively: (_volume, _signal, work) => note('exclusive').then(work) },
+    volumes: {
+      exclusively: (_volume, _signal, work) => note('exclusive').then(work),
+      whileFrozen: (_volume, _signal, work) => note('frozen').then(work),
+    },
     store: {
       makeTemporary: async (name) => {
         mkdirSync(join(root, name));
@@ -175,4 +178,23 @@ test('files are removed only after the node has seen the deletion, and ended the
   node.wasUsed = false;
   await ask({ type: 'remove' }, 'l', 'v3');
   assert.deepEqual(events, ['remove']);
+});
+
+test('a snapshot stops nothing, needs room for a copy and an archive, and leaves only the archive', async (t) => {
+  const { ask, refusal, node, events, root } = setUp(t);
+  const orders: ToolOrder[] = [];
+  node.tool = (order) => orders.push(order) && writeFileSync(join(order.to, ARCHIVE), 'abc');
+  node.spare = 2 * MIB - 1;
+  assert.match(await refusal({ type: 'snapshot' }, 'small'), /to spare/);
+  node.spare++;
+  assert.deepEqual(await ask({ type: 'snapshot' }), { ...DONE, archiveBytes: 3, frozenMs: 0 });
+  assert.deepEqual(events, ['mirrorRunning', 'frozen', 'mirrorFrozen', 'pack']);
+  assert.deepEqual(
+    orders.map(({ isBackground }) => isBackground),
+    [true, false, true],
+  );
+  assert.equal(orders[2]?.from, orders[0]?.to);
+  assert.equal(orders[0]?.argument, '');
+  assert.ok(Math.abs(Number(orders[1]?.argument) - Date.now() / 1000) < 3600, 'seconds since 1970');
+  assert.equal(existsSync(join(root, 'j-copy')), false);
 });
