@@ -76,6 +76,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Regi
     'support-bundle': async () => (await import('./commands/support-bundle.ts')).registerSupportBundle,
   },
   'Backup and recovery': {
+    backups: async () => (await import('./commands/backups.ts')).registerBackups,
     backup: async () => (await import('./commands/backup.ts')).registerBackup,
     restore: async () => (await import('./commands/restore.ts')).registerRestore,
     recover: async () => (await import('./commands/recover.ts')).registerRecover,

@@ -256,6 +256,56 @@ export type AuditTrail = {
   next: string | null;
 };
 
+export type BackupList = {
+  /** Newest first. */
+  backups: Array<{
+    /** A restore with this time selects the backup. */
+    finished_at: string;
+    /** Its volumes that the caller may see. */
+    volumes: Array<{
+      /** The name of a volume. */
+      name: string;
+      /** Tenant name. `acme.web` is a sub-tenant of `acme`. */
+      tenant: string;
+    }>;
+  }>;
+};
+
+export type BackupPlan = {
+  /** A restic repository: an absolute path on the voters, or `s3:https://HOST/BUCKET/PREFIX`. */
+  repository: string;
+  cron: string | null;
+  /** IANA time zone of the cron expression. */
+  timezone: string;
+  /** How long a backup is kept. */
+  keep_seconds: number;
+  /** A restored or recovered cluster is paused until its backups are set up again. */
+  state: "off" | "paused" | "running" | "waiting";
+  next_at: string | null;
+  complete_at: string | null;
+  problem: string | null;
+  warning: string | null;
+};
+
+export type BackupSettings = {
+  /** A restic repository: an absolute path on the voters, or `s3:https://HOST/BUCKET/PREFIX`. */
+  repository: string;
+  /** The password that encrypts the repository. It is stored encrypted and never returned. */
+  password: string;
+  /** Required for S3. */
+  access_key_id?: string | undefined;
+  /** Required for S3. */
+  secret_access_key?: string | undefined;
+  /** The region of the bucket, if the server cannot be asked for it. */
+  region?: string | undefined;
+  /** When to back up. Default: `0 3 * * *`. */
+  cron?: string | undefined;
+  /** IANA time zone of the cron expression. */
+  timezone?: string | undefined;
+  /** How long a backup is kept. Default: 30 days. */
+  keep_seconds?: number | undefined;
+};
+
 export type Batch = {
   runs: Array<Submission>;
 };
@@ -738,7 +788,7 @@ export type Deployment = Task & {
   /** The result of `GET /`, which a web server gets if its command was not given. */
   probe?: {
     status: number | null;
-    /** Whether the status is 501, or below 500. */
+    /** Whether the status, after any redirects within the server, is 501 or below 500. */
     answered: boolean;
     warning: string | null;
     /** Other ways to start the deployed project, best first. */
@@ -2381,7 +2431,7 @@ export type ProjectDeployment = {
     /** The result of `GET /`, which a web server gets if its command was not given. */
     probe?: {
       status: number | null;
-      /** Whether the status is 501, or below 500. */
+      /** Whether the status, after any redirects within the server, is 501 or below 500. */
       answered: boolean;
       warning: string | null;
       /** Other ways to start the deployed project, best first. */
@@ -2719,6 +2769,11 @@ export type ReplayRequest = {
   until?: string | undefined;
   /** An alias or a version. Default: the alias that the event was sent to, or else the newest version. */
   to?: string | undefined;
+};
+
+export type RestoredVolume = Volume & {
+  /** When that backup was finished. */
+  backup_finished_at: string;
 };
 
 export type Result = {
@@ -3930,6 +3985,15 @@ export type Volume = {
 export type VolumeList = {
   /** Oldest first. */
   volumes: Array<Volume>;
+};
+
+export type VolumeRestore = {
+  /** Use the newest backup that was finished by then. Default: the newest. */
+  at?: string | undefined;
+  /** The volume that gets the files. Default: the same. */
+  as?: string | undefined;
+  /** Replace all files of an existing volume. */
+  force?: boolean | undefined;
 };
 
 export type Webhook = {
@@ -5393,6 +5457,61 @@ export type Paths = {
       };
       responses: {
         200: JsonBody<Volume>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/backups/plan": {
+    /** Show the state of scheduled backups. */
+    get: {
+      parameters: {};
+      responses: {
+        200: JsonBody<BackupPlan>;
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+    /** Set up scheduled backups. The master creates the repository if there is none, and begins a backup. */
+    put: {
+      parameters: {};
+      requestBody: JsonBody<BackupSettings>;
+      responses: {
+        200: JsonBody<BackupPlan>;
+      } & Refusals<400 | 401 | 403 | 409 | 413 | 415 | 422 | 429 | 500 | 503>;
+    };
+    /** Stop scheduled backups. The repository is unchanged, and volumes can still be restored from it. */
+    delete: {
+      parameters: {};
+      responses: {
+        200: JsonBody<BackupPlan>;
+      } & Refusals<400 | 401 | 403 | 404 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/backups": {
+    /** Begin a backup now. It has ended once the state of the plan is no longer `running`. */
+    post: {
+      parameters: {};
+      responses: {
+        202: JsonBody<BackupPlan>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+    /** List the backups. */
+    get: {
+      parameters: {};
+      responses: {
+        200: JsonBody<BackupList>;
+      } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
+    };
+  };
+  "/volumes/{name}/restore": {
+    /** Restore a volume from a backup. It works as an import does. After a failure, the volume is unchanged. */
+    post: {
+      parameters: {
+        path: {
+          /** The name of a volume. */
+          name: string;
+        };
+      };
+      requestBody: JsonBody<VolumeRestore>;
+      responses: {
+        200: JsonBody<RestoredVolume>;
       } & Refusals<400 | 401 | 403 | 404 | 409 | 413 | 415 | 429 | 500 | 503>;
     };
   };

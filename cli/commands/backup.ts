@@ -45,7 +45,7 @@ async function backUp(file: string, flags: ApiFlags): Promise<void> {
   await noteVolumes(
     client,
     () => true,
-    (names) => `the files of volumes are not in the backup; save them with "fsched volume export": ${names}`,
+    (names) => `the files of volumes are not in the backup; "fsched backups setup" saves them too: ${names}`,
   );
 }
 

@@ -12,6 +12,7 @@ import { checkOutput, saveCompletely } from '../save-file.ts';
 import { type Column, formatTable, wrap } from '../table.ts';
 import { sendFile } from '../upload.ts';
 import { type ListedVolume, listVolumes } from '../volume-notes.ts';
+import { registerVolumeRestore } from './volume-restore.ts';
 
 const EXPORT = `
 The volume's function stops, and its calls wait, while the node writes the
@@ -44,6 +45,7 @@ export function registerVolume(program: Command): void {
     .option('--force', 'replace all files of an existing volume')
     .addHelpText('after', IMPORT)
     .action(importVolume);
+  registerVolumeRestore(volume);
   withApiOptions(volume.command('delete <name>'), { patient: true })
     .description('delete a volume that no function mounts, with its files')
     .option('--yes', 'do not ask first')

@@ -115,6 +115,7 @@ async function buildParts(context: Context) {
   const predatesProxy = (): boolean =>
     cluster.stateStore.foundedLevel === undefined && cluster.stateStore.member(cluster.mesh.id) !== undefined;
   const later: LaterParts = {
+    clusterId: () => membership.clusterId(),
     checkSource: (access) => sources.check(access),
     sendToQueue: (sending) => sources.sendToQueue(sending),
     isUnanswered: (taskId) => invocations.invocations.unanswered.has(taskId),

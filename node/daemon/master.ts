@@ -10,6 +10,7 @@ import { DialRules } from '../base/net/dial-rules.ts';
 import { postBy } from '../base/net/http-client.ts';
 import { watchLag } from '../base/os/adapters.ts';
 import { Master, type MasterDependencies } from '../master/master.ts';
+import { backupParts } from './backups.ts';
 import type { ClusterParts } from './cluster.ts';
 import type { Context } from './context.ts';
 import type { StorageParts } from './storage.ts';
@@ -18,7 +19,10 @@ import type { SyncParts } from './sync.ts';
 const WEBHOOK_TIMEOUT_MS = 15_000;
 
 /** What the master needs from the parts that are built after it. */
-export type LaterParts = Pick<MasterDependencies, 'checkSource' | 'sendToQueue' | 'probe' | 'isUnanswered'>;
+export type LaterParts = Pick<
+  MasterDependencies,
+  'checkSource' | 'sendToQueue' | 'probe' | 'isUnanswered' | 'clusterId'
+>;
 export type MasterParts = ReturnType<typeof createMasterRole>;
 
 export function createMasterRole(
@@ -50,6 +54,7 @@ export function createMasterRole(
     post: postBy({ timeoutMs: WEBHOOK_TIMEOUT_MS }, dialRules),
     connectBroker,
     ...later,
+    ...backupParts(context, parts, later.clusterId),
     createBlobService: parts.createBlobService,
     ensureBlob: (sha256: string, size: number) => parts.blobSync.ensure(sha256, size),
     readOutput: (output: Output) => readOutput(output, blobStore, (sha256) => parts.blobSync.ensure(sha256)),
@@ -85,5 +90,7 @@ export function createMasterRole(
   health.add(() => masterLifecycle.master?.sources.healthWarning());
   health.add(() => masterLifecycle.master?.asyncEvents.deliveries.healthWarning());
   health.add(() => masterLifecycle.master?.blobs.healthWarning);
+  health.add(() => masterLifecycle.master?.restores.healthWarning);
+  health.add(() => masterLifecycle.master?.backups.healthWarning);
   return { masterLifecycle, master, loop };
 }

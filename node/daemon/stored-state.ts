@@ -9,7 +9,7 @@ import type { ApplyResult } from '../cluster/state/types.ts';
  * Frequent commands that change neither what a request reaches nor who may send it. Every other command counts as such
  * a change, so that a new kind of state cannot go stale.
  */
-const UNRELATED = /^(runs?|array|instance|call|files?|schedule|webhook|model|profile)-|^audit$/;
+const UNRELATED = /^(runs?|array|instance|call|files?|schedule|webhook|model|profile|backup)-|^audit$/;
 
 export const changesCalls = ({ type }: Pick<Command, 'type'>): boolean => !UNRELATED.test(type);
 

@@ -39,6 +39,9 @@ import { ArrayController } from './arrays/controller.ts';
 import { ArrayService } from './arrays/service.ts';
 import type { CourierDependencies } from './async-events/courier.ts';
 import { type AsyncEvents, createAsyncEvents } from './async-events/index.ts';
+import { BackupService, type BackupServiceDependencies } from './backups/backup-service.ts';
+import { PlanStore } from './backups/plan-store.ts';
+import { VolumeRestores } from './backups/volume-restores.ts';
 import { BudgetService } from './budgets/budget-service.ts';
 import type { LoadOptions } from './budgets/version-loader.ts';
 import { Autopilot, type AutopilotOptions } from './cluster/autopilot.ts';
@@ -106,6 +109,7 @@ export interface MasterDependencies
     Pick<DiskSharesDependencies, 'diskStatus'>,
     Pick<CourierDependencies, 'sendToQueue'>,
     Pick<SourceServiceDependencies, 'checkSource'>,
+    Pick<BackupServiceDependencies, 'openState' | 'connectRepository' | 'directoryProblem' | 'clusterId'>,
     Pick<ProbeStepDependencies, 'probe' | 'isUnanswered'> {
   readonly consensus: Consensus<ApplyResult>;
   readonly stateStore: StateStore;
@@ -149,6 +153,8 @@ export class Master {
   readonly domains: DomainService;
   readonly volumes: VolumeService;
   readonly volumeTransfers: VolumeTransfers;
+  readonly backups: BackupService;
+  readonly restores: VolumeRestores;
   readonly logins: RegistryLoginService;
   readonly files: FileService;
   readonly blobs: Blobs;
@@ -269,6 +275,10 @@ export class Master {
     this.volumes = new VolumeService({ ...dependencies, nodes, call, propose });
     const forVolumes = { ...dependencies, nodes, service: this.volumes };
     this.volumeTransfers = new VolumeTransfers(forVolumes);
+    const plans = new PlanStore({ ...dependencies, secretService, propose });
+    this.restores = new VolumeRestores({ ...dependencies, plans, nodes, transfers: this.volumeTransfers });
+    const forBackups = { plans, secretService, restores: this.restores, volumes: this.volumes };
+    this.backups = new BackupService({ ...dependencies, ...forBackups });
     this.functions = createFunctions(options, {
       ephemeral: new EphemeralSurvey({ ...dependencies, nodes, call }),
       attachVolumes: volumeAttacher(forVolumes),
@@ -366,6 +376,8 @@ export class Master {
       this.files,
       imageKeeper,
       this.volumes,
+      this.restores,
+      this.backups,
       this.functions,
       this.lambda,
       new ArrayController(forArrays),

@@ -7,6 +7,7 @@ import { ALIAS_COMMANDS } from './alias.ts';
 import { ArchiveChange, MAX_SEGMENT_RUNS } from './archive.ts';
 import { ARRAY_COMMANDS } from './array.ts';
 import { ASYNC_EVENT_COMMANDS } from './async-event.ts';
+import { BackupPlan } from './backup-plan.ts';
 import { BLOB_STORAGE_COMMANDS } from './blob-storage.ts';
 import { BlockFence, BudgetBlock, LoadReport } from './budget.ts';
 import { CallTimes, MAX_CALL_SERIES } from './call-times.ts';
@@ -273,6 +274,8 @@ export const Command = Type.Union([
     replaces: Type.Optional(VolumeId),
   }),
   variant('volume-forget', { id: VolumeId }),
+  /** Applies only if its revision is the next one. Needs the feature `scheduledBackups`. */
+  variant('backup-plan-put', { plan: BackupPlan }),
   variant('call-times', { series: listOf(CallTimes, MAX_CALL_SERIES) }),
   /**
    * Moves the schedules, usage accounts and blocks that have advanced beyond `afterMs` back to `atMs`. Needs the

@@ -45,6 +45,7 @@ import { aliasRoutes } from './routes/aliases.ts';
 import { arrayReadRoutes } from './routes/array-reads.ts';
 import { arrayRoutes } from './routes/arrays.ts';
 import { attemptRoutes } from './routes/attempts.ts';
+import { backupRoutes } from './routes/backups.ts';
 import { blobStoreRoutes } from './routes/blob-store.ts';
 import { callOverviewRoutes } from './routes/call-overview.ts';
 import { cancelRoutes } from './routes/cancel-runs.ts';
@@ -160,6 +161,7 @@ export function buildApp(context: AppContext): App {
       routeSetRoutes,
       domainRoutes,
       volumeRoutes,
+      backupRoutes,
       tlsCheckRoutes,
       registryRoutes,
       failedDeployRoutes,

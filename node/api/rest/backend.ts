@@ -7,6 +7,7 @@
 import type { Duplex, Readable } from 'node:stream';
 import type { PredictedInterference } from '../../../predictor/interference.ts';
 import type { MeasuredCurve, PredictorInfo } from '../../../predictor/types.ts';
+import type { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
 import type { BlobStorage } from '../../../protocols/schema/blob-storage.ts';
 import type { DomainGrant } from '../../../protocols/schema/domain.ts';
 import type { ClusterEvent, EventFilter, EventId } from '../../../protocols/schema/event.ts';
@@ -338,6 +339,11 @@ export interface FunctionsBackend {
   withVolumes<T>(
     use: (services: Pick<Master, 'volumes' | 'volumeTransfers'>) => Promise<Answer<T>>,
   ): Promise<Answer<T>>;
+  withBackups<T>(
+    use: (services: Pick<Master, 'backups' | 'restores'>) => Promise<Answer<T>>,
+  ): Promise<Answer<T>>;
+  /** Null on other nodes than the master, and if no backups are set up. */
+  backupHealth(): { readonly plan: BackupPlan; readonly warning: string | null } | null;
   /** Applies a change to domains or grants. On success, resolves once all reachable nodes have applied the change. */
   changeDomains<T>(change: (service: DomainService) => Promise<Answer<T>>): Promise<Answer<T>>;
   registryLogins(): readonly RegistryLogin[];

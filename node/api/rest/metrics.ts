@@ -47,6 +47,7 @@ export class RestMetrics {
       nodeMetrics(registers, ofAllTenants, backend),
       clusterMetrics(registers, backend),
       blobMetrics(registers, backend),
+      backupMetrics([ofAllTenants], backend),
       asyncEventMetrics([ofAllTenants], backend),
       workerMetrics([ofAllTenants], backend),
       sourceMetrics([ofAllTenants], backend),
@@ -99,6 +100,21 @@ export class RestMetrics {
 
 const troublesGauge = (registry: Registry): Gauge =>
   metricFactory([registry]).gauge('troubles', 'Number of health warnings on this node; /healthz lists them.');
+
+function backupMetrics(registers: Registry[], backend: RestBackend): () => void {
+  const { gauge } = metricFactory(registers, MASTER_ONLY);
+  const complete = gauge('backup_last_success_timestamp_seconds', 'When the last complete backup began.');
+  const failing = gauge(
+    'backup_failing',
+    '1 if a scheduled backup has failed or is overdue, or if backups are paused.',
+  );
+  return () => {
+    const health = backend.backupHealth();
+    const last = health?.plan.complete;
+    setOrRemove(complete, last ? last.startedAtMs / 1000 : null);
+    setOrRemove(failing, health && Number(health.warning !== null));
+  };
+}
 
 function nodeMetrics(registers: Registry[], ofAllTenants: Registry, backend: RestBackend): () => void {
   const { gauge, counter } = metricFactory(registers);

@@ -49,6 +49,7 @@ export function registerOpenApi(app: App, version: string): void {
         { name: 'projects', description: 'Functions, routes and schedules that are deployed together.' },
         { name: 'registries', description: 'Credentials for image registries.' },
         { name: 'routes', description: 'HTTP methods and paths that lead to functions.' },
+        { name: 'backups', description: 'Scheduled backups of the cluster and its volumes.' },
         { name: 'volumes', description: 'Directories that outlive instances and deploys.' },
         { name: 'domains', description: 'Custom host names, and the names that tenants may use.' },
         { name: 'schedules', description: 'Cron schedules.' },

@@ -25,8 +25,14 @@ export interface BackupDependencies {
   readonly logger: Logger;
 }
 
+interface BackupOptions {
+  readonly forReleasedCli: boolean;
+  /** Called for each file that no member has. */
+  readonly onMissing?: (sha256: string) => void;
+}
+
 export async function openBackup(
-  { forReleasedCli }: { readonly forReleasedCli: boolean },
+  { forReleasedCli, onMissing }: BackupOptions,
   dependencies: BackupDependencies,
 ): Promise<Answer<Readable>> {
   const { consensus, stateStore, blobSync, clusterId, clock, logger } = dependencies;
@@ -58,7 +64,7 @@ export async function openBackup(
   const content = writeBackup(
     head,
     yieldBetween(stateStore.snapshot()),
-    filesOf(names, dependencies),
+    filesOf(names, onMissing, dependencies),
     outline && ((files) => yieldBetween(outline(files))),
   );
   const backup = Readable.from(content);
@@ -103,6 +109,7 @@ async function* withArchived(
  */
 async function* filesOf(
   names: AsyncIterable<string>,
+  onMissing: BackupOptions['onMissing'],
   { stateStore, blobSync, blobStore, logger }: BackupDependencies,
 ): AsyncGenerator<BackupFile> {
   for await (const sha256 of names) {
@@ -112,6 +119,7 @@ async function* filesOf(
       throw new Error(blobSync.whyUnavailable(sha256));
     if (file === null) {
       logger.warn({ sha256 }, 'backup lacks a file that no member has');
+      onMissing?.(sha256);
       continue;
     }
     try {

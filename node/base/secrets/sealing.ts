@@ -19,7 +19,10 @@ export type Owner =
   | `webhook ${string}`
   | `array ${string}`
   | `trigger ${string}`
-  | `registry ${string}`;
+  | `registry ${string}`
+  | typeof BACKUP_OWNER;
+
+export const BACKUP_OWNER = 'backups';
 
 export const ownerOfLogin = ({ tenant, registry }: LoginKey): Owner => `registry ${registry} ${tenant}`;
 

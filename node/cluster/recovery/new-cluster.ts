@@ -1,5 +1,6 @@
 /** Appends the entries that turn an existing log into the log of a new single-node cluster. */
 
+import type { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
 import type { BlobStorage } from '../../../protocols/schema/blob-storage.ts';
 import type { Command } from '../../../protocols/schema/command.ts';
 import { SUPPORTED_LEVEL } from '../../../protocols/schema/features.ts';
@@ -26,6 +27,8 @@ export interface NewCluster {
    * bucket. Null if the setting need not change.
    */
   readonly storage: BlobStorage | null;
+  /** The plan for backups, if it changes. */
+  readonly plan?: BackupPlan | undefined;
 }
 
 export async function foundNewCluster(store: LogStore, newCluster: NewCluster, atMs: number): Promise<void> {
@@ -49,7 +52,7 @@ export async function foundNewCluster(store: LogStore, newCluster: NewCluster, a
 
 /** Records the action in the audit trail, and removes the other members so that they cannot rejoin by themselves. */
 function commandsOf(
-  { node, clusterId, newClusterId, removed, action, storage }: NewCluster,
+  { node, clusterId, newClusterId, removed, action, storage, plan }: NewCluster,
   atMs: number,
 ): readonly Command[] {
   const entry = {
@@ -65,5 +68,6 @@ function commandsOf(
     ...removed.map(({ id }): Command => ({ type: 'member-remove', id, atMs })),
     { type: 'feature-level', level: SUPPORTED_LEVEL, members: [node] },
     ...(storage === null ? [] : [{ type: 'blob-storage-set', storage } as const]),
+    ...(plan === undefined ? [] : [{ type: 'backup-plan-put', plan } as const]),
   ];
 }

@@ -3,6 +3,7 @@
  * all derive from the list.
  */
 
+import type { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
 import { type BlobStorage, DEFAULT_STORAGE } from '../../../protocols/schema/blob-storage.ts';
 import type { EventSource } from '../../../protocols/schema/event-source.ts';
 import type { BlobRef, StoredFile } from '../../../protocols/schema/files.ts';
@@ -130,6 +131,22 @@ class BlobStorageTable implements Table {
   }
 }
 
+/** The one-row table of the plan for backups. */
+class BackupPlanTable implements Table {
+  readonly rowTypes = ['backup-plan'] as const;
+  value: BackupPlan | null = null;
+
+  rows(): RowOf<'backup-plan'>[] {
+    return this.value === null ? [] : [{ type: 'backup-plan', plan: this.value }];
+  }
+  restore({ plan }: RowOf<'backup-plan'>): void {
+    this.value = plan;
+  }
+  clear(): void {
+    this.value = null;
+  }
+}
+
 /** The table of event sources. Their consumers and offsets are not recorded here. */
 class EventSourceTable extends RecordsById<EventSource> implements Table {
   readonly rowTypes = ['event-source'] as const;
@@ -181,6 +198,7 @@ export function createState(retention: RunRetention) {
     deliveries: new DeliveryTable(),
     observations: new ObservationTable(),
     volumes: new VolumeTable(),
+    backupPlan: new BackupPlanTable(),
   } satisfies Record<string, Table>;
 }
 

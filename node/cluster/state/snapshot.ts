@@ -9,6 +9,7 @@ import { Alias } from '../../../protocols/schema/alias.ts';
 import { HashList, Segment } from '../../../protocols/schema/archive.ts';
 import { ArrayChunk, ArrayHeader, ArrayId, ItemBytes } from '../../../protocols/schema/array.ts';
 import { Outlet, PendingDeliveries } from '../../../protocols/schema/async-event.ts';
+import { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
 import { BlobStorage } from '../../../protocols/schema/blob-storage.ts';
 import { BlockRecord } from '../../../protocols/schema/budget.ts';
 import { TableVersions } from '../../../protocols/schema/capacity.ts';
@@ -118,6 +119,7 @@ export const Row = Type.Union([
   variant('webhook-events', { id: WebhookId, pending: WebhookState.properties.pending }),
   variant('observation', { observation: Observation }),
   variant('volume', { volume: Volume }),
+  variant('backup-plan', { plan: BackupPlan }),
   variant('deliveries', { outlet: Outlet, pending: PendingDeliveries }),
   variant('array', { header: ArrayHeader, states: ItemBytes, rounds: ItemBytes }),
   variant('array-chunk', { arrayId: ArrayId, chunk: ArrayChunk }),
@@ -167,6 +169,7 @@ function weightOf(each: Row): number {
     (each.type === 'lambda-resource' && each.resource.eventConfigs !== undefined) ||
     each.type === 'route-set' ||
     each.type === 'registry-login' ||
+    each.type === 'backup-plan' ||
     each.type === 'project'
   )
     return CHUNK_BYTES;

@@ -255,6 +255,9 @@ export class StateStore implements StateMachine<ApplyResult> {
   get blobStorage(): BlobStorage {
     return this.#state.blobStorage.value;
   }
+  get backupPlan(): State['backupPlan']['value'] {
+    return this.#state.backupPlan.value;
+  }
   get projects(): Pick<State['projects'], 'all' | 'named'> {
     return this.#state.projects;
   }
@@ -300,6 +303,7 @@ export class StateStore implements StateMachine<ApplyResult> {
     return (
       isUnused &&
       this.registryLogins.all().length === 0 &&
+      this.backupPlan === null &&
       this.#state.routeSets.isEmpty &&
       this.#state.volumes.isEmpty &&
       this.eventSources.isEmpty &&

@@ -9,7 +9,7 @@ import { type Answer, fail, type Outcome, succeed } from '../../../protocols/sch
 import { KEY_BYTES, type SealedSecret, type Secret } from '../../../protocols/schema/secret.ts';
 import type { Cancel, Logger } from '../../base/lib/ports.ts';
 import type { KeyRing } from '../../base/secrets/key-ring.ts';
-import { keyIdOf, type Owner, open, ownerOfLogin, seal } from '../../base/secrets/sealing.ts';
+import { BACKUP_OWNER, keyIdOf, type Owner, open, ownerOfLogin, seal } from '../../base/secrets/sealing.ts';
 import type { Configuration, NodeId } from '../../cluster/consensus/types.ts';
 import type { Mesh } from '../../cluster/mesh/types.ts';
 import { storeOnMajority } from '../../cluster/store/majority.ts';
@@ -154,6 +154,12 @@ export class SecretService {
           arrayId: id,
           secrets: resealed,
           atMs: this.#deps.clock.nowMs(),
+        }));
+      const plan = stateStore.backupPlan;
+      if (plan !== null)
+        await this.#reseal(BACKUP_OWNER, plan.secrets, (secrets) => ({
+          type: 'backup-plan-put',
+          plan: { ...plan, secrets, revision: plan.revision + 1 },
         }));
     } finally {
       this.#isBusy = false;

@@ -48,7 +48,7 @@ async function send(content: AsyncIterable<Uint8Array>, job: VolumeJob): Promise
   return offset === 0 ? badRequest('the archive is empty; send a tar file') : job.ask({ type: 'unpack' });
 }
 
-async function* receive(job: VolumeJob, size: number): AsyncGenerator<Uint8Array> {
+export async function* receive(job: Pick<VolumeJob, 'ask'>, size: number): AsyncGenerator<Uint8Array> {
   for (let offset = 0; offset < size; ) {
     const read = await job.ask({ type: 'read', offset });
     if (!read.ok || !read.value.chunk?.length)

@@ -121,6 +121,12 @@ export function functionsBackend(deps: BackendDependencies, access: MasterAccess
       return domain && viewDomain(deps.stateStore, domain);
     },
     withVolumes: (use) => access.run(use),
+    withBackups: (use) => access.run(use),
+    backupHealth() {
+      const plan = deps.stateStore.backupPlan;
+      const backups = deps.master()?.backups;
+      return plan && backups ? { plan, warning: backups.healthWarning } : null;
+    },
     changeDomains: (change) => access.runAndPropagate((master) => change(master.domains)),
     registryLogins: () => deps.stateStore.registryLogins.all(),
     changeLogins: (change) => access.run((master) => change(master.logins)),

@@ -159,6 +159,7 @@ function keysInUse(stateStore: StateStore): Set<KeyId> {
     ...stateStore.tasks().flatMap((task) => task.secrets),
     ...stateStore.activeRuns().flatMap((run) => run.spec.secrets),
     ...stateStore.webhooks.secrets(),
+    ...(stateStore.backupPlan?.secrets ?? []),
     ...stateStore.registryLogins.all().flatMap(({ secrets }) => secrets),
     ...stateStore.triggers.all().flatMap(({ secrets }) => secrets),
     ...stateStore.eventSources.all().flatMap(({ secrets }) => secrets),

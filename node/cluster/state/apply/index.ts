@@ -108,6 +108,17 @@ const HANDLERS: Handlers = {
   'registry-login-delete': (state, key) =>
     state.registryLogins.delete(key) ? changed(state, 'members') : NOT_FOUND,
 
+  'backup-plan-put': (state, { plan }) => {
+    const { versions, backupPlan, clusterKeys } = state;
+    const old = backupPlan.value;
+    if (!versions.supports('scheduledBackups') || plan.revision !== (old?.revision ?? 0) + 1) return STALE;
+    // A result must be recorded also while a rotation of the key is due.
+    const keyIds = [clusterKeys.current, old?.secrets[0]?.sealed?.keyId];
+    if (!plan.secrets.every(({ sealed }) => sealed !== null && keyIds.includes(sealed.keyId))) return STALE;
+    backupPlan.value = plan;
+    return changed(state, 'members');
+  },
+
   // Commands for cron schedules.
   'schedule-put': (state, command) =>
     state.schedules.put(command.schedule) ? changed(state, 'tasks') : EXISTS,

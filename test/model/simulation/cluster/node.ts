@@ -164,6 +164,12 @@ export class WholeNode implements Listener {
         }),
         post: async () => fail({ message: 'there is nobody outside' }),
         connectBroker: () => Promise.reject(new Error('the simulation has no broker')),
+        clusterId: () => null,
+        openState: async () => fail({ code: 'UNAVAILABLE', message: 'backups are not simulated' }),
+        connectRepository: () => {
+          throw new Error('backups are not simulated');
+        },
+        directoryProblem: async () => 'backups are not simulated',
         readOutput: async () => null,
         eventOf: () => '',
         blobStore: {

@@ -1,0 +1,124 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Command } from 'commander';
+import type { Environment } from '../../node/daemon/config/config.ts';
+import { DEFAULT_BACKUP_CRON, isInBucket } from '../../protocols/schema/backup-plan.ts';
+import type { ApiClient } from '../api-client.ts';
+import { type ApiFlags, durationSeconds, makeClient, withApiOptions } from '../api-command.ts';
+import { CliError, EXIT } from '../exit-codes.ts';
+import { formatAge, formatMoment } from '../format.ts';
+import { note, show, showProgress } from '../output.ts';
+import { readRepository } from '../repository.ts';
+import { type Column, formatTable, wrap } from '../table.ts';
+import { throughElections } from '../upload.ts';
+
+const POLL_MS = 500;
+
+const SETUP = `
+REPOSITORY is s3:https://HOST/BUCKET/PREFIX, with the credentials in
+AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a directory that every voter has
+mounted. Voters need restic, and nodes with volumes need rsync. The command
+waits for the first backup. Without the password, nothing can be restored.
+
+Example:
+  fsched backups setup /mnt/backups/fsched --password-file backup-password`;
+
+interface SetupFlags extends ApiFlags {
+  readonly passwordFile: string;
+  readonly cron?: string;
+  readonly timezone?: string;
+  readonly keep?: string;
+}
+
+const getPlan = (client: ApiClient) => client.get('/backups/plan');
+type Plan = Awaited<ReturnType<typeof getPlan>>;
+
+export function registerBackups(program: Command, environment: Environment): void {
+  const backups = withApiOptions(program.command('backups'))
+    .description('scheduled backups of the cluster and its volumes')
+    .action(async (flags: ApiFlags) => show(flags, await getPlan(makeClient(flags)), describe));
+  withApiOptions(backups.command('setup <repository>'), { patient: true })
+    .description('start backups, or replace their settings')
+    .requiredOption('--password-file <file>', 'file with the password that encrypts them; -: standard input')
+    .option('--cron <cron>', `when to back up (default: '${DEFAULT_BACKUP_CRON}')`)
+    .option('--timezone <zone>', 'time zone of --cron, such as Europe/Berlin (default: UTC)')
+    .option('--keep <time>', 'how long to keep a backup (default: 30d)')
+    .addHelpText('after', SETUP)
+    .action((repository: string, flags: SetupFlags) => setUp(repository, flags, environment));
+  withApiOptions(backups.command('now'), { patient: true })
+    .description('back up now, and wait for the result')
+    .action(async (flags: ApiFlags) => {
+      await throughElections(() => makeClient(flags).post('/backups'));
+      await awaitBackup(flags);
+    });
+  withApiOptions(backups.command('list'), { patient: true })
+    .description('list the backups, with their volumes')
+    .action(list);
+  withApiOptions(backups.command('off'))
+    .description('make no more backups; those that exist can still be restored')
+    .action(async (flags: ApiFlags) =>
+      show(flags, await makeClient(flags).delete('/backups/plan'), describe),
+    );
+}
+
+const describe = (plan: Plan): string[] => [
+  `repository  ${plan.repository}`,
+  `state       ${plan.state}`,
+  ...(plan.cron === null ? [] : [`schedule    ${plan.cron} (${plan.timezone})`]),
+  `kept for    ${formatAge(1000 * plan.keep_seconds)}`,
+  `complete    ${plan.complete_at === null ? 'never' : formatMoment(plan.complete_at)}`,
+  ...(plan.next_at === null ? [] : [`next        ${formatMoment(plan.next_at)}`]),
+  ...(plan.warning === null ? [] : wrap(`warning: ${plan.warning}`)),
+];
+
+async function setUp(repository: string, flags: SetupFlags, environment: Environment): Promise<void> {
+  const { address, credentials } = await readRepository(repository, flags.passwordFile, environment);
+  const { cron, timezone, keep } = flags;
+  const body = {
+    repository: address,
+    ...credentials,
+    ...(cron !== undefined && { cron }),
+    ...(timezone !== undefined && { timezone }),
+    ...(keep !== undefined && { keep_seconds: Math.ceil(durationSeconds('--keep', keep)) }),
+  };
+  await throughElections(() => makeClient(flags).put('/backups/plan', { body }));
+  note('keep the password outside this cluster: nothing can be restored without it');
+  if (!isInBucket(address))
+    note(`the master writes to its own ${address}: mount another disk there, on every voter`);
+  await awaitBackup(flags);
+}
+
+async function awaitBackup(flags: ApiFlags): Promise<void> {
+  const client = makeClient(flags);
+  const read = async (): Promise<Plan> => {
+    for (;;) {
+      const plan = await throughElections(() => getPlan(client));
+      if (plan.state !== 'running') return plan;
+      await sleep(POLL_MS);
+    }
+  };
+  const plan = await read().finally(showProgress(() => 'backing up'));
+  if (plan.problem !== null) throw new CliError(EXIT.FAILED, `the backup failed: ${plan.problem}`);
+  show(flags, plan, describe);
+}
+
+interface Listed {
+  readonly finished_at: string;
+  readonly volumes: readonly Record<'name' | 'tenant', string>[];
+}
+
+const COLUMNS: readonly Column<Listed>[] = [
+  { title: 'FINISHED', value: (each) => each.finished_at.replace(/\.\d+/, '') },
+  {
+    title: 'VOLUMES',
+    value: ({ volumes }) =>
+      volumes.map(({ name, tenant }) => (tenant === 'default' ? name : `${name} of ${tenant}`)).join(', ') ||
+      '-',
+    cut: 'end',
+  },
+];
+
+async function list(flags: ApiFlags): Promise<void> {
+  show(flags, await makeClient(flags).get('/backups'), ({ backups }) =>
+    backups.length === 0 ? ['no backups yet'] : formatTable(backups, COLUMNS),
+  );
+}

@@ -1,0 +1,95 @@
+/** What backups and restores do with a restic repository. `catalog.ts` has its layout. */
+import { basename, dirname } from 'node:path';
+import type { RepositoryCredentials } from '../../../../protocols/schema/backup-plan.ts';
+import type { Secret } from '../../../../protocols/schema/secret.ts';
+import { type Catalog, catalogOf, type Part, tagsOf } from './catalog.ts';
+import { type Restic, ResticError, SILENCE_MS, textOf } from './restic.ts';
+
+const MISSING = /unable to open config file.*(?:no such file|does not exist)|repository does not exist/i;
+const FORGOTTEN_AT_ONCE = 1000;
+
+export const secretsOf = (credentials: RepositoryCredentials): Secret[] =>
+  Object.entries(credentials).map(([name, value]) => ({ name, value: Buffer.from(value) }));
+
+export const credentialsIn = (secrets: readonly Secret[]): RepositoryCredentials => ({
+  password: '',
+  ...Object.fromEntries(secrets.map(({ name, value }) => [name, Buffer.from(value).toString()])),
+});
+
+export type BackupRepository = Pick<Repository, keyof Repository>;
+
+/** Reads take no lock, so they work with read-only credentials, and while a dead master's lock remains. */
+export class Repository {
+  readonly #restic: Restic;
+
+  constructor(restic: Restic) {
+    this.#restic = restic;
+  }
+
+  /** Null if there is no repository. */
+  async id(): Promise<string | null> {
+    try {
+      const config = await textOf(
+        this.#restic(['cat', 'config', '--no-lock'], { silenceMs: SILENCE_MS.opening }),
+      );
+      return String(JSON.parse(config).id);
+    } catch (error) {
+      if (error instanceof ResticError && MISSING.test(error.message)) return null;
+      throw error;
+    }
+  }
+
+  async create(): Promise<void> {
+    await textOf(this.#restic(['init'], { silenceMs: SILENCE_MS.opening }));
+  }
+
+  async catalog(): Promise<Catalog> {
+    const catalog = catalogOf(
+      JSON.parse(await textOf(this.#restic(['snapshots', '--json', '--no-lock']))) ?? [],
+    );
+    if (catalog === null)
+      throw new ResticError('a later release has written to the repository: upgrade fsched');
+    return catalog;
+  }
+
+  /** Removes the locks of processes that have died. restic knows that at once on their machine, and elsewhere after 30 minutes. */
+  async unlock(): Promise<void> {
+    await textOf(this.#restic(['unlock']));
+  }
+
+  /** Saves nothing if `input` throws. */
+  async saveStream(
+    backup: string,
+    part: Part,
+    file: string,
+    input: AsyncIterable<Uint8Array>,
+  ): Promise<void> {
+    await textOf(this.#restic([...saving(backup, part), '--stdin', '--stdin-filename', file], { input }));
+  }
+
+  async saveFile(backup: string, part: Part, path: string): Promise<void> {
+    await textOf(this.#restic([...saving(backup, part), basename(path)], { cwd: dirname(path) }));
+  }
+
+  /** restic verifies each piece, and the stream throws unless it is complete. */
+  read(snapshot: string, file: string): AsyncIterable<Uint8Array> {
+    return this.#restic(['dump', '--no-lock', snapshot, `/${file}`]);
+  }
+
+  async remove(snapshots: readonly string[]): Promise<void> {
+    const call = { silenceMs: SILENCE_MS.upkeep };
+    for (let at = 0; at < snapshots.length; at += FORGOTTEN_AT_ONCE)
+      await textOf(this.#restic(['forget', ...snapshots.slice(at, at + FORGOTTEN_AT_ONCE)], call));
+    if (snapshots.length > 0) await textOf(this.#restic(['prune'], call));
+  }
+
+  /** A backup reuses the data that the index lists, so it would succeed although that data is gone. */
+  async check(): Promise<void> {
+    await textOf(this.#restic(['check', '--with-cache'], { silenceMs: SILENCE_MS.upkeep }));
+  }
+}
+
+const saving = (backup: string, part: Part): string[] => [
+  ...['backup', '--host', 'fsched'],
+  ...tagsOf(backup, part).flatMap((tag) => ['--tag', tag]),
+];

@@ -1,0 +1,213 @@
+/**
+ * Sets up backups and makes them when they are due. Only the master talks to the repository, so the nodes that have
+ * volumes need no credentials. A backup that this master leaves unfinished is still due under the next.
+ */
+import {
+  type BackupPlan,
+  isInBucket,
+  type RepositoryCredentials,
+} from '../../../protocols/schema/backup-plan.ts';
+import {
+  type Answer,
+  badRequest,
+  conflict,
+  messageOf,
+  succeed,
+  unprocessable,
+} from '../../../protocols/schema/outcome.ts';
+import { PeriodicService } from '../../base/lib/periodic.ts';
+import type { Clock } from '../../base/lib/ports.ts';
+import { BACKUP_OWNER } from '../../base/secrets/sealing.ts';
+import { type Catalog, expiredIn, volumeKeyOf } from '../../cluster/recovery/repository/catalog.ts';
+import { type BackupRepository, secretsOf } from '../../cluster/recovery/repository/repository.ts';
+import type { SecretService } from '../access/secret-service.ts';
+import { type ClusterState, requireFeature } from '../cluster/feature-level.ts';
+import { checkSchedule } from '../triggers/schedule-service.ts';
+import { afterBackup, backupWarning, isDue, isPaused } from './plan.ts';
+import { NO_PLAN, type PlanStore, type PlanStoreDependencies } from './plan-store.ts';
+import { joinProblems, type TakeBackupDependencies, takeBackup } from './take-backup.ts';
+import type { VolumeRestores } from './volume-restores.ts';
+
+export const TICK_MS = 5000;
+
+export interface BackupServiceDependencies
+  extends TakeBackupDependencies,
+    Omit<ClusterState, 'stateStore'>,
+    Pick<PlanStoreDependencies, 'connectRepository'> {
+  readonly stateStore: TakeBackupDependencies['stateStore'] & ClusterState['stateStore'];
+  readonly plans: PlanStore;
+  readonly restores: Pick<VolumeRestores, 'unlessRestoring' | 'forgetCatalog'>;
+  readonly secretService: Pick<SecretService, 'seal'>;
+  readonly clusterId: () => string | null;
+  /** Says why a directory of this node must not hold a repository, or returns null. */
+  readonly directoryProblem: (path: string) => Promise<string | null>;
+  readonly clock: Clock;
+}
+
+export interface SetUpRequest extends Pick<BackupPlan, 'address' | 'timezone' | 'keepSeconds'> {
+  readonly cron: string;
+  readonly credentials: RepositoryCredentials;
+}
+
+export class BackupService extends PeriodicService {
+  readonly #deps: BackupServiceDependencies;
+  readonly #stopped = new AbortController();
+  #isRunning = false;
+
+  constructor(dependencies: BackupServiceDependencies) {
+    super(dependencies.clock, TICK_MS);
+    this.#deps = dependencies;
+  }
+
+  override stop(): void {
+    super.stop();
+    this.#stopped.abort(new Error('the master has stopped'));
+  }
+
+  get healthWarning(): string | null {
+    const { plans, clusterId, clock } = this.#deps;
+    return backupWarning(plans.plan, clusterId(), clock.nowMs());
+  }
+
+  get state(): 'off' | 'paused' | 'running' | 'waiting' {
+    const { plans, clusterId, clock } = this.#deps;
+    const { plan } = plans;
+    if (plan !== null && isPaused(plan, clusterId())) return plan.cron === null ? 'off' : 'paused';
+    if (plan !== null && (this.#isRunning || isDue(plan, clock.nowMs()))) return 'running';
+    return plan?.cron ? 'waiting' : 'off';
+  }
+
+  plan(): Answer<BackupPlan> {
+    const { plan } = this.#deps.plans;
+    return plan === null ? NO_PLAN : succeed(plan);
+  }
+
+  /** Creates the repository if there is none. The first backup is due at once. */
+  async setUp({ credentials, ...wanted }: SetUpRequest): Promise<Answer<BackupPlan>> {
+    const { plans, secretService, connectRepository, directoryProblem, clock } = this.#deps;
+    const { address } = wanted;
+    const supported = requireFeature('scheduledBackups', this.#deps);
+    const refusal = supported.ok ? checkSchedule({ ...wanted, parameters: null }, clock.nowMs()) : supported;
+    if (refusal !== null) return refusal;
+    const hasKeys = credentials.access_key_id !== undefined && credentials.secret_access_key !== undefined;
+    if (isInBucket(address) && !hasKeys)
+      return badRequest('a bucket needs access_key_id and secret_access_key');
+    const problem = isInBucket(address) ? null : await directoryProblem(address);
+    if (problem !== null) return unprocessable(problem);
+    const repository = connectRepository(address, credentials, {
+      signal: this.#stopped.signal,
+      isBackground: false,
+    });
+    const opened = await openOrCreate(repository);
+    if (!opened.ok) return opened;
+    const { repositoryId, catalog } = opened.value;
+    const clusterId = this.#deps.clusterId() ?? '';
+    const series = plans.plan?.series ?? clusterId;
+    if (catalog.backups.some((each) => each.series !== series))
+      return conflict(
+        `${address} holds the backups of another cluster: choose another place, or get that cluster back with "fsched restore"`,
+      );
+    const sealed = await secretService.seal(BACKUP_OWNER, secretsOf(credentials));
+    if (!sealed.ok) return sealed;
+    const nowMs = clock.nowMs();
+    const put = await plans.put((old) => {
+      const kept = old?.repositoryId === repositoryId ? old : { complete: null, restoring: null };
+      if (old?.restoring && kept !== old)
+        return conflict(`volumes are still being restored from ${old.address}; see "fsched status"`);
+      const { complete, restoring } = kept;
+      const history = { complete, restoring, failures: 0, problem: null, setUpAtMs: nowMs, dueAtMs: nowMs };
+      return succeed({ ...wanted, ...history, repositoryId, clusterId, series, secrets: sealed.value });
+    });
+    this.#deps.restores.forgetCatalog();
+    void this.tick();
+    return put;
+  }
+
+  async requestBackup(): Promise<Answer<BackupPlan>> {
+    const { plans, clusterId, clock } = this.#deps;
+    const requested = await plans.put((plan) => {
+      if (plan === null) return NO_PLAN;
+      if (isPaused(plan, clusterId()))
+        return conflict(
+          'the repository belongs to the cluster that this one was made from; see "fsched backups setup --help"',
+        );
+      return succeed({ ...plan, dueAtMs: clock.nowMs() });
+    });
+    void this.tick();
+    return requested;
+  }
+
+  /** The plan stays, so that volumes can still be restored. */
+  turnOff(): Promise<Answer<BackupPlan>> {
+    return this.#deps.plans.change((plan) => ({ ...plan, cron: null, dueAtMs: null }));
+  }
+
+  protected async tick(): Promise<void> {
+    const { plans, clusterId, clock, logger } = this.#deps;
+    const began = plans.plan;
+    const startedAtMs = clock.nowMs();
+    if (began === null || this.#isRunning || isPaused(began, clusterId()) || !isDue(began, startedAtMs))
+      return;
+    this.#isRunning = true;
+    const problem = await this.#backUp(began).then(joinProblems, messageOf);
+    if (!this.#stopped.signal.aborted) {
+      if (problem === null) logger.info({ repository: began.address }, 'backup finished');
+      else logger.error({ repository: began.address, problem }, 'backup failed');
+      await plans.change((plan) =>
+        afterBackup(plan, { began, startedAtMs, endedAtMs: clock.nowMs(), problem }),
+      );
+    }
+    this.#isRunning = false;
+  }
+
+  async #backUp(plan: BackupPlan): Promise<string[]> {
+    const { plans, restores } = this.#deps;
+    const connected = plans.connect({ signal: this.#stopped.signal, isBackground: true });
+    if (!connected.ok) return [connected.error.message];
+    const repository = connected.value;
+    if ((await repository.id()) !== plan.repositoryId)
+      return [
+        `the master does not find the repository at ${plan.address}${isInBucket(plan.address) ? '' : ': mount that directory on every voter'}`,
+      ];
+    const [newest] = (await repository.catalog()).backups;
+    if (newest !== undefined && newest.clusterId !== plan.clusterId && newest.atMs > plan.setUpAtMs)
+      return [
+        `the cluster ${newest.clusterId} now writes to ${plan.address}: turn its backups off, and set these up again`,
+      ];
+    await repository.unlock();
+    const gaps = await takeBackup(plan, repository, this.#deps);
+    restores.forgetCatalog();
+    const upkeep = await restores.unlessRestoring(() => this.#keepUp(plan, repository));
+    restores.forgetCatalog();
+    return [...(upkeep ?? []), ...gaps];
+  }
+
+  /** Nothing is removed from a damaged repository. Both steps need it to themselves, and otherwise wait for the next backup. */
+  async #keepUp({ keepSeconds }: BackupPlan, repository: BackupRepository): Promise<string[]> {
+    const { stateStore, clock } = this.#deps;
+    let problem = 'the repository fails "restic check", so its backups may be damaged';
+    try {
+      await repository.check();
+      problem = 'old backups cannot be removed';
+      const catalog = await repository.catalog();
+      const volumes = stateStore.volumes.ready().map((each) => volumeKeyOf(each, stateStore.tenants));
+      await repository.remove(
+        expiredIn(catalog, { keepMs: 1000 * keepSeconds, nowMs: clock.nowMs(), volumes }),
+      );
+      return [];
+    } catch (error) {
+      return /already locked/.test(messageOf(error)) ? [] : [`${problem} (${messageOf(error)})`];
+    }
+  }
+}
+
+async function openOrCreate(
+  repository: BackupRepository,
+): Promise<Answer<{ readonly repositoryId: string; readonly catalog: Catalog }>> {
+  try {
+    const repositoryId = (await repository.id()) ?? (await repository.create().then(() => repository.id()));
+    return succeed({ repositoryId: String(repositoryId), catalog: await repository.catalog() });
+  } catch (error) {
+    return unprocessable(`the master cannot open the repository: ${messageOf(error)}`);
+  }
+}

@@ -1,0 +1,71 @@
+/** When a backup is due, and what a plan's history says about its health. Pure. */
+import { type BackupPlan, MAX_PROBLEM_LENGTH } from '../../../protocols/schema/backup-plan.ts';
+import { backOff } from '../../base/lib/back-off.ts';
+import { parseCron } from '../../base/lib/cron.ts';
+import { formatIso } from '../../base/lib/format.ts';
+
+export const RETRY = { firstMs: 60_000, longestMs: 6 * 3_600_000 };
+/** A backup counts as missed this long after it was due, or after twice the time that the last one took. */
+export const GRACE_MS = 3_600_000;
+
+export function nextAfter(
+  { cron, timezone }: Pick<BackupPlan, 'cron' | 'timezone'>,
+  atMs: number,
+): number | null {
+  const expression = cron === null ? null : parseCron({ cron, timezone });
+  return expression?.ok ? expression.value.after(atMs) : null;
+}
+
+export const isPaused = (plan: BackupPlan, clusterId: string | null): boolean => plan.clusterId !== clusterId;
+
+/** A due time beyond the next occurrence was set while the clock was ahead. */
+export function isDue(plan: BackupPlan, nowMs: number): boolean {
+  const { dueAtMs } = plan;
+  return dueAtMs !== null && (dueAtMs <= nowMs || dueAtMs > (nextAfter(plan, nowMs) ?? nowMs));
+}
+
+export interface BackupResult {
+  /** The plan when the backup began. */
+  readonly began: BackupPlan;
+  readonly startedAtMs: number;
+  readonly endedAtMs: number;
+  readonly problem: string | null;
+}
+
+/** A request or a change of the plan during the backup keeps its due time, and so gets a backup of its own. */
+export function afterBackup(
+  plan: BackupPlan,
+  { began, startedAtMs, endedAtMs, problem }: BackupResult,
+): BackupPlan {
+  if (plan.repositoryId !== began.repositoryId) return plan;
+  const nextMs = nextAfter(plan, endedAtMs);
+  const retryMs = problem === null ? Number.POSITIVE_INFINITY : endedAtMs + backOff(RETRY, plan.failures);
+  return {
+    ...plan,
+    dueAtMs: plan.dueAtMs === began.dueAtMs ? nextMs && Math.min(nextMs, retryMs) : plan.dueAtMs,
+    complete: problem === null ? { startedAtMs, endedAtMs } : plan.complete,
+    failures: problem === null ? 0 : plan.failures + 1,
+    problem: problem?.slice(0, MAX_PROBLEM_LENGTH).toWellFormed() ?? null,
+  };
+}
+
+/** Returns the health warning of a plan, or null. */
+export function backupWarning(
+  plan: BackupPlan | null,
+  clusterId: string | null,
+  nowMs: number,
+): string | null {
+  if (plan === null || plan.cron === null) return null;
+  if (isPaused(plan, clusterId))
+    return `no backups are made, because this cluster was restored or recovered: if the original is gone, run "fsched backups setup ${plan.address}" with its password; otherwise run "fsched backups off"`;
+  const { complete, problem, dueAtMs } = plan;
+  const last = complete
+    ? `the last complete one began at ${formatIso(complete.startedAtMs)}`
+    : 'none is complete';
+  if (problem !== null)
+    return `the last backup failed, and ${last}: ${problem}; "fsched backups now" tries again`;
+  const graceMs = Math.max(GRACE_MS, complete ? 2 * (complete.endedAtMs - complete.startedAtMs) : 0);
+  return dueAtMs !== null && nowMs > dueAtMs + graceMs
+    ? `the backup that was due at ${formatIso(dueAtMs)} has not finished, and ${last}`
+    : null;
+}

@@ -1,0 +1,20 @@
+import type { BackupPlan } from '../../../protocols/schema/backup-plan.ts';
+
+export const aPlan = (changes: Partial<BackupPlan> = {}): BackupPlan => ({
+  address: '/backups',
+  repositoryId: 'repository',
+  secrets: [],
+  cron: '0 3 * * *',
+  timezone: 'UTC',
+  keepSeconds: 86_400,
+  clusterId: 'cluster',
+  series: 'cluster',
+  setUpAtMs: 0,
+  dueAtMs: 0,
+  complete: null,
+  failures: 0,
+  problem: null,
+  restoring: null,
+  revision: 1,
+  ...changes,
+});

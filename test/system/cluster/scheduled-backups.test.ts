@@ -1,0 +1,116 @@
+/** Backups of a running function to a directory, with the real restic and rsync. */
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { chmodSync, mkdtempDisposableSync, renameSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { AS_USER, canDropRoot } from '../../support/as-user.ts';
+import { TestCluster } from '../../support/daemon-process.ts';
+import { eventually } from '../../support/eventually.ts';
+import { FunctionUser } from '../../support/function-user.ts';
+
+/**
+ * The worker writes each number to a mapped page, and then to 200 files in turn, without changing their sizes or times.
+ * At any one moment, the numbers in that order never rise, and differ by at most one.
+ */
+const COUNTER = `import mmap, os, time
+if os.fork():
+    time.sleep(3600)
+names = [f"data/{at:03}" for at in range(201)]
+files = [os.open(name, os.O_RDWR | os.O_CREAT) for name in names]
+for file in files:
+    os.pwrite(file, bytes(8), 0)
+page = mmap.mmap(files[0], 8)
+for number in range(1, 10 ** 9):
+    page[:] = number.to_bytes(8, "little")
+    for file in files[1:]:
+        os.pwrite(file, number.to_bytes(8, "little"), 0)
+        os.utime(file, (0, 0))
+    time.sleep(0.002)
+`;
+const READER = `import glob, os
+def handler(event):
+    numbers = [int.from_bytes(open(name, "rb").read(), "little") for name in sorted(glob.glob("data/*"))]
+    return {"numbers": numbers, "word": os.environ.get("WORD")}
+`;
+const lacksTools = spawnSync('sh', ['-c', 'command -v restic && command -v rsync']).status !== 0;
+
+for (const command of [[], AS_USER]) {
+  const skip =
+    (lacksTools && 'needs restic and rsync') ||
+    (command === AS_USER && !canDropRoot() && 'needs root, and a checkout that other users can read');
+  test(`backups of a daemon ${command === AS_USER ? 'without root' : 'of this user'}`, {
+    skip,
+  }, async (t) => {
+    using root = mkdtempDisposableSync(join(tmpdir(), 'fsched-backups-'));
+    chmodSync(root.path, 0o777);
+    const repository = join(root.path, 'repository');
+    await using cluster = await TestCluster.create(['--allow-network']);
+    const node = await cluster.add([], root.path, command);
+    using user = new FunctionUser(node);
+    user.write({
+      'counter/count.py': COUNTER,
+      'counter/Procfile': 'web: python3 -m http.server $PORT --bind 127.0.0.1\nworker: python3 count.py',
+      'reader/app.py': READER,
+      password: 'open sesame\n',
+      word: 'abracadabra',
+    });
+    const password = ['--password-file', 'password'];
+    await user.ok('deploy', 'counter', '--volume', 'counts:data:32M', '--scale', 'worker=1', '--network');
+    const instances = async () =>
+      (await user.json('instances')).instances.map(({ id }: { id: string }) => id).sort();
+    const read = async () => JSON.parse(await user.ok('invoke', 'reader', '{}'));
+    const restoredNumber = async (...flags: string[]) => {
+      await user.ok('volume', 'restore', 'counts', '--as', 'copy', '--force', ...flags);
+      await user.ok('deploy', 'reader', '--volume', 'copy:data', '--secret-env', 'WORD=word');
+      const { numbers } = await read();
+      assert.equal(numbers.length, 201);
+      assert.deepEqual(
+        numbers,
+        numbers.toSorted((a: number, b: number) => b - a),
+      );
+      assert.ok(numbers[0] - numbers[200] <= 1 && numbers[200] > 0, `from ${numbers[0]} to ${numbers[200]}`);
+      return numbers[0];
+    };
+    let first = 0;
+
+    await t.test('hold one moment of a function that keeps running', async () => {
+      const before = await instances();
+      assert.equal((await user.json('backups', 'setup', repository, ...password)).state, 'waiting');
+      assert.deepEqual(await instances(), before);
+      first = await restoredNumber();
+      await user.ok('backups', 'now');
+      assert.ok((await restoredNumber()) > first);
+      const { backups } = await user.json('backups', 'list');
+      assert.equal(await restoredNumber('--at', backups.at(-1).finished_at.replace(/\.\d+/, '')), first);
+    });
+
+    await t.test('that fail are a warning and a metric', async () => {
+      const metrics = async () => (await node.fetch('/metrics')).text();
+      assert.match(await metrics(), /^fsched_backup_failing 0$.*/m);
+      renameSync(repository, `${repository}-moved`);
+      assert.match(await user.fails(1, 'backups', 'now'), /does not find the repository/);
+      assert.match(await metrics(), /^fsched_backup_failing 1$/m);
+      assert.match(await metrics(), /^fsched_backup_last_success_timestamp_seconds \d{10}/m);
+      assert.match(JSON.stringify((await node.get('/healthz')).json), /the last backup failed/);
+    });
+
+    await t.test('restore the cluster, its secrets and its volumes, also from another place', async () => {
+      await node.kill('SIGKILL');
+      const restore = ['restore', `${repository}-moved`, '--data-dir', cluster.nextDataDir];
+      assert.match(await user.fails(1, ...restore, '--password-file', 'word'), /wrong password/);
+      await user.ok(...restore, ...password);
+      user.node = await cluster.add();
+      await eventually('the volumes', async () =>
+        (await user.json('volume', 'list')).volumes.every(
+          ({ status }: { status: string }) => status === 'ready',
+        ),
+      );
+      const { numbers, word } = await read();
+      assert.deepEqual({ number: numbers[0], word }, { number: first, word: 'abracadabra' });
+      assert.equal((await user.json('backups')).state, 'paused');
+      assert.equal((await user.json('backups', 'setup', `${repository}-moved`, ...password)).warning, null);
+    });
+  });
+}

@@ -1,0 +1,116 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  ABANDONED_MS,
+  catalogOf,
+  expiredIn,
+  finishedBy,
+  newestCopy,
+  type Part,
+  tagsOf,
+  volumeKeyOf,
+} from '../../../../../../node/cluster/recovery/repository/catalog.ts';
+
+const DAY_MS = 86_400_000;
+const KEY = { tenant: 'default', name: 'data', tenantSinceMs: 0 };
+const STATE = { part: 'state' } as const;
+const KEYS = { part: 'keys', clusterId: 'c', series: 's' } as const;
+const VOLUME = { part: 'volume', ...KEY, sizeBytes: 1 } as const;
+
+const onDay = (day: number, ...parts: Part[]) =>
+  parts.map((part) => ({
+    id: `${part.part}${day}`,
+    time: new Date(day * DAY_MS + 500).toISOString(),
+    tags: tagsOf(`b${day}`, part),
+  }));
+const read = (...days: ReturnType<typeof onDay>[]) => catalogOf(days.flat()) ?? assert.fail();
+
+test('the tags of format 1 stay readable', () => {
+  const tags = [
+    'part=state',
+    'part=volume,tenant=acme.web,name=shop-data,tenantSinceMs=17,sizeBytes=1024',
+    'part=keys,clusterId=c2,series=c1',
+  ];
+  const time = '2026-01-01T03:00:20.101449886+01:00';
+  const snapshots = tags.map((each, at) => ({
+    id: `s${at}`,
+    time,
+    tags: `fsched=1,backup=b,${each}`.split(','),
+  }));
+  const atMs = Date.UTC(2026, 0, 1, 2, 0, 20, 101);
+  const volume = {
+    snapshot: 's1',
+    atMs,
+    tenant: 'acme.web',
+    name: 'shop-data',
+    tenantSinceMs: 17,
+    sizeBytes: 1024,
+  };
+  assert.deepEqual(catalogOf(snapshots), {
+    backups: [{ id: 'b', atMs, clusterId: 'c2', series: 'c1', state: 's0', keys: 's2', volumes: [volume] }],
+    unfinished: [],
+  });
+});
+
+test("other programs' snapshots are left alone, and a later format is refused", () => {
+  const time = new Date(0).toISOString();
+  const others = [
+    { id: 'a', time },
+    { id: 'b', time, tags: ['backup=b'] },
+    { id: 'c', time, tags: ['fsched=1'] },
+  ];
+  assert.deepEqual(catalogOf(others), { backups: [], unfinished: [] });
+  assert.equal(catalogOf([{ id: 'a', time, tags: ['fsched=2', 'backup=b'] }]), null);
+});
+
+test('the newest copy is in the newest finished backup that has the volume', () => {
+  const { backups } = read(
+    onDay(1, STATE, VOLUME, KEYS),
+    onDay(2, STATE, VOLUME, KEYS),
+    onDay(3, STATE, KEYS),
+    onDay(4, STATE, VOLUME),
+    onDay(5, VOLUME, KEYS),
+  );
+  assert.equal(newestCopy(backups, KEY)?.snapshot, 'volume2');
+  assert.equal(
+    newestCopy(finishedBy(backups, 2 * DAY_MS), KEY)?.snapshot,
+    'volume2',
+    'the time as it is shown',
+  );
+  assert.equal(newestCopy(finishedBy(backups, 2 * DAY_MS - 1), KEY)?.snapshot, 'volume1');
+  assert.equal(finishedBy(backups).length, 3);
+  for (const other of [{ name: 'other' }, { tenant: 'acme' }, { tenantSinceMs: 1 }])
+    assert.equal(newestCopy(backups, { ...KEY, ...other }), undefined);
+});
+
+test("a volume's key has the creation of its tenant, except of the default one", () => {
+  const since = (tenant: string, createdAtMs?: number) =>
+    volumeKeyOf(
+      { tenant, name: 'a' },
+      { get: () => (createdAtMs === undefined ? undefined : { createdAtMs }) },
+    ).tenantSinceMs;
+  assert.deepEqual(
+    { own: since('acme', 9), usual: since('default', 9), deleted: since('acme') },
+    { own: 9, usual: 0, deleted: -1 },
+  );
+});
+
+test('old backups expire, except the last three and the last copy of a volume that exists', () => {
+  const catalog = read(
+    ...[1, 2].map((day) => onDay(day, STATE, VOLUME, KEYS)),
+    ...[3, 4, 5, 6, 7].map((day) => onDay(day, STATE, KEYS)),
+  );
+  const expired = (day: number, volumes = [KEY]) =>
+    expiredIn(catalog, { keepMs: 4 * DAY_MS, nowMs: day * DAY_MS + 500, volumes }).join(' ');
+  assert.equal(expired(5), '');
+  assert.equal(expired(7), 'keys1 state1 volume1');
+  assert.equal(expired(7, []), 'keys2 state2 volume2 keys1 state1 volume1');
+  assert.equal(expired(9999), 'keys4 state4 keys3 state3 keys1 state1 volume1');
+});
+
+test('the parts of an unfinished backup expire after a day', () => {
+  const expired = (nowMs: number) =>
+    expiredIn(read(onDay(0, STATE, VOLUME)), { keepMs: 0, nowMs, volumes: [KEY] });
+  assert.deepEqual(expired(ABANDONED_MS + 500), []);
+  assert.deepEqual(expired(ABANDONED_MS + 501), ['state0', 'volume0']);
+});

@@ -1,0 +1,216 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { TICK_MS } from '../../../../../node/master/backups/backup-service.ts';
+import { copyLimitMs, joinProblems } from '../../../../../node/master/backups/take-backup.ts';
+import { aPlan } from '../../../../support/builders/backups.ts';
+import { aVolume } from '../../../../support/builders/volumes.ts';
+import { TASK } from '../../cluster/state/fixtures.ts';
+import { codeOf, problemOf } from '../volumes/fixture.ts';
+import { backupCluster } from './fixture.ts';
+
+const failing = (message: string) => () => Promise.reject(new Error(message));
+
+test('setting up creates the repository, and saves the state, then the volumes, then the keys', async () => {
+  const { setUp, addVolume, repository, plan, backups, connections, world, open } = backupCluster();
+  addVolume();
+  assert.equal(backups.state, 'off');
+  assert.equal(codeOf(backups.plan()), 'NOT_FOUND');
+  assert.equal(codeOf(await setUp()), 'OK');
+  assert.deepEqual(
+    repository.snapshots.map(({ file, content }) => `${file}: ${content}`),
+    ['cluster.backup: state', 'default_data.tar: data v1', 'cluster-key: '],
+  );
+  assert.deepEqual(connections, [
+    { password: 'hunter2', isBackground: false },
+    { password: 'hunter2', isBackground: true },
+  ]);
+  assert.ok(repository.calls.indexOf('unlock') < repository.calls.indexOf('saveStream'));
+  assert.ok(repository.calls.includes('unlock') && plan().complete !== null);
+  assert.doesNotMatch(JSON.stringify(plan()), /hunter2/);
+  assert.deepEqual(
+    { state: backups.state, warning: backups.healthWarning, openStates: world.openStates, jobs: open.size },
+    { state: 'waiting', warning: null, openStates: 0, jobs: 0 },
+  );
+});
+
+test('bad settings are refused, and leave no plan', async () => {
+  const { setUp, repository, stateStore } = backupCluster();
+  assert.equal(codeOf(await backupCluster(7).setUp()), 'CONFLICT');
+  assert.equal(codeOf(await setUp({ cron: 'nightly' })), 'BAD_REQUEST');
+  assert.equal(codeOf(await setUp({ address: 's3:https://a/b' })), 'BAD_REQUEST');
+  assert.equal(codeOf(await setUp({ address: '/data' })), 'UNPROCESSABLE');
+  assert.deepEqual(repository.calls, []);
+  repository.before.id = failing('wrong password');
+  assert.match(problemOf(await setUp()), /wrong password/);
+  assert.deepEqual(repository.calls, ['id']);
+  assert.equal(stateStore.backupPlan, null);
+});
+
+test('a backup runs when it is due, one at a time, and not while backups are off', async () => {
+  const { setUp, backups, clock, plan, idle, repository, backUp } = backupCluster();
+  const count = () => repository.calls.filter((each) => each === 'saveFile').length;
+  await setUp();
+  backups.start();
+  clock.advance((plan().dueAtMs ?? 0) - clock.nowMs() - 1);
+  await idle();
+  assert.equal(count(), 1);
+  const held = Promise.withResolvers<void>();
+  repository.before.saveFile = () => held.promise;
+  for (let tick = 0; tick < 3; tick++) await idle().then(() => clock.advance(TICK_MS));
+  assert.deepEqual({ count: count(), state: backups.state }, { count: 2, state: 'running' });
+  await backups.turnOff();
+  held.resolve();
+  await idle();
+  assert.deepEqual({ due: plan().dueAtMs, state: backups.state }, { due: null, state: 'off' });
+  await backUp();
+  assert.equal(count(), 3, 'on request');
+});
+
+test('the next master repeats a backup that its predecessor did not finish', async () => {
+  const { setUp, backups, newMaster, repository, plan, clock, idle } = backupCluster();
+  repository.before.saveFile = () => {
+    backups.stop();
+    throw new Error('stopped');
+  };
+  await setUp();
+  assert.partialDeepStrictEqual(plan(), { complete: null, problem: null });
+  delete repository.before.saveFile;
+  newMaster().start();
+  clock.advance(TICK_MS);
+  await idle();
+  assert.notEqual(plan().complete, null);
+});
+
+test('a volume that cannot be read fails the backup, but the others are saved', async () => {
+  const { setUp, addVolume, replies, repository, backups, backUp, plan } = backupCluster();
+  addVolume();
+  addVolume({ id: 'v2', name: 'other' });
+  const { read } = replies;
+  replies.read = (request) => (request.volume.name === 'data' ? null : (read?.(request) ?? null));
+  await setUp();
+  assert.match(backups.healthWarning ?? '', /the volume data was not saved/);
+  assert.equal(plan().complete, null);
+  const [saved] = (await repository.catalog()).backups;
+  assert.deepEqual(
+    saved?.volumes.map(({ name }) => name),
+    ['other'],
+  );
+  replies.read = read ?? assert.fail();
+  await backUp();
+  assert.equal(backups.healthWarning, null);
+});
+
+test('a volume that is deleted during the backup is no gap, but lost code is one', async () => {
+  const { setUp, addVolume, replies, apply, stateStore, plan, world, backUp } = backupCluster();
+  addVolume();
+  addVolume({ id: 'v2', name: 'other' });
+  replies.snapshot = () => {
+    for (const volume of stateStore.volumes.ready())
+      apply({ type: 'volume-put', volume: { ...volume, state: 'deleted' }, from: 'ready' });
+    return null;
+  };
+  world.missing.add('an output');
+  await setUp();
+  assert.equal(plan().problem, null);
+  world.missing.add(TASK.sha256);
+  await backUp();
+  assert.match(plan().problem ?? '', /no node has the code of/);
+});
+
+test('a node that copies for too long is given up', async () => {
+  const { setUp, addVolume, replies, clock, plan } = backupCluster();
+  addVolume();
+  replies.snapshot = () => {
+    clock.advance(copyLimitMs(aVolume()) / 4);
+    return { type: 'volume-busy' };
+  };
+  await setUp();
+  assert.match(plan().problem ?? '', /took too long/);
+});
+
+test('a master that finds another repository, or none, creates none and writes nothing', async () => {
+  for (const id of [null, 'other']) {
+    const { setUp, repository, backUp, plan } = backupCluster();
+    await setUp();
+    repository.repositoryId = id;
+    repository.calls.length = 0;
+    await backUp();
+    assert.match(plan().problem ?? '', /on every voter/);
+    assert.deepEqual(repository.calls, ['id']);
+  }
+});
+
+test('old backups are removed, unless the repository is damaged or in use', async () => {
+  const { setUp, repository, backUp, plan, clock } = backupCluster();
+  const kept = async () => (await repository.catalog()).backups.length;
+  await setUp();
+  for (let count = 0; count < 3; count++) await backUp();
+  assert.equal(await kept(), 4);
+  clock.advance(3_600_000);
+  repository.before.check = failing('pack is missing');
+  await backUp();
+  assert.match(plan().problem ?? '', /may be damaged \(pack is missing/);
+  repository.before.check = failing('repository is already locked by PID 5');
+  await backUp();
+  assert.deepEqual({ problem: plan().problem, kept: await kept() }, { problem: null, kept: 6 });
+  delete repository.before.check;
+  await backUp();
+  assert.equal(await kept(), 3);
+  repository.before.remove = failing('access denied');
+  await backUp();
+  assert.match(plan().problem ?? '', /cannot be removed/);
+});
+
+test('a restored cluster takes over the repository only when told to, and the original then notices', async () => {
+  const { setUp, backups, backUp, world, plans, plan, clock, repository } = backupCluster();
+  await setUp();
+  const original = plan();
+  world.clusterId = 'restored';
+  await plans.change((each) => ({ ...each, dueAtMs: 0 }));
+  backups.start();
+  repository.calls.length = 0;
+  clock.advance(TICK_MS);
+  assert.equal(codeOf(await backUp()), 'CONFLICT');
+  assert.deepEqual({ state: backups.state, calls: repository.calls }, { state: 'paused', calls: [] });
+  await setUp();
+  assert.partialDeepStrictEqual(plan(), { clusterId: 'restored', series: 'cluster', problem: null });
+  world.clusterId = 'cluster';
+  await plans.change(() => original);
+  await backUp();
+  assert.match(plan().problem ?? '', /the cluster restored now writes/);
+});
+
+test("a new cluster cannot be set up on another's backups, nor a restore lose its repository", async () => {
+  const old = backupCluster();
+  await old.setUp();
+  const fresh = backupCluster();
+  fresh.world.clusterId = 'fresh';
+  Object.assign(fresh.repository, { repositoryId: 'repository', snapshots: old.repository.snapshots });
+  assert.match(problemOf(await fresh.setUp()), /fsched restore/);
+  const restoring = { backup: 'b1', nodes: [] };
+  await old.plans.change((plan) => ({ ...plan, restoring }));
+  await old.setUp();
+  assert.deepEqual(old.plan().restoring, restoring);
+  old.repository.repositoryId = 'other';
+  assert.match(problemOf(await old.setUp()), /still being restored/);
+});
+
+test('the state takes only the next revision of a plan, under a key that it knows', async () => {
+  const { setUp, apply, plan } = backupCluster();
+  const put = (changes: Parameters<typeof aPlan>[0]) =>
+    apply({ type: 'backup-plan-put', plan: { ...plan(), revision: plan().revision + 1, ...changes } }).ok;
+  assert.equal(backupCluster(7).apply({ type: 'backup-plan-put', plan: aPlan() }).ok, false);
+  await setUp();
+  assert.equal(put({ revision: plan().revision }), false);
+  assert.equal(
+    put({ secrets: [{ name: 'password', size: 1, sealed: { keyId: 'f'.repeat(32), box: '' } }] }),
+    false,
+  );
+  apply({ type: 'cluster-key-put', id: 'e'.repeat(32), removals: 0 });
+  assert.equal(put({}), true, 'before the secrets are sealed again');
+});
+
+test('only the first problems are named', () => {
+  assert.equal(joinProblems(['a', 'b', 'c']), 'a; b; c');
+  assert.equal(joinProblems(['a', 'b', 'c', 'd', 'e']), 'a; b; c; and 2 more');
+});

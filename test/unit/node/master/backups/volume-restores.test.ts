@@ -1,0 +1,163 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  CATALOG_MS,
+  RETRY_MS,
+  type RestoreRequest,
+} from '../../../../../node/master/backups/volume-restores.ts';
+import { peerId } from '../../../../support/builders/entities.ts';
+import { putTenant } from '../../../../support/builders/tenants.ts';
+import { startRest } from '../../api/rest/harness.ts';
+import { codeOf, problemOf } from '../volumes/fixture.ts';
+import { backupCluster } from './fixture.ts';
+
+const GONE = peerId('gone');
+
+async function setUp() {
+  const cluster = backupCluster();
+  cluster.apply(putTenant('acme'));
+  cluster.addVolume();
+  cluster.addVolume({ id: 'v2', tenant: 'acme', name: 'books' });
+  await cluster.setUp();
+  const firstMs = cluster.clock.nowMs();
+  await cluster.backUp('v2');
+  const { signal } = new AbortController();
+  const restore = (changes: Partial<RestoreRequest> = {}) =>
+    cluster.restores.restore({
+      tenant: 'default',
+      name: 'data',
+      target: 'data',
+      atMs: undefined,
+      force: true,
+      signal,
+      ...changes,
+    });
+  /** Leaves the cluster as `fsched restore` of the first backup does. */
+  const loseNodes = async () => {
+    for (const volume of cluster.stateStore.volumes.ready())
+      cluster.apply({ type: 'volume-put', volume: { ...volume, node: GONE }, from: 'ready' });
+    await cluster.plans.change((plan) => ({ ...plan, restoring: { backup: 'b1', nodes: [GONE] } }));
+    cluster.restores.start();
+  };
+  const wait = (ms: number) => Promise.resolve(cluster.clock.advance(ms)).then(cluster.idle);
+  return { ...cluster, firstMs, restore, loseNodes, wait };
+}
+
+test('a volume is restored as of a time, under its own name only by force', async () => {
+  const { restore, firstMs, world } = await setUp();
+  assert.equal(codeOf(await restore({ force: false })), 'CONFLICT');
+  assert.equal(codeOf(await restore({ atMs: firstMs - 1000 })), 'NOT_FOUND');
+  assert.equal(codeOf(await restore()), 'OK');
+  const old = await restore({ atMs: firstMs, target: 'old', force: false });
+  assert.equal(old.ok && old.value.savedAtMs, firstMs);
+  assert.deepEqual(world.imported, ['default/data: data v2', 'default/old: data v1']);
+});
+
+test("a tenant sees and restores only its own volumes, and none of a deleted namesake's", async () => {
+  const { restores, backups, apply, world, stateStore } = await setUp();
+  await using rest = await startRest();
+  rest.backend.withBackups = (use) => use({ restores, backups });
+  const call = (method: string, path: string, body?: object) =>
+    rest.call(method, path, body, { 'fsched-tenant': 'acme' });
+  const listed = async () => ((await call('GET', '/backups')).json as { backups: { volumes: unknown }[] }).backups[0]?.volumes;
+  assert.deepEqual(await listed(), [{ name: 'books', tenant: 'acme' }]);
+  assert.equal((await call('POST', '/volumes/data/restore', { as: 'copy' })).status, 404);
+  assert.equal((await call('POST', '/volumes/books/restore', { as: 'copy' })).status, 200);
+  assert.deepEqual(world.imported, ['acme/copy: books v2']);
+  const tenant = stateStore.tenants.get('acme') ?? assert.fail();
+  apply({ type: 'tenant-put', tenant: { ...tenant, createdAtMs: tenant.createdAtMs + 1 } });
+  assert.deepEqual(await listed(), []);
+  assert.equal((await call('POST', '/volumes/books/restore', { as: 'other' })).status, 404);
+});
+
+test("a backup that cannot be read leaves the volume, and the error is restic's", async () => {
+  const { restore, repository, stateStore } = await setUp();
+  repository.before.read = () => Promise.reject(new Error('a pack is damaged'));
+  assert.match(problemOf(await restore()), /cannot be read: a pack is damaged/);
+  assert.equal(stateStore.volumes.named({ tenant: 'default', name: 'data' })?.id, 'v1');
+});
+
+test('a volume keeps a size that has grown, and gets a larger one if its files do not fit', async () => {
+  const { restore, replies, rows } = await setUp();
+  replies.unpack = ({ volume }) =>
+    volume.sizeBytes > 2 ** 24
+      ? { type: 'volume' }
+      : { type: 'refused', code: 'VOLUME', message: 'the archive does not fit' };
+  assert.equal(codeOf(await restore()), 'OK');
+  delete replies.unpack;
+  assert.equal(codeOf(await restore()), 'OK');
+  assert.match(rows().join(), /data \w 32 ready/);
+});
+
+test('the catalog is read once in a while, and after each backup', async () => {
+  const { restores, repository, clock, backUp } = await setUp();
+  repository.calls.length = 0;
+  await Promise.all([restores.list(), restores.list()]);
+  assert.deepEqual(repository.calls, ['catalog']);
+  clock.advance(CATALOG_MS + 1);
+  await restores.list();
+  assert.equal(repository.calls.length, 2);
+  await backUp();
+  const listed = await restores.list();
+  assert.equal(listed.ok && listed.value.length, 3);
+});
+
+test('pruning and restoring exclude each other', async () => {
+  const { restore, repository, backUp, idle, world } = await setUp();
+  const reading = Promise.withResolvers<void>();
+  repository.before.read = () => reading.promise;
+  const first = restore();
+  await idle();
+  repository.calls.length = 0;
+  await backUp();
+  assert.equal(repository.calls.includes('remove'), false);
+  reading.resolve();
+  await first;
+  const pruning = Promise.withResolvers<void>();
+  repository.before.remove = () => pruning.promise;
+  await backUp();
+  const second = restore();
+  await idle();
+  assert.equal(world.imported.length, 1);
+  pruning.resolve();
+  assert.equal(codeOf(await second), 'OK');
+});
+
+test("a restored cluster imports that backup's volumes, and tries until it has all", async () => {
+  const { loseNodes, addVolume, restores, replies, wait, world, plan } = await setUp();
+  addVolume({ id: 'v3', name: 'unsaved' });
+  await loseNodes();
+  assert.match(restores.healthWarning ?? '', /data, books of acme, unsaved$/);
+  replies.create = ({ volume }) =>
+    volume.name === 'data' ? { type: 'refused', code: 'VOLUME', message: 'no space' } : { type: 'volume' };
+  await wait(1000);
+  assert.match(restores.healthWarning ?? '', /: data, unsaved; .*no space$/);
+  delete replies.create;
+  await wait(RETRY_MS - 1000);
+  assert.deepEqual(world.imported, ['acme/books: books v1']);
+  await wait(1000);
+  assert.deepEqual(world.imported, ['acme/books: books v1', 'default/data: data v1']);
+  assert.deepEqual(
+    { restoring: plan().restoring, warning: restores.healthWarning },
+    { restoring: null, warning: null },
+  );
+});
+
+test('a restored cluster does not replace files that the operator has brought back meanwhile', async () => {
+  const { loseNodes, repository, restore, wait, world } = await setUp();
+  await loseNodes();
+  repository.before.read = () => {
+    delete repository.before.read;
+    return restore({ tenant: 'acme', name: 'books', target: 'books' });
+  };
+  await wait(1000);
+  assert.deepEqual(world.imported, ['acme/books: books v2', 'default/data: data v1']);
+});
+
+test('a restored cluster says so if its backup has been removed', async () => {
+  const { loseNodes, repository, restores, wait } = await setUp();
+  await repository.remove(['s1']);
+  await loseNodes();
+  await wait(1000);
+  assert.match(restores.healthWarning ?? '', /no longer has that backup/);
+});
